@@ -53,7 +53,7 @@ failover: $(installed) peers ## time without a write when the leader dies, besid
 
 .PHONY: backup
 backup: $(installed) peers ## backups in folders and on a real S3 server that fails in the middle
-	@test/backup/versitygw/build.sh
+	@test/integration/backup/versitygw/build.sh
 	npm run backup
 
 bench: $(installed) peers h2load ## throughput and latency beside Go etcd; rewrites docs/benchmarks.md, README's table and picture (ONLY=put prints)

@@ -10,7 +10,7 @@ import { claimFolder, removeLeftovers } from './embedded-folder.ts';
 import type { Config } from './etcd/config/config.ts';
 import { parseServerCommand } from './etcd/config/server-command.ts';
 import { nodeDisk } from './etcd/io/node-disk.ts';
-import { Member } from './etcd/member.ts';
+import { RunningMember } from './etcd/member/running-member.ts';
 
 export type MemberOrder = {
   readonly dataDir: string;
@@ -45,14 +45,14 @@ void member.stopped.then((ended) => {
 });
 parentPort?.once('message', () => void member.stop('hand-over').then(() => process.exit(0)));
 
-async function startOnFreePorts(): Promise<Member> {
+async function startOnFreePorts(): Promise<RunningMember> {
   for (let left = PORT_TRIES; ; left -= 1) {
     const config = configOf(order.port ?? (await freePort()), await freePort());
     const log: Log = order.isLogged
       ? jsonLog(config.log.level, { write: (line) => say({ kind: 'log', line: line.trimEnd() }) })
       : silentLog;
     try {
-      const started = await Member.start(config, log);
+      const started = await RunningMember.start(config, log);
       const endpoints = config.advertiseClientUrls;
       void started.serving.then(() => say({ kind: 'serves', endpoints }));
       return started;

@@ -4,8 +4,8 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { parse, parseAllDocuments } from 'yaml';
-import { assertGolden } from '../test/support/golden.ts';
-import { repositoryRoot } from '../test/support/peers.ts';
+import { repositoryRoot } from '../test/support/processes/peers.ts';
+import { assertGolden } from '../test/support/text/golden.ts';
 
 const chart = join(repositoryRoot, 'charts/etcd-operator');
 const helm = helmProgram();

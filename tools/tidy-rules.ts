@@ -60,7 +60,13 @@ const etcdRules: readonly ImportRule[] = [
   },
   {
     module: 'src/embedded-member.ts',
-    may: [base, 'src/embedded-folder.ts', 'src/etcd/member.ts', 'src/etcd/config/', 'src/etcd/io/'],
+    may: [
+      base,
+      'src/embedded-folder.ts',
+      'src/etcd/member/running-member.ts',
+      'src/etcd/config/',
+      'src/etcd/io/',
+    ],
     packages: ['node:*'],
   },
   {
@@ -167,7 +173,12 @@ const etcdRules: readonly ImportRule[] = [
   {
     module: etcd('peer'),
     may: [...common, ...['transport', 'membership'].map(etcd)],
-    types: [etcd('consensus'), 'src/etcd/metrics/', 'src/etcd/config/tls-settings.ts'],
+    types: [
+      etcd('consensus'),
+      etcd('leader'),
+      'src/etcd/metrics/',
+      'src/etcd/config/tls-settings.ts',
+    ],
     packages: ['node:*'],
   },
   { module: etcd('timing'), may: common, types: [etcd('metrics')] },
@@ -254,7 +265,7 @@ export const importRules: readonly ImportRule[] = [...etcdRules, ...operatorRule
 /** Only the program's entry may import these: they build the whole. */
 export const rootModules: Readonly<Record<string, readonly string[]>> = {
   'src/etcd/main.ts': ['src/cli.ts'],
-  'src/etcd/member.ts': ['src/etcd/main.ts', 'src/embedded-member.ts'],
+  'src/etcd/member/running-member.ts': ['src/etcd/main.ts', 'src/embedded-member.ts'],
   'src/operator/main.ts': ['src/cli.ts'],
 };
 
@@ -293,7 +304,7 @@ export const effectRules: readonly EffectRule[] = [
       'src/base/clock.ts',
       'src/base/log.ts',
       'src/base/page/browser/',
-      'src/etcd/live-state.ts',
+      'src/etcd/state/live-state.ts',
       operator('member-client'),
       ...programs,
     ],
@@ -316,7 +327,7 @@ export const effectRules: readonly EffectRule[] = [
   { name: 'writes to the console (take a Log)', pattern: /\bconsole\.\w+\(/, allowed: [] },
   {
     name: 'waits or defers in a deterministic module',
-    pattern: /\bsetImmediate\(|\bqueueMicrotask\(|\bprocess\.nextTick\(/,
+    pattern: /\bsetImmediate\(|\/end-of-turn\.ts|\bqueueMicrotask\(|\bprocess\.nextTick\(/,
     allowed: [],
     only: pure,
   },

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { freePort } from '../../test/support/ports.ts';
+import { freePort } from '../../test/support/network/ports.ts';
 import type { MemberView } from '../ctl/cluster-view.ts';
 import { FlagValues } from '../ctl/flag-values.ts';
 import { globalFlags } from '../ctl/global-flags.ts';

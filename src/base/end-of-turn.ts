@@ -24,6 +24,13 @@ export function whenAllIsRead(work: () => void): void {
   setImmediate(() => setImmediate(work));
 }
 
+/** Gives sockets and timers their turn in the middle of long work. */
+export function yieldToLoop(): Promise<void> {
+  return new Promise((resolve) => {
+    setImmediate(resolve);
+  });
+}
+
 function end(work: () => void): void {
   isEnding = true;
   try {

@@ -1,12 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { testSeed } from '../../test/support/seed.ts';
 import { seededRandom } from './random.ts';
 import { SlotTable } from './slot-table.ts';
 
 type Item = { readonly id: number };
 
 test('it holds what a map would hold, whatever the ids', () => {
-  const seed = Number(process.env['SEED'] ?? 7);
+  const seed = testSeed(7);
   const random = seededRandom(seed);
   for (let round = 0; round < 50; round += 1) {
     const table = new SlotTable<Item>();

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { Server, ServerCredentials } from '@grpc/grpc-js';
-import { CertificateAuthority } from '../../test/support/certificates.ts';
+import { CertificateAuthority } from '../../test/support/network/certificates.ts';
 import { decodeRangeResponse, encodeRangeRequest } from '../etcd/proto/generated/etcdserverpb.ts';
 import { Connection, method } from './connection.ts';
 import { withAdvice } from './connection-advice.ts';

@@ -8,7 +8,7 @@ import {
   status,
   type UntypedHandleCall,
 } from '@grpc/grpc-js';
-import { freePort } from '../../test/support/ports.ts';
+import { freePort } from '../../test/support/network/ports.ts';
 import { until } from '../../test/support/until.ts';
 import {
   decodePutResponse,

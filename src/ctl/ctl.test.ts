@@ -1,4 +1,4 @@
-/** What `etcd-ts ctl` does in other ways than etcdctl; test/etcdctl has what is the same. */
+/** What `etcd-ts ctl` does in other ways than etcdctl; test/against-etcd/etcdctl has what is the same. */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
@@ -11,9 +11,9 @@ import {
   type ServerWritableStream,
   type UntypedHandleCall,
 } from '@grpc/grpc-js';
-import type { Outcome } from '../../test/etcdctl/command.ts';
-import { CommandWithin } from '../../test/etcdctl/command-within.ts';
-import { freePort } from '../../test/support/ports.ts';
+import type { Outcome } from '../../test/against-etcd/etcdctl/command.ts';
+import { CommandWithin } from '../../test/against-etcd/etcdctl/command-within.ts';
+import { freePort } from '../../test/support/network/ports.ts';
 import { encodeSnapshotResponse } from '../etcd/proto/generated/etcdserverpb.ts';
 
 async function run(

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { freePort } from '../../test/support/ports.ts';
+import { freePort } from '../../test/support/network/ports.ts';
 import { FlagValues } from './flag-values.ts';
 import { globalFlags } from './global-flags.ts';
 import { processInput } from './input.ts';

@@ -13,10 +13,10 @@ import type { Config } from './config/config.ts';
 import { machineHost } from './config/default-host.ts';
 import { parseServerCommand } from './config/server-command.ts';
 import { flagUsage } from './config/usage.ts';
-import { readBitnamiHabits, withOwnerAdvice } from './container-habits.ts';
 import { openLogOutputs } from './logging/log-outputs.ts';
 import { notifyReady } from './logging/notify-ready.ts';
-import { Member } from './member.ts';
+import { readBitnamiHabits, withOwnerAdvice } from './member/container-habits.ts';
+import { RunningMember } from './member/running-member.ts';
 
 /** Set by supervisors that give the process a pipe as its standard input and hold the other end. */
 const stopWithStdinVariable = 'ETCDTS_STOP_WITH_STDIN';
@@ -75,7 +75,7 @@ async function serve(config: Config, log: Log): Promise<number> {
   });
   endOnBrokenInvariant(log);
   const signal = nextSignal(log);
-  const starting = Member.start(config, log).then(
+  const starting = RunningMember.start(config, log).then(
     (member) => ({ kind: 'started' as const, member }),
     (error: unknown) => ({ kind: 'refused' as const, error }),
   );
@@ -112,7 +112,7 @@ async function serve(config: Config, log: Log): Promise<number> {
 }
 
 /** What failed may make stopping fail too, or never end. */
-async function stopInTime(member: Member, log: Log): Promise<void> {
+async function stopInTime(member: RunningMember, log: Log): Promise<void> {
   const late = systemClock.after(FAILED_STOP_MS).then(() => 'took too long');
   const stopped = member.stop('at-once').catch((error: unknown) => error);
   const error = await Promise.race([stopped, late]);

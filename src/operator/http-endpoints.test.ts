@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { request } from 'node:http';
 import { test } from 'node:test';
-import { freePorts } from '../../test/support/ports.ts';
+import { freePorts } from '../../test/support/network/ports.ts';
 import { serveEndpoints } from './http-endpoints.ts';
 
 /** Sends the path as it is; fetch would make a URL of it first. */

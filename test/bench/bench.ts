@@ -6,8 +6,8 @@
  */
 
 import { execFileSync } from 'node:child_process';
-import { measuredBy, writeMarkedSection } from '../support/marked-section.ts';
-import { missingPeers, repositoryRoot } from '../support/peers.ts';
+import { missingPeers, repositoryRoot } from '../support/processes/peers.ts';
+import { measuredBy, writeMarkedSection } from '../support/text/marked-section.ts';
 import { missingH2load } from './load/h2load.ts';
 import { writeOverview } from './overview.ts';
 import { runPair } from './pairs.ts';

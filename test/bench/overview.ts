@@ -5,8 +5,8 @@
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { writeMarkedSection } from '../support/marked-section.ts';
-import { repositoryRoot } from '../support/peers.ts';
+import { repositoryRoot } from '../support/processes/peers.ts';
+import { writeMarkedSection } from '../support/text/marked-section.ts';
 
 /** One of each kind, whether it looks good or not. */
 const shownTitles: readonly string[] = [

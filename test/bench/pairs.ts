@@ -1,5 +1,5 @@
 /** Runs scenarios on etcd-ts and Go etcd in turns, so that a ratio means something on a busy machine. */
-import type { ServerKind } from '../support/member-process.ts';
+import type { ServerKind } from '../support/processes/member-process.ts';
 import { loadKeys } from './keyspace.ts';
 import type { Pair } from './report.ts';
 import { type Figures, keysAt, type Scale, type Scenario, type ServerSpec } from './scenario.ts';

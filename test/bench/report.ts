@@ -1,4 +1,4 @@
-import type { ServerKind } from '../support/member-process.ts';
+import type { ServerKind } from '../support/processes/member-process.ts';
 import type { FigureName, Figures, Goal, Scenario } from './scenario.ts';
 
 /** What one pair measured: both servers, one right after the other. */

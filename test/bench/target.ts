@@ -8,9 +8,9 @@ import {
   encodeRangeRequest,
   type StatusResponse,
 } from '../../src/etcd/proto/generated/etcdserverpb.ts';
-import { CertificateAuthority } from '../support/certificates.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
-import { MemberProcess, type ServerKind } from '../support/member-process.ts';
+import { CertificateAuthority } from '../support/network/certificates.ts';
+import { MemberProcess, type ServerKind } from '../support/processes/member-process.ts';
 import { until } from '../support/until.ts';
 import { GrpcConnection } from './load/grpc-connection.ts';
 

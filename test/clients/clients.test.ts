@@ -6,9 +6,9 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { type TestContext, test } from 'node:test';
-import type { MemberProcess } from '../support/member-process.ts';
-import { missingPeers, peerProgram } from '../support/peers.ts';
-import { type ProcessCluster, withCluster } from '../support/process-cluster.ts';
+import type { MemberProcess } from '../support/processes/member-process.ts';
+import { missingPeers, peerProgram } from '../support/processes/peers.ts';
+import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';
 
 const skip = missingPeers('client-workload');
 /** The workload itself gives up when it stands still for three minutes. */

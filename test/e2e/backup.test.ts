@@ -11,8 +11,8 @@ import { after, type TestContext, test } from 'node:test';
 import type { V1Job, V1Pod } from '@kubernetes/client-node';
 import type { EtcdBackupStatus } from '../../src/operator/api/etcd-backup.ts';
 import { resources } from '../../src/operator/kubernetes-client/resources.ts';
-import { DbWorld } from '../support/db-world.ts';
-import { missingPeers } from '../support/peers.ts';
+import { missingPeers } from '../support/processes/peers.ts';
+import { DbWorld } from '../support/storage/db-world.ts';
 import { until } from '../support/until.ts';
 import {
   applyManifest,

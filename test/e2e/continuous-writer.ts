@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { V1Pod } from '@kubernetes/client-node';
 import type { KubernetesClient } from '../../src/operator/kubernetes-client/kubernetes-client.ts';
-import { Ledger } from '../crash/ledger.ts';
+import { Ledger } from '../faults/crash/ledger.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
 import { type Cluster, podsOf } from './kubernetes.ts';
 

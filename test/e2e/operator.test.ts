@@ -8,8 +8,8 @@ import type { V1Pod, V1StatefulSet } from '@kubernetes/client-node';
 import type { EtcdClusterStatus, FailoverStatus } from '../../src/operator/api/etcd-cluster.ts';
 import { failoverBounds } from '../../src/operator/failover/bounds.ts';
 import { resources } from '../../src/operator/kubernetes-client/resources.ts';
-import { apiServerClaims } from '../support/api-server-contract.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
+import { apiServerClaims } from '../support/operator/api-server-contract.ts';
 import { until } from '../support/until.ts';
 import { ContinuousWriter, endpointOf } from './continuous-writer.ts';
 import {

@@ -8,8 +8,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { repositoryRoot } from '../support/peers.ts';
-import { readmeBlocks } from '../support/readme.ts';
+import { repositoryRoot } from '../support/processes/peers.ts';
+import { readmeBlocks } from '../support/text/readme.ts';
 import { command, kubectl } from './kubernetes.ts';
 
 const load = process.env['E2E_LOAD_ARCHIVE'] ?? '';

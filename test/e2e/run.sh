@@ -173,7 +173,7 @@ for program in kubectl helm; do
   command -v "$program" >/dev/null || refuse "needs $program"
 done
 # Backups go to a real S3 server; without Go those steps are skipped.
-sh test/backup/versitygw/build.sh
+sh test/integration/backup/versitygw/build.sh
 
 run() {
   timeout --kill-after=10 "$limit" node_modules/.bin/node --test --test-timeout="$((limit * 1000))" \

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import type { V1Pod } from '@kubernetes/client-node';
 import type { KubernetesClient } from '../../src/operator/kubernetes-client/kubernetes-client.ts';
 import { resources } from '../../src/operator/kubernetes-client/resources.ts';
-import { repositoryRoot } from '../support/peers.ts';
+import { repositoryRoot } from '../support/processes/peers.ts';
 import { until } from '../support/until.ts';
 import { applyManifest, image, kubectl } from './kubernetes.ts';
 
@@ -16,7 +16,7 @@ const program = join(repositoryRoot, '.cache/versitygw/versitygw');
 /** For node:test's `skip`. */
 export const missingS3Program = existsSync(program)
   ? false
-  : 'needs an S3 server: test/backup/versitygw/build.sh (needs Go)';
+  : 'needs an S3 server: test/integration/backup/versitygw/build.sh (needs Go)';
 
 export const s3Keys = { AWS_ACCESS_KEY_ID: 'test-id', AWS_SECRET_ACCESS_KEY: 'test-secret' };
 export const s3Bucket = 'backups';

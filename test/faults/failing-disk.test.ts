@@ -8,13 +8,13 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Ledger } from '../crash/ledger.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
-import type { MemberProcess, ServerKind } from '../support/member-process.ts';
-import { missingPeers } from '../support/peers.ts';
-import { type ProcessCluster, withCluster } from '../support/process-cluster.ts';
-import { missingForThinDisk, ThinDisk } from '../support/thin-disk.ts';
+import type { MemberProcess, ServerKind } from '../support/processes/member-process.ts';
+import { missingPeers } from '../support/processes/peers.ts';
+import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';
+import { missingForThinDisk, ThinDisk } from '../support/storage/thin-disk.ts';
 import { until } from '../support/until.ts';
+import { Ledger } from './crash/ledger.ts';
 import { faultRandom, faultRounds } from './rounds.ts';
 
 const skip = missingForThinDisk();

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
-import type { MemberProcess } from '../support/member-process.ts';
+import type { MemberProcess } from '../support/processes/member-process.ts';
 
 /** Nobody asked in time to keep the lease alive, so that it may be gone: nothing is known then. */
 class TooLate extends Error {}

@@ -6,13 +6,13 @@ import {
   decodeTxnResponse,
   encodeTxnRequest,
 } from '../../src/etcd/proto/generated/etcdserverpb.ts';
-import { Ledger } from '../crash/ledger.ts';
-import { Load } from '../crash/load.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
-import type { MemberProcess } from '../support/member-process.ts';
-import { missingPeers } from '../support/peers.ts';
-import { type ProcessCluster, withCluster } from '../support/process-cluster.ts';
+import type { MemberProcess } from '../support/processes/member-process.ts';
+import { missingPeers } from '../support/processes/peers.ts';
+import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';
 import { until } from '../support/until.ts';
+import { Ledger } from './crash/ledger.ts';
+import { Load } from './crash/load.ts';
 import { RegisterLoad } from './register-load.ts';
 import { faultRandom, faultRounds } from './rounds.ts';
 

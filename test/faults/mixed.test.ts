@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Ledger } from '../crash/ledger.ts';
-import { Load } from '../crash/load.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
-import { missingPeers } from '../support/peers.ts';
-import { withCluster } from '../support/process-cluster.ts';
+import { missingPeers } from '../support/processes/peers.ts';
+import { withCluster } from '../support/processes/process-cluster.ts';
 import { until } from '../support/until.ts';
+import { Ledger } from './crash/ledger.ts';
+import { Load } from './crash/load.ts';
 import { RegisterLoad } from './register-load.ts';
 import { faultRandom, faultRounds } from './rounds.ts';
 

@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Ledger } from '../crash/ledger.ts';
-import { Load } from '../crash/load.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
-import type { MemberProcess } from '../support/member-process.ts';
-import { withCluster } from '../support/process-cluster.ts';
+import type { MemberProcess } from '../support/processes/member-process.ts';
+import { withCluster } from '../support/processes/process-cluster.ts';
+import { UpCluster } from '../support/processes/up-cluster.ts';
 import { until } from '../support/until.ts';
-import { UpCluster } from '../support/up-cluster.ts';
+import { Ledger } from './crash/ledger.ts';
+import { Load } from './crash/load.ts';
 import { HeldLease, whileInTime } from './held-lease.ts';
 import { RegisterLoad } from './register-load.ts';
 import { faultRandom, faultRounds } from './rounds.ts';

@@ -9,12 +9,12 @@ import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Random } from '../../src/base/random.ts';
 import { decodeCheckpoint } from '../../src/etcd/backend/checkpoint-file.ts';
-import { Ledger } from '../crash/ledger.ts';
-import { Load } from '../crash/load.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
-import type { MemberProcess } from '../support/member-process.ts';
-import { withCluster } from '../support/process-cluster.ts';
+import type { MemberProcess } from '../support/processes/member-process.ts';
+import { withCluster } from '../support/processes/process-cluster.ts';
 import { until } from '../support/until.ts';
+import { Ledger } from './crash/ledger.ts';
+import { Load } from './crash/load.ts';
 import { faultRandom, faultRounds } from './rounds.ts';
 
 const pageBytes = 4096;

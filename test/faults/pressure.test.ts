@@ -6,8 +6,8 @@ import { connect, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { freePort } from '../support/ports.ts';
-import { withCluster } from '../support/process-cluster.ts';
+import { freePort } from '../support/network/ports.ts';
+import { withCluster } from '../support/processes/process-cluster.ts';
 import { until } from '../support/until.ts';
 
 const descriptors = 200;

@@ -10,8 +10,8 @@ import {
   type TxnRequestInit,
 } from '../../src/etcd/proto/generated/etcdserverpb.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
-import { linearizabilityComplaints, type Operation } from '../support/linearizability.ts';
-import type { MemberProcess } from '../support/member-process.ts';
+import { linearizabilityComplaints, type Operation } from '../support/member/linearizability.ts';
+import type { MemberProcess } from '../support/processes/member-process.ts';
 import { until } from '../support/until.ts';
 
 export type RegisterLoadOptions = {

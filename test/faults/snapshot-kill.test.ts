@@ -4,12 +4,12 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Ledger } from '../crash/ledger.ts';
-import { Load } from '../crash/load.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
-import type { MemberProcess } from '../support/member-process.ts';
-import { type ProcessCluster, withCluster } from '../support/process-cluster.ts';
+import type { MemberProcess } from '../support/processes/member-process.ts';
+import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';
 import { until } from '../support/until.ts';
+import { Ledger } from './crash/ledger.ts';
+import { Load } from './crash/load.ts';
 import { faultRandom, faultRounds } from './rounds.ts';
 
 /** A snapshot every 50 entries; the log in memory is cut in steps of 1000. */

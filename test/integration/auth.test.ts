@@ -6,12 +6,16 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { Code } from '../../src/etcd/errors.ts';
-import { CertificateAuthority } from '../support/certificates.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
-import { MemberProcess } from '../support/member-process.ts';
-import { missingPeers } from '../support/peers.ts';
-import { freePort } from '../support/ports.ts';
-import { etcdctlTls, type ProcessCluster, withCluster } from '../support/process-cluster.ts';
+import { CertificateAuthority } from '../support/network/certificates.ts';
+import { freePort } from '../support/network/ports.ts';
+import { MemberProcess } from '../support/processes/member-process.ts';
+import { missingPeers } from '../support/processes/peers.ts';
+import {
+  etcdctlTls,
+  type ProcessCluster,
+  withCluster,
+} from '../support/processes/process-cluster.ts';
 import { until } from '../support/until.ts';
 
 const skip = missingPeers('etcdctl', 'etcdutl', 'etcd');

@@ -1,10 +1,10 @@
 /** Three members as processes: what holds while leaders move, members come and go, and one lags. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { MemberProcess } from '../support/member-process.ts';
-import { missingPeers } from '../support/peers.ts';
-import { type ProcessCluster, withCluster } from '../support/process-cluster.ts';
-import { tableRows } from '../support/table.ts';
+import type { MemberProcess } from '../support/processes/member-process.ts';
+import { missingPeers } from '../support/processes/peers.ts';
+import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';
+import { tableRows } from '../support/text/table.ts';
 import { until } from '../support/until.ts';
 
 const skip = missingPeers('etcdctl');

@@ -1,10 +1,14 @@
 /** Members whose stores were damaged while they were down, and how each kind of server finds them. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { changeStoredBytes } from '../support/damage.ts';
-import { kindUnderTest, type MemberProcess, type ServerKind } from '../support/member-process.ts';
-import { missingPeers } from '../support/peers.ts';
-import { type ProcessCluster, withCluster } from '../support/process-cluster.ts';
+import {
+  kindUnderTest,
+  type MemberProcess,
+  type ServerKind,
+} from '../support/processes/member-process.ts';
+import { missingPeers } from '../support/processes/peers.ts';
+import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';
+import { changeStoredBytes } from '../support/storage/damage.ts';
 import { until } from '../support/until.ts';
 
 const skip = missingPeers('etcd', 'etcdctl');

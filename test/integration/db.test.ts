@@ -15,10 +15,10 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { gunzipSync } from 'node:zlib';
 import { seededRandom } from '../../src/base/random.ts';
-import { DbWorld, fill } from '../support/db-world.ts';
-import { MemberProcess, type ServerKind } from '../support/member-process.ts';
-import { missingPeers } from '../support/peers.ts';
-import { type CommandResult, withCluster } from '../support/process-cluster.ts';
+import { MemberProcess, type ServerKind } from '../support/processes/member-process.ts';
+import { missingPeers } from '../support/processes/peers.ts';
+import { type CommandResult, withCluster } from '../support/processes/process-cluster.ts';
+import { DbWorld, fill } from '../support/storage/db-world.ts';
 
 const skip = missingPeers('etcd', 'etcdctl', 'etcdutl');
 

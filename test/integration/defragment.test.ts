@@ -9,16 +9,17 @@ import {
   decodeHashResponse,
   encodeCompactionRequest,
 } from '../../src/etcd/proto/generated/etcdserverpb.ts';
-import { Ledger } from '../crash/ledger.ts';
-import { Load } from '../crash/load.ts';
+import { Ledger } from '../faults/crash/ledger.ts';
+import { Load } from '../faults/crash/load.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
-import { kindUnderTest, type MemberProcess } from '../support/member-process.ts';
-import { missingPeers } from '../support/peers.ts';
-import { type ProcessCluster, withCluster } from '../support/process-cluster.ts';
+import { kindUnderTest, type MemberProcess } from '../support/processes/member-process.ts';
+import { missingPeers } from '../support/processes/peers.ts';
+import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';
+import { testSeed } from '../support/seed.ts';
 import { until } from '../support/until.ts';
 
 const skip = missingPeers('etcdctl', 'etcd');
-const seed = Number(process.env['SEED'] ?? Date.now() % 1_000_000);
+const seed = testSeed();
 
 /** Old versions of a few keys, then compacted away: most of the file is free. */
 async function bloat(cluster: ProcessCluster, puts: number): Promise<void> {

@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { MemberProcess, type ServerKind } from '../support/member-process.ts';
-import { missingPeers } from '../support/peers.ts';
-import { freePort } from '../support/ports.ts';
-import { type ProcessCluster, withCluster } from '../support/process-cluster.ts';
+import { freePort } from '../support/network/ports.ts';
+import { MemberProcess, type ServerKind } from '../support/processes/member-process.ts';
+import { missingPeers } from '../support/processes/peers.ts';
+import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';
 import { until } from '../support/until.ts';
 
 const skip = missingPeers('etcd', 'etcd-3.6', 'etcdctl', 'etcdutl');

@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { temporaryPrefix } from '../../src/embedded-folder.ts';
-import { repositoryRoot } from '../support/peers.ts';
-import { RunningCommand } from '../support/running-command.ts';
+import { repositoryRoot } from '../support/processes/peers.ts';
+import { RunningCommand } from '../support/processes/running-command.ts';
 import { until } from '../support/until.ts';
 
 const skip = process.env['SERVER'] === 'etcd' ? 'a library of etcd-ts only' : false;

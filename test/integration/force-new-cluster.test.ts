@@ -6,9 +6,9 @@ import { basename, join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { MemberProcess } from '../support/member-process.ts';
-import { missingPeers, repositoryRoot } from '../support/peers.ts';
-import { type ProcessCluster, withCluster } from '../support/process-cluster.ts';
+import { MemberProcess } from '../support/processes/member-process.ts';
+import { missingPeers, repositoryRoot } from '../support/processes/peers.ts';
+import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';
 import { until } from '../support/until.ts';
 
 const skip = missingPeers('etcd', 'etcdctl');

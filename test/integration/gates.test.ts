@@ -1,9 +1,9 @@
 /** Members with every feature gate switched on, or off; SERVER=etcd runs it on etcd. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { MemberProcess } from '../support/member-process.ts';
-import { missingPeers } from '../support/peers.ts';
-import { withCluster } from '../support/process-cluster.ts';
+import type { MemberProcess } from '../support/processes/member-process.ts';
+import { missingPeers } from '../support/processes/peers.ts';
+import { withCluster } from '../support/processes/process-cluster.ts';
 
 const skip = missingPeers('etcdctl');
 

@@ -1,8 +1,8 @@
 /** The client port's HTTP side: gateway, probes, version, metrics; and gRPC beside it. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { missingPeers } from '../support/peers.ts';
-import { withCluster } from '../support/process-cluster.ts';
+import { missingPeers } from '../support/processes/peers.ts';
+import { withCluster } from '../support/processes/process-cluster.ts';
 import { until } from '../support/until.ts';
 
 const skip = process.env['SERVER'] === 'etcd' ? missingPeers('etcd') : false;
@@ -131,7 +131,7 @@ test('version and metrics are served on the client port', { skip }, async (t) =>
 });
 
 test('the metrics address serves probes and metrics, and no keys', { skip }, async (t) => {
-  const { freePort } = await import('../support/ports.ts');
+  const { freePort } = await import('../support/network/ports.ts');
   const metricsUrl = `http://127.0.0.1:${await freePort()}`;
   const flags = [`--listen-metrics-urls=${metricsUrl}`];
   await withCluster(t, { size: 1, flags }, async () => {

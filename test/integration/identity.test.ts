@@ -6,10 +6,10 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { MemberProcess, type ServerKind } from '../support/member-process.ts';
-import { missingPeers, repositoryRoot } from '../support/peers.ts';
-import { freePort } from '../support/ports.ts';
-import { type ProcessCluster, withCluster } from '../support/process-cluster.ts';
+import { freePort } from '../support/network/ports.ts';
+import { MemberProcess, type ServerKind } from '../support/processes/member-process.ts';
+import { missingPeers, repositoryRoot } from '../support/processes/peers.ts';
+import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';
 import { until } from '../support/until.ts';
 
 const ours = process.env['SERVER'] === 'etcd' ? 'Go etcd lets them in' : false;

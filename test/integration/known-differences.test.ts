@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { services } from '../../src/etcd/proto/generated/descriptors.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
-import { repositoryRoot } from '../support/peers.ts';
-import { withCluster } from '../support/process-cluster.ts';
+import { repositoryRoot } from '../support/processes/peers.ts';
+import { withCluster } from '../support/processes/process-cluster.ts';
 
 const skip = process.env['SERVER'] === 'etcd' ? 'about etcd-ts only' : false;
 const unimplemented = 12;

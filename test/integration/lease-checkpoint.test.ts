@@ -5,9 +5,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ServerKind } from '../support/member-process.ts';
-import { missingPeers } from '../support/peers.ts';
-import { type ProcessCluster, withCluster } from '../support/process-cluster.ts';
+import type { ServerKind } from '../support/processes/member-process.ts';
+import { missingPeers } from '../support/processes/peers.ts';
+import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';
 import { until } from '../support/until.ts';
 
 const skip =

@@ -8,10 +8,10 @@ import { MemberClient } from '../../src/operator/member-client/member-client.ts'
 import type { MemberCredentials } from '../../src/operator/member-client/member-credentials.ts';
 import { UserTokens } from '../../src/operator/member-client/user-tokens.ts';
 import { readAuthStatus, readUser } from '../../src/operator/observe/read-access.ts';
-import { CertificateAuthority, type CertificateFiles } from '../support/certificates.ts';
-import type { MemberProcess } from '../support/member-process.ts';
-import { missingPeers } from '../support/peers.ts';
-import { type ProcessCluster, withCluster } from '../support/process-cluster.ts';
+import { CertificateAuthority, type CertificateFiles } from '../support/network/certificates.ts';
+import type { MemberProcess } from '../support/processes/member-process.ts';
+import { missingPeers } from '../support/processes/peers.ts';
+import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';
 
 const skip = missingPeers('etcdctl', 'etcd');
 const limit = { skip, timeout: 300_000 };

@@ -1,8 +1,8 @@
 /** Members of etcd-ts and of Go etcd in one cluster: the way in and out, member by member. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { missingPeers } from '../support/peers.ts';
-import { type ProcessCluster, withCluster } from '../support/process-cluster.ts';
+import { missingPeers } from '../support/processes/peers.ts';
+import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';
 
 const skip = missingPeers('etcd', 'etcdctl');
 

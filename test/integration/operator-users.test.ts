@@ -17,10 +17,10 @@ import {
   type Resource,
   resources,
 } from '../../src/operator/kubernetes-client/resources.ts';
-import { type ServedApi, serveApi } from '../support/fake-api-http.ts';
-import { FakeApiServer } from '../support/fake-api-server.ts';
-import { missingPeers, peerProgram, repositoryRoot } from '../support/peers.ts';
-import { RunningCommand } from '../support/running-command.ts';
+import { type ServedApi, serveApi } from '../support/operator/fake-api-http.ts';
+import { FakeApiServer } from '../support/operator/fake-api-server.ts';
+import { missingPeers, peerProgram, repositoryRoot } from '../support/processes/peers.ts';
+import { RunningCommand } from '../support/processes/running-command.ts';
 import { until } from '../support/until.ts';
 
 const limit = { skip: missingPeers('etcd', 'etcdctl'), timeout: 600_000 };

@@ -7,11 +7,11 @@ import { test } from 'node:test';
 import type { Lease } from '../../src/operator/controller/leader-election.ts';
 import { KubernetesError } from '../../src/operator/kubernetes-client/kubernetes-client.ts';
 import { objectPath, resources } from '../../src/operator/kubernetes-client/resources.ts';
-import { type ServedApi, serveApi } from '../support/fake-api-http.ts';
-import { FakeApiServer } from '../support/fake-api-server.ts';
-import { repositoryRoot } from '../support/peers.ts';
-import { freePort } from '../support/ports.ts';
-import { RunningCommand } from '../support/running-command.ts';
+import { freePort } from '../support/network/ports.ts';
+import { type ServedApi, serveApi } from '../support/operator/fake-api-http.ts';
+import { FakeApiServer } from '../support/operator/fake-api-server.ts';
+import { repositoryRoot } from '../support/processes/peers.ts';
+import { RunningCommand } from '../support/processes/running-command.ts';
 import { until } from '../support/until.ts';
 
 const skip = process.env['SERVER'] === 'etcd' ? 'a program of etcd-ts only' : false;

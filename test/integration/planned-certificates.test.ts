@@ -8,10 +8,10 @@ import { type TestContext, test } from 'node:test';
 import { credentials } from '@grpc/grpc-js';
 import { tlsFlags } from '../../src/operator/resources/tls-flags.ts';
 import { clientSecretName, serverSecretName } from '../../src/operator/resources/tls-names.ts';
-import { CertificateWorld } from '../support/certificate-world.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
-import { clusterOf } from '../support/operator-fixtures.ts';
-import { type ProcessCluster, withCluster } from '../support/process-cluster.ts';
+import { CertificateWorld } from '../support/operator/certificate-world.ts';
+import { clusterOf } from '../support/operator/operator-fixtures.ts';
+import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';
 import { until } from '../support/until.ts';
 
 const cluster = clusterOf({ tls: { peer: {}, client: { clientCertAuth: true } } });

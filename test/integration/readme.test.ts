@@ -8,8 +8,8 @@ import { copyFileSync, mkdtempSync, readdirSync, rmSync, symlinkSync, utimesSync
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { repositoryRoot } from '../support/peers.ts';
-import { readmeBlocks } from '../support/readme.ts';
+import { repositoryRoot } from '../support/processes/peers.ts';
+import { readmeBlocks } from '../support/text/readme.ts';
 
 const lockFile = 'package-lock.json';
 const alone = ['--user', '--map-root-user', '--net', '--pid', '--fork', '--kill-child'] as const;

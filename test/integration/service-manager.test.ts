@@ -5,9 +5,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { freePorts } from '../support/ports.ts';
-import { RunningCommand } from '../support/running-command.ts';
-import { runServer } from '../support/server-command.ts';
+import { freePorts } from '../support/network/ports.ts';
+import { RunningCommand } from '../support/processes/running-command.ts';
+import { runServer } from '../support/processes/server-command.ts';
 
 /** Prints the sender's process id, as the kernel knows it, and the text of each datagram. */
 const listener = `

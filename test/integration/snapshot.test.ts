@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { EtcdClient } from '../support/etcd-client.ts';
-import { MemberProcess } from '../support/member-process.ts';
-import { missingPeers } from '../support/peers.ts';
-import { freePort } from '../support/ports.ts';
-import { withCluster } from '../support/process-cluster.ts';
-import { tableRows } from '../support/table.ts';
+import { freePort } from '../support/network/ports.ts';
+import { MemberProcess } from '../support/processes/member-process.ts';
+import { missingPeers } from '../support/processes/peers.ts';
+import { withCluster } from '../support/processes/process-cluster.ts';
+import { tableRows } from '../support/text/table.ts';
 
 const skip = missingPeers('etcdctl', 'etcdutl', 'etcd');
 

@@ -7,9 +7,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
-import { missingPeers, peerProgram } from '../support/peers.ts';
-import type { RunningCommand } from '../support/running-command.ts';
-import { readyWords, runServer } from '../support/server-command.ts';
+import { missingPeers, peerProgram } from '../support/processes/peers.ts';
+import type { RunningCommand } from '../support/processes/running-command.ts';
+import { readyWords, runServer } from '../support/processes/server-command.ts';
 import { until } from '../support/until.ts';
 
 const skip = missingPeers('etcdctl', 'etcd');

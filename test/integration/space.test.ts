@@ -9,9 +9,9 @@ import {
   encodeAlarmRequest,
 } from '../../src/etcd/proto/generated/etcdserverpb.ts';
 import type { EtcdClient } from '../support/etcd-client.ts';
-import type { MemberProcess } from '../support/member-process.ts';
-import { missingPeers } from '../support/peers.ts';
-import { type ProcessCluster, withCluster } from '../support/process-cluster.ts';
+import type { MemberProcess } from '../support/processes/member-process.ts';
+import { missingPeers } from '../support/processes/peers.ts';
+import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';
 
 const skip = missingPeers('etcd', 'etcdctl');
 const noSpace = /etcdserver: mvcc: database space exceeded/;

@@ -15,10 +15,10 @@ import { type BboltSource, planBbolt, streamBbolt } from '../../src/etcd/snap/bb
 import { hashBuckets } from '../../src/etcd/snap/bucket-hash.ts';
 import { withTrailer, writePieces } from '../../src/etcd/snap/snapshot-file.ts';
 import { type OpenedWal, Wal } from '../../src/etcd/wal/wal.ts';
-import { keyBucket, makeEtcdDataDir, memberId } from '../support/etcd-data-dir.ts';
-import { MemberProcess } from '../support/member-process.ts';
-import { missingPeers, peerProgram } from '../support/peers.ts';
-import { freePort } from '../support/ports.ts';
+import { freePort } from '../support/network/ports.ts';
+import { MemberProcess } from '../support/processes/member-process.ts';
+import { missingPeers, peerProgram } from '../support/processes/peers.ts';
+import { keyBucket, makeEtcdDataDir, memberId } from '../support/storage/etcd-data-dir.ts';
 
 const skip = missingPeers('etcd', 'etcdctl', 'etcdutl');
 

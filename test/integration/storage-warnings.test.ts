@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import type { ObserveResponse } from '../../src/etcd/proto/generated/etcdtspb.ts';
 import { MemberClient } from '../../src/operator/member-client/member-client.ts';
-import { withCluster } from '../support/process-cluster.ts';
+import { withCluster } from '../support/processes/process-cluster.ts';
 
 /** A tmpfs that everybody may write to, on Linux. */
 const memoryDir = '/dev/shm';

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { connect } from 'node:net';
 import { test } from 'node:test';
-import { freePort } from '../support/ports.ts';
-import { withCluster } from '../support/process-cluster.ts';
+import { freePort } from '../support/network/ports.ts';
+import { withCluster } from '../support/processes/process-cluster.ts';
 
 const host = 'Host: a\r\n';
 const json = `${host}Content-Type: application/json\r\n`;

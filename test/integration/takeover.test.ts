@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { DbWorld, fill } from '../support/db-world.ts';
-import { MemberProcess, type ServerKind } from '../support/member-process.ts';
-import { missingPeers } from '../support/peers.ts';
-import { withCluster } from '../support/process-cluster.ts';
+import { MemberProcess, type ServerKind } from '../support/processes/member-process.ts';
+import { missingPeers } from '../support/processes/peers.ts';
+import { withCluster } from '../support/processes/process-cluster.ts';
+import { DbWorld, fill } from '../support/storage/db-world.ts';
 import { until } from '../support/until.ts';
 
 /** The same member on the same data and ports, with another program. */

@@ -11,9 +11,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { connect, type TLSSocket } from 'node:tls';
-import { CertificateAuthority, type CertificateFiles } from '../support/certificates.ts';
-import { missingPeers } from '../support/peers.ts';
-import { etcdctlTls, type ProcessCluster, withCluster } from '../support/process-cluster.ts';
+import { CertificateAuthority, type CertificateFiles } from '../support/network/certificates.ts';
+import { missingPeers } from '../support/processes/peers.ts';
+import {
+  etcdctlTls,
+  type ProcessCluster,
+  withCluster,
+} from '../support/processes/process-cluster.ts';
 import { until } from '../support/until.ts';
 
 const skip = missingPeers('etcdctl', 'etcd');

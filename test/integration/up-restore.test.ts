@@ -3,7 +3,12 @@ import assert from 'node:assert/strict';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { listed, patience } from '../backup/backup-world.ts';
+import type { ServerKind } from '../support/processes/member-process.ts';
+import { missingPeers } from '../support/processes/peers.ts';
+import { UpCluster } from '../support/processes/up-cluster.ts';
+import { DbWorld, fill } from '../support/storage/db-world.ts';
+import { until } from '../support/until.ts';
+import { listed, patience } from './backup/backup-world.ts';
 import {
   backupCommand,
   bucket,
@@ -11,12 +16,7 @@ import {
   missingS3,
   S3Server,
   s3Variables,
-} from '../backup/s3-world.ts';
-import { DbWorld, fill } from '../support/db-world.ts';
-import type { ServerKind } from '../support/member-process.ts';
-import { missingPeers } from '../support/peers.ts';
-import { until } from '../support/until.ts';
-import { UpCluster } from '../support/up-cluster.ts';
+} from './backup/s3-world.ts';
 
 const skip =
   process.env['SERVER'] === 'etcd' ? 'a program of etcd-ts only' : missingPeers('etcd', 'etcdctl');

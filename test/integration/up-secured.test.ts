@@ -6,12 +6,13 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
 import { seededRandom } from '../../src/base/random.ts';
-import { Ledger } from '../crash/ledger.ts';
-import { Load } from '../crash/load.ts';
-import { missingPeers, peerProgram, repositoryRoot } from '../support/peers.ts';
-import { SecuredClient } from '../support/secured-client.ts';
+import { Ledger } from '../faults/crash/ledger.ts';
+import { Load } from '../faults/crash/load.ts';
+import { SecuredClient } from '../support/network/secured-client.ts';
+import { missingPeers, peerProgram, repositoryRoot } from '../support/processes/peers.ts';
+import { UpCluster } from '../support/processes/up-cluster.ts';
+import { testSeed } from '../support/seed.ts';
 import { patienceMs, until } from '../support/until.ts';
-import { UpCluster } from '../support/up-cluster.ts';
 
 const skip =
   process.env['SERVER'] === 'etcd' ? 'a program of etcd-ts only' : missingPeers('etcdctl');
@@ -121,7 +122,7 @@ test('in the folder of a secured cluster ctl and status need no flags', limit, a
 });
 
 test('TLS and users go on and off under load, and no write is lost', limit, async (t) => {
-  const seed = Number(process.env['SEED'] ?? Math.floor(Math.random() * 2 ** 32));
+  const seed = testSeed();
   t.diagnostic(`SEED=${seed}`);
   await withUp({ size: 3 }, async (up) => {
     const ledger = new Ledger('w/');

@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { repositoryRoot } from '../support/peers.ts';
+import { repositoryRoot } from '../support/processes/peers.ts';
 
 test('certificates that this machine cannot have are refused, and nothing is served in plain', (t) => {
   const cwd = mkdtempSync(join(tmpdir(), 'up-tls-'));

@@ -9,8 +9,8 @@ import { type TestContext, test } from 'node:test';
 import { identityOf, isRunning, type ProcessIdentity } from '../../src/base/process-identity.ts';
 import { maybeLock } from '../../src/operator/local/directory-lock.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
-import { repositoryRoot } from '../support/peers.ts';
-import { freePorts } from '../support/ports.ts';
+import { freePorts } from '../support/network/ports.ts';
+import { repositoryRoot } from '../support/processes/peers.ts';
 import { patienceMs, until } from '../support/until.ts';
 
 const skip = process.env['SERVER'] === 'etcd' ? 'a program of etcd-ts only' : false;

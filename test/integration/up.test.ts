@@ -4,10 +4,10 @@ import { spawn } from 'node:child_process';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { test } from 'node:test';
-import { changeStoredBytes } from '../support/damage.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
+import { UpCluster } from '../support/processes/up-cluster.ts';
+import { changeStoredBytes } from '../support/storage/damage.ts';
 import { until } from '../support/until.ts';
-import { UpCluster } from '../support/up-cluster.ts';
 
 const skip = process.env['SERVER'] === 'etcd' ? 'a program of etcd-ts only' : false;
 

@@ -2,14 +2,15 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { seededRandom } from '../../src/base/random.ts';
-import { Ledger } from '../crash/ledger.ts';
-import { Load } from '../crash/load.ts';
+import { Ledger } from '../faults/crash/ledger.ts';
+import { Load } from '../faults/crash/load.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
-import { MemberProcess } from '../support/member-process.ts';
-import { type ProcessCluster, withCluster } from '../support/process-cluster.ts';
-import { missingRelease } from '../support/released.ts';
+import { MemberProcess } from '../support/processes/member-process.ts';
+import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';
+import { missingRelease } from '../support/processes/released.ts';
+import { UpCluster } from '../support/processes/up-cluster.ts';
+import { testSeed } from '../support/seed.ts';
 import { until } from '../support/until.ts';
-import { UpCluster } from '../support/up-cluster.ts';
 
 const skip = process.env['SERVER'] === 'etcd' ? 'a program of etcd-ts only' : missingRelease();
 
@@ -22,7 +23,7 @@ async function upgrade(cluster: ProcessCluster, index: number): Promise<MemberPr
 }
 
 test('three released members are rolled to this version under load', { skip }, async (t) => {
-  const seed = Number(process.env['SEED'] ?? Math.floor(Math.random() * 2 ** 32));
+  const seed = testSeed();
   t.diagnostic(`SEED=${seed}`);
   const random = seededRandom(seed);
   // So that the log is cut and a member that was away may need a snapshot.

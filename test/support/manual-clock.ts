@@ -1,4 +1,5 @@
 import type { Clock } from '../../src/base/clock.ts';
+import { yieldToLoop } from '../../src/base/end-of-turn.ts';
 
 type Timer = { dueMs: number; readonly everyMs: number | undefined; readonly run: () => void };
 
@@ -65,8 +66,6 @@ export class ManualClock implements Clock {
 /** Lets promises and immediates that are due run; `rounds` bounds how long a chain of them is. */
 export async function turns(rounds = 20): Promise<void> {
   for (let i = 0; i < rounds; i += 1) {
-    await new Promise((resolve) => {
-      setImmediate(resolve);
-    });
+    await yieldToLoop();
   }
 }

@@ -3,7 +3,7 @@ import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
-import { missingPeers, peerProgram } from '../../../test/support/peers.ts';
+import { missingPeers, peerProgram } from '../../../test/support/processes/peers.ts';
 import { systemClock } from '../../base/clock.ts';
 import { silentLog } from '../../base/log.ts';
 import { EtcdError } from '../errors.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { MemoryBackend } from '../../../test/support/memory-backend.ts';
-import { requestEntry, StateMachine } from '../../../test/support/state-machine.ts';
+import { requestEntry, StateMachine } from '../../../test/support/member/state-machine.ts';
+import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
 import { emptyBytes, utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import {
   AlarmRequest_AlarmAction as Action,

@@ -13,8 +13,9 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { after, test } from 'node:test';
-import { backendContract } from '../../../test/support/backend-contract.ts';
 import { rounds } from '../../../test/support/rounds.ts';
+import { testSeed } from '../../../test/support/seed.ts';
+import { backendContract } from '../../../test/support/storage/backend-contract.ts';
 import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import { silentLog } from '../../base/log.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
@@ -165,7 +166,7 @@ function cutPower(dir: string, durable: Durable, random: Random): string {
 }
 
 test('a power cut at any step of a checkpoint comes back to a whole checkpoint', async () => {
-  const seed = Number(process.env['SEED'] ?? Math.floor(Math.random() * 2 ** 32));
+  const seed = testSeed();
   console.log(`power cut seed ${seed}`);
   const random = seededRandom(seed);
   const dir = newDir();
@@ -313,7 +314,7 @@ test('of one commit later changes of a key win, whichever part of it they are in
 });
 
 test('commits of keys and values of every length hold what was written, and nothing else', async () => {
-  const seed = Number(process.env['SEED'] ?? Math.floor(Math.random() * 2 ** 32));
+  const seed = testSeed();
   console.log(`commit seed ${seed}`);
   const random = seededRandom(seed);
   const backend = await openAt(newDir());

@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, truncateSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { MemoryDisk } from '../../../test/support/memory-disk.ts';
+import { MemoryDisk } from '../../../test/support/storage/memory-disk.ts';
 import { utf8Bytes } from '../../base/bytes.ts';
 import { silentLog } from '../../base/log.ts';
 import type { Disk } from '../io/disk.ts';

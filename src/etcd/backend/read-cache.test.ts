@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { testSeed } from '../../../test/support/seed.ts';
 import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import { seededRandom } from '../../base/random.ts';
 import { ChunkPool, hashKey } from './pending-writes.ts';
@@ -24,7 +25,7 @@ function bytesOf(cache: ReadCache): number {
 }
 
 void test('whatever it still has of a key is what was committed last, within its bytes', () => {
-  const seed = Number(process.env['SEED'] ?? Math.floor(Math.random() * 2 ** 32));
+  const seed = testSeed();
   console.log(`read cache seed ${seed}`);
   const random = seededRandom(seed);
   const pool = new ChunkPool(8);

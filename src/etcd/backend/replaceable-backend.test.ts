@@ -11,9 +11,11 @@ import {
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { after, test } from 'node:test';
-import { backendContract } from '../../../test/support/backend-contract.ts';
+import { testSeed } from '../../../test/support/seed.ts';
+import { backendContract } from '../../../test/support/storage/backend-contract.ts';
 import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import { systemClock } from '../../base/clock.ts';
+import { yieldToLoop } from '../../base/end-of-turn.ts';
 import { silentLog } from '../../base/log.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
 import type { Disk } from '../io/disk.ts';
@@ -50,7 +52,7 @@ function openAt(root: string, opening: Opening = {}): Promise<ReplaceableBackend
     disk,
     log: silentLog,
     open,
-    yieldToLoop: opening.yieldToLoop ?? (() => new Promise((resolve) => setImmediate(resolve))),
+    yieldToLoop: opening.yieldToLoop ?? yieldToLoop,
     ...(opening.journalBytesMax === undefined ? {} : { journalBytesMax: opening.journalBytesMax }),
   });
 }
@@ -161,7 +163,7 @@ for (const [name, wrap] of [
       wrap,
       yieldToLoop: async () => {
         scribbler.scribble(random.below(40));
-        await new Promise((resolve) => setImmediate(resolve));
+        await yieldToLoop();
       },
     });
     const scribbler = new Scribbler(backend, random);
@@ -172,7 +174,7 @@ for (const [name, wrap] of [
     const defragmented = backend.defragment().finally(() => (isRunning = false));
     while (isRunning) {
       scribbler.scribble(3);
-      await new Promise((resolve) => setImmediate(resolve));
+      await yieldToLoop();
     }
     await defragmented;
     const expected = contents(backend);
@@ -360,7 +362,7 @@ async function contentsAt(dir: string): Promise<string> {
 type Cut = { root: string; promised: number; at: string };
 
 test('a kill or a power cut at any step comes back not older than the last checkpoint', async () => {
-  const seed = Number(process.env['SEED'] ?? Math.floor(Math.random() * 2 ** 32));
+  const seed = testSeed();
   console.log(`defragmentation cut seed ${seed}`);
   const random = seededRandom(seed);
   const root = newRoot();

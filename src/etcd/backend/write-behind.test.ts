@@ -2,9 +2,10 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { after, test } from 'node:test';
-import { backendContract } from '../../../test/support/backend-contract.ts';
 import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
-import { MemoryBackend } from '../../../test/support/memory-backend.ts';
+import { testSeed } from '../../../test/support/seed.ts';
+import { backendContract } from '../../../test/support/storage/backend-contract.ts';
+import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
 import { utf8Bytes as b, utf8Text } from '../../base/bytes.ts';
 import { silentLog } from '../../base/log.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
@@ -210,7 +211,7 @@ void test('draining commits at once and waits for it', async () => {
  * some earlier transaction left, never less than the last finished commit.
  */
 void test('it equals a store without layers at every step, and a crash leaves a prefix', async () => {
-  const seed = Number(process.env['SEED'] ?? Math.floor(Math.random() * 2 ** 32));
+  const seed = testSeed();
   console.log(`write-behind seed ${seed}`);
   const random = seededRandom(seed);
   const { below, clock, backend } = setUp();

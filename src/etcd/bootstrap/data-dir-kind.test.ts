@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { MemoryDisk } from '../../../test/support/memory-disk.ts';
+import { MemoryDisk } from '../../../test/support/storage/memory-disk.ts';
 import { type Log, silentLog } from '../../base/log.ts';
 import { checkDataDirKind, StartRefusal } from './data-dir-kind.ts';
 

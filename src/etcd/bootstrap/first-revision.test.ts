@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { MemoryBackend } from '../../../test/support/memory-backend.ts';
+import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
 import { noteFirstRevision, readFirstRevision } from './first-revision.ts';
 
 test('the first revision is that of the store before its first leader, for good', async () => {

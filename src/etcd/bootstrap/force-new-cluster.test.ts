@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { CrashingDisk } from '../../../test/support/crashing-disk.ts';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
-import { MemoryDisk } from '../../../test/support/memory-disk.ts';
-import { noConfState } from '../../../test/support/raft-member.ts';
+import { noConfState } from '../../../test/support/raft/raft-member.ts';
+import { CrashingDisk } from '../../../test/support/storage/crashing-disk.ts';
+import { MemoryDisk } from '../../../test/support/storage/memory-disk.ts';
 import { silentLog } from '../../base/log.ts';
 import { seededRandom } from '../../base/random.ts';
 import type { Config } from '../config/config.ts';

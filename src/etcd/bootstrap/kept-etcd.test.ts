@@ -3,9 +3,9 @@ import { cpSync, mkdtempSync, renameSync, rmSync, utimesSync, writeFileSync } fr
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { makeEtcdDataDir, memberId } from '../../../test/support/etcd-data-dir.ts';
-import { loggingDisk } from '../../../test/support/logging-disk.ts';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
+import { makeEtcdDataDir, memberId } from '../../../test/support/storage/etcd-data-dir.ts';
+import { loggingDisk } from '../../../test/support/storage/logging-disk.ts';
 import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import { silentLog } from '../../base/log.ts';
 import { withStoppedMember } from '../db/stopped-member.ts';

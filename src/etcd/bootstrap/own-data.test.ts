@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { startPeerMember } from '../../../test/support/peer-member.ts';
-import { freePort } from '../../../test/support/ports.ts';
+import { startPeerMember } from '../../../test/support/network/peer-member.ts';
+import { freePort } from '../../../test/support/network/ports.ts';
 import { patienceMs } from '../../../test/support/until.ts';
 import type { Member } from '../membership/member.ts';
 import { plainPeers } from '../peer/peer-dialer.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { message } from '../../../test/support/peer-member.ts';
+import { message } from '../../../test/support/network/peer-member.ts';
 import type { Member } from '../membership/member.ts';
 import { MessageType } from '../proto/generated/raftpb.ts';
 import { PeerVerdicts } from './peer-verdicts.ts';

@@ -4,10 +4,10 @@ import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSy
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { CrashError, CrashingDisk } from '../../../test/support/crashing-disk.ts';
-import { type EtcdDataDir, makeEtcdDataDir } from '../../../test/support/etcd-data-dir.ts';
-import { loggingDisk } from '../../../test/support/logging-disk.ts';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
+import { CrashError, CrashingDisk } from '../../../test/support/storage/crashing-disk.ts';
+import { type EtcdDataDir, makeEtcdDataDir } from '../../../test/support/storage/etcd-data-dir.ts';
+import { loggingDisk } from '../../../test/support/storage/logging-disk.ts';
 import { utf8Text } from '../../base/bytes.ts';
 import { silentLog } from '../../base/log.ts';
 import { seededRandom } from '../../base/random.ts';

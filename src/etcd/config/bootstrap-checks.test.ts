@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { configOf } from '../../../test/support/parsed-command.ts';
+import { configOf } from '../../../test/support/member/parsed-command.ts';
 import { newClusterProblem } from './bootstrap-checks.ts';
 
 const own = 'http://127.0.0.1:29980';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { configOf, refusalOf, warningsOf } from '../../../test/support/parsed-command.ts';
+import { configOf, refusalOf, warningsOf } from '../../../test/support/member/parsed-command.ts';
 
 const chosen = (names: string): readonly string[] =>
   configOf([`--cipher-suites=${names}`]).security.clients.cipherSuites;

@@ -1,6 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { configOf, parse, refusalOf, warningsOf } from '../../../test/support/parsed-command.ts';
+import {
+  configOf,
+  parse,
+  refusalOf,
+  warningsOf,
+} from '../../../test/support/member/parsed-command.ts';
 
 test('a configuration file counts alone: flags and variables beside it change nothing', () => {
   const file =

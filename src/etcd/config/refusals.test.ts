@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { refusalOf } from '../../../test/support/parsed-command.ts';
+import { refusalOf } from '../../../test/support/member/parsed-command.ts';
 
 // Every message below is what etcd 3.7.3 says, unless the row's setting does not exist in this
 // server.

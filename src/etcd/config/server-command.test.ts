@@ -1,6 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { configOf, parse, refusalOf, warningsOf } from '../../../test/support/parsed-command.ts';
+import {
+  configOf,
+  parse,
+  refusalOf,
+  warningsOf,
+} from '../../../test/support/member/parsed-command.ts';
 import { cipherSuites } from './cipher-suites.ts';
 import { peerDialTimeoutMs, requestTimeoutMs } from './config.ts';
 import { readGates } from './feature-gates.ts';

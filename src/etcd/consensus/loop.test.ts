@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { LoopCluster } from '../../../test/support/loop-cluster.ts';
 import { turns } from '../../../test/support/manual-clock.ts';
+import { LoopCluster } from '../../../test/support/raft/loop-cluster.ts';
 import { utf8Bytes } from '../../base/bytes.ts';
 import { limits } from '../config/limits.ts';
 import type { InternalRaftRequestInit } from '../proto/generated/etcdserverpb.ts';

@@ -20,7 +20,7 @@ import { isFromLeader } from './from-leader.ts';
 import { HeldProposals } from './held-proposals.ts';
 import type { LoopParts } from './loop-parts.ts';
 import type { Proposal } from './proposals.ts';
-import { ReadIndex } from './read-index.ts';
+import { ReadIndex } from './read-barrier.ts';
 import { encodeDecoded, encodeEntry } from './request-entry.ts';
 import { areTooMany } from './too-many-requests.ts';
 

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { foundingLog, type KeptLog, LoopCluster } from '../../../test/support/loop-cluster.ts';
-import { MemoryDisk } from '../../../test/support/memory-disk.ts';
+import { foundingLog, type KeptLog, LoopCluster } from '../../../test/support/raft/loop-cluster.ts';
 import { rounds } from '../../../test/support/rounds.ts';
+import { MemoryDisk } from '../../../test/support/storage/memory-disk.ts';
 import { utf8Bytes } from '../../base/bytes.ts';
 import { silentLog } from '../../base/log.ts';
 import { seededRandom } from '../../base/random.ts';

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import type { Clock } from '../../base/clock.ts';
+import { yieldToLoop } from '../../base/end-of-turn.ts';
 import { silentLog } from '../../base/log.ts';
 import { seededRandom } from '../../base/random.ts';
 import { type Message, MessageType } from '../proto/generated/raftpb.ts';
@@ -119,7 +120,7 @@ class LonelyMember {
 
 /** Everything that follows from what happened, in this turn of the event loop and the next ones. */
 async function settled(): Promise<void> {
-  for (let i = 0; i < 4; i += 1) await new Promise((resolve) => setImmediate(resolve));
+  for (let i = 0; i < 4; i += 1) await yieldToLoop();
 }
 
 test('a leader that ticks in time is believed without asking anybody', async () => {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { turns } from '../../../test/support/manual-clock.ts';
-import { noConfState } from '../../../test/support/raft-member.ts';
+import { noConfState } from '../../../test/support/raft/raft-member.ts';
 import { emptyBytes } from '../../base/bytes.ts';
 import { silentLog } from '../../base/log.ts';
 import type { PeerTransport, SnapshotDatabase } from '../peer/transport.ts';

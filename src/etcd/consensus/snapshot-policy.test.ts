@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
-import { noConfState } from '../../../test/support/raft-member.ts';
+import { noConfState } from '../../../test/support/raft/raft-member.ts';
 import { silentLog } from '../../base/log.ts';
 import { limits } from '../config/limits.ts';
 import { SnapshotPolicy } from './snapshot-policy.ts';

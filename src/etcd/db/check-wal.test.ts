@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { MemoryDisk } from '../../../test/support/memory-disk.ts';
+import { testSeed } from '../../../test/support/seed.ts';
+import { MemoryDisk } from '../../../test/support/storage/memory-disk.ts';
 import { seededRandom } from '../../base/random.ts';
 import type { Entry } from '../proto/generated/raftpb.ts';
 import { Wal } from '../wal/wal.ts';
@@ -51,7 +52,7 @@ test('a whole log has its entries, its marker and nothing to say', async () => {
 });
 
 test('any changed byte of a record is named with its segment, and the rest is still read', async () => {
-  const seed = Number(process.env['SEED'] ?? Math.floor(Math.random() * 2 ** 32));
+  const seed = testSeed();
   console.log(`check wal seed ${seed}`);
   const random = seededRandom(seed);
   for (let round = 0; round < 20; round++) {

@@ -4,7 +4,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { rounds } from '../../../test/support/rounds.ts';
-import { makeSampleState, openState, pagesWithHeader } from '../../../test/support/sample-state.ts';
+import { testSeed } from '../../../test/support/seed.ts';
+import {
+  makeSampleState,
+  openState,
+  pagesWithHeader,
+} from '../../../test/support/storage/sample-state.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
 import type { Bucket, Entry, ReadTxn, WriteTxn } from '../backend/backend.ts';
 import { pageBytes } from '../backend/prepare-file.ts';
@@ -13,7 +18,7 @@ import { type CheckReport, checkDir } from './check.ts';
 import { LmdbFile } from './lmdb-file.ts';
 import { childAt, isLeaf, nodeAt } from './lmdb-page.ts';
 
-const seed = Number(process.env['SEED'] ?? Math.floor(Math.random() * 2 ** 32));
+const seed = testSeed();
 const root = mkdtempSync(join(tmpdir(), 'db-check-'));
 const sample = join(root, 'sample');
 

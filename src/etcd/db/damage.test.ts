@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
-import { randomInt } from 'node:crypto';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { gunzipSync } from 'node:zlib';
 import { rounds } from '../../../test/support/rounds.ts';
+import { testSeed } from '../../../test/support/seed.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
 import { runDb } from './db.ts';
 
@@ -30,7 +30,7 @@ async function db(...argv: string[]): Promise<{ code: number; err: string }> {
 }
 
 function freshRandom(t: TestContext): Random {
-  const seed = Number(process.env['SEED'] ?? randomInt(2 ** 31));
+  const seed = testSeed();
   t.diagnostic(`seed ${seed}`);
   return seededRandom(seed);
 }

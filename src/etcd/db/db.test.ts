@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
-import { makeEtcdDataDir } from '../../../test/support/etcd-data-dir.ts';
+import { makeEtcdDataDir } from '../../../test/support/storage/etcd-data-dir.ts';
 import { humanBytes } from '../../base/human-bytes.ts';
 import { formatTable } from '../../base/table.ts';
 import { runDb } from './db.ts';

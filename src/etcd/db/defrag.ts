@@ -4,7 +4,7 @@ import { silentLog } from '../../base/log.ts';
 import { SimpleTokens } from '../auth/simple-token.ts';
 import { DataDir } from '../bootstrap/data-dir.ts';
 import { nodeDisk } from '../io/node-disk.ts';
-import { LiveState } from '../live-state.ts';
+import { LiveState } from '../state/live-state.ts';
 import { type DbCommand, DbRefusal, operand } from './command.ts';
 import { placeOf } from './database.ts';
 import { lockMember } from './stopped-member.ts';

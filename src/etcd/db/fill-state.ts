@@ -1,4 +1,5 @@
 import { utf8Bytes } from '../../base/bytes.ts';
+import { yieldToLoop } from '../../base/end-of-turn.ts';
 import type { Log } from '../../base/log.ts';
 import { type Applied, writeApplied } from '../apply/applied-index.ts';
 import { loadState } from '../apply/state.ts';
@@ -9,7 +10,6 @@ import { LmdbBackend } from '../backend/lmdb-backend.ts';
 import { limits } from '../config/limits.ts';
 import type { Disk } from '../io/disk.ts';
 import { unsyncedDisk } from '../io/unsynced-disk.ts';
-import { yieldToLoop } from '../live-state.ts';
 import { confStateJson } from '../membership/member-json.ts';
 import { confStateKey } from '../membership/membership.ts';
 import type { ConfState } from '../proto/generated/raftpb.ts';

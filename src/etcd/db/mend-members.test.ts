@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { makeEtcdDataDir, memberId } from '../../../test/support/etcd-data-dir.ts';
+import { makeEtcdDataDir, memberId } from '../../../test/support/storage/etcd-data-dir.ts';
 import { silentLog } from '../../base/log.ts';
 import { LmdbBackend } from '../backend/lmdb-backend.ts';
 import { nodeDisk } from '../io/node-disk.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { CrashingDisk } from '../../../test/support/crashing-disk.ts';
-import { MemoryDisk } from '../../../test/support/memory-disk.ts';
+import { CrashingDisk } from '../../../test/support/storage/crashing-disk.ts';
+import { MemoryDisk } from '../../../test/support/storage/memory-disk.ts';
 import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import { seededRandom } from '../../base/random.ts';
 import { DataDir } from '../bootstrap/data-dir.ts';

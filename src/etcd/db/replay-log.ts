@@ -1,3 +1,4 @@
+import { yieldToLoop } from '../../base/end-of-turn.ts';
 import type { Applied } from '../apply/applied-index.ts';
 import { Applier } from '../apply/applier.ts';
 import { loadState, type State } from '../apply/state.ts';
@@ -5,7 +6,6 @@ import { SimpleTokens } from '../auth/simple-token.ts';
 import type { Backend } from '../backend/backend.ts';
 import { limits } from '../config/limits.ts';
 import type { Disk } from '../io/disk.ts';
-import { yieldToLoop } from '../live-state.ts';
 import { decodeMetadata } from '../proto/generated/etcdserverpb.ts';
 import type { Entry } from '../proto/generated/raftpb.ts';
 import { Wal } from '../wal/wal.ts';

@@ -15,7 +15,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { rounds } from '../../../test/support/rounds.ts';
-import { makeSampleState, openState, pagesWithHeader } from '../../../test/support/sample-state.ts';
+import { testSeed } from '../../../test/support/seed.ts';
+import {
+  makeSampleState,
+  openState,
+  pagesWithHeader,
+} from '../../../test/support/storage/sample-state.ts';
 import { seededRandom } from '../../base/random.ts';
 import { exportBuckets } from '../apply/state-transfer.ts';
 import { pageBytes } from '../backend/prepare-file.ts';
@@ -26,7 +31,7 @@ import { LmdbFile } from './lmdb-file.ts';
 import { childAt, isLeaf, keyCountOf, nodeAt } from './lmdb-page.ts';
 import { LmdbReads } from './lmdb-reads.ts';
 
-const seed = Number(process.env['SEED'] ?? Math.floor(Math.random() * 2 ** 32));
+const seed = testSeed();
 const root = mkdtempSync(join(tmpdir(), 'db-surgery-'));
 const sample = join(root, 'sample');
 

@@ -1,5 +1,6 @@
 import { lstat, mkdir, open, readdir, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { yieldToLoop } from '../../base/end-of-turn.ts';
 import { silentLog } from '../../base/log.ts';
 import { type Bucket, buckets } from '../backend/backend.ts';
 import { writeCheckpoint } from '../backend/checkpoint-file.ts';
@@ -9,7 +10,6 @@ import { stagingName } from '../bootstrap/data-dir.ts';
 import { copyFile } from '../io/copy-file.ts';
 import { copyFolder, syncFolder } from '../io/copy-folder.ts';
 import { nodeDisk } from '../io/node-disk.ts';
-import { yieldToLoop } from '../live-state.ts';
 import { checkDir, checkResult } from './check.ts';
 import {
   type DbCall,

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { MemoryBackend } from '../../../test/support/memory-backend.ts';
+import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
 import { seededRandom } from '../../base/random.ts';
 import type { WriteTxn } from '../backend/backend.ts';
 import { ExpiryHeap } from './expiry-heap.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { MemoryBackend } from '../../../test/support/memory-backend.ts';
-import { confChangeEntry, StateMachine } from '../../../test/support/state-machine.ts';
+import { confChangeEntry, StateMachine } from '../../../test/support/member/state-machine.ts';
+import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
 import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import { ConfChangeType } from '../proto/generated/raftpb.ts';
 import { memberJson, promotionJson } from './member-json.ts';

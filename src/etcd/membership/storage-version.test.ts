@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { MemoryBackend } from '../../../test/support/memory-backend.ts';
+import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
 import { utf8Bytes } from '../../base/bytes.ts';
 import { versionText } from './etcd-version.ts';
 import { isStorageBehind, moveStorageVersion, readStorageVersion } from './storage-version.ts';

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { MemoryBackend } from '../../../test/support/memory-backend.ts';
+import { StateMachine } from '../../../test/support/member/state-machine.ts';
 import { rounds } from '../../../test/support/rounds.ts';
-import { StateMachine } from '../../../test/support/state-machine.ts';
+import { testSeed } from '../../../test/support/seed.ts';
+import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
 import { utf8Bytes } from '../../base/bytes.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
 import { decodeRangeRequest, encodeRangeRequest } from '../proto/generated/etcdserverpb.ts';
@@ -100,7 +101,7 @@ async function change(machine: StateMachine, random: Random): Promise<void> {
 
 void test('lists from the cache equal lists from the store, whatever changes between them', async () => {
   for (let round = 0; round < rounds(4); round++) {
-    const seed = Number(process.env['SEED'] ?? Date.now() % 1e6) + round;
+    const seed = testSeed() + round;
     const random = seededRandom(seed);
     const bounds = { ...tiny, bytesMax: round % 2 === 0 ? tiny.bytesMax : 1e6 };
     const machine = newMachine(bounds);
@@ -124,7 +125,7 @@ void test('lists from the cache equal lists from the store, whatever changes bet
 });
 
 void test('lists in pieces equal lists of their moment, whatever changes while they are read', async () => {
-  const seed = Number(process.env['SEED'] ?? Date.now() % 1e6);
+  const seed = testSeed();
   const random = seededRandom(seed);
   const bounds = { ...tiny, bytesMax: 500_000 };
   const machine = newMachine(bounds);

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { testSeed } from '../../../test/support/seed.ts';
 import { seededRandom } from '../../base/random.ts';
 import { decodeLiveKey, decodeTrees, IndexUpdate, type Tree } from './index-record.ts';
 
@@ -13,7 +14,7 @@ function grown(trees: readonly Tree[], main: number, sub: number): readonly Tree
 }
 
 void test('a thousand versions of several keys give the trees of the definition', () => {
-  const seed = Number(process.env['SEED'] ?? Math.floor(Math.random() * 2 ** 32));
+  const seed = testSeed();
   console.log(`index record seed ${seed}`);
   const random = seededRandom(seed);
   const update = new IndexUpdate();

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { testSeed } from '../../../test/support/seed.ts';
 import { seededRandom } from '../../base/random.ts';
 import { readLeaseId, writeLeaseId, writeLeaseVarint } from './lease-bytes.ts';
 
@@ -13,7 +14,7 @@ function varintOf(lease: bigint): number[] {
 }
 
 void test('leases in any order are read and written as if none were remembered', () => {
-  const seed = Number(process.env['SEED'] ?? Math.floor(Math.random() * 2 ** 32));
+  const seed = testSeed();
   console.log(`lease bytes seed ${seed}`);
   const random = seededRandom(seed);
   const edges = [0n, 1n, -1n, 127n, 128n, 2n ** 32n, 2n ** 63n - 1n, -(2n ** 63n)];

@@ -1,7 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { MemoryBackend } from '../../../test/support/memory-backend.ts';
-import { requestEntry, StateMachine, stateOptions } from '../../../test/support/state-machine.ts';
+import {
+  requestEntry,
+  StateMachine,
+  stateOptions,
+} from '../../../test/support/member/state-machine.ts';
+import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
 import { utf8Bytes } from '../../base/bytes.ts';
 import { type AppliedEntry, Applier } from '../apply/applier.ts';
 import { loadState } from '../apply/state.ts';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
-import { MemoryBackend } from '../../../test/support/memory-backend.ts';
-import { StateMachine } from '../../../test/support/state-machine.ts';
+import { StateMachine } from '../../../test/support/member/state-machine.ts';
+import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
 import { emptyBytes, utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import { seededRandom } from '../../base/random.ts';
 import type { ReadTxn } from '../backend/backend.ts';

@@ -5,10 +5,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
-import { MemberProcess } from '../../../test/support/member-process.ts';
-import { message, type PeerMember, startPeerMember } from '../../../test/support/peer-member.ts';
-import { missingPeers, peerProgram } from '../../../test/support/peers.ts';
-import { freePort } from '../../../test/support/ports.ts';
+import {
+  message,
+  type PeerMember,
+  startPeerMember,
+} from '../../../test/support/network/peer-member.ts';
+import { freePort } from '../../../test/support/network/ports.ts';
+import { MemberProcess } from '../../../test/support/processes/member-process.ts';
+import { missingPeers, peerProgram } from '../../../test/support/processes/peers.ts';
 import { until } from '../../../test/support/until.ts';
 import type { Member } from '../membership/member.ts';
 import { type Entry, type Message, MessageType } from '../proto/generated/raftpb.ts';

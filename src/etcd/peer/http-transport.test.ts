@@ -1,7 +1,11 @@
 import assert from 'node:assert/strict';
 import { createServer, type Socket } from 'node:net';
 import { type TestContext, test } from 'node:test';
-import { message, type PeerMember, startPeerMember } from '../../../test/support/peer-member.ts';
+import {
+  message,
+  type PeerMember,
+  startPeerMember,
+} from '../../../test/support/network/peer-member.ts';
 import { until } from '../../../test/support/until.ts';
 import { type Message, MessageType } from '../proto/generated/raftpb.ts';
 import type { PeerHandlers } from './transport.ts';

@@ -2,7 +2,11 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { request } from 'node:http';
 import { type TestContext, test } from 'node:test';
-import { message, type PeerMember, startPeerMember } from '../../../test/support/peer-member.ts';
+import {
+  message,
+  type PeerMember,
+  startPeerMember,
+} from '../../../test/support/network/peer-member.ts';
 import { EtcdError } from '../errors.ts';
 import type { Member } from '../membership/member.ts';
 import { decodeLeaseInternalResponse } from '../proto/generated/leasepb.ts';

@@ -1,5 +1,5 @@
 import type { Log } from '../../base/log.ts';
-import type { PeerHash } from '../consensus/corruption-checker.ts';
+import type { PeerHash } from '../leader/corruption-checker.ts';
 import type { Member } from '../membership/member.ts';
 import { formatId } from '../proto/ids.ts';
 import { hashKvOf } from './peer-client.ts';

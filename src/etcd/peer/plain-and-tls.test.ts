@@ -2,9 +2,13 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { CertificateAuthority } from '../../../test/support/certificates.ts';
-import { configOf } from '../../../test/support/parsed-command.ts';
-import { message, type PeerMember, startPeerMember } from '../../../test/support/peer-member.ts';
+import { configOf } from '../../../test/support/member/parsed-command.ts';
+import { CertificateAuthority } from '../../../test/support/network/certificates.ts';
+import {
+  message,
+  type PeerMember,
+  startPeerMember,
+} from '../../../test/support/network/peer-member.ts';
 import { until } from '../../../test/support/until.ts';
 import { silentLog } from '../../base/log.ts';
 import { MessageType } from '../proto/generated/raftpb.ts';

@@ -1,5 +1,6 @@
 import type { ClientRequest, IncomingMessage } from 'node:http';
 import type { Clock } from '../../base/clock.ts';
+import { yieldToLoop } from '../../base/end-of-turn.ts';
 import { limits } from '../config/limits.ts';
 import {
   decodeMessage,
@@ -139,7 +140,7 @@ async function writeBody(
       if (!post.write(chunk)) await drained(post);
       deadline.extend(limits.peerSnapshotStallMs);
       // A plain iterable never leaves the event loop alone; heartbeats must go out in between.
-      await new Promise((resolve) => setImmediate(resolve));
+      await yieldToLoop();
     }
     if (written !== database.sizeBytes) {
       throw new Error(`snapshot of ${written} bytes, ${database.sizeBytes} were announced`);

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import protobuf from 'protobufjs';
+import { testSeed } from '../../../test/support/seed.ts';
 import type { FieldDescriptor } from './descriptor.ts';
 import { enums, messages } from './generated/descriptors.ts';
 import { decodeInternalRaftRequest, decodeMetadata } from './generated/etcdserverpb.ts';
@@ -12,7 +13,7 @@ import { decodeRecord, encodeRecord } from './generated/walpb.ts';
 import { DecodeError } from './wire.ts';
 
 const here = import.meta.dirname;
-const seed = Number(process.env['SEED'] ?? Date.now() % 0x7fffffff);
+const seed = testSeed();
 const runs = { seed, numRuns: 60 };
 
 type Plain = Record<string, unknown>;

@@ -1,6 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { RaftSimulation, type SimulationOptions } from '../../../test/support/raft-simulation.ts';
+import {
+  RaftSimulation,
+  type SimulationOptions,
+} from '../../../test/support/raft/raft-simulation.ts';
 import { rounds } from '../../../test/support/rounds.ts';
 
 /*

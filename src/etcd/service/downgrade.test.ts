@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { FakeConsensus } from '../../../test/support/rpc-member.ts';
+import { FakeConsensus } from '../../../test/support/member/rpc-member.ts';
 import { silentLog } from '../../base/log.ts';
 import type { Downgrade } from '../membership/membership.ts';
 import {

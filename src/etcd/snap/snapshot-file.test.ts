@@ -13,7 +13,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'node:test';
-import { MemoryDisk } from '../../../test/support/memory-disk.ts';
+import { MemoryDisk } from '../../../test/support/storage/memory-disk.ts';
 import { nodeDisk } from '../io/node-disk.ts';
 import { checkTrailer, withTrailer, writePieces } from './snapshot-file.ts';
 

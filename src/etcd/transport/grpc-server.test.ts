@@ -10,7 +10,7 @@ import {
   type StatusObject,
   status,
 } from '@grpc/grpc-js';
-import { GrpcJsServer } from '../../../test/support/grpc-js-server.ts';
+import { GrpcJsServer } from '../../../test/support/network/grpc-js-server.ts';
 import { systemClock } from '../../base/clock.ts';
 import type { Log, LogFields } from '../../base/log.ts';
 import { silentLog } from '../../base/log.ts';

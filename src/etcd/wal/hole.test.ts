@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { MemoryDisk } from '../../../test/support/memory-disk.ts';
 import { rounds } from '../../../test/support/rounds.ts';
+import { MemoryDisk } from '../../../test/support/storage/memory-disk.ts';
 import { silentLog } from '../../base/log.ts';
 import { seededRandom } from '../../base/random.ts';
 import type { Entry } from '../proto/generated/raftpb.ts';

@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import type { MemoryDisk } from '../../../test/support/memory-disk.ts';
 import { rounds } from '../../../test/support/rounds.ts';
+import type { MemoryDisk } from '../../../test/support/storage/memory-disk.ts';
 import {
   assertKept,
   type History,
   newDisk,
   newHistory,
   writeHistory,
-} from '../../../test/support/wal-history.ts';
+} from '../../../test/support/storage/wal-history.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
 
 /** Two runs over one disk; the second one reads what the first one left. */

@@ -1,13 +1,14 @@
 import test from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { loggingDisk } from '../../../test/support/storage/logging-disk.ts';
+import { MemoryDisk } from '../../../test/support/storage/memory-disk.ts';
 import {
   argument,
   type Command,
   runScenario,
   scenarioFiles,
-} from '../../../test/support/datadriven.ts';
-import { loggingDisk } from '../../../test/support/logging-disk.ts';
-import { MemoryDisk } from '../../../test/support/memory-disk.ts';
+} from '../../../test/support/text/datadriven.ts';
+import { yieldToLoop } from '../../base/end-of-turn.ts';
 import { silentLog } from '../../base/log.ts';
 import { Wal } from './wal.ts';
 
@@ -75,7 +76,7 @@ for (const path of scenarioFiles(fileURLToPath(new URL('testdata', import.meta.u
     await runScenario(path, async (command) => {
       lines.length = 0;
       await run(command);
-      await new Promise((resolve) => setImmediate(resolve));
+      await yieldToLoop();
       return lines.join('\n') || 'nothing';
     });
   });

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import fc from 'fast-check';
-import { loggingDisk } from '../../../test/support/logging-disk.ts';
-import { MemoryDisk } from '../../../test/support/memory-disk.ts';
+import { loggingDisk } from '../../../test/support/storage/logging-disk.ts';
+import { MemoryDisk } from '../../../test/support/storage/memory-disk.ts';
 import { silentLog } from '../../base/log.ts';
 import { limits } from '../config/limits.ts';
 import type { Disk } from '../io/disk.ts';

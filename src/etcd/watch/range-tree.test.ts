@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { testSeed } from '../../../test/support/seed.ts';
 import { compareBytes } from '../../base/bytes.ts';
 import { seededRandom } from '../../base/random.ts';
 import { type KeyRange, RangeTree } from './range-tree.ts';
@@ -7,7 +8,7 @@ import { type KeyRange, RangeTree } from './range-tree.ts';
 type Item = { readonly range: KeyRange; readonly value: number };
 
 test('the tree finds exactly the ranges that a plain list finds', () => {
-  const seed = Number(process.env['SEED'] ?? Math.floor(Math.random() * 1e9));
+  const seed = testSeed();
   const random = seededRandom(seed);
   const tree = new RangeTree<number>();
   let list: Item[] = [];
@@ -35,7 +36,7 @@ test('the tree finds exactly the ranges that a plain list finds', () => {
 });
 
 test('of 10,000 ranges exactly those with the key are found, before and after half are gone', () => {
-  const seed = Number(process.env['SEED'] ?? Math.floor(Math.random() * 1e9));
+  const seed = testSeed();
   const random = seededRandom(seed);
   const tree = new RangeTree<number>();
   let list: Item[] = [];

@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { parseAllDocuments } from 'yaml';
-import { repositoryRoot } from '../../../test/support/peers.ts';
+import { repositoryRoot } from '../../../test/support/processes/peers.ts';
 import { etcdTsVersion } from '../../version.ts';
 import { etcdClusterCrd } from './crd.ts';
 import { readEtcdBackup } from './etcd-backup.ts';

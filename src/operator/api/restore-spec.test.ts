@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { clusterOf } from '../../../test/support/operator-fixtures.ts';
+import { clusterOf } from '../../../test/support/operator/operator-fixtures.ts';
 import { foundingToken, openRestore } from './replaced-cluster.ts';
 import { parseBootstrap, parseRestore } from './restore-spec.ts';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { CertificateWorld } from '../../../test/support/certificate-world.ts';
-import { clusterOf, startMs } from '../../../test/support/operator-fixtures.ts';
+import { CertificateWorld } from '../../../test/support/operator/certificate-world.ts';
+import { clusterOf, startMs } from '../../../test/support/operator/operator-fixtures.ts';
 import { type CertificateOptions, issueCertificate } from '../../base/x509/issue-certificate.ts';
 
 const hour = 3_600_000;

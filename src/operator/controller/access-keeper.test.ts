@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { FakeApiServer } from '../../../test/support/fake-api-server.ts';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
-import { clusterOf } from '../../../test/support/operator-fixtures.ts';
+import { FakeApiServer } from '../../../test/support/operator/fake-api-server.ts';
+import { clusterOf } from '../../../test/support/operator/operator-fixtures.ts';
 import { silentLog } from '../../base/log.ts';
 import { seededRandom } from '../../base/random.ts';
 import { EventRecorder } from '../execute/event-recorder.ts';

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { KubernetesObject, V1CronJob, V1Job } from '@kubernetes/client-node';
-import { FakeApiServer } from '../../../test/support/fake-api-server.ts';
 import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
-import { clusterOf } from '../../../test/support/operator-fixtures.ts';
+import { FakeApiServer } from '../../../test/support/operator/fake-api-server.ts';
+import { clusterOf } from '../../../test/support/operator/operator-fixtures.ts';
 import { backupReportText } from '../../base/backup-report.ts';
 import { silentLog } from '../../base/log.ts';
 import type { EtcdBackupStatus } from '../api/etcd-backup.ts';

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { KubernetesObject, V1StatefulSet } from '@kubernetes/client-node';
-import { FakeApiServer } from '../../../test/support/fake-api-server.ts';
 import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
-import { podSettings } from '../../../test/support/operator-fixtures.ts';
+import { FakeApiServer } from '../../../test/support/operator/fake-api-server.ts';
+import { podSettings } from '../../../test/support/operator/operator-fixtures.ts';
 import { silentLog } from '../../base/log.ts';
 import { apiVersion, clusterKind, type EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import { EventRecorder } from '../execute/event-recorder.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { FormedCluster } from '../../../test/support/formed-cluster.ts';
+import { FormedCluster } from '../../../test/support/operator/formed-cluster.ts';
 import { KubernetesError } from '../kubernetes-client/kubernetes-client.ts';
 import { resources } from '../kubernetes-client/resources.ts';
 

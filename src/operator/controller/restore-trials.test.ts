@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { V1Job } from '@kubernetes/client-node';
-import { FakeApiServer } from '../../../test/support/fake-api-server.ts';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
-import { clusterOf } from '../../../test/support/operator-fixtures.ts';
+import { FakeApiServer } from '../../../test/support/operator/fake-api-server.ts';
+import { clusterOf } from '../../../test/support/operator/operator-fixtures.ts';
 import { silentLog } from '../../base/log.ts';
 import { EventRecorder } from '../execute/event-recorder.ts';
 import { KubernetesError } from '../kubernetes-client/kubernetes-client.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { FormedCluster } from '../../../test/support/formed-cluster.ts';
 import { turns } from '../../../test/support/manual-clock.ts';
+import { FormedCluster } from '../../../test/support/operator/formed-cluster.ts';
 import { until } from '../../../test/support/until.ts';
 import { resources } from '../kubernetes-client/resources.ts';
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { KubernetesObject } from '@kubernetes/client-node';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
-import { clusterOf } from '../../../test/support/operator-fixtures.ts';
+import { clusterOf } from '../../../test/support/operator/operator-fixtures.ts';
 import { silentLog } from '../../base/log.ts';
 import { EventRecorder } from './event-recorder.ts';
 

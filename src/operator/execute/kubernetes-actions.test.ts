@@ -6,7 +6,7 @@ import type {
   V1Pod,
   V1StatefulSet,
 } from '@kubernetes/client-node';
-import { clusterOf, planOf } from '../../../test/support/operator-fixtures.ts';
+import { clusterOf, planOf } from '../../../test/support/operator/operator-fixtures.ts';
 import { ObjectCache } from '../controller/object-cache.ts';
 import { type DeleteOptions, KubernetesError } from '../kubernetes-client/kubernetes-client.ts';
 import {

@@ -1,6 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { clusterOf, inputOf, observedOf } from '../../../test/support/operator-fixtures.ts';
+import {
+  clusterOf,
+  inputOf,
+  observedOf,
+} from '../../../test/support/operator/operator-fixtures.ts';
 import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import { KubernetesError } from '../kubernetes-client/kubernetes-client.ts';
 import { reconcile } from '../reconcile/reconcile.ts';

@@ -6,7 +6,7 @@ import {
   observedOf,
   startMs,
   streamOf,
-} from '../../../test/support/operator-fixtures.ts';
+} from '../../../test/support/operator/operator-fixtures.ts';
 import type {
   FailoverRecord,
   Observed,

@@ -4,7 +4,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { freePort } from '../../../test/support/ports.ts';
+import { freePort } from '../../../test/support/network/ports.ts';
 import { addressConflict, type MemberPlace } from './address-check.ts';
 import { writeProcessRecord } from './process-record.ts';
 

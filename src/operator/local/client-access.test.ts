@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { clusterOf } from '../../../test/support/operator-fixtures.ts';
+import { clusterOf } from '../../../test/support/operator/operator-fixtures.ts';
 import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import type { MemberPlan, TlsStage } from '../api/member-plan.ts';
 import { clientAccess } from './client-access.ts';

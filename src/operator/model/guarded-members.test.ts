@@ -6,7 +6,7 @@ import {
   inputOf,
   type MemberOptions,
   observedOf,
-} from '../../../test/support/operator-fixtures.ts';
+} from '../../../test/support/operator/operator-fixtures.ts';
 import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import { reconcile } from '../reconcile/reconcile.ts';
 import { clientService } from '../resources/client-service.ts';

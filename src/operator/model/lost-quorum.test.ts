@@ -7,7 +7,7 @@ import {
   podSettings,
   startMs,
   streamOf,
-} from '../../../test/support/operator-fixtures.ts';
+} from '../../../test/support/operator/operator-fixtures.ts';
 import { type LostQuorum, lostQuorumOf } from './lost-quorum.ts';
 import type { ListedMember, MemberView } from './observed.ts';
 import { pictureOf } from './picture.ts';

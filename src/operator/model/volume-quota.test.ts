@@ -5,7 +5,7 @@ import {
   hashOf,
   volumeOf,
   workloadOf,
-} from '../../../test/support/operator-fixtures.ts';
+} from '../../../test/support/operator/operator-fixtures.ts';
 import { hasOutgrownQuota, volumeQuota } from './volume-quota.ts';
 
 const gib = 1_024 ** 3;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { clusterOf } from '../../../test/support/operator-fixtures.ts';
+import { clusterOf } from '../../../test/support/operator/operator-fixtures.ts';
 import { readEtcdUser } from '../api/etcd-user.ts';
 import type { MemberClient } from '../member-client/member-client.ts';
 import { wantedAccess } from '../users/wanted-access.ts';

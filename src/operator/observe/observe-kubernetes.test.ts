@@ -6,7 +6,7 @@ import type {
   V1Pod,
   V1StatefulSet,
 } from '@kubernetes/client-node';
-import { clusterOf, planOf } from '../../../test/support/operator-fixtures.ts';
+import { clusterOf, planOf } from '../../../test/support/operator/operator-fixtures.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { clientService } from '../resources/client-service.ts';
 import { annotationKeys, labelKeys, memberLabels } from '../resources/labels.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { CertificateWorld } from '../../../test/support/certificate-world.ts';
-import { clusterOf } from '../../../test/support/operator-fixtures.ts';
+import { CertificateWorld } from '../../../test/support/operator/certificate-world.ts';
+import { clusterOf } from '../../../test/support/operator/operator-fixtures.ts';
 import { OperatorCertificate } from './tls-objects.ts';
 
 test('a server certificate whose Secret was deleted still opens the members to the operator', () => {

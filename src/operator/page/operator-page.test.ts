@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
-import { clusterOf } from '../../../test/support/operator-fixtures.ts';
+import { clusterOf } from '../../../test/support/operator/operator-fixtures.ts';
 import { silentLog } from '../../base/log.ts';
 import type { OperatorPicture } from '../../base/page/operator-picture.ts';
 import type { Condition, EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';

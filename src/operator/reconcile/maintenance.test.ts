@@ -7,14 +7,14 @@ import {
   type MemberOptions,
   observedOf,
   startMs,
-} from '../../../test/support/operator-fixtures.ts';
+} from '../../../test/support/operator/operator-fixtures.ts';
 import {
   doing,
   formed,
   type Row,
   settled,
   testRows,
-} from '../../../test/support/reconcile-rows.ts';
+} from '../../../test/support/operator/reconcile-rows.ts';
 import type { EtcdCluster, MemberStatus } from '../api/etcd-cluster.ts';
 import type { MaintenanceStatus } from '../api/maintenance-status.ts';
 import { isoSeconds } from '../status/status.ts';

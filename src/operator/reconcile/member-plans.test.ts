@@ -1,6 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { clusterOf, inputOf, observedOf } from '../../../test/support/operator-fixtures.ts';
+import {
+  clusterOf,
+  inputOf,
+  observedOf,
+} from '../../../test/support/operator/operator-fixtures.ts';
 import { volumePlan } from './member-plans.ts';
 
 test('a disk for a backup is as large as what it replaces, and takes no name from it', () => {

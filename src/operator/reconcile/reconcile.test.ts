@@ -9,7 +9,7 @@ import {
   type MemberOptions,
   observedOf,
   podSettings,
-} from '../../../test/support/operator-fixtures.ts';
+} from '../../../test/support/operator/operator-fixtures.ts';
 import {
   doing,
   formed,
@@ -17,7 +17,7 @@ import {
   run,
   settled,
   testRows,
-} from '../../../test/support/reconcile-rows.ts';
+} from '../../../test/support/operator/reconcile-rows.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import type { ObservedVolume } from '../model/observed.ts';
 import { reconcile } from './reconcile.ts';

@@ -8,8 +8,8 @@ import {
   observedOf,
   startMs,
   streamOf,
-} from '../../../test/support/operator-fixtures.ts';
-import { doing, formed, settled } from '../../../test/support/reconcile-rows.ts';
+} from '../../../test/support/operator/operator-fixtures.ts';
+import { doing, formed, settled } from '../../../test/support/operator/reconcile-rows.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { acceptLossAnnotation, recoverAnnotation } from '../api/recovery-spec.ts';
 import type { ReconcileResult } from '../model/outcome.ts';

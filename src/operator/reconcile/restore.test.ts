@@ -1,7 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { clusterOf, hashOf, inputOf, observedOf } from '../../../test/support/operator-fixtures.ts';
-import { doing, settled } from '../../../test/support/reconcile-rows.ts';
+import {
+  clusterOf,
+  hashOf,
+  inputOf,
+  observedOf,
+} from '../../../test/support/operator/operator-fixtures.ts';
+import { doing, settled } from '../../../test/support/operator/reconcile-rows.ts';
 import { readEtcdBackup } from '../api/etcd-backup.ts';
 import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import type { Observed, ObservedTrial } from '../model/observed.ts';

@@ -1,8 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { CertificateWorld } from '../../../test/support/certificate-world.ts';
-import { clusterOf, podSettings, startMs } from '../../../test/support/operator-fixtures.ts';
-import { World } from '../../../test/support/operator-world.ts';
+import { CertificateWorld } from '../../../test/support/operator/certificate-world.ts';
+import {
+  clusterOf,
+  podSettings,
+  startMs,
+} from '../../../test/support/operator/operator-fixtures.ts';
+import { World } from '../../../test/support/operator/operator-world.ts';
 import { rounds } from '../../../test/support/rounds.ts';
 import { seededRandom } from '../../base/random.ts';
 import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
@@ -13,7 +17,7 @@ import { ownMembers, pictureOf } from '../model/picture.ts';
 import { reconcile, reconcileFailover } from './reconcile.ts';
 
 /**
- * The closed loop: reconcile, a model of Kubernetes and etcd (test/support/operator-world.ts) and a
+ * The closed loop: reconcile, a model of Kubernetes and etcd (operator-world.ts) and a
  * seeded world of trouble: members killed, disks and workloads lost, members unreachable, actions
  * that fail after they took effect, statuses not written, the operator killed between any two
  * actions, and a spec that changes all the time; now and then most volumes go at once, and somebody

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { CertificateWorld } from '../../../test/support/certificate-world.ts';
+import { CertificateWorld } from '../../../test/support/operator/certificate-world.ts';
 import {
   addressOf,
   clusterOf,
   type MemberOptions,
-} from '../../../test/support/operator-fixtures.ts';
-import { formed, type Row, run, testRows } from '../../../test/support/reconcile-rows.ts';
+} from '../../../test/support/operator/operator-fixtures.ts';
+import { formed, type Row, run, testRows } from '../../../test/support/operator/reconcile-rows.ts';
 import type { MemberTls, TlsStage } from '../api/member-plan.ts';
 import type { ObservedTls } from '../model/observed.ts';
 import { securedUrl } from '../model/tls-stages.ts';

@@ -1,5 +1,9 @@
-import { clusterOf, type MemberOptions, startMs } from '../../../test/support/operator-fixtures.ts';
-import { formed, type Row, testRows } from '../../../test/support/reconcile-rows.ts';
+import {
+  clusterOf,
+  type MemberOptions,
+  startMs,
+} from '../../../test/support/operator/operator-fixtures.ts';
+import { formed, type Row, testRows } from '../../../test/support/operator/reconcile-rows.ts';
 import type { KeptVolume, ObservedInstance, ObservedVolume } from '../model/observed.ts';
 
 /** Data and identity: volumes that are kept, emptied, lost or found again, and changes by others. */

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { stringify } from 'yaml';
-import { assertGolden } from '../../../test/support/golden.ts';
-import { clusterOf } from '../../../test/support/operator-fixtures.ts';
+import { clusterOf } from '../../../test/support/operator/operator-fixtures.ts';
+import { assertGolden } from '../../../test/support/text/golden.ts';
 import { readEtcdBackup } from '../api/etcd-backup.ts';
 import { readEtcdBackupSchedule } from '../api/etcd-backup-schedule.ts';
 import { backupCronJob, backupJob } from './backup-job.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { clusterOf } from '../../../test/support/operator-fixtures.ts';
+import { clusterOf } from '../../../test/support/operator/operator-fixtures.ts';
 import { clientService } from './client-service.ts';
 import { driftOf } from './content-drift.ts';
 import { disruptionBudget } from './disruption-budget.ts';

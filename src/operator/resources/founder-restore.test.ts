@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { clusterOf, planOf } from '../../../test/support/operator-fixtures.ts';
+import { clusterOf, planOf } from '../../../test/support/operator/operator-fixtures.ts';
 import { memberStatefulSet, settlingPatch } from './member-stateful-set.ts';
 
 const destination = { pvc: { claimName: 'backups' }, prefix: 'main' };

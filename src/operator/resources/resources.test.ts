@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { stringify } from 'yaml';
-import { assertGolden } from '../../../test/support/golden.ts';
-import { clusterOf, hashOf, planOf } from '../../../test/support/operator-fixtures.ts';
+import { clusterOf, hashOf, planOf } from '../../../test/support/operator/operator-fixtures.ts';
+import { assertGolden } from '../../../test/support/text/golden.ts';
 import { clientService } from './client-service.ts';
 import { contentHash } from './content-hash.ts';
 import { disruptionBudget } from './disruption-budget.ts';

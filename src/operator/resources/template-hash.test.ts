@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { clusterOf, podSettings } from '../../../test/support/operator-fixtures.ts';
+import { clusterOf, podSettings } from '../../../test/support/operator/operator-fixtures.ts';
 import { memberTemplateHash } from './template-hash.ts';
 
 /** Made by the first release; a cluster that it made must never look outdated to a later one. */

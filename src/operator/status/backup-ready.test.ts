@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { clusterOf } from '../../../test/support/operator-fixtures.ts';
+import { clusterOf } from '../../../test/support/operator/operator-fixtures.ts';
 import { type BackupPhase, type EtcdBackup, readEtcdBackup } from '../api/etcd-backup.ts';
 import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import { backupReady, clusterBackups } from './backup-ready.ts';

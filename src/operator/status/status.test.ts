@@ -7,7 +7,7 @@ import {
   observedOf,
   startMs,
   streamOf,
-} from '../../../test/support/operator-fixtures.ts';
+} from '../../../test/support/operator/operator-fixtures.ts';
 import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import type { FailoverRecord, Observed } from '../model/observed.ts';
 import type { StepOutcome } from '../model/outcome.ts';

@@ -5,8 +5,8 @@ import {
   inputOf,
   type MemberOptions,
   observedOf,
-} from '../../../test/support/operator-fixtures.ts';
-import { formed } from '../../../test/support/reconcile-rows.ts';
+} from '../../../test/support/operator/operator-fixtures.ts';
+import { formed } from '../../../test/support/operator/reconcile-rows.ts';
 import { pictureOf } from '../model/picture.ts';
 import { growingVolumes, storageHealthy } from './storage-healthy.ts';
 

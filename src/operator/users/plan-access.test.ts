@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { clusterOf } from '../../../test/support/operator-fixtures.ts';
+import { clusterOf } from '../../../test/support/operator/operator-fixtures.ts';
 import { readEtcdRole } from '../api/etcd-role.ts';
 import { readEtcdUser } from '../api/etcd-user.ts';
 import {

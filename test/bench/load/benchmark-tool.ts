@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { peerProgram } from '../../support/peers.ts';
+import { peerProgram } from '../../support/processes/peers.ts';
 import { measureOnce } from '../measure.ts';
 import type { Figures, Scale } from '../scenario.ts';
 import type { Target } from '../target.ts';

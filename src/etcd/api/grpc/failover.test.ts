@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { RpcMember, settle } from '../../../../test/support/rpc-member.ts';
+import { RpcMember, settle } from '../../../../test/support/member/rpc-member.ts';
 import * as failoverpb from '../../proto/generated/etcdtspb.ts';
 
 test('observing reports at once, on every change and on every heartbeat, until it is over', async () => {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { turns } from '../../../../test/support/manual-clock.ts';
-import { RpcMember } from '../../../../test/support/rpc-member.ts';
+import { RpcMember } from '../../../../test/support/member/rpc-member.ts';
 import { utf8Bytes } from '../../../base/bytes.ts';
 import { encodeRangeRequest } from '../../proto/generated/etcdserverpb.ts';
 import type { Call } from '../rpc.ts';

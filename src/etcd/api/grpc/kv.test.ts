@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { put, RpcMember, settle, withHistory } from '../../../../test/support/rpc-member.ts';
+import { put, RpcMember, settle, withHistory } from '../../../../test/support/member/rpc-member.ts';
+import { testSeed } from '../../../../test/support/seed.ts';
 import { utf8Bytes } from '../../../base/bytes.ts';
 import { seededRandom } from '../../../base/random.ts';
 import * as pb from '../../proto/generated/etcdserverpb.ts';
@@ -34,7 +35,7 @@ test('a transaction of ranges is read here, with a barrier unless all are serial
 });
 
 test('a read-only transaction is answered as the applier would have answered it', async () => {
-  const seed = Number(process.env['SEED'] ?? Math.floor(Math.random() * 1e9));
+  const seed = testSeed();
   const random = seededRandom(seed);
   const member = new RpcMember();
   const key = (): Uint8Array => b(`k${random.below(5)}`);

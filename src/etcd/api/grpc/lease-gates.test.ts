@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { RpcMember, settle } from '../../../../test/support/rpc-member.ts';
+import { RpcMember, settle } from '../../../../test/support/member/rpc-member.ts';
 import * as pb from '../../proto/generated/etcdserverpb.ts';
 
 const lease = '/etcdserverpb.Lease';

@@ -1,7 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { headerIds, RpcMember, settle, withHistory } from '../../../../test/support/rpc-member.ts';
+import {
+  headerIds,
+  RpcMember,
+  settle,
+  withHistory,
+} from '../../../../test/support/member/rpc-member.ts';
 import { utf8Bytes } from '../../../base/bytes.ts';
+import { yieldToLoop } from '../../../base/end-of-turn.ts';
 import * as pb from '../../proto/generated/etcdserverpb.ts';
 
 const lease = '/etcdserverpb.Lease';
@@ -52,7 +58,7 @@ test('an expired lease is not renewed: the answer waits for its revocation', asy
   member.clock.nowMs += 3_000;
   const stream = member.open(`${lease}/LeaseKeepAlive`);
   stream.onMessage(pb.encodeLeaseKeepAliveRequest({ ID: 5n }));
-  await new Promise((resolve) => setImmediate(resolve));
+  await yieldToLoop();
   assert.equal(stream.written.length, 0);
   await member.consensus.propose({ leaseRevoke: { ID: 5n } });
   await settle();

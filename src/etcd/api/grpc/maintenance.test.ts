@@ -1,7 +1,12 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { test } from 'node:test';
-import { headerIds, RpcMember, settle, withHistory } from '../../../../test/support/rpc-member.ts';
+import {
+  headerIds,
+  RpcMember,
+  settle,
+  withHistory,
+} from '../../../../test/support/member/rpc-member.ts';
 import { utf8Bytes } from '../../../base/bytes.ts';
 import * as pb from '../../proto/generated/etcdserverpb.ts';
 

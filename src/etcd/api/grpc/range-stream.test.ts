@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { turns } from '../../../../test/support/manual-clock.ts';
-import { put, RpcMember } from '../../../../test/support/rpc-member.ts';
+import { put, RpcMember } from '../../../../test/support/member/rpc-member.ts';
 import { utf8Bytes, utf8Text } from '../../../base/bytes.ts';
 import {
   decodeRangeStreamResponse,

@@ -1,6 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { headerIds, put, RpcMember, withHistory } from '../../../../test/support/rpc-member.ts';
+import {
+  headerIds,
+  put,
+  RpcMember,
+  withHistory,
+} from '../../../../test/support/member/rpc-member.ts';
 import { utf8Bytes, utf8Text } from '../../../base/bytes.ts';
 import * as pb from '../../proto/generated/etcdserverpb.ts';
 import { rpcTable } from '../rpc.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { put, RpcMember, settle, withHistory } from '../../../../test/support/rpc-member.ts';
+import { put, RpcMember, settle, withHistory } from '../../../../test/support/member/rpc-member.ts';
 import { utf8Bytes } from '../../../base/bytes.ts';
 import * as pb from '../../proto/generated/etcdserverpb.ts';
 

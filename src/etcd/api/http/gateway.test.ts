@@ -10,7 +10,7 @@ import {
   receiveBytesMax,
   watch,
   withServer,
-} from '../../../../test/support/http-harness.ts';
+} from '../../../../test/support/member/http-harness.ts';
 import { EtcdError } from '../../errors.ts';
 import {
   decodePutRequest,

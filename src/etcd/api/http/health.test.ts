@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ask, cors, withServer } from '../../../../test/support/http-harness.ts';
+import { ask, cors, withServer } from '../../../../test/support/member/http-harness.ts';
 import { type Clock, systemClock } from '../../../base/clock.ts';
 import { EtcdError } from '../../errors.ts';
 import { AlarmType } from '../../proto/generated/etcdserverpb.ts';

@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
+import { testSeed } from '../../../../test/support/seed.ts';
 import { JsonSplitter } from './json-stream.ts';
 
-const seed = Number(process.env['SEED'] ?? Date.now() % 0x7fffffff);
+const seed = testSeed();
 
 function split(pieces: readonly Uint8Array[], bytesMax = 1_000): string[] {
   const splitter = new JsonSplitter(bytesMax);

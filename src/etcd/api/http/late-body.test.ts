@@ -2,8 +2,9 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { test } from 'node:test';
-import { put, receiveBytesMax, withServer } from '../../../../test/support/http-harness.ts';
 import { ManualClock } from '../../../../test/support/manual-clock.ts';
+import { put, receiveBytesMax, withServer } from '../../../../test/support/member/http-harness.ts';
+import { yieldToLoop } from '../../../base/end-of-turn.ts';
 import { limits } from '../../config/limits.ts';
 import { encodePutResponse } from '../../proto/generated/etcdserverpb.ts';
 
@@ -37,7 +38,7 @@ test('who never ends a body that is refused is cut off', async () => {
     const socket = connect(port, '127.0.0.1');
     socket.write(`${head(1_000)}x`);
     assert.equal(await statusLine(socket), 'HTTP/1.1 400 Bad Request');
-    while (clock.timerCount === 0) await new Promise((resolve) => setImmediate(resolve));
+    while (clock.timerCount === 0) await yieldToLoop();
     clock.advance(limits.lateBodyMs);
     await once(socket, 'close');
   });

@@ -4,6 +4,7 @@ import type { ServerResponse } from 'node:http';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { concatBytes } from '../../../base/bytes.ts';
+import { yieldToLoop } from '../../../base/end-of-turn.ts';
 import {
   decodeRangeResponse,
   decodeTxnResponse,
@@ -132,7 +133,7 @@ test('each piece leaves in a turn of its own, and waits for who reads slowly', a
   for (; client.ending === '' && turns < 10; turns++) {
     assert.equal(client.written, Math.min(turns + 1, 3));
     client.emit('drain');
-    await new Promise(setImmediate);
+    await yieldToLoop();
   }
   await sent;
   assert.deepEqual([client.written, client.ending, turns], [3, 'whole', 3]);

@@ -1,5 +1,6 @@
 import type { ServerResponse } from 'node:http';
 import { sizeOf } from '../../../base/bytes.ts';
+import { yieldToLoop } from '../../../base/end-of-turn.ts';
 import { limits } from '../../config/limits.ts';
 import { decodeResponseHeader } from '../../proto/generated/etcdserverpb.ts';
 import { decodeKeyValue } from '../../proto/generated/mvccpb.ts';
@@ -87,7 +88,7 @@ export async function sendLong(
     for (const piece of pieces) {
       if (signal.aborted) return void response.destroy();
       const hasRoom = response.write(piece);
-      if (hasRoom) await new Promise(setImmediate);
+      if (hasRoom) await yieldToLoop();
       else await drained(response);
     }
     response.end();

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { test } from 'node:test';
-import { ask, withServer } from '../../../../test/support/http-harness.ts';
+import { ask, withServer } from '../../../../test/support/member/http-harness.ts';
 import { EtcdError } from '../../errors.ts';
 import type { Credentials } from '../../service/access.ts';
 import type { PageOptions } from './page.ts';

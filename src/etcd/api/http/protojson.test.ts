@@ -1,13 +1,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
+import { testSeed } from '../../../../test/support/seed.ts';
 import { decodeTxnRequest, encodeTxnRequest } from '../../proto/generated/etcdserverpb.ts';
 import { messageFromJson, messageToJson, parseJson } from './protojson.ts';
 
 const bytes = (text: string) => new Uint8Array(Buffer.from(text));
 const read = (type: string, text: string) =>
   messageFromJson(`etcdserverpb.${type}`, parseJson(text));
-const seed = Number(process.env['SEED'] ?? Date.now() % 0x7fffffff);
+const seed = testSeed();
 
 test('empty fields are left out, 64-bit numbers are strings, names are those of the .proto', () => {
   const message = {

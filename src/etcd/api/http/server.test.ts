@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ask, post, put, watch, withServer } from '../../../../test/support/http-harness.ts';
+import { ask, post, put, watch, withServer } from '../../../../test/support/member/http-harness.ts';
 import { etcdTsVersion, servedEtcdVersion } from '../../../version.ts';
 import { encodePutResponse } from '../../proto/generated/etcdserverpb.ts';
 

@@ -1,13 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { StillClock } from '../../../../test/support/http2-peer.ts';
+import { StillClock } from '../../../../test/support/network/http2-peer.ts';
+import { yieldToLoop } from '../../../base/end-of-turn.ts';
 import { Deadlines, type Expiring } from './deadlines.ts';
 
 function callDue(deadlineMs: number, fired: number[]): Expiring {
   return { deadlineMs, expired: () => fired.push(deadlineMs) };
 }
-
-const microtasks = () => new Promise((resolve) => setImmediate(resolve));
 
 test('calls expire in time, earlier ones first, whatever order they came in', async () => {
   const clock = new StillClock();
@@ -22,7 +21,7 @@ test('calls expire in time, earlier ones first, whatever order they came in', as
     [500, [100, 300, 500]],
   ] as const) {
     clock.advance(advance);
-    await microtasks();
+    await yieldToLoop();
     assert.deepEqual(
       fired.map((ms) => ms - start),
       expected,
@@ -39,7 +38,7 @@ test('a call that left does not expire, and one without deadline never does', as
   deadlines.add(callDue(Number.POSITIVE_INFINITY, fired));
   deadlines.remove(left);
   clock.advance(1_000_000);
-  await microtasks();
+  await yieldToLoop();
   assert.deepEqual(fired, []);
 });
 
@@ -52,10 +51,10 @@ test('a clock that is set anew ends no call and lets none wait longer', async ()
     clock.wallSkewMs = stepMs;
     deadlines.add(callDue(clock.monotonicMs() + 100, fired));
     clock.advance(110);
-    await microtasks();
+    await yieldToLoop();
     assert.equal(fired.length, 1);
     clock.advance(400);
-    await microtasks();
+    await yieldToLoop();
     assert.equal(fired.length, 2);
   }
 });

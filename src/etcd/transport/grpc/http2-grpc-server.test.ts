@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { gzipSync } from 'node:zlib';
-import { grpcMessage, Http2Peer, StillClock } from '../../../../test/support/http2-peer.ts';
+import { grpcMessage, Http2Peer, StillClock } from '../../../../test/support/network/http2-peer.ts';
+import { yieldToLoop } from '../../../base/end-of-turn.ts';
 import { silentLog } from '../../../base/log.ts';
 import { limits } from '../../config/limits.ts';
 import { ErrorCode } from '../http2/errors.ts';
@@ -93,8 +94,6 @@ async function withPeer(run: (world: World) => Promise<void>): Promise<void> {
   }
 }
 
-const turn = () => new Promise((resolve) => setImmediate(resolve));
-
 test('answers of one turn leave with one write', async () => {
   await withPeer(async ({ peer, finish }) => {
     let writes = 0;
@@ -104,7 +103,7 @@ test('answers of one turn leave with one write', async () => {
       return write(chunk);
     }) as typeof peer.serverSide.write;
     for (const id of [1, 3, 5]) peer.headers(id, waitPath).message(id, Buffer.from('x'));
-    while (finish.length < 3) await turn();
+    while (finish.length < 3) await yieldToLoop();
     writes = 0;
     for (const each of finish) each();
     await Promise.all([1, 3, 5].map((id) => peer.answer(id)));
@@ -121,7 +120,7 @@ test('an answer in two pieces is one message, also when windows are too small fo
       [3, 100],
     ] as const) {
       peer.headers(id, replyPath).message(id, Buffer.from('x'));
-      while (replies.length === 0) await turn();
+      while (replies.length === 0) await yieldToLoop();
       replies.pop()?.answer(head, REPLY_ROOM_BYTES + 20, new Uint8Array(bodyBytes).fill(2));
       head.fill(1);
       peer.number(FrameType.windowUpdate, id, 100);
@@ -144,14 +143,14 @@ test('an answer in many pieces is one message in full frames, through whatever w
       );
       const whole = grpcMessage(Buffer.concat([Buffer.alloc(20, 1), ...pieces]));
       peer.headers(1, replyPath).message(1, Buffer.from('x'));
-      while (replies.length === 0) await turn();
+      while (replies.length === 0) await yieldToLoop();
       replies.pop()?.answerInPieces(head, head.length, pieces);
       head.fill(9);
       const answer = peer.answer(1);
       for (let sent = 0; sent < whole.length; sent += 900) {
         if (windows > 65_535) break;
         peer.number(FrameType.windowUpdate, 1, 900).number(FrameType.windowUpdate, 0, 900);
-        await turn();
+        await yieldToLoop();
       }
       const { blocks, body } = await answer;
       assert.equal(blocks.at(-1)?.['grpc-status'], '0');
@@ -168,7 +167,7 @@ test('of a long answer each turn of the event loop sends a part, though all of i
     peer.settings([[4, 0x7fffffff]]).number(FrameType.windowUpdate, 0, 0x7fff0000);
     const answerBytes = 8 * limits.http2SocketUnsentBytesMax;
     peer.headers(1, replyPath).message(1, Buffer.from('x'));
-    while (replies.length === 0) await turn();
+    while (replies.length === 0) await yieldToLoop();
     let sent = 0;
     const write = peer.serverSide.write.bind(peer.serverSide);
     peer.serverSide.write = ((chunk: Buffer) => {
@@ -182,7 +181,7 @@ test('of a long answer each turn of the event loop sends a part, though all of i
     let most = 0;
     for (let isOver = false; !isOver; ) {
       sent = 0;
-      await turn();
+      await yieldToLoop();
       most = Math.max(most, sent);
       isOver = peer.all(FrameType.headers).length > 1;
     }
@@ -195,7 +194,7 @@ test('a caller that goes away cancels what is under way, and its outcome is drop
   await withPeer(async ({ peer, clock, calls, replies }) => {
     peer.headers(1, replyPath).message(1, Buffer.from('x'));
     peer.headers(3, replyPath, ['grpc-timeout', '50m']).message(3, Buffer.from('x'));
-    while (replies.length < 2) await turn();
+    while (replies.length < 2) await yieldToLoop();
     const canceled: number[] = [];
     for (const [at, call] of calls.entries()) {
       const cancel = () => {
@@ -205,7 +204,7 @@ test('a caller that goes away cancels what is under way, and its outcome is drop
       call.underWay = { cancel };
     }
     peer.number(FrameType.rstStream, 1, ErrorCode.cancel);
-    while (canceled.length === 0) await turn();
+    while (canceled.length === 0) await yieldToLoop();
     clock.advance(70);
     const { blocks } = await peer.answer(3);
     assert.equal(blocks.at(-1)?.['grpc-status'], '4');
@@ -303,7 +302,7 @@ test('a deadline that passes here is answered here', async () => {
   await withPeer(async ({ peer, clock, calls }) => {
     peer.headers(1, waitPath, ['grpc-timeout', '50m']).message(1, Buffer.from('x'));
     peer.headers(3, bidiPath, ['grpc-timeout', '50m']);
-    while (calls.length < 2) await turn();
+    while (calls.length < 2) await yieldToLoop();
     clock.advance(70);
     for (const id of [1, 3]) {
       const { blocks } = await peer.answer(id);
@@ -333,7 +332,7 @@ test('large answers wait for windows, frame by frame', async () => {
       .settings([[4, 20_000]])
       .headers(1, bidiPath)
       .message(1, Buffer.from('go'), false);
-    while (streams.length < 1) await turn();
+    while (streams.length < 1) await yieldToLoop();
     streams[0]?.write(new Uint8Array(40_000));
     const sent = () => peer.all(FrameType.data).map(({ payload }) => payload.length);
     await peer.until(() => sent().length >= 3);
@@ -347,15 +346,15 @@ test('large answers wait for windows, frame by frame', async () => {
 test('a paused stream stops its sender at the window, and resuming opens it again', async () => {
   await withPeer(async ({ peer, streams }) => {
     peer.headers(1, bidiPath);
-    while (streams.length < 1) await turn();
+    while (streams.length < 1) await yieldToLoop();
     const received: number[] = [];
     const stream = streams[0] as RpcStream;
     stream.onMessage = (message) => void received.push(message.length);
     stream.pause();
     const message = Buffer.alloc(16_000);
     for (let i = 0; i < 60; i++) peer.message(1, message, false);
-    await turn();
-    await turn();
+    await yieldToLoop();
+    await yieldToLoop();
     const grants = () =>
       peer.all(FrameType.windowUpdate).filter(({ streamId }) => streamId === 1).length;
     assert.deepEqual([received.length, grants()], [0, 0]);
@@ -368,7 +367,7 @@ test('a paused stream stops its sender at the window, and resuming opens it agai
 test('stopping says goodbye twice: first to what is on its way, then for good', async () => {
   await withPeer(async ({ peer, server, finish }) => {
     peer.headers(1, waitPath).message(1, Buffer.from('x'));
-    while (finish.length < 1) await turn();
+    while (finish.length < 1) await yieldToLoop();
     const stopped = server.stop(60_000);
     await peer.until(() => peer.all(FrameType.ping).length === 1);
     assert.equal((await peer.goAway()).lastId, 0x7fffffff);

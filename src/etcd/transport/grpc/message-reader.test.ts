@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
-import { grpcMessage } from '../../../../test/support/http2-peer.ts';
+import { grpcMessage } from '../../../../test/support/network/http2-peer.ts';
 import { StatusError } from '../../errors.ts';
 import { type MessageEncoding, MessageReader } from './message-reader.ts';
 

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualClock } from '../../../../test/support/manual-clock.ts';
+import { yieldToLoop } from '../../../base/end-of-turn.ts';
 import { createServer } from '../../../base/node-http.ts';
 import { limits } from '../../config/limits.ts';
 import { bridgeToHttp1 } from './http1-bridge.ts';
@@ -31,26 +32,24 @@ async function refused() {
     clock,
   );
   await answered;
-  while (clock.timerCount === 0) await new Promise((go) => setImmediate(go));
+  while (clock.timerCount === 0) await yieldToLoop();
   assert.deepEqual(sent, ['405', 'no']);
   return { reader, sent, clock };
 }
 
-const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
-
 test('the answer of a refused request ends when the request has: no reset breaks it off', async () => {
   const { reader, sent } = await refused();
   reader.data(Buffer.from('abc'), 0, 3, false);
-  await turn();
+  await yieldToLoop();
   assert.deepEqual(sent, ['405', 'no']);
   reader.data(Buffer.from('abc'), 0, 3, true);
-  await turn();
+  await yieldToLoop();
   assert.deepEqual(sent, ['405', 'no', 'end']);
 });
 
 test('the answer ends by itself when the request does not', async () => {
   const { sent, clock } = await refused();
   clock.advance(limits.lateBodyMs);
-  await turn();
+  await yieldToLoop();
   assert.deepEqual(sent, ['405', 'no', 'end']);
 });

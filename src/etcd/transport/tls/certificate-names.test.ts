@@ -1,6 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type RawAttribute, rawCertificate } from '../../../../test/support/raw-certificate.ts';
+import {
+  type RawAttribute,
+  rawCertificate,
+} from '../../../../test/support/network/raw-certificate.ts';
 import { derTag } from '../../../base/x509/der.ts';
 import { isCertificateFor, readCertificateNames } from './certificate-names.ts';
 

@@ -1,7 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { configOf } from '../../../../test/support/parsed-command.ts';
-import { type RawAltName, rawCertificate } from '../../../../test/support/raw-certificate.ts';
+import { configOf } from '../../../../test/support/member/parsed-command.ts';
+import {
+  type RawAltName,
+  rawCertificate,
+} from '../../../../test/support/network/raw-certificate.ts';
 import { derTag } from '../../../base/x509/der.ts';
 import { serverProblem } from './peer-certificate.ts';
 

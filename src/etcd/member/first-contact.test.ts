@@ -1,0 +1,132 @@
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { startPeerMember } from '../../../test/support/network/peer-member.ts';
+import { freePort } from '../../../test/support/network/ports.ts';
+import { systemClock } from '../../base/clock.ts';
+import { silentLog } from '../../base/log.ts';
+import { EntryGate } from '../bootstrap/entry-gate.ts';
+import type { Member } from '../membership/member.ts';
+import { plainPeers } from '../peer/peer-dialer.ts';
+import { hearPeers } from './first-contact.ts';
+
+const ours = 7n;
+const clientUrls = ['http://127.0.0.1:2379'];
+const nowhere = `http://127.0.0.1:${await freePort()}`;
+
+function member(id: bigint, changes: Partial<Member> = {}): Member {
+  const plain = { id, name: `m${id}`, clientUrls: [], isLearner: false };
+  return { ...plain, peerUrls: [`http://m${id}.test:2380`], ...changes };
+}
+
+type Peer =
+  | {
+      readonly lists: readonly Member[];
+      readonly clusterId?: bigint;
+      /** Of its last log entry; above 1 there has been a leader. */
+      readonly logTerm?: number;
+      readonly hasLeader?: boolean;
+    }
+  /** It is away. */
+  | undefined;
+
+/** Member 1 is started beside these peers. Resolves to `heard`, `waits`, or why it must end. */
+async function start(t: TestContext, peers: readonly Peer[], isUntried = true): Promise<string> {
+  const members = [member(1n)];
+  for (const [i, peer] of peers.entries()) {
+    const id = BigInt(i + 2);
+    if (peer === undefined) {
+      members.push(member(id, { peerUrls: [nowhere] }));
+      continue;
+    }
+    const { lists, logTerm = 1, hasLeader = false } = peer;
+    const handlers = {
+      members: async () => lists,
+      logTerm: () => logTerm,
+      downgradeEnabled: async () => (hasLeader ? false : Promise.reject(new Error('no leader'))),
+    };
+    const started = await startPeerMember(id, handlers, 0, peer.clusterId ?? ours);
+    t.after(() => started.transport.stop());
+    members.push(member(id, { peerUrls: [started.url] }));
+  }
+  let isOver = false;
+  let questions = 0;
+  const outcome = hearPeers({
+    claimed: { memberId: 1n, clusterId: ours, members, dataDir: '/data' },
+    gate: new EntryGate(isUntried),
+    dialer: plainPeers,
+    // Every peer has been asked a few times by then.
+    isOver: () => {
+      questions += 1;
+      isOver ||= questions > 12 * peers.length;
+      return isOver;
+    },
+    clock: systemClock,
+    log: silentLog,
+  });
+  return await outcome.then(
+    () => (isOver ? 'waits' : 'heard'),
+    (error: Error) => error.message,
+  );
+}
+
+const fresh = { lists: [member(1n), member(2n), member(3n)] };
+const formed: Peer = {
+  lists: [member(1n, { clientUrls }), member(2n, { clientUrls }), member(3n)],
+};
+/** It knows that there was a leader, and not whom that led since. */
+const behind: Peer = { lists: [member(1n), member(2n, { clientUrls }), member(3n)] };
+/** It has not even applied what its log says about that leader. */
+const further: Peer = { lists: fresh.lists, logTerm: 2 };
+/** It knows all that is committed. */
+const follower: Peer = { ...behind, hasLeader: true };
+const removed: Peer = { lists: [member(2n, { clientUrls }), member(3n)] };
+const added: Peer = {
+  lists: [member(2n), member(3n), member(9n, { peerUrls: member(1n).peerUrls })],
+};
+const foreign: Peer = { lists: [member(8n)], clusterId: 0xbadn };
+
+const rows: readonly (readonly [what: string, peers: readonly Peer[], RegExp])[] = [
+  ['founders beside a quorum of founders take part', [fresh, undefined], /^heard$/],
+  ['alone a founder waits', [undefined, undefined], /^waits$/],
+  ['of five it waits for two others', [fresh, undefined, undefined, undefined], /^waits$/],
+  ['of five two others are enough', [fresh, fresh, undefined, undefined], /^heard$/],
+  [
+    'one member with old data keeps an emptied one from voting it away',
+    [formed, undefined],
+    /^member 1 has already been bootstrapped, but the data directory \/data does not have the log/,
+  ],
+  ['one that is behind does not speak for another that is away', [behind, undefined], /^waits$/],
+  ['nor does one that has not applied its log', [further, undefined], /^waits$/],
+  ['nor do all others together while they have no leader', [behind, further], /^waits$/],
+  [
+    'a late founder takes part when a leader knows of no earlier life',
+    [follower, behind],
+    /^heard$/,
+  ],
+  [
+    'of two members one has not had a leader without the other',
+    [further],
+    /^member 1 has already been bootstrapped/,
+  ],
+  ['a removed member ends', [removed, undefined], /^member 1 was removed.*MemberAdd/],
+  [
+    'a member that was added again is told to join',
+    [added, undefined],
+    /as member 9, not as the founding member 1: start it with --initial-cluster-state=existing/,
+  ],
+  ['one misled member keeps nobody from founding', [foreign, fresh], /^heard$/],
+  [
+    'a member whose peers are of another cluster ends',
+    [foreign, foreign],
+    /^the other members belong to cluster bad, this one to 7 \(data directory \/data\)/,
+  ],
+];
+
+for (const [what, peers, expected] of rows) {
+  test(what, async (t) => assert.match(await start(t, peers), expected));
+}
+
+test('a member that has its log is asked about its cluster only', async (t) => {
+  assert.equal(await start(t, [formed, formed], false), 'heard');
+  assert.match(await start(t, [foreign, foreign], false), /belong to cluster bad/);
+});

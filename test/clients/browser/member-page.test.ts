@@ -1,0 +1,34 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { ProcessCluster } from '../../support/processes/process-cluster.ts';
+import { Chromium, findChromium, noChromium, type View } from './chromium.ts';
+
+const program = findChromium();
+const views: readonly View[] = [360, 1280].flatMap((width) =>
+  (['light', 'dark'] as const).map((scheme) => ({ width, height: 800, scheme })),
+);
+
+test('the page shows three members, and says when one is dead', async (t) => {
+  if (program === undefined) return t.skip(noChromium);
+  const cluster = await ProcessCluster.start({ size: 3 });
+  t.after(() => cluster.close());
+  await using browser = new Chromium(program);
+  const [first, , last] = cluster.members;
+  const pages = [];
+  for (const view of views) pages.push(await browser.open(`${first?.clientUrl}/`, view));
+  for (const page of pages) {
+    await page.says('All 3 members answer');
+    for (const { name } of cluster.members) await page.says(name);
+    const isWider = 'document.documentElement.scrollWidth > document.documentElement.clientWidth';
+    assert.equal(await page.value(isWider), false, 'nothing is cut off or scrolls sideways');
+  }
+  await last?.kill('SIGKILL');
+  for (const page of pages) {
+    await page.says(`${last?.name} does not answer`);
+    await page.says(`${last?.name} stopped answering`);
+    assert.deepEqual(page.errors, []);
+    for (const url of page.requests) {
+      assert.ok(url.startsWith(`${first?.clientUrl}/`) || url.startsWith('data:'), url);
+    }
+  }
+});

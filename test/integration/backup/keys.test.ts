@@ -1,0 +1,141 @@
+/** Keys of one prefix as lines that people can read, and back into a cluster. */
+import assert from 'node:assert/strict';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { type TestContext, test } from 'node:test';
+import { EtcdClient } from '../../support/etcd-client.ts';
+import type { MemberProcess } from '../../support/processes/member-process.ts';
+import { missingPeers } from '../../support/processes/peers.ts';
+import type { CommandResult } from '../../support/processes/process-cluster.ts';
+import { DbWorld } from '../../support/storage/db-world.ts';
+import { txn } from './stream-world.ts';
+
+const skip = missingPeers('etcdctl');
+
+type World = {
+  readonly world: DbWorld;
+  readonly member: MemberProcess;
+  readonly client: EtcdClient;
+  readonly file: string;
+  readonly backup: (...args: readonly string[]) => Promise<CommandResult>;
+};
+
+async function start(t: TestContext): Promise<World> {
+  const world = new DbWorld(t);
+  const member = await world.member('etcd-ts', 'source');
+  await world.start(member);
+  const client = new EtcdClient(member.endpoint);
+  t.after(() => client.close());
+  const endpoint = `--endpoints=${member.endpoint}`;
+  const backup: World['backup'] = (...args) => world.try('etcd-ts', 'backup', ...args, endpoint);
+  return { world, member, client, file: world.path('a.jsonl'), backup };
+}
+
+const putOf = (key: string | Buffer, value: string | Buffer) => ({
+  requestPut: { key: Buffer.from(key as string), value: Buffer.from(value as string) },
+});
+
+async function keysBelow(client: EtcdClient, prefix: string): Promise<Record<string, string>> {
+  const rangeEnd = Buffer.from(prefix);
+  rangeEnd[rangeEnd.length - 1] = (rangeEnd.at(-1) ?? 0) + 1;
+  const { kvs } = await client.range({ key: Buffer.from(prefix), rangeEnd });
+  return Object.fromEntries(
+    kvs.map(({ key, value }) => [
+      Buffer.from(key.subarray(prefix.length)).toString('latin1'),
+      Buffer.from(value).toString('latin1'),
+    ]),
+  );
+}
+
+test('keys with any bytes go out at one revision and come back under another prefix', {
+  skip,
+}, async (t) => {
+  const { client, file, backup } = await start(t);
+  const odd = Buffer.concat([Buffer.from('/a/'), Buffer.of(0xff, 0, 0x0a)]);
+  await txn(client, [
+    putOf('/a/text', 'grüße\u2028"\n'),
+    putOf('/a/empty', ''),
+    putOf('/a/bytes', Buffer.of(0, 0xff, 0x80)),
+    putOf(odd, 'x'),
+    putOf('/b/other', 'stays'),
+  ]);
+  const large = Array.from({ length: 9 }, (_, i) => putOf(`/a/large${i}`, `${i}`.repeat(900_000)));
+  for (const one of large) await txn(client, [one]);
+  const before = await keysBelow(client, '/a/');
+  const exported = await backup('export', '--prefix=/a/', file);
+  assert.equal(exported.code, 0, exported.stderr);
+  assert.match(exported.stderr, /^exported 13 keys as they were at revision 11\n$/);
+  const lines = readFileSync(file, 'utf8').split('\n');
+  assert.match(lines[0] ?? '', /^\{"format":"etcd-ts keys 1",.*"revision":11,"prefix":"\/a\/"\}$/);
+  assert.ok(lines.some((line) => line.includes('"key":"/a/text","value":"grüße')));
+  assert.ok(lines.some((line) => line.includes('"key":"/a/bytes","valueBase64":"AP+A"')));
+
+  const dry = await backup('import', '--to-prefix=/c/', '--dry-run', file);
+  assert.equal(dry.stdout, '13 new, 0 with another value, 0 the same\n');
+  assert.deepEqual(await keysBelow(client, '/c/'), {});
+  const imported = await backup('import', '--to-prefix=/c/', file);
+  assert.equal(imported.code, 0, imported.stderr);
+  assert.deepEqual(await keysBelow(client, '/c/'), before);
+  assert.deepEqual(await keysBelow(client, '/b/'), { other: 'stays' });
+  // The same once more changes nothing.
+  const { header } = await client.status();
+  await backup('import', '--to-prefix=/c/', file);
+  assert.equal((await client.status()).header?.revision, header?.revision);
+});
+
+test('what changed since is overwritten or deleted only when that is asked for', {
+  skip,
+}, async (t) => {
+  const { client, file, backup } = await start(t);
+  const count = 300;
+  const all = Array.from({ length: count }, (_, i) => putOf(`/a/${i}`, 'old'));
+  for (let at = 0; at < count; at += 100) await txn(client, all.slice(at, at + 100));
+  const before = await keysBelow(client, '/a/');
+  assert.equal((await backup('export', '--prefix=/a/', file)).code, 0);
+  await txn(client, [
+    putOf('/a/7', 'new'),
+    putOf('/a/more', 'new'),
+    putOf('/b/more', 'new'),
+    { requestDeleteRange: { key: Buffer.from('/a/1') } },
+  ]);
+  const changed = await keysBelow(client, '/a/');
+
+  const refused = await backup('import', file);
+  assert.equal(refused.code, 1);
+  assert.match(refused.stderr, /1 keys have another value in the cluster, such as "\/a\/7"/);
+  assert.deepEqual(await keysBelow(client, '/a/'), changed);
+
+  const dry = await backup('import', '--overwrite', '--delete-others', '--dry-run', file);
+  assert.equal(dry.stdout, '1 new, 1 with another value, 298 the same, 1 others to delete\n');
+  assert.deepEqual(await keysBelow(client, '/a/'), changed);
+
+  assert.equal((await backup('import', '--overwrite', file)).code, 0);
+  assert.deepEqual(await keysBelow(client, '/a/'), { ...before, more: 'new' });
+  assert.equal((await backup('import', '--delete-others', file)).code, 0);
+  assert.deepEqual(await keysBelow(client, '/a/'), before);
+  assert.deepEqual(await keysBelow(client, '/b/'), { more: 'new' });
+});
+
+test('of a file that is cut short or wrong nothing is imported', { skip }, async (t) => {
+  const { client, file, backup } = await start(t);
+  await txn(client, [putOf('/a/1', 'x'), putOf('/a/2', 'x')]);
+  await backup('export', '--prefix=/a/', file);
+  await txn(client, [{ requestDeleteRange: { key: Buffer.from('/a/1') } }]);
+  const whole = readFileSync(file, 'utf8');
+  const lines = whole.trimEnd().split('\n');
+  for (const [text, why] of [
+    [lines.slice(0, -1).join('\n'), /it is cut short: its last line is missing/],
+    [lines.slice(1).join('\n'), /it is no export of keys/],
+    [whole.replace('"value":"x"', '"value":7'), /line 2: it has no value as text or in base64/],
+    [whole.replace('/a/2', '/a/1'), /the file has the key "\/a\/1" twice/],
+    ['', /it is no export of keys/],
+  ] as const) {
+    writeFileSync(file, text);
+    const { code, stderr } = await backup('import', file);
+    assert.match(stderr, why);
+    assert.equal(code, 1);
+    assert.deepEqual(await keysBelow(client, '/a/'), { 2: 'x' });
+  }
+  const missing = await backup('export', '--prefix=/a/', '--rev=999', `${file}.new`);
+  assert.match(missing.stderr, /future revision/);
+  assert.equal(existsSync(`${file}.new`), false);
+});

@@ -1,0 +1,50 @@
+/** What a save does for a program that repeats it and wants to know what came of it. */
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { test } from 'node:test';
+import { type BackupReport, maybeParseBackupReport } from '../../../src/base/backup-report.ts';
+import { DbWorld } from '../../support/storage/db-world.ts';
+import { listed } from './backup-world.ts';
+
+test('of several tries only one makes a backup, and each reports it', async (t) => {
+  const world = new DbWorld(t);
+  const member = await world.member('etcd-ts', 'source');
+  await world.start(member);
+  const place = `${world.folder}/backups/`;
+  const file = world.path('report');
+  const save = async (...flags: string[]): Promise<BackupReport> => {
+    const args = ['save', `--endpoints=${member.endpoint}`, `--report=${file}`, ...flags, place];
+    await world.run('etcd-ts', 'backup', ...args);
+    return maybeParseBackupReport(readFileSync(file, 'utf8')) ?? {};
+  };
+  const first = await save('--once=job-1');
+  const [saved, ...others] = await listed(world, place);
+  assert.deepEqual(others, []);
+  assert.equal(saved?.location, `${place}${first.backup?.name}.snapshot`);
+  assert.equal(first.backup?.revision, saved.revision);
+  assert.equal(first.backup.verifiedAt, undefined);
+
+  const again = await save('--once=job-1', '--verify');
+  assert.equal(again.backup?.name, first.backup.name);
+  assert.ok(again.backup.verifiedAt);
+  assert.equal((await listed(world, place)).length, 1);
+
+  const other = await save('--once=job-2', '--keep=1');
+  assert.notEqual(other.backup?.name, first.backup.name);
+  // The only one that was proved stays beside the newest.
+  assert.equal((await listed(world, place)).length, 2);
+  const proved = await save('--once=job-2', '--keep=1', '--verify');
+  assert.equal(proved.backup?.name, other.backup?.name);
+  assert.equal((await listed(world, place)).length, 1);
+
+  await member.kill('SIGKILL');
+  // What was made before needs no cluster.
+  assert.equal((await save('--once=job-2')).backup?.name, other.backup?.name);
+  const args = ['save', `--endpoints=${member.endpoint}`, `--report=${file}`, place] as const;
+  const { code, stderr } = await world.try('etcd-ts', 'backup', ...args);
+  assert.equal(code, 2);
+  const { backup, failure } = maybeParseBackupReport(readFileSync(file, 'utf8')) ?? {};
+  assert.equal(backup, undefined);
+  assert.equal(failure?.at, 'cluster');
+  assert.ok(stderr.includes(failure.message));
+});

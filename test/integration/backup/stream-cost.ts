@@ -1,0 +1,76 @@
+/**
+ * What a stream costs the cluster, and how late changes are in their place:
+ *
+ *     node test/integration/backup/stream-cost.ts [rounds]
+ *
+ * The leader of three is written to by 50 clients, in turns without and with a stream, so that a
+ * machine that gets slower or faster does so for both. Prints the medians.
+ */
+import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { EtcdClient } from '../../support/etcd-client.ts';
+import { ProcessCluster } from '../../support/processes/process-cluster.ts';
+import { startStream, writtenRevision } from './stream-world.ts';
+
+const turns = Number(process.argv[2] ?? 7);
+const turnMs = 4_000;
+const clients = 50;
+const value = 'x'.repeat(1_000);
+
+const folder = mkdtempSync(join(tmpdir(), 'stream-cost-'));
+const cluster = await ProcessCluster.start({ size: 3 });
+const leader = new EtcdClient((await cluster.leader()).endpoint);
+
+/** Writes per second, and the last revision. */
+async function write(): Promise<{ rate: number; revision: number }> {
+  const endMs = performance.now() + turnMs;
+  let [count, revision] = [0, 0];
+  const one = async (client: number): Promise<void> => {
+    while (performance.now() < endMs) {
+      const { header } = await leader.put(`${client}/${count % 1_000}`, value);
+      revision = Math.max(revision, header?.revision ?? 0);
+      count += 1;
+    }
+  };
+  await Promise.all(Array.from({ length: clients }, (_, client) => one(client)));
+  return { rate: (count * 1_000) / turnMs, revision };
+}
+
+const median = (values: readonly number[]): number =>
+  values.toSorted((a, b) => a - b)[values.length >> 1] ?? 0;
+
+const without: number[] = [];
+const withStream: number[] = [];
+const lags: number[] = [];
+try {
+  await write(); // So that both begin warm.
+  for (let turn = 0; turn < turns; turn += 1) {
+    without.push((await write()).rate);
+    const place = join(folder, String(turn));
+    const stream = startStream(cluster.endpoints, place, '--max-lag=10s');
+    const hasSnapshot = (): boolean =>
+      existsSync(place) && readdirSync(place).some((name) => name.endsWith('.json'));
+    while (!hasSnapshot()) await sleep(50);
+    const { rate, revision } = await write();
+    const writtenMs = performance.now();
+    withStream.push(rate);
+    while (writtenRevision(place) < revision) await sleep(10);
+    lags.push(performance.now() - writtenMs);
+    await stream.stop();
+    await stream[Symbol.asyncDispose]();
+  }
+} finally {
+  leader.close();
+  await cluster.close();
+  rmSync(folder, { recursive: true, force: true });
+}
+const [before, after] = [median(without), median(withStream)];
+const change = (((after - before) / before) * 100).toFixed(1);
+const lag = (median(lags) / 1_000).toFixed(1);
+const worst = (Math.max(...lags) / 1_000).toFixed(1);
+process.stdout.write(
+  `writes per second: ${before.toFixed(0)} without a stream, ${after.toFixed(0)} with one ` +
+    `(${change}%); the last change was in its place after ${lag} s, at worst ${worst} s\n`,
+);

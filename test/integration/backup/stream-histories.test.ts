@@ -1,0 +1,178 @@
+/** Streams that cannot simply go on: compacted history, restored clusters, a second stream. */
+import assert from 'node:assert/strict';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { test } from 'node:test';
+import { EtcdClient } from '../../support/etcd-client.ts';
+import type { MemberProcess, ServerKind } from '../../support/processes/member-process.ts';
+import { missingPeers } from '../../support/processes/peers.ts';
+import { DbWorld } from '../../support/storage/db-world.ts';
+import { until } from '../../support/until.ts';
+import { listed } from './backup-world.ts';
+import {
+  assertRestores,
+  compact,
+  grant,
+  lastTime,
+  startStream,
+  truthAt,
+  txn,
+  untilWritten,
+} from './stream-world.ts';
+
+const skip = missingPeers('etcd', 'etcdctl');
+
+const putOf = (key: string, value: string, lease = 0n) => ({
+  requestPut: { key: Buffer.from(key), value: Buffer.from(value), lease },
+});
+
+/** One put for each value; returns the last revision. */
+async function put(member: MemberProcess, key: string, ...values: string[]): Promise<number> {
+  const client = new EtcdClient(member.endpoint);
+  let revision = 0;
+  for (const value of values) revision = await txn(client, [putOf(key, value)]);
+  client.close();
+  return revision;
+}
+
+async function untilSaved(world: DbWorld, place: string, count: number): Promise<void> {
+  await until(`${count} backups`, async () => (await listed(world, place)).length >= count);
+}
+
+test('what was compacted while nothing streamed is missed, named and never bridged', {
+  skip,
+}, async (t) => {
+  const world = new DbWorld(t);
+  const place = world.path('backups');
+  const member = await world.member('etcd-ts', 'source');
+  await world.start(member);
+  await put(member, 'a', '1', '2');
+  await using first = startStream(member.endpoint, place);
+  await untilSaved(world, place, 1);
+  const last = await put(member, 'a', '3', '4');
+  const before = await truthAt(world, member, last);
+  await untilWritten(place, last);
+  await first[Symbol.asyncDispose]();
+  const compacted = await put(member, 'a', '5', '6', '7', '8');
+  const client = new EtcdClient(member.endpoint);
+  await compact(client, compacted);
+  client.close();
+  await put(member, 'a', '9');
+
+  await using second = startStream(member.endpoint, place);
+  await second.waitFor('the changes so far cannot be continued: the cluster has compacted');
+  await untilSaved(world, place, 2);
+  const end = await put(member, 'a', '10');
+  const after = await truthAt(world, member, end);
+  assert.equal(await second.stop(), 0);
+
+  const dataDir = world.path('restored');
+  const restore = ['backup', 'restore', place, `--data-dir=${dataDir}`];
+  const refused = await world.try('etcd-ts', ...restore, `--to-revision=${last + 1}`);
+  const missing = `revisions ${last + 1} to ${compacted - 1} are missing`;
+  assert.ok(refused.stderr.includes(missing), refused.stderr);
+  assert.ok(refused.stderr.includes(`are ${last} and ${compacted}`), refused.stderr);
+  assert.equal(refused.code, 1);
+  assert.equal(existsSync(dataDir), false);
+  await assertRestores(world, place, before);
+  await assertRestores(world, place, after);
+});
+
+test('a cluster that was restored begins another history, and both can be had', {
+  skip,
+}, async (t) => {
+  const world = new DbWorld(t);
+  const place = world.path('backups');
+  const member = await world.member('etcd-ts', 'source');
+  await world.start(member);
+  await using stream = startStream(member.endpoint, place);
+  await untilSaved(world, place, 1);
+  const good = await put(member, 'a', '1', '2');
+  await untilWritten(place, good);
+  const goodTime = lastTime(place);
+  const bad = await put(member, 'a', 'bad', 'worse', 'worst');
+  await untilWritten(place, bad);
+  const badTruth = await truthAt(world, member, bad);
+  const badTime = lastTime(place);
+  await member.kill('SIGKILL');
+
+  // In the place of the former member, so with all its ids.
+  const restored = await world.member('etcd-ts', 'again', { like: member });
+  const flags = world.restoreFlags(restored);
+  await world.run('etcd-ts', 'backup', 'restore', place, `--to-time=${goodTime}`, ...flags);
+  await world.start(restored);
+  await stream.waitFor(`the cluster is at revision ${good} and was at ${bad} before`);
+  const end = await put(restored, 'a', 'better', 'better', 'better', 'best');
+  assert.ok(end > bad);
+  await untilWritten(place, end);
+  const endTruth = await truthAt(world, restored, end);
+  const sameNumber = await truthAt(world, restored, bad);
+  assert.equal(await stream.stop(), 0);
+  await restored.kill('SIGKILL');
+
+  await assertRestores(world, place, endTruth, '--latest');
+  await assertRestores(world, place, sameNumber);
+  await assertRestores(world, place, badTruth, `--to-time=${badTime}`);
+});
+
+test('a second stream refuses, and goes on from a killed one', { skip }, async (t) => {
+  const world = new DbWorld(t);
+  const place = world.path('backups');
+  const member = await world.member('etcd-ts', 'source');
+  await world.start(member);
+  await using first = startStream(member.endpoint, place);
+  await first.waitFor('following');
+  await using second = startStream(member.endpoint, place);
+  assert.equal(await second.ended(), 1);
+  assert.match(second.output, /another stream writes to .*: process \d+ on /);
+  await first[Symbol.asyncDispose]();
+  await using third = startStream(member.endpoint, place);
+  await third.waitFor('following');
+  assert.equal(await third.stop(), 0);
+  assert.deepEqual(
+    readdirSync(place).filter((name) => name.endsWith('.streaming')),
+    [],
+  );
+});
+
+for (const kind of ['etcd-ts', 'etcd'] satisfies ServerKind[]) {
+  test(`changes of ${kind} come back with their leases, and damage is found`, {
+    skip,
+  }, async (t) => {
+    const world = new DbWorld(t);
+    const place = world.path('backups');
+    const member = await world.member(kind, 'source');
+    await world.start(member);
+    await using stream = startStream(member.endpoint, place);
+    await untilSaved(world, place, 1);
+    const client = new EtcdClient(member.endpoint);
+    const lease = await grant(client, 6_000);
+    const revision = await txn(client, [putOf('leased', 'x', lease), putOf('other', 'y')]);
+    client.close();
+    await untilWritten(place, revision);
+    await put(member, 'other', 'z');
+    const last = await put(member, 'other', 'at the end');
+    assert.equal(await stream.stop(), 0);
+    const truth = await truthAt(world, member, last);
+    await member.kill('SIGKILL');
+    await assertRestores(world, place, truth, '--latest');
+
+    const restored = await world.member('etcd-ts', 'restored');
+    const flags = world.restoreFlags(restored);
+    await world.run('etcd-ts', 'backup', 'restore', place, '--latest', ...flags);
+    await world.start(restored);
+    const ttl = await world.etcdctl(restored, 'lease', 'timetolive', lease.toString(16), '--keys');
+    assert.match(ttl, /granted with TTL\(6000s\).*attached keys\(\[leased\]\)/);
+
+    assert.match(await world.run('etcd-ts', 'backup', 'list', place), /^changes .* to /m);
+    const verified = await world.run('etcd-ts', 'backup', 'verify', place);
+    assert.match(verified, new RegExp(`^verified changes: revisions \\d+ to ${last}, `, 'm'));
+    const files = readdirSync(place).filter((name) => name.endsWith('.gz'));
+    const [file = ''] = files.slice(-1);
+    const bytes = readFileSync(`${place}/${file}`);
+    bytes[bytes.length >> 1] = (bytes[bytes.length >> 1] ?? 0) ^ 1;
+    writeFileSync(`${place}/${file}`, bytes);
+    const damaged = await world.try('etcd-ts', 'backup', 'verify', place);
+    assert.equal(damaged.code, 2);
+    assert.ok(damaged.stderr.includes(file), damaged.stderr);
+  });
+}

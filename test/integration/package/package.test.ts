@@ -1,0 +1,125 @@
+import assert from 'node:assert/strict';
+import { copyFileSync, mkdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { before, test } from 'node:test';
+import { etcdTsVersion } from '../../../src/version.ts';
+import { freePort, freePorts } from '../../support/network/ports.ts';
+import { repositoryRoot } from '../../support/processes/peers.ts';
+import { RunningCommand } from '../../support/processes/running-command.ts';
+import { command, copyOfTree, nodeFolder, pack, pathWith, projectWith } from './installed.ts';
+
+/** Every Node.js that is maintained, as `engines` says. */
+const lines = [22, 24, 26] as const;
+
+let project = '';
+before(async () => {
+  project = await projectWith('project', [await pack(), '@types/node@26']);
+});
+
+const program = (folder: string): string => join(folder, 'node_modules/.bin/etcd-ts');
+
+/** Starts a member, writes and reads a key through its JSON gateway, and stops it. */
+async function serves(folder: string, env: Readonly<Record<string, string>>): Promise<void> {
+  const [clients, peers] = [await freePort(), await freePort()];
+  const url = `http://127.0.0.1:${clients}`;
+  const args = ['--name=m', `--data-dir=${join(folder, `data-${clients}`)}`];
+  args.push(`--listen-client-urls=${url}`, `--advertise-client-urls=${url}`);
+  args.push(`--listen-peer-urls=http://127.0.0.1:${peers}`);
+  args.push(`--initial-advertise-peer-urls=http://127.0.0.1:${peers}`);
+  await using member = new RunningCommand(program(folder), ['server', ...args], { env });
+  await member.waitFor('ready to serve client requests');
+  const ask = async (path: string, body: unknown): Promise<unknown> => {
+    const options = {
+      method: 'POST',
+      body: JSON.stringify(body),
+      signal: AbortSignal.timeout(60_000),
+    };
+    return await (await fetch(`${url}/v3/kv/${path}`, options)).json();
+  };
+  await ask('put', { key: 'YQ==', value: 'Yg==' });
+  assert.partialDeepStrictEqual(await ask('range', { key: 'YQ==' }), { kvs: [{ value: 'Yg==' }] });
+  assert.equal(await member.stop(), 0);
+  // Its log is JSON; Node's warnings would not be.
+  const foreign = member.output.split('\n').filter((line) => line !== '' && !line.startsWith('{'));
+  assert.deepEqual(foreign, []);
+}
+
+for (const line of lines) {
+  test(`the installed package runs every program on Node.js ${line}`, async () => {
+    const env = pathWith(await nodeFolder(line));
+    const version = await command(project, program(project), ['version'], env);
+    assert.match(version.stdout, new RegExp(`Node.js v${line}\\..*${etcdTsVersion}`, 's'));
+    assert.equal(version.stderr, '');
+    assert.match(
+      (await command(project, program(project), ['db', '--help'], env)).stdout,
+      /usage/i,
+    );
+    await serves(project, env);
+    copyFileSync(join(repositoryRoot, 'examples/quickstart.yaml'), join(project, 'cluster.yaml'));
+    const port = String(await freePorts(50));
+    const args = ['up', '-f', 'cluster.yaml', '--dir', `up-${line}`, '--port', port];
+    await using up = new RunningCommand(program(project), args, { cwd: project, env });
+    // Stopped in any case: its members would outlive it.
+    try {
+      await up.waitFor('Healthy: 3/3 members ready');
+    } finally {
+      assert.equal(await up.stop(), 0);
+    }
+  });
+}
+
+/** What program.ts prints. */
+const said = [
+  ['ports', 3],
+  ['put', 200],
+  ['counts', ['1', null, null]],
+  ['ended', 'without an error'],
+  ['left in the temporary folder', []],
+  ['kept', '1'],
+  ['log', true],
+  [
+    'second on the same data',
+    'DiskLockedError: kept/member/lock is locked: another process is using this data',
+  ],
+  ['unknown flag', 'Error: flag provided but not defined: -x'],
+  ['failed', 'wal: kept/member/wal can no longer be written'],
+  ['signal handlers', []],
+];
+
+test('a program starts members by the typed API of the installed package, and outlives them', async () => {
+  copyFileSync(join(import.meta.dirname, 'program.ts'), join(project, 'program.ts'));
+  const options = ['--strict', '--module', 'nodenext', '--target', 'es2022', '--types', 'node'];
+  await command(project, join(repositoryRoot, 'node_modules/.bin/tsc'), [...options, 'program.ts']);
+  for (const line of lines) {
+    const temporary = join(project, `tmp-${line}`);
+    mkdirSync(temporary);
+    rmSync(join(project, 'kept'), { recursive: true, force: true });
+    const env = { ...pathWith(await nodeFolder(line)), TMPDIR: temporary };
+    const { stdout, stderr } = await command(project, 'node', ['program.js'], env);
+    const found = stdout.trim().split('\n');
+    assert.deepEqual(
+      found,
+      said.map((row) => JSON.stringify(row)),
+      `Node.js ${line}`,
+    );
+    assert.equal(stderr, '');
+  }
+});
+
+test('an older Node.js is told so in one line', async () => {
+  const env = pathWith(await nodeFolder(20));
+  await assert.rejects(command(project, program(project), ['version'], env), {
+    code: 1,
+    stderr: /^etcd-ts: needs Node.js 22.13 or newer, not v20\.\S+\n$/,
+  });
+});
+
+test('a package that npm makes of a git repository has the program, too', async () => {
+  const copy = await copyOfTree('repository');
+  const git = (...args: readonly string[]) => command(copy, 'git', args);
+  await git('init', '--quiet');
+  await git('add', '--all');
+  await git('-c', 'user.name=t', '-c', 'user.email=t@t', 'commit', '--quiet', '--message=tree');
+  const folder = await projectWith('from-git', [`git+file://${copy}`]);
+  await serves(folder, pathWith(await nodeFolder(26)));
+});

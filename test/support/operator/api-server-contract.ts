@@ -1,0 +1,107 @@
+/**
+ * What the operator relies on of an API server, each as a claim that throws when it is not so: for
+ * the one in memory and, in the end-to-end tests, for a real one with the CRD installed.
+ */
+import assert from 'node:assert/strict';
+import type { KubernetesObject } from '@kubernetes/client-node';
+import {
+  hasStatus,
+  type KubernetesClient,
+} from '../../../src/operator/kubernetes-client/kubernetes-client.ts';
+import { resources } from '../../../src/operator/kubernetes-client/resources.ts';
+
+export type ContractServer = Pick<
+  KubernetesClient,
+  'create' | 'get' | 'list' | 'watch' | 'mergePatch' | 'delete'
+>;
+
+type Claim = (server: ContractServer, namespace: string) => Promise<void>;
+
+const isConflict = (error: unknown): boolean => hasStatus(error, 409);
+const isInvalid = (error: unknown): boolean => hasStatus(error, 422);
+
+export const apiServerClaims: Readonly<Record<string, Claim>> = {
+  'a watch by label says DELETED of an object that stops matching, and ADDED when it matches again':
+    async (server, namespace) => {
+      const name = { namespace, name: 'contract-labels' };
+      const label = (value: string | null): Promise<KubernetesObject> =>
+        server.mergePatch(resources.service, name, { metadata: { labels: { contract: value } } });
+      const made = await server.create<KubernetesObject>(resources.service, {
+        ...{
+          apiVersion: 'v1',
+          kind: 'Service',
+          metadata: { ...name, labels: { contract: 'yes' } },
+        },
+        ...{ spec: { clusterIP: 'None', ports: [{ port: 1 }] } },
+      } as KubernetesObject);
+      const { resourceVersion } = await server.list(resources.service, namespace, 'contract');
+      const stop = new AbortController();
+      const seen: string[] = [];
+      const versions: number[] = [Number(resourceVersion)];
+      const watching = (async () => {
+        const { service } = resources;
+        const events = server.watch(service, namespace, 'contract', resourceVersion, stop.signal);
+        for await (const { type, object } of events) {
+          if (type === 'ERROR' || type === 'BOOKMARK') continue;
+          assert.equal(object.metadata?.uid, made.metadata?.uid);
+          versions.push(Number(object.metadata?.resourceVersion));
+          seen.push(type);
+          if (seen.length === 2) return;
+        }
+      })();
+      await label(null);
+      await label('yes');
+      await watching;
+      stop.abort();
+      assert.deepEqual(seen, ['DELETED', 'ADDED']);
+      assert.deepEqual(
+        versions,
+        versions.toSorted((a, b) => a - b),
+      );
+      await server.delete(resources.service, name, { uid: made.metadata?.uid ?? '' });
+    },
+
+  'for the status of a custom resource the version counts and the UID does not': async (
+    server,
+    namespace,
+  ) => {
+    const name = { namespace, name: 'contract-status' };
+    const annotations = { 'etcd-ts.dev/reconcile': 'disabled' };
+    const made = await server.create<KubernetesObject>(resources.etcdCluster, {
+      apiVersion: resources.etcdCluster.apiVersion,
+      kind: resources.etcdCluster.kind,
+      metadata: { ...name, annotations },
+      ...{ spec: { size: 1 } },
+    });
+    const write = (metadata: object): Promise<KubernetesObject & { status?: { phase?: string } }> =>
+      server.mergePatch(
+        resources.etcdCluster,
+        name,
+        { metadata, status: { phase: 'Mine' } },
+        'status',
+      );
+    const uid = '00000000-0000-4000-8000-000000000000';
+    assert.equal((await write({ uid })).status?.phase, 'Mine');
+    const old = { resourceVersion: made.metadata?.resourceVersion };
+    await assert.rejects(write(old), isConflict);
+    await server.delete(resources.etcdCluster, name, { uid: made.metadata?.uid ?? '' });
+  },
+
+  'a name is taken once; any other patch, and a delete, mean the object with their UID only':
+    async (server, namespace) => {
+      const name = { namespace, name: 'contract-uid' };
+      const made = await server.create<KubernetesObject>(resources.service, {
+        ...{ apiVersion: 'v1', kind: 'Service', metadata: name },
+        ...{ spec: { clusterIP: 'None', ports: [{ port: 1 }] } },
+      } as KubernetesObject);
+      const uid = '00000000-0000-4000-8000-000000000000';
+      const again = { ...made, metadata: name };
+      await assert.rejects(server.create(resources.service, again), isConflict);
+      const patch = { metadata: { uid, labels: { contract: 'no' } } };
+      await assert.rejects(server.mergePatch(resources.service, name, patch), isInvalid);
+      await server.delete(resources.service, name, { uid });
+      assert.equal((await server.get(resources.service, name))?.metadata?.uid, made.metadata?.uid);
+      await server.delete(resources.service, name, { uid: made.metadata?.uid ?? '' });
+      assert.equal(await server.get(resources.service, name), undefined);
+    },
+};

@@ -1,0 +1,96 @@
+/**
+ * The Secrets of a cluster's certificates and whoever holds them: plans are carried out as the
+ * operator does, and every holder may still have what was there up to a while ago.
+ */
+import { X509Certificate } from 'node:crypto';
+import type { EtcdCluster } from '../../../src/operator/api/etcd-cluster.ts';
+import {
+  isTrusted,
+  readCertificates,
+} from '../../../src/operator/certificates/certificate-text.ts';
+import {
+  type CertificatePlan,
+  planCertificates,
+} from '../../../src/operator/certificates/plan-certificates.ts';
+import { secretOf } from '../../../src/operator/execute/secret-of.ts';
+import type { ObservedSecret } from '../../../src/operator/model/observed.ts';
+import { tlsFiles } from '../../../src/operator/resources/tls-names.ts';
+import { startMs } from './operator-fixtures.ts';
+
+/** Kubelet needs this long at most to carry a Secret to a pod. */
+const carriedMs = 119_000;
+
+type Version = { readonly secret: ObservedSecret; readonly untilMs: number };
+
+export class CertificateWorld {
+  nowMs = startMs;
+  cluster: EtcdCluster;
+  managed: Parameters<typeof planCertificates>[0]['managed'];
+  readonly secrets = new Map<string, ObservedSecret>();
+  readonly #past = new Map<string, Version[]>();
+
+  constructor(cluster: EtcdCluster) {
+    this.cluster = cluster;
+  }
+
+  plan(): CertificatePlan {
+    const { cluster, nowMs, managed } = this;
+    const secrets = [...this.secrets.values()];
+    return planCertificates({ cluster, secrets, managed, clusterDomain: 'cluster.local', nowMs });
+  }
+
+  /** One pass; names of the Secrets that it wrote. */
+  pass(): string {
+    const { writes } = this.plan();
+    for (const write of writes) {
+      const { metadata, data = {} } = secretOf(this.cluster, write);
+      const texts = Object.entries(data).map(([key, text]) => [
+        key,
+        Buffer.from(text, 'base64').toString(),
+      ]);
+      this.put(write.name, Object.fromEntries(texts) as Record<string, string>, {
+        isOurs: true,
+        annotations: metadata?.annotations ?? {},
+      });
+    }
+    return writes.map(({ name }) => name).join(', ');
+  }
+
+  put(name: string, data: Record<string, string>, more: Partial<ObservedSecret> = {}): void {
+    const before = this.secrets.get(name);
+    if (before !== undefined) {
+      const versions = this.#past.get(name) ?? [];
+      this.#past.set(name, [...versions, { secret: before, untilMs: this.nowMs }]);
+    }
+    const plain = { name, isOurs: false, annotations: {}, refusal: undefined };
+    this.secrets.set(name, { ...plain, data, ...more });
+  }
+
+  text(name: string, file: keyof typeof tlsFiles = 'certificate'): string {
+    return this.secrets.get(name)?.data[tlsFiles[file]] ?? '';
+  }
+
+  certificate(name: string): X509Certificate {
+    return new X509Certificate(this.text(name));
+  }
+
+  /** Who would refuse whom, of all that may hold an older version by now. */
+  refusals(from: string, to: string): readonly string[] {
+    return this.#held(from).flatMap((shown) =>
+      this.#held(to).flatMap((asked) => {
+        const chain = readCertificates(shown.data[tlsFiles.certificate] ?? '');
+        if (chain.length === 0) return [];
+        const authorities = readCertificates(asked.data[tlsFiles.authorities] ?? '');
+        return isTrusted(chain, authorities) ? [] : [`${to} refuses ${from}`];
+      }),
+    );
+  }
+
+  #held(name: string): readonly ObservedSecret[] {
+    const past = (this.#past.get(name) ?? []).filter(
+      ({ untilMs }) => this.nowMs - untilMs <= carriedMs,
+    );
+    const now = this.secrets.get(name);
+    return [...past.map(({ secret }) => secret), ...(now === undefined ? [] : [now])];
+  }
+}

@@ -1,0 +1,289 @@
+/**
+ * A Kubernetes API server in memory, as far as the operator uses one: versions, UIDs, selectors and
+ * what a watch says about them. api-server-contract.ts has that as claims which also hold for a
+ * real one.
+ */
+import type { KubernetesObject } from '@kubernetes/client-node';
+import {
+  type DeleteOptions,
+  KubernetesError,
+  type ObjectList,
+  type WatchEvent,
+} from '../../../src/operator/kubernetes-client/kubernetes-client.ts';
+import {
+  type ObjectName,
+  objectPath,
+  type Resource,
+} from '../../../src/operator/kubernetes-client/resources.ts';
+
+type Fields = Record<string, unknown>;
+export type JsonPatch = readonly {
+  readonly op: 'test' | 'replace' | 'remove';
+  readonly path: string;
+  readonly value?: unknown;
+}[];
+type Change = {
+  readonly resource: Resource;
+  readonly version: number;
+  readonly before: KubernetesObject | undefined;
+  readonly after: KubernetesObject | undefined;
+};
+type Listener = {
+  readonly resource: Resource;
+  readonly namespace: string;
+  readonly selector: string;
+  readonly tell: (event: WatchEvent<KubernetesObject>) => void;
+};
+
+export class FakeApiServer {
+  readonly objects = new Map<string, KubernetesObject>();
+  /** Every write as `verb Kind name`; a status is the verb `status`. */
+  readonly writes: string[] = [];
+  readonly notes: { readonly reason: string; readonly note: string }[] = [];
+  /** Watches are accepted and say nothing. */
+  isMute = false;
+  /** Called with each write that has arrived, before anything is looked at; may throw. */
+  refuse: ((write: string) => void) | undefined;
+  /** Called before a single object is answered; throws to refuse it. */
+  refuseGet: ((resource: Resource, name: ObjectName) => void) | undefined;
+  /** Called with each list before it is answered; throws to refuse it. */
+  refuseList: ((resource: Resource, namespace: string) => void) | undefined;
+  version = 1;
+  #uids = 0;
+  readonly #listeners = new Set<Listener>();
+  /** What a watch from an older version has missed. */
+  readonly #history: Change[] = [];
+
+  async list<T extends KubernetesObject>(
+    resource: Resource,
+    namespace: string,
+    labelSelector: string,
+  ): Promise<ObjectList<T>> {
+    this.refuseList?.(resource, namespace);
+    const items = [...this.objects.values()].filter((object) =>
+      isSelected({ resource, namespace, selector: labelSelector }, object),
+    );
+    return { items: structuredClone(items) as T[], resourceVersion: String(this.version) };
+  }
+
+  async *watch<T extends KubernetesObject>(
+    resource: Resource,
+    namespace: string,
+    selector: string,
+    since: string,
+    signal: AbortSignal,
+  ): AsyncGenerator<WatchEvent<T>> {
+    const waiting: WatchEvent<KubernetesObject>[] = [];
+    let wake = (): void => {};
+    const tell = (event: WatchEvent<KubernetesObject>): void => {
+      waiting.push(event);
+      wake();
+    };
+    const listener = { resource, namespace, selector, tell };
+    this.#listeners.add(listener);
+    for (const change of this.#history)
+      if (change.version > Number(since)) tellOf(listener, change);
+    signal.addEventListener('abort', () => wake());
+    try {
+      while (!signal.aborted) {
+        const event = waiting.shift();
+        if (event !== undefined) yield event as WatchEvent<T>;
+        else await new Promise<void>((resolve) => (wake = resolve));
+      }
+    } finally {
+      this.#listeners.delete(listener);
+    }
+  }
+
+  async get<T extends KubernetesObject>(resource: Resource, name: ObjectName) {
+    this.refuseGet?.(resource, name);
+    return structuredClone(this.objects.get(objectPath(resource, name))) as T | undefined;
+  }
+
+  /** Server-side apply by a single manager: our fields become as written, others stay. */
+  async apply<T extends KubernetesObject>(resource: Resource, object: T): Promise<T> {
+    const { namespace = '', name = '', uid } = object.metadata ?? {};
+    this.#arrived(`apply ${resource.kind} ${name}`);
+    const present = this.objects.get(objectPath(resource, { namespace, name }));
+    if (uid !== undefined && present === undefined) throw conflict('uid');
+    if (uid !== undefined) assertUid(uid, present);
+    return this.#stored(resource, merged(present ?? {}, object));
+  }
+
+  async mergePatch<T extends KubernetesObject>(
+    resource: Resource,
+    name: ObjectName,
+    patch: object,
+    subresource = '',
+  ): Promise<T> {
+    this.#arrived(`${subresource === '' ? 'patch' : subresource} ${resource.kind} ${name.name}`);
+    const present = this.#present(resource, name);
+    const { metadata } = patch as KubernetesObject;
+    const version = metadata?.resourceVersion;
+    if (version !== undefined && version !== present.metadata?.resourceVersion) {
+      throw conflict('resourceVersion');
+    }
+    if (subresource === 'status') {
+      // Nothing but the status is taken over from such a patch, the UID is not even looked at.
+      const { status } = patch as Fields;
+      return this.#stored(resource, merged(present, { status }));
+    }
+    if (metadata?.uid !== undefined) assertUid(metadata.uid, present);
+    return this.#stored(resource, merged(present, patch));
+  }
+
+  async jsonPatch<T extends KubernetesObject>(
+    resource: Resource,
+    name: ObjectName,
+    patch: readonly object[],
+  ): Promise<T> {
+    this.#arrived(`json ${resource.kind} ${name.name}`);
+    const present = this.#present(resource, name);
+    for (const step of patch as JsonPatch) changeField(present, step);
+    return this.#stored(resource, present);
+  }
+
+  async delete<T extends KubernetesObject>(
+    resource: Resource,
+    name: ObjectName,
+    { uid }: DeleteOptions,
+  ): Promise<T | undefined> {
+    this.#arrived(`delete ${resource.kind} ${name.name}`);
+    const present = this.objects.get(objectPath(resource, name));
+    if (present?.metadata?.uid !== uid) return undefined;
+    this.remove(resource, name);
+    return undefined;
+  }
+
+  /** Events are only noted. */
+  async create<T extends KubernetesObject>(resource: Resource, object: T): Promise<T> {
+    if (resource.kind !== 'Event') {
+      const { namespace = '', name = '' } = object.metadata ?? {};
+      this.refuse?.(`create ${resource.kind} ${name}`);
+      if (this.objects.has(objectPath(resource, { namespace, name }))) {
+        throw new KubernetesError(409, 'AlreadyExists', `${name} already exists`);
+      }
+      return this.#stored(resource, object);
+    }
+    const { reason = '', note = '' } = object as { reason?: string; note?: string };
+    this.notes.push({ reason, note });
+    return object;
+  }
+
+  /** What a person or another controller does: made, or changed if it is there. */
+  store(resource: Resource, object: KubernetesObject): KubernetesObject {
+    const { namespace = '', name = '' } = object.metadata ?? {};
+    const path = objectPath(resource, { namespace, name });
+    const before = this.objects.get(path);
+    this.version += 1;
+    this.#uids += 1;
+    const metadata = {
+      ...object.metadata,
+      uid: before?.metadata?.uid ?? object.metadata?.uid ?? `uid-${this.#uids}`,
+      resourceVersion: String(this.version),
+    };
+    const { apiVersion, kind } = resource;
+    const after = { ...object, apiVersion, kind, metadata };
+    this.objects.set(path, after);
+    this.#publish(resource, before, after);
+    return after;
+  }
+
+  remove(resource: Resource, name: ObjectName): void {
+    const path = objectPath(resource, name);
+    const before = this.objects.get(path);
+    if (before === undefined) return;
+    this.version += 1;
+    this.objects.delete(path);
+    this.#publish(resource, before, undefined);
+  }
+
+  /** A label with the value undefined is taken off. */
+  label(resource: Resource, name: ObjectName, labels: Record<string, string | undefined>): void {
+    const present = this.#present(resource, name);
+    const entries = Object.entries({ ...present.metadata?.labels, ...labels });
+    const left = Object.fromEntries(entries.filter(([, value]) => value !== undefined));
+    const metadata = { ...present.metadata, labels: left as Record<string, string> };
+    this.store(resource, { ...present, metadata });
+  }
+
+  #present(resource: Resource, name: ObjectName): KubernetesObject {
+    const present = this.objects.get(objectPath(resource, name));
+    if (present === undefined) throw new KubernetesError(404, 'NotFound', `no ${name.name}`);
+    return structuredClone(present);
+  }
+
+  #arrived(write: string): void {
+    this.writes.push(write);
+    this.refuse?.(write);
+  }
+
+  #stored<T extends KubernetesObject>(resource: Resource, object: object): T {
+    return structuredClone(this.store(resource, object)) as T;
+  }
+
+  #publish(
+    resource: Resource,
+    before: KubernetesObject | undefined,
+    after: KubernetesObject | undefined,
+  ): void {
+    if (this.isMute) return;
+    const change = { resource, version: this.version, before, after };
+    this.#history.push(change);
+    for (const listener of this.#listeners) tellOf(listener, change);
+  }
+}
+
+/** An object that a selector stops matching is DELETED to its watch, with the new version. */
+function tellOf(listener: Listener, { resource, version, before, after }: Change): void {
+  if (listener.resource.plural !== resource.plural) return;
+  const was = before !== undefined && isSelected(listener, before);
+  const is = after !== undefined && isSelected(listener, after);
+  if (is) {
+    listener.tell({ type: was ? 'MODIFIED' : 'ADDED', object: structuredClone(after) });
+  } else if (was) {
+    const metadata = { ...before.metadata, resourceVersion: String(version) };
+    listener.tell({ type: 'DELETED', object: structuredClone({ ...before, metadata }) });
+  }
+}
+
+function isSelected(
+  { resource, namespace, selector }: Omit<Listener, 'tell'>,
+  { kind, metadata }: KubernetesObject,
+): boolean {
+  if (kind !== resource.kind) return false;
+  if (namespace !== '' && metadata?.namespace !== namespace) return false;
+  const [key = '', value] = selector.split('=');
+  const label = metadata?.labels?.[key];
+  return key === '' || (label !== undefined && (value === undefined || value === label));
+}
+
+/** RFC 6902, of which the operator uses these. What a `test` finds is not looked at. */
+function changeField(object: object, { op, path, value }: JsonPatch[number]): void {
+  const keys = path.split('/').slice(1);
+  const last = keys.pop()?.replace('~1', '/') ?? '';
+  const holder = keys.reduce<unknown>((at, key) => (at as Fields)[key], object) as Fields;
+  if (op === 'replace') holder[last] = value;
+  if (op === 'remove' && Array.isArray(holder)) holder.splice(Number(last), 1);
+}
+
+/** RFC 7396; null takes a field away. */
+function merged(target: object, patch: object): Fields {
+  const result: Fields = { ...target };
+  for (const [key, value] of Object.entries(patch)) {
+    if (value === null) delete result[key];
+    else if (typeof value === 'object' && !Array.isArray(value)) {
+      result[key] = merged((result[key] as object | undefined) ?? {}, value as object);
+    } else if (value !== undefined) result[key] = value;
+  }
+  return result;
+}
+
+function assertUid(uid: string, present: KubernetesObject | undefined): void {
+  if (uid === present?.metadata?.uid) return;
+  throw new KubernetesError(422, 'Invalid', 'metadata.uid: field is immutable');
+}
+
+function conflict(field: string): KubernetesError {
+  return new KubernetesError(409, 'Conflict', `${field} does not match`);
+}

@@ -1,0 +1,135 @@
+/**
+ * The operator's controller with a formed cluster of three: a Kubernetes API server in memory, and
+ * members that answer. Time passes only when a test says so.
+ */
+import type { KubernetesObject, V1Pod, V1StatefulSet } from '@kubernetes/client-node';
+import { silentLog } from '../../../src/base/log.ts';
+import {
+  apiVersion,
+  clusterKind,
+  type EtcdClusterStatus,
+} from '../../../src/operator/api/etcd-cluster.ts';
+import { Controller } from '../../../src/operator/controller/controller.ts';
+import { EventRecorder } from '../../../src/operator/execute/event-recorder.ts';
+import { objectPath, resources } from '../../../src/operator/kubernetes-client/resources.ts';
+import { OperatorMetrics } from '../../../src/operator/metrics.ts';
+import { podAddresses } from '../../../src/operator/resources/member-addresses.ts';
+import { ManualClock, turns } from '../manual-clock.ts';
+import { until } from '../until.ts';
+import { FakeApiServer } from './fake-api-server.ts';
+import { ObservedMembers } from './observed-members.ts';
+import { clusterOf, podSettings } from './operator-fixtures.ts';
+
+const names = ['main-0', 'main-1', 'main-2'];
+const cluster = { namespace: 'db', name: 'main' };
+
+export class FormedCluster implements AsyncDisposable {
+  readonly server = new FakeApiServer();
+  readonly clock = new ManualClock();
+  readonly etcd: ObservedMembers;
+  readonly #abort = new AbortController();
+  readonly #running: Promise<void>;
+
+  private constructor(etcd: ObservedMembers, spec: object) {
+    this.etcd = etcd;
+    const metadata = { ...cluster, uid: 'uid-main', generation: 1 };
+    const manifest = { apiVersion, kind: clusterKind, metadata, spec };
+    this.server.store(resources.etcdCluster, manifest as KubernetesObject);
+    const metrics: OperatorMetrics = new OperatorMetrics({
+      queueDepth: () => 0,
+      phases: () => [],
+      isLeading: () => true,
+    });
+    const controller = new Controller({
+      client: this.server,
+      namespaces: [],
+      settings: podSettings,
+      clock: this.clock,
+      log: silentLog,
+      metrics,
+      events: new EventRecorder(this.server, 'test', this.clock, silentLog),
+      mayAct: () => true,
+    });
+    this.#running = controller.run(this.#abort.signal);
+  }
+
+  /** undefined where another program has etcd's port on every address. */
+  static async start(spec: object): Promise<FormedCluster | undefined> {
+    const members = names.map((name) => ({
+      name,
+      peerUrl: podAddresses.of(clusterOf({}), name).peerUrl,
+    }));
+    const etcd = await ObservedMembers.start(members);
+    if (etcd.hosts.includes('')) {
+      await etcd[Symbol.asyncDispose]();
+      return undefined;
+    }
+    const formed = new FormedCluster(etcd, spec);
+    await formed.passUntil('three workloads', () => names.every((name) => formed.workload(name)));
+    formed.runPods();
+    await formed.passUntil('a leader in the status', () => formed.status?.leaderID === '1');
+    return formed;
+  }
+
+  /** With long steps members seem silent between them: such a cluster is without fast failover. */
+  passUntil(what: string, isSo: () => unknown, stepMs = 50): Promise<true> {
+    return until(what, async () => {
+      this.etcd.speak(1);
+      this.clock.advance(stepMs);
+      await turns(6);
+      return Boolean(isSo());
+    });
+  }
+
+  /** What kubelet does for workloads: each has a pod of its template, which is ready. */
+  runPods(): void {
+    for (const [at, name] of names.entries()) {
+      const workload = this.workload(name);
+      if (workload === undefined) continue;
+      this.server.store(resources.pod, podOf(workload, this.etcd.hosts[at] ?? ''));
+    }
+  }
+
+  /** As a person changes the manifest. */
+  change(spec: object): void {
+    const object = this.server.objects.get(objectPath(resources.etcdCluster, cluster));
+    const generation = (object?.metadata?.generation ?? 0) + 1;
+    const before = (object as { readonly spec?: object } | undefined)?.spec;
+    this.server.store(resources.etcdCluster, {
+      ...object,
+      metadata: { ...object?.metadata, generation },
+      ...{ spec: { ...before, ...spec } },
+    });
+  }
+
+  workload(name: string): V1StatefulSet | undefined {
+    return this.server.objects.get(objectPath(resources.statefulSet, { ...cluster, name }));
+  }
+
+  get status(): EtcdClusterStatus | undefined {
+    const found = this.server.objects.get(objectPath(resources.etcdCluster, cluster));
+    return (found as { readonly status?: EtcdClusterStatus } | undefined)?.status;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#abort.abort();
+    await this.#running;
+    await this.etcd[Symbol.asyncDispose]();
+  }
+}
+
+function podOf({ metadata, spec }: V1StatefulSet, podIP: string): V1Pod {
+  const template = spec?.template;
+  const name = `${metadata?.name}-0`;
+  const state = { running: { startedAt: new Date(0) } };
+  const container = { name: 'etcd', image: '', imageID: '', ready: true, restartCount: 0, state };
+  return {
+    metadata: { ...template?.metadata, namespace: cluster.namespace, name },
+    ...(template?.spec !== undefined && { spec: template.spec }),
+    status: {
+      podIP,
+      conditions: [{ type: 'Ready', status: 'True' }],
+      containerStatuses: [container],
+    },
+  };
+}

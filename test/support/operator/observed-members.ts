@@ -1,0 +1,146 @@
+/**
+ * Three members of a cluster as the operator sees them, in a thread of their own: they can speak
+ * while the test's event loop stands still.
+ */
+import { randomInt } from 'node:crypto';
+import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
+import {
+  Server,
+  ServerCredentials,
+  type ServerWritableStream,
+  type sendUnaryData,
+  type UntypedHandleCall,
+} from '@grpc/grpc-js';
+import {
+  encodeMemberListResponse,
+  encodeStatusResponse,
+} from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+import {
+  encodeForgetLeaderResponse,
+  encodeObserveResponse,
+} from '../../../src/etcd/proto/generated/etcdtspb.ts';
+
+type Listed = { readonly name: string; readonly peerUrl: string };
+type Work = {
+  readonly members: readonly Listed[];
+  readonly signal: Int32Array;
+};
+type Observer = {
+  readonly memberId: bigint;
+  readonly call: ServerWritableStream<Buffer, Buffer>;
+};
+
+const clusterId = 0xc1n;
+const port = 2379;
+const leaderId = 1n;
+
+export class ObservedMembers implements AsyncDisposable {
+  /** Of each member, on loopback; '' where another program has the port on every address. */
+  readonly hosts: readonly string[];
+  readonly #worker: Worker;
+  readonly #signal: Int32Array;
+
+  private constructor(hosts: readonly string[], worker: Worker, signal: Int32Array) {
+    this.hosts = hosts;
+    this.#worker = worker;
+    this.#signal = signal;
+  }
+
+  static async start(members: readonly Listed[]): Promise<ObservedMembers> {
+    const signal = new Int32Array(new SharedArrayBuffer(4));
+    const worker = new Worker(new URL(import.meta.url), {
+      workerData: { members, signal },
+    });
+    const hosts = await new Promise<readonly string[]>((resolve, reject) => {
+      worker.once('message', resolve);
+      worker.once('error', reject);
+    });
+    return new ObservedMembers(hosts, worker, signal);
+  }
+
+  /** Returns when every member has said that it follows the first; nothing of it is read by then. */
+  speak(term: number): void {
+    const before = Atomics.load(this.#signal, 0);
+    this.#worker.postMessage(term);
+    Atomics.wait(this.#signal, 0, before);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    const ended = new Promise((resolve) => this.#worker.once('exit', resolve));
+    this.#worker.postMessage(undefined);
+    await ended;
+  }
+}
+
+if (!isMainThread && parentPort !== null) {
+  const { members, signal } = workerData as Work;
+  const observers = new Set<Observer>();
+  const servers = members.map((_, at) => serverOf(members, BigInt(at + 1), observers));
+  const hosts: string[] = [];
+  for (const server of servers) hosts.push(await listen(server));
+  parentPort.on('message', (term: number | undefined) => {
+    if (term === undefined) {
+      for (const server of servers) server.forceShutdown();
+      parentPort?.close();
+      return;
+    }
+    void Promise.all([...observers].map((observer) => report(observer, term))).then(() => {
+      Atomics.add(signal, 0, 1);
+      Atomics.notify(signal, 0);
+    });
+  });
+  parentPort.postMessage(hosts);
+}
+
+function report({ memberId, call }: Observer, term: number): Promise<void> {
+  const bytes = encodeObserveResponse({
+    header: { clusterId, memberId },
+    ...{ leaderId, term, lastTerm: term, lastIndex: 9 },
+  });
+  return new Promise((resolve) => {
+    call.write(Buffer.from(bytes), () => resolve());
+  });
+}
+
+function serverOf(members: readonly Listed[], memberId: bigint, observers: Set<Observer>): Server {
+  const header = { clusterId, memberId };
+  const server = new Server();
+  const same = (bytes: Buffer): Buffer => bytes;
+  const unary = (path: string, bytes: Uint8Array): void => {
+    const answer = (_call: unknown, done: sendUnaryData<Buffer>): void =>
+      done(null, Buffer.from(bytes));
+    server.register(path, answer as UntypedHandleCall, same, same, 'unary');
+  };
+  const listed = members.map(({ name, peerUrl }, at) => ({
+    ...{ ID: BigInt(at + 1), name, peerURLs: [peerUrl] },
+  }));
+  unary('/etcdserverpb.Cluster/MemberList', encodeMemberListResponse({ header, members: listed }));
+  const status = { header, leader: leaderId, raftTerm: 1, raftIndex: 9 };
+  unary(
+    '/etcdserverpb.Maintenance/Status',
+    encodeStatusResponse({ ...status, raftAppliedIndex: 9, version: '3.7.0' }),
+  );
+  unary('/etcdts.v1.Failover/ForgetLeader', encodeForgetLeaderResponse({ campaigning: true }));
+  const observe = (call: ServerWritableStream<Buffer, Buffer>): void => {
+    const observer = { memberId, call };
+    observers.add(observer);
+    call.on('cancelled', () => observers.delete(observer));
+    void report(observer, 1);
+  };
+  const stream = observe as UntypedHandleCall;
+  server.register('/etcdts.v1.Failover/Observe', stream, same, same, 'serverStream');
+  return server;
+}
+
+/** Resolves to its address, '' when there is none. Every member has the same port, as in pods. */
+async function listen(server: Server): Promise<string> {
+  for (let tries = 0; tries < 20; tries += 1) {
+    const host = `127.${randomInt(1, 255)}.${randomInt(256)}.${randomInt(1, 255)}`;
+    const isFree = await new Promise<boolean>((resolve) => {
+      const credentials = ServerCredentials.createInsecure();
+      server.bindAsync(`${host}:${port}`, credentials, (error) => resolve(error === null));
+    });
+    if (isFree) return host;
+  }
+  return '';
+}

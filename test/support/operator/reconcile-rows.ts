@@ -1,0 +1,115 @@
+/** The table tests of reconcile: each row is a sentence, what is seen, and what is done about it. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { EtcdCluster } from '../../../src/operator/api/etcd-cluster.ts';
+import type { Action } from '../../../src/operator/model/action.ts';
+import type { Observed } from '../../../src/operator/model/observed.ts';
+import type { ReconcileResult } from '../../../src/operator/model/outcome.ts';
+import { reconcile } from '../../../src/operator/reconcile/reconcile.ts';
+import { clientService } from '../../../src/operator/resources/client-service.ts';
+import { contentHash } from '../../../src/operator/resources/content-hash.ts';
+import { disruptionBudget } from '../../../src/operator/resources/disruption-budget.ts';
+import { peerService } from '../../../src/operator/resources/peer-service.ts';
+import { hashOf, inputOf, type MemberOptions, observedOf, startMs } from './operator-fixtures.ts';
+
+export const formed = { status: { clusterID: 'c1' } } as const;
+
+/** The objects that are as they should be, so that a row shows only what it is about. */
+export function settled(cluster: EtcdCluster, voters: number): Observed['objects'] {
+  const budget = disruptionBudget(cluster, Math.max(voters, cluster.spec.size));
+  return [peerService(cluster), clientService(cluster), budget].map((object) => ({
+    kind: object.kind ?? '',
+    name: object.metadata?.name ?? '',
+    uid: 'uid',
+    hash: contentHash(object),
+    content: object,
+    isBeingDeleted: false,
+  }));
+}
+
+export function run(
+  cluster: EtcdCluster,
+  members: Readonly<Record<string, MemberOptions>>,
+  more: Parameters<typeof observedOf>[2] = {},
+): ReconcileResult {
+  const voters = Object.values(members).filter(
+    ({ listed }) => listed !== false && listed?.isLearner !== true,
+  ).length;
+  const objects = settled(cluster, voters);
+  return reconcile(inputOf(cluster, observedOf(cluster, members, { objects, ...more }), startMs));
+}
+
+/** `kind subject` of each action, or why it waits. */
+export function doing(result: ReconcileResult): string {
+  const { outcome } = result;
+  if (outcome.then === 'continue') return 'nothing';
+  if (outcome.then !== 'act') return `${outcome.then}: ${outcome.message}`;
+  return outcome.actions
+    .filter(({ kind }) => kind !== 'emit-event')
+    .map((action) => `${action.kind} ${subject(action)}`.trim())
+    .join(', ');
+}
+
+function subject(action: Action): string {
+  switch (action.kind) {
+    case 'apply-object':
+      return `${action.object.kind ?? ''} ${action.object.metadata?.name ?? ''}`;
+    case 'write-secret':
+      return action.secret.name;
+    case 'ensure-volume':
+      return action.volume.memberName;
+    case 'ensure-member':
+      return action.member.name;
+    case 'move-leader':
+      return `${action.fromName} to ${action.toName}`;
+    case 'forget-leader':
+      return action.leaderName;
+    case 'change-access':
+      return Object.values(action.change)
+        .filter((word) => typeof word === 'string')
+        .join(' ');
+    case 'emit-event':
+      return action.reason;
+    case 'disarm-corrupt':
+      return `${action.memberId}`;
+    case 'try-restore':
+      return action.source.name ?? '';
+    case 'end-trial':
+      return action.uid;
+    case 'compact':
+      return `${action.revision}`;
+    default:
+      return action.memberName;
+  }
+}
+
+export type Row = readonly [
+  sentence: string,
+  cluster: EtcdCluster,
+  members: Readonly<Record<string, MemberOptions>>,
+  doing: string,
+  more?: Parameters<typeof observedOf>[2],
+];
+
+/** Events are left out of what is done. */
+export function testRows(rows: readonly Row[]): void {
+  for (const [sentence, cluster, members, expected, more] of rows) {
+    test(sentence, () => {
+      const hash = hashOf(cluster);
+      const plain = Object.fromEntries(
+        Object.entries(members).map(([name, options]) => [name, withTemplate(options, hash)]),
+      );
+      assert.equal(doing(run(cluster, plain, more)), expected);
+    });
+  }
+}
+
+/** Members run the current template unless the row says which one. */
+function withTemplate(options: MemberOptions, hash: string): MemberOptions {
+  const { workload, instance } = options;
+  return {
+    ...options,
+    ...(workload !== false && { workload: { templateHash: hash, ...workload } }),
+    ...(instance !== false && { instance: { templateHash: hash, ...instance } }),
+  };
+}

@@ -1,0 +1,49 @@
+/** The backups of the operator's closed loop: one is restored for a trial before members stop. */
+import type { Random } from '../../../src/base/random.ts';
+import type { EtcdCluster } from '../../../src/operator/api/etcd-cluster.ts';
+import type { TrialAction } from '../../../src/operator/model/action.ts';
+import type { ObservedTrial } from '../../../src/operator/model/observed.ts';
+import { restoreHash } from '../../../src/operator/resources/founder-restore.ts';
+
+/** `bad` is damaged from the beginning, `spoiled` from the moment after its trial. */
+export class TrialModel {
+  readonly #random: Random;
+  /** Hashes of what was seen to be good. */
+  readonly #passed = new Set<string>();
+  observed: ObservedTrial | undefined;
+  #count = 0;
+  #isGood = false;
+
+  constructor(random: Random) {
+    this.#random = random;
+  }
+
+  tick(): void {
+    if (this.observed?.state !== 'running' || this.#random.below(3) > 0) return;
+    if (this.#isGood) this.#passed.add(this.observed.hash);
+    const message = 'its checksum is not the one';
+    this.observed = this.#isGood
+      ? { ...this.observed, state: 'passed' }
+      : { ...this.observed, state: 'failed', message };
+  }
+
+  /** The backup that the manifest names. */
+  isPassed({ spec }: EtcdCluster): boolean {
+    return spec.restore !== undefined && this.#passed.has(restoreHash(spec.restore));
+  }
+
+  /** False: another one has its name. */
+  execute(action: TrialAction): boolean {
+    if (action.kind === 'end-trial') {
+      if (this.observed?.uid === action.uid) this.observed = undefined;
+      return true;
+    }
+    if (this.observed !== undefined) return false;
+    this.#count += 1;
+    this.#isGood = action.source.name !== 'bad';
+    const hash = restoreHash(action.source);
+    const uid = `trial-${this.#count}`;
+    this.observed = { uid, hash, state: 'running', message: '', isBeingDeleted: false };
+    return true;
+  }
+}

@@ -1,0 +1,123 @@
+/** A stopped Go etcd's data directory, made by our own code: for tests that need no real one. */
+import { mkdirSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { utf8Bytes } from '../../../src/base/bytes.ts';
+import { nodeDisk } from '../../../src/etcd/io/node-disk.ts';
+import {
+  encodeInternalRaftRequest,
+  encodeMetadata,
+  type InternalRaftRequestInit,
+} from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+import { encodeKeyValue } from '../../../src/etcd/proto/generated/mvccpb.ts';
+import { encodeConfChange } from '../../../src/etcd/proto/generated/raftpb.ts';
+import { type BboltSource, planBbolt, streamBbolt } from '../../../src/etcd/snap/bbolt-writer.ts';
+import { writeSnapFile } from '../../../src/etcd/snap/snap-file.ts';
+import { writePieces } from '../../../src/etcd/snap/snapshot-file.ts';
+import { encodeStoreV2 } from '../../../src/etcd/snap/store-v2.ts';
+import { Wal } from '../../../src/etcd/wal/wal.ts';
+
+export const memberId = 0x8e9e05c52164694dn;
+const clusterId = 0xcdf818194e3a8c32n;
+
+export type EtcdDataDir = {
+  readonly dataDir: string;
+  readonly walDir?: string;
+  readonly peerUrl?: string;
+  /** In the database, from revision 2 on. */
+  readonly keys: number;
+  /** What the database says of the log: the last entry that it has. */
+  readonly appliedIndex?: number;
+  /** Faults that etcd 3.5 leaves: a voter is noted as a learner, and a removed member is there. */
+  readonly hasWrongMembers?: boolean;
+  /** Puts behind them, of the keys `logged-1` and so on, that only the log has. */
+  readonly loggedPuts?: number;
+  /** The cluster's version, which only the log has. */
+  readonly loggedVersion?: string;
+};
+
+/** As etcdutl's restore makes it: one voter, whose own joining is the log's first entry. */
+export async function makeEtcdDataDir(options: EtcdDataDir): Promise<void> {
+  const { dataDir, peerUrl = 'http://127.0.0.1:2380', keys } = options;
+  const walDir = options.walDir ?? join(dataDir, 'member/wal');
+  const snap = join(dataDir, 'member/snap');
+  for (const folder of [snap, dirname(walDir)]) mkdirSync(folder, { recursive: true, mode: 0o700 });
+  const member = { id: memberId, name: 'ours', peerUrls: [peerUrl], clientUrls: [] };
+  const json = `{"id":${memberId},"peerURLs":["${peerUrl}"],"name":"ours"}`;
+  const confState = { voters: [memberId], learners: [], votersOutgoing: [], learnersNext: [] };
+  await makeLog(walDir, json, options);
+
+  const body = encodeStoreV2([{ ...member, isLearner: false }], [], undefined);
+  const snapshot = { data: body, metadata: { index: 1, term: 1, confState } };
+  await writeSnapFile(snap, snapshot, nodeDisk);
+
+  const one = Buffer.from('0000000000000001', 'hex');
+  const applied = Buffer.alloc(8);
+  applied.writeBigUInt64BE(BigInt(options.appliedIndex ?? 1));
+  const id = utf8Bytes(memberId.toString(16));
+  const members: [Uint8Array, Uint8Array][] = options.hasWrongMembers
+    ? [
+        [utf8Bytes('2a'), utf8Bytes('{"id":42,"peerURLs":["http://gone:2380"],"name":"gone"}')],
+        [id, utf8Bytes(json.replace('}', ',"isLearner":true}'))],
+      ]
+    : [[id, utf8Bytes(json)]];
+  const source: BboltSource = {
+    buckets: [
+      { name: 'cluster', entries: () => [] },
+      { name: 'key', entries: () => keyBucket(keys) },
+      { name: 'members', entries: () => members },
+      { name: 'members_removed', entries: () => [] },
+      {
+        name: 'meta',
+        entries: () => [
+          [utf8Bytes('consistent_index'), applied],
+          [utf8Bytes('term'), one],
+        ],
+      },
+    ],
+  };
+  const pieces = streamBbolt(source, planBbolt(source));
+  await writePieces(nodeDisk, join(snap, 'db'), pieces);
+}
+
+async function makeLog(
+  walDir: string,
+  memberJson: string,
+  { loggedPuts = 0, loggedVersion }: EtcdDataDir,
+): Promise<void> {
+  const metadata = encodeMetadata({ NodeID: memberId, ClusterID: clusterId });
+  const context = utf8Bytes(memberJson);
+  const change = encodeConfChange({ type: 0, nodeId: memberId, context });
+  const confState = { voters: [memberId], learners: [], votersOutgoing: [], learnersNext: [] };
+  const wal = await Wal.create(walDir, metadata, nodeDisk, { segmentBytes: 64 * 1024 });
+  const first = { type: 1, term: 1, index: 1, data: change };
+  await wal.append([first], { term: 1, vote: memberId, commit: 1 }, true);
+  await wal.saveSnapshot({ index: 1, term: 1, confState: { ...confState, autoLeave: false } });
+  const requests: InternalRaftRequestInit[] = Array.from({ length: loggedPuts }, (_, i) => ({
+    put: { key: utf8Bytes(`logged-${i + 1}`), value: utf8Bytes('in the log') },
+  }));
+  if (loggedVersion !== undefined) requests.push({ clusterVersionSet: { ver: loggedVersion } });
+  const entries = requests.map((request, i) => {
+    const data = encodeInternalRaftRequest({ header: { ID: BigInt(i + 1) }, ...request });
+    return { type: 0, term: 1, index: i + 2, data };
+  });
+  if (entries.length > 0) await wal.append(entries, undefined, true);
+  await wal.close();
+}
+
+function revision(main: number): Buffer {
+  const bytes = Buffer.alloc(17);
+  bytes.writeBigUInt64BE(BigInt(main));
+  bytes[8] = 0x5f;
+  return bytes;
+}
+
+export function* keyBucket(count: number): Iterable<readonly [Uint8Array, Uint8Array]> {
+  for (let i = 0; i < count; i += 1) {
+    // One-byte keys, empty values, values of 100 bytes, and some that need 37 pages of their own.
+    const key = utf8Bytes(i < 26 ? String.fromCharCode(97 + i) : `key-${i}`);
+    const value = Buffer.alloc(i % 5000 === 27 ? 150_000 : i % 7 === 0 ? 0 : 100, `${i}`);
+    const main = i + 2;
+    const kv = { key, value, createRevision: main, modRevision: main, version: 1 };
+    yield [revision(main), encodeKeyValue(kv)];
+  }
+}

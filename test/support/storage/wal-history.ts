@@ -1,0 +1,89 @@
+import assert from 'node:assert/strict';
+import { equalBytes } from '../../../src/base/bytes.ts';
+import { silentLog } from '../../../src/base/log.ts';
+import type { Disk } from '../../../src/etcd/io/disk.ts';
+import type { Entry, HardState } from '../../../src/etcd/proto/generated/raftpb.ts';
+import { Wal, type WalOptions } from '../../../src/etcd/wal/wal.ts';
+import { MemoryDisk } from './memory-disk.ts';
+
+const DIR = '/member/wal';
+const metadata = new Uint8Array([8, 1]);
+/** Small, so that a run goes through several. */
+const SEGMENT_BYTES = 2048;
+
+/** What was asked of a log and what was promised, in the order of the calls. */
+export type History = {
+  asked: Entry[];
+  promised: number;
+  released: number;
+  created: boolean;
+  readonly releases: boolean;
+  readonly options: WalOptions;
+};
+
+function entry(index: number): Entry {
+  return { type: 0, term: 1, index, data: Buffer.alloc((index * 137) % 700, index) };
+}
+
+function hardState(index: number): HardState {
+  return { term: 1, vote: 3n, commit: index - 1 };
+}
+
+/** Creates or opens, then appends, cuts segments and releases them, until done or the power goes. */
+export async function writeHistory(disk: Disk, history: History): Promise<void> {
+  const { options } = history;
+  let wal: Wal;
+  if (await Wal.exists(DIR, disk)) {
+    const from = { index: history.released, term: history.released === 0 ? 0 : 1 };
+    const opened = await Wal.open(DIR, from, disk, silentLog, options);
+    wal = opened.wal;
+    history.asked = [...history.asked.slice(0, history.released), ...opened.entries];
+  } else {
+    wal = await Wal.create(DIR, metadata, disk, options);
+  }
+  history.created = true;
+  for (let round = 0; round < 5; round += 1) {
+    const first = history.asked.length + 1;
+    const batch = [entry(first), entry(first + 1), entry(first + 2)];
+    history.asked.push(...batch);
+    await wal.append(batch, hardState(first), true);
+    history.promised = first + 2;
+    // At risk until the next append: that must not become durable without it.
+    if (round % 2 === 1) await wal.append([], hardState(first + 3), false);
+    if (round !== 3 || !history.releases) continue;
+    history.released = first;
+    await wal.releaseBefore(first);
+  }
+  await wal.close();
+}
+
+export async function assertKept(disk: MemoryDisk, history: History, note: string): Promise<void> {
+  if (!(await Wal.exists(DIR, disk))) {
+    assert.equal(history.created, false, `${note}: the log is gone`);
+    return;
+  }
+  const from = { index: history.released, term: history.released === 0 ? 0 : 1 };
+  const opened = await Wal.open(DIR, from, disk, silentLog, history.options);
+  await opened.wal.close();
+  assert.deepEqual(Buffer.from(opened.metadata), Buffer.from(metadata), note);
+  const last = history.released + opened.entries.length;
+  assert.ok(last >= history.promised, `${note}: ${history.promised} promised, ${last} found`);
+  opened.entries.forEach((found, i) => {
+    const asked = history.asked[history.released + i];
+    assert.ok(asked !== undefined && found.index === asked.index, note);
+    assert.ok(equalBytes(found.data, asked.data), note);
+  });
+  if (history.promised > 0) assert.equal(opened.hardState.term, 1, note);
+}
+
+export function newHistory(releases = true, segmentBytes = SEGMENT_BYTES): History {
+  const options = { segmentBytes, segmentsKept: 1 };
+  return { asked: [], promised: 0, released: 0, created: false, releases, options };
+}
+
+export async function newDisk(): Promise<MemoryDisk> {
+  const disk = new MemoryDisk();
+  await disk.makeDir('/member');
+  await disk.syncDir('/');
+  return disk;
+}
