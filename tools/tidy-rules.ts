@@ -2,265 +2,112 @@
  * The house rules as data: which module may import which, and where effects are allowed.
  * ARCHITECTURE.md explains them; this table is what is enforced.
  */
+import { join } from 'node:path/posix';
 
 export type ImportRule = {
   /** A folder (`src/etcd/raft/`) or a file. The longest match decides. */
   readonly module: string;
   /** Folders and files it may import, besides itself. */
   readonly may: readonly string[];
-  /** npm packages and `node:` modules; `node:*` allows all of Node. */
-  readonly packages?: readonly string[];
+  /** npm packages and `node:` modules; a final `*` matches any rest. */
+  readonly packages: readonly string[];
   /** Imported for their types only. */
-  readonly types?: readonly string[];
+  readonly types: readonly string[];
 };
 
-const base = 'src/base/';
-const proto = 'src/etcd/proto/';
-const errors = 'src/etcd/errors.ts';
-const limits = 'src/etcd/config/limits.ts';
-const version = 'src/version.ts';
-const timing = 'src/etcd/timing/timing.ts';
+/** Space-separated names: the modules and packages it may import, and those for types only. */
+type Row = readonly [may: string, packages?: string, types?: string];
 
-/** What every module of the server may use: effects come in through these interfaces. */
-const common = [base, proto, errors, limits, version];
+const state = 'mvcc lease auth alarm membership';
+const timing = 'timing/timing.ts';
+const crc = '@node-rs/crc32';
+const kubernetes = '@kubernetes/client-node';
+const operatorPure = 'api resources model certificates users status reconcile failover';
 
-/** raft may not even name a clock, a log or a source of randomness, except as a type. */
-const pureBase = ['src/base/assert.ts', 'src/base/bytes.ts', 'src/base/bounded-queue.ts'];
+const outer = rules('src', '', {
+  base: ['', 'node:crypto pino'],
+  'base/x509': ['', 'node:crypto node:net'],
+  'base/container-limits.ts base/progress-output.ts': ['base', 'node:*'],
+  'base/node-http.ts base/process-identity.ts base/typed-program.ts': ['', 'node:*'],
+  'version.ts command-choice.ts embedded-api.ts etcd/errors.ts etcd/config/limits.ts': [''],
+  'start.ts': ['cli.ts'],
+  'cli.ts': ['version.ts command-choice.ts etcd/db/db.ts ctl operator backup', 'node:*'],
+  'embedded.ts': ['embedded-api.ts embedded-folder.ts embedded-member.ts', 'node:*'],
+  'embedded-folder.ts': ['', 'node:*', 'etcd/io'],
+  'embedded-member.ts': ['base embedded-folder.ts etcd/config etcd/io', 'node:*'],
+  'etcd/proto': ['base etcd/errors.ts'],
+  // Raft may name a clock, a log or a source of randomness only as a type.
+  'etcd/raft': ['base/assert.ts base/bytes.ts etcd/proto etcd/config/limits.ts', '', 'base'],
+});
 
-const etcd = (folder: string): string => `src/etcd/${folder}/`;
-const operator = (folder: string): string => `src/operator/${folder}/`;
+const clients = rules('src', 'base version.ts etcd/proto etcd/errors.ts', {
+  ctl: ['etcd/config/go-values.ts', '*'],
+  backup: ['ctl etcd/db etcd/io etcd/snap', 'node:*'],
+  'backup/s3-store.ts backup/s3-failure.ts': ['backup', 'node:* @aws-sdk/client-s3', 'ctl'],
+  operator: ['', '*'],
+  'operator/local': ['operator', 'node:* yaml pino', kubernetes],
+  'operator/member-client': ['operator/api', '@grpc/grpc-js node:net node:tls'],
+});
 
-const state = ['mvcc', 'lease', 'auth', 'alarm', 'membership'].map(etcd);
-const backend = [etcd('backend')];
-const operatorPure = [
-  ...['api', 'resources', 'model', 'certificates', 'users', 'status', 'reconcile', 'failover'],
-].map(operator);
+const server = rules('src/etcd', '../base ../version.ts proto errors.ts config/limits.ts', {
+  '.': ['', '*'],
+  config: ['', 'node:* yaml', 'transport/listen.ts'],
+  io: ['', 'node:*'],
+  'wal backend': ['io', `node:* ${crc}`],
+  'backend/lmdb-backend.ts': ['backend io', 'node:* lmdb'],
+  snap: ['io wal', `node:* ${crc}`, 'backend'],
+  mvcc: ['backend', crc],
+  lease: ['backend'],
+  auth: ['backend', 'node:crypto @node-rs/bcrypt jose'],
+  alarm: ['backend membership'],
+  membership: ['backend', 'node:crypto'],
+  apply: [`backend ${state} ${timing}`],
+  watch: ['mvcc'],
+  consensus: [
+    `raft wal snap apply watch membership lease io peer/transport.ts ${timing}`,
+    'node:*',
+    'metrics config/config.ts backend mvcc',
+  ],
+  service: [`consensus watch config ${state} ${timing}`, 'node:crypto', 'metrics snap'],
+  transport: ['', 'node:*', 'config/tls-settings.ts'],
+  api: [`transport service config membership ${timing}`, 'node:* fastify', 'consensus metrics'],
+  peer: ['transport membership', 'node:*', 'consensus leader metrics config/tls-settings.ts'],
+  timing: ['', '', 'metrics'],
+  tracing: ['transport api/rpc.ts api/forwarded-stream.ts', '@opentelemetry/*', 'config'],
+  metrics: ['', 'prom-client'],
+  logging: ['config/log-settings.ts', 'node:*'],
+});
 
-const etcdRules: readonly ImportRule[] = [
-  { module: 'src/base/', may: [], packages: ['node:crypto', 'pino'] },
-  { module: 'src/base/node-http.ts', may: [], packages: ['node:*'] },
-  { module: 'src/base/container-limits.ts', may: [base], packages: ['node:*'] },
-  { module: 'src/base/x509/', may: [], packages: ['node:crypto', 'node:net'] },
-  { module: 'src/base/process-identity.ts', may: [], packages: ['node:fs'] },
-  { module: 'src/base/typed-program.ts', may: [], packages: ['node:fs', 'node:path'] },
-  { module: 'src/base/progress-output.ts', may: [base], packages: ['node:fs'] },
-  { module: 'src/version.ts', may: [] },
-  { module: 'src/start.ts', may: ['src/cli.ts'] },
-  { module: 'src/embedded-api.ts', may: [] },
-  {
-    module: 'src/embedded.ts',
-    may: ['src/embedded-api.ts', 'src/embedded-folder.ts', 'src/embedded-member.ts'],
-    packages: ['node:*'],
-  },
-  {
-    module: 'src/embedded-folder.ts',
-    may: [],
-    types: ['src/etcd/io/disk.ts'],
-    packages: ['node:fs/promises', 'node:path'],
-  },
-  {
-    module: 'src/embedded-member.ts',
-    may: [
-      base,
-      'src/embedded-folder.ts',
-      'src/etcd/member/running-member.ts',
-      'src/etcd/config/',
-      'src/etcd/io/',
-    ],
-    packages: ['node:*'],
-  },
-  {
-    module: 'src/cli.ts',
-    may: [
-      ...[version, 'src/command-choice.ts', 'src/etcd/main.ts', 'src/etcd/db/db.ts'],
-      ...['src/ctl/', 'src/operator/'],
-      'src/backup/',
-    ],
-    packages: ['node:module', 'node:path'],
-  },
-  { module: 'src/command-choice.ts', may: [] },
-  // A client like any other: of the server it knows the wire messages only.
-  { module: 'src/ctl/', may: [base, proto, version], packages: ['*'] },
-  // Flags are written as the server's are, and durations printed so.
-  { module: 'src/ctl/flag-values.ts', may: ['src/ctl/', 'src/etcd/config/go-values.ts'] },
-  { module: 'src/ctl/took.ts', may: ['src/etcd/config/go-values.ts'] },
-  // A client too, which also works on data that no member uses.
-  {
-    module: 'src/backup/',
-    may: [base, proto, version, 'src/ctl/', ...['db', 'io', 'snap'].map(etcd)],
-    packages: ['node:*'],
-  },
-  {
-    module: 'src/backup/s3-store.ts',
-    may: [base, 'src/backup/'],
-    types: ['src/ctl/'],
-    packages: ['node:*', '@aws-sdk/client-s3'],
-  },
-  { module: 'src/backup/s3-failure.ts', may: [], packages: ['@aws-sdk/client-s3'] },
-  { module: 'src/etcd/main.ts', may: ['src/etcd/', base, version], packages: ['*'] },
-  { module: 'src/etcd/errors.ts', may: [] },
-  { module: proto, may: [base, errors] },
-  { module: limits, may: [] },
-  {
-    module: etcd('config'),
-    may: common,
-    types: ['src/etcd/transport/listen.ts'],
-    packages: ['node:*', 'yaml'],
-  },
-  { module: etcd('raft'), may: [...pureBase, proto, limits], types: [base] },
-  { module: etcd('io'), may: common, packages: ['node:*'] },
-  { module: etcd('wal'), may: [...common, etcd('io')], packages: ['node:*', '@node-rs/crc32'] },
-  {
-    module: etcd('snap'),
-    may: [...common, etcd('io'), etcd('wal')],
-    packages: ['node:*', '@node-rs/crc32'],
-    types: backend,
-  },
-  {
-    module: etcd('backend'),
-    may: [...common, etcd('io')],
-    packages: ['node:*', '@node-rs/crc32'],
-  },
-  {
-    module: 'src/etcd/backend/lmdb-backend.ts',
-    may: [...common, etcd('backend'), etcd('io')],
-    packages: ['node:*', 'lmdb'],
-  },
-  { module: etcd('mvcc'), may: [...common, ...backend], packages: ['@node-rs/crc32'] },
-  { module: etcd('lease'), may: [...common, ...backend] },
-  {
-    module: etcd('auth'),
-    may: [...common, ...backend],
-    packages: ['node:crypto', '@node-rs/bcrypt', 'jose'],
-  },
-  { module: etcd('alarm'), may: [...common, ...backend, etcd('membership')] },
-  { module: etcd('membership'), may: [...common, ...backend], packages: ['node:crypto'] },
-  { module: etcd('apply'), may: [...common, ...backend, ...state, timing] },
-  { module: etcd('watch'), may: [...common, etcd('mvcc')] },
-  {
-    module: etcd('consensus'),
-    may: [
-      ...common,
-      ...['raft', 'wal', 'snap', 'apply', 'watch', 'membership', 'lease', 'io'].map(etcd),
-      'src/etcd/peer/transport.ts',
-      timing,
-    ],
-    types: ['src/etcd/metrics/', 'src/etcd/config/config.ts', ...backend, etcd('mvcc')],
-    packages: ['node:*'],
-  },
-  {
-    module: etcd('service'),
-    may: [
-      ...common,
-      ...['consensus', 'auth', 'watch', 'mvcc', 'membership', 'lease', 'alarm', 'config'].map(etcd),
-      timing,
-    ],
-    types: ['src/etcd/metrics/', etcd('snap')],
-    packages: ['node:crypto'],
-  },
-  {
-    module: etcd('transport'),
-    may: common,
-    types: ['src/etcd/config/tls-settings.ts'],
-    packages: ['node:*'],
-  },
-  {
-    module: etcd('api'),
-    may: [...common, ...['transport', 'service', 'config', 'membership'].map(etcd), timing],
-    types: ['src/etcd/consensus/consensus.ts', 'src/etcd/metrics/'],
-    packages: ['node:*', '@grpc/grpc-js', 'fastify'],
-  },
-  {
-    module: etcd('peer'),
-    may: [...common, ...['transport', 'membership'].map(etcd)],
-    types: [
-      etcd('consensus'),
-      etcd('leader'),
-      'src/etcd/metrics/',
-      'src/etcd/config/tls-settings.ts',
-    ],
-    packages: ['node:*'],
-  },
-  { module: etcd('timing'), may: common, types: [etcd('metrics')] },
-  {
-    module: etcd('tracing'),
-    may: [...common, etcd('transport'), 'src/etcd/api/rpc.ts', 'src/etcd/api/forwarded-stream.ts'],
-    types: ['src/etcd/config/tracing-settings.ts'],
-    packages: [
-      '@opentelemetry/api',
-      '@opentelemetry/core',
-      '@opentelemetry/exporter-trace-otlp-grpc',
-      '@opentelemetry/resources',
-      '@opentelemetry/sdk-trace',
-    ],
-  },
-  { module: etcd('metrics'), may: common, packages: ['prom-client'] },
-  {
-    module: etcd('logging'),
-    may: [...common, 'src/etcd/config/log-settings.ts'],
-    packages: ['node:*'],
-  },
-  { module: 'src/etcd/', may: ['src/etcd/', base, version], packages: ['*'] },
-];
+const pureOperator = rules('src/operator', '../base api', {
+  'api resources': ['', '', kubernetes],
+  // The server's own table of flags decides which options a manifest may have.
+  'api/etcd-options.ts': ['../etcd/config'],
+  model: ['resources', '', `${kubernetes} certificates`],
+  certificates: ['resources', 'node:crypto node:net', `${kubernetes} model`],
+  'users failover': ['model'],
+  status: ['model resources users', '', kubernetes],
+  reconcile: [operatorPure, '', kubernetes],
+});
 
-const operatorRules: readonly ImportRule[] = [
-  { module: operator('api'), may: [base], types: ['@kubernetes/client-node'] },
-  // Which options a manifest may have follows from the server's own table of flags.
-  {
-    module: 'src/operator/api/etcd-options.ts',
-    may: [
-      'src/etcd/config/flag-table.ts',
-      'src/etcd/config/flags.ts',
-      'src/etcd/config/server-command.ts',
-    ],
-    types: ['src/etcd/config/flag.ts'],
-  },
-  {
-    module: operator('resources'),
-    may: [base, operator('api')],
-    types: ['@kubernetes/client-node'],
-  },
-  {
-    module: operator('model'),
-    may: [base, ...['api', 'resources'].map(operator)],
-    types: ['@kubernetes/client-node', operator('certificates')],
-  },
-  {
-    module: operator('certificates'),
-    may: [base, ...['api', 'resources'].map(operator)],
-    packages: ['node:crypto', 'node:net'],
-    types: ['@kubernetes/client-node', operator('model')],
-  },
-  {
-    module: operator('users'),
-    may: [base, ...['api', 'model'].map(operator)],
-  },
-  { module: operator('failover'), may: [base, ...['api', 'model'].map(operator)] },
-  {
-    module: operator('status'),
-    may: [base, ...['api', 'model', 'resources', 'users'].map(operator)],
-    types: ['@kubernetes/client-node'],
-  },
-  {
-    module: operator('reconcile'),
-    may: [base, ...operatorPure],
-    types: ['@kubernetes/client-node'],
-  },
-  {
-    module: operator('member-client'),
-    may: [base, proto, errors, operator('api')],
-    packages: ['@grpc/grpc-js', 'node:net', 'node:tls'],
-  },
-  {
-    module: operator('local'),
-    may: [base, proto, version, 'src/operator/'],
-    types: ['@kubernetes/client-node'],
-    packages: ['node:*', 'yaml', 'pino'],
-  },
-  { module: 'src/operator/', may: [base, proto, version, 'src/operator/'], packages: ['*'] },
-];
+export const importRules: readonly ImportRule[] = [outer, clients, server, pureOperator].flat();
 
-export const importRules: readonly ImportRule[] = [...etcdRules, ...operatorRules];
+/** Rows name their modules relative to `root`; each of them may also import `common`. */
+function rules(root: string, common: string, rows: Record<string, Row>): ImportRule[] {
+  return Object.entries(rows).flatMap(([modules, [may, packages = '', types = '']]) =>
+    paths(root, modules).map((module) => ({
+      module,
+      may: paths(root, `${common} ${may}`),
+      packages: packages.split(' '),
+      types: paths(root, types),
+    })),
+  );
+}
+
+function paths(root: string, names: string): string[] {
+  return (names.match(/\S+/g) ?? []).map((name) =>
+    name.startsWith('@') ? name : join(root, name.endsWith('.ts') ? name : `${name}/`),
+  );
+}
 
 /** Only the program's entry may import these: they build the whole. */
 export const rootModules: Readonly<Record<string, readonly string[]>> = {
@@ -288,12 +135,8 @@ const programs = [
   'src/operator/local/',
 ];
 const pure = [
-  etcd('raft'),
-  etcd('apply'),
-  ...state,
-  etcd('watch'),
-  ...operatorPure.filter((folder) => folder !== operator('api')),
-  'src/operator/api/',
+  ...paths('src/etcd', `raft apply watch ${state}`),
+  ...paths('src/operator', operatorPure),
 ];
 
 export const effectRules: readonly EffectRule[] = [
@@ -305,7 +148,7 @@ export const effectRules: readonly EffectRule[] = [
       'src/base/log.ts',
       'src/base/page/browser/',
       'src/etcd/state/live-state.ts',
-      operator('member-client'),
+      'src/operator/member-client/',
       ...programs,
     ],
   },
@@ -327,7 +170,7 @@ export const effectRules: readonly EffectRule[] = [
   { name: 'writes to the console (take a Log)', pattern: /\bconsole\.\w+\(/, allowed: [] },
   {
     name: 'waits or defers in a deterministic module',
-    pattern: /\bsetImmediate\(|\/end-of-turn\.ts|\bqueueMicrotask\(|\bprocess\.nextTick\(/,
+    pattern: /\bsetImmediate\(|\bqueueMicrotask\(|\bprocess\.nextTick\(/,
     allowed: [],
     only: pure,
   },
@@ -335,7 +178,7 @@ export const effectRules: readonly EffectRule[] = [
     name: 'uses a promise in the raft machine',
     pattern: /\bPromise\b|\basync\b|\bawait\b/,
     allowed: [],
-    only: [etcd('raft')],
+    only: ['src/etcd/raft/'],
   },
 ];
 

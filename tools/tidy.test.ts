@@ -23,7 +23,7 @@ test('raft may not import consensus, node or a clock, except a type of base', ()
 });
 
 test('only the program imports the composition root', () => {
-  const source = "import { startMember } from '../member.ts';\n";
+  const source = "import { RunningMember } from '../member/running-member.ts';\n";
   assert.equal(checkSource('src/etcd/service/kv.ts', source).length, 1);
   assert.deepEqual(checkSource('src/etcd/main.ts', source.replace('../', './')), []);
 });

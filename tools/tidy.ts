@@ -85,11 +85,11 @@ function checkImports(path: string, text: string): string[] {
 }
 
 function mayImport(rule: ImportRule, target: string, typeOnly: boolean): boolean {
-  if (typeOnly && matchesAny(target, rule.types ?? [])) return true;
+  if (typeOnly && matchesAny(target, rule.types)) return true;
   if (target.startsWith('src/')) return matchesAny(target, [rule.module, ...rule.may]);
-  const packages = rule.packages ?? [];
-  if (packages.includes('*') || packages.includes(target)) return true;
-  return target.startsWith('node:') && packages.includes('node:*');
+  return rule.packages.some((name) =>
+    name.endsWith('*') ? target.startsWith(name.slice(0, -1)) : name === target,
+  );
 }
 
 function longestMatch(path: string): ImportRule | undefined {
