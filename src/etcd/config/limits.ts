@@ -1,5 +1,5 @@
 /**
- * Every bound of the server in one place, each with its reason. Flags override the ones etcd lets
+ * Limits shared by the server's modules, each with its reason. Flags override those that etcd lets
  * users set.
  */
 export const limits = Object.freeze({
@@ -13,8 +13,8 @@ export const limits = Object.freeze({
   /** etcd's `--max-txn-ops`. */
   txnOpsDefault: 128,
   /**
-   * Transactions within transactions, whatever `--max-txn-ops` allows: half of what the decoder of
-   * log entries reads (proto/wire.ts), since each level is two messages there.
+   * Nesting depth of transactions, regardless of `--max-txn-ops`. Each level is two protobuf
+   * messages, so this is half the depth that the log entry decoder accepts (proto/wire.ts).
    */
   txnDepthMax: 400,
   /**
@@ -23,34 +23,34 @@ export const limits = Object.freeze({
   commitApplyGapMax: 5_000,
   /** Callers waiting for their entry, or for the NOSPACE alarm; beyond it "too many requests". */
   pendingProposalsMax: 20_000,
-  /** Their sum: while there is no leader they all stay in memory until their deadline. */
+  /** Total size of pending proposals: without a leader they stay in memory until they time out. */
   pendingProposalBytesMax: 128 * 1024 * 1024,
-  /** Larger proposals are decoded again when they are applied: their messages would be held twice. */
+  /** Larger proposals are decoded again when applied, to avoid holding them in memory twice. */
   decodedRequestBytesMax: 16 * 1024,
-  /** Of one message in the log within a second: the first ones, then one of so many. As etcd. */
+  /** Log sampling as in etcd, per message and second: the first 100, then every 100th. */
   sampledLog: { first: 100, thereafter: 100 },
   /**
-   * Log lines that wait for a reader who stands still; further ones are lost. It is asked again at
-   * this pace, and the last lines of a process wait so long for one that takes nothing.
+   * Log output buffered for a stalled reader; further lines are dropped. The write is retried every
+   * `logRetryMs`, and an exiting process gives up after `logLastWordsMs` without progress.
    */
   logWaitingBytesMax: 1024 * 1024,
   logRetryMs: 20,
   logLastWordsMs: 1_000,
-  /** Lines that wait for systemd's journal; beyond it they go to stderr. */
+  /** Log output buffered for systemd's journal; further lines go to stderr. */
   journalWaitingBytesMax: 1024 * 1024,
-  /** A stopping member waits so long for its last spans to leave. */
+  /** Timeout for flushing spans at shutdown. */
   tracingStopMs: 1_000,
-  /** Longer answers become JSON piece by piece, each of about so many characters. */
+  /** Larger responses are converted to JSON in chunks of about the length below. */
   jsonAnswerBytesAtOnce: 512 * 1024,
   jsonPieceLength: 256 * 1024,
-  /** Larger answers are not decoded again for the line about a slow call. */
+  /** Larger responses are not decoded again for the slow-request log line. */
   timedResponseBytesMax: 4 * 1024 * 1024,
   /**
    * Callers waiting for a linearizable read barrier at one member; they share rounds, so this only
    * bounds memory.
    */
   pendingReadBarriersMax: 100_000,
-  /** Proposals of other members held during a transfer of leadership; it takes milliseconds. */
+  /** Forwarded proposals held during a leadership transfer, which takes milliseconds. */
   heldProposalsMax: 4_096,
   // raft
   /** etcd's largest `--election-timeout`, milliseconds. */
@@ -59,67 +59,64 @@ export const limits = Object.freeze({
   raftMessageBytesMax: 1_048_576,
   /** etcd's MaxInflightMsgs. */
   raftInflightMessagesMax: 512,
-  /** A commit index waits so long for entries to travel with, milliseconds. */
+  /** How long a new commit index waits for entries to piggyback on. */
   raftCommitNewsMs: 1,
   /** Committed entries applied in one transaction: about ten milliseconds of the event loop. */
   raftApplyEntriesMax: 1_000,
   raftApplyBytesMax: 4_194_304,
-  /** The same where pages come from the disk: they are brought for so many at a time. */
+  /** Entries prefetched and applied at a time while pages have to be read from disk. */
   slowApplyEntriesMax: 32,
   /** Reads waiting for a quorum at the leader. Members batch theirs, so few are ever needed. */
   raftPendingReadsMax: 4_096,
   /** etcd's `--snapshot-catchup-entries`. */
   snapshotCatchUpEntries: 5_000,
   /**
-   * Entries kept in memory while a snapshot travels and shortly after: its receiver needs what came
-   * since.
+   * Entries kept in memory during and shortly after a snapshot transfer: the receiver needs every
+   * entry that follows the snapshot.
    */
   snapshotHoldEntriesMax: 200_000,
-  /** Bytes of applied entries kept in memory for followers that lag; then they get a snapshot. */
+  /** Applied entries kept in memory for slow followers; one further behind gets a snapshot. */
   logBytesMax: 64 * 1024 * 1024,
-  /** The same while a snapshot travels. */
+  /** Replaces `logBytesMax` during a snapshot transfer. */
   snapshotHoldBytesMax: 256 * 1024 * 1024,
   /** etcd holds the log for 30 s after a snapshot was delivered. */
   snapshotHoldMs: 30_000,
-  /**
-   * Growth of the database file that brings a checkpoint forward: freed pages are reused only after
-   * one.
-   */
+  /** Database file growth that triggers an early checkpoint, which makes freed pages reusable. */
   checkpointGrowthBytesMax: 64 * 1024 * 1024,
-  // store
-  /** Changed keys that are committed to the store together: the more, the fewer pages per change. */
+  // compaction
+  /** Changed keys per store commit. Larger batches write fewer pages per change. */
   pendingWritesMax: 32_000,
-  /** Their bytes; when twice as many wait, nothing more is applied before a commit has ended. */
+  /** Bytes per store commit. With twice as many pending, applying pauses until a commit ends. */
   pendingWriteBytesMax: 8 * 1024 * 1024,
-  /** The longest wait for a commit, milliseconds; what a killed process applies again is not more. */
+  /** Longest delay before a commit; bounds what a killed process has to apply again. */
   pendingWriteMs: 250,
-  /** What was committed or read last and is found without asking the store on disk. */
+  /** Cache of recently committed or read records, served without going to lmdb. */
   readCacheBytesMax: 12 * 1024 * 1024,
   /**
-   * Moments of the store that are held at once, by snapshots, hashes and long lists: lmdb has a
-   * table of them, and who asks for one more is told "too many requests".
+   * Read views pinned at once by snapshots, hashes and long lists. lmdb's reader table has a fixed
+   * size, so a request for one more fails with "too many requests".
    */
   storePinsMax: 1_000,
-  /** The table: checkpoints, copies and the newest state have their places besides. */
+  /** Size of lmdb's reader table: the pins, plus checkpoints, copies and the current state. */
   storeReadersMax: 1_024,
   /** etcd's quota when `--quota-backend-bytes` is 0. */
   quotaBytesDefault: 2 * 1024 * 1024 * 1024,
-  /** gRPC-Go's largest message: a longer answer is refused while it is being collected. */
+  /** gRPC-Go's largest message. A larger response is rejected while it is being built. */
   answerBytesMax: 2_147_483_647,
   /**
-   * What reads take from the store between two turns of the event loop: a few milliseconds. With
-   * values of a megabyte the bytes are what counts.
+   * One slice of a read: a few milliseconds of work before yielding to the event loop. The byte
+   * limit matters for values of around a megabyte.
    */
   readPiece: Object.freeze({ keysMax: 1_000, bytesMax: 1024 * 1024 }),
-  /** The same where pages come from the disk: they are brought for so many keys at a time. */
+  /** Keys prefetched and read at a time while pages have to be read from disk. */
   slowReadKeysMax: 16,
-  /** When that is so: with so many page faults between two looks, and for a while after. */
+  /** The store counts as disk-bound for `keptMs` after a sample with `faultsMin` page faults. */
   pageWaits: Object.freeze({ sampleMs: 50, faultsMin: 2, keptMs: 3_000 }),
-  /** Reads of more than one such piece at the same time: each holds what it has read so far. */
+  /** Concurrent reads of more than one slice. Each holds its partial result in memory. */
   longListsMax: 4,
   /**
-   * Lists kept ready for who asks again, at most as much as 100,000 objects of 300 bytes take, in
-   * blocks of two frames. Who lists fewer than `keysMin` keys leaves nothing behind.
+   * Cache for repeated lists: room for 100,000 objects of 300 bytes, in blocks of two HTTP/2
+   * frames. Lists of fewer than `keysMin` keys are not cached.
    */
   listCache: Object.freeze({
     bytesMax: 32 * 1024 * 1024,
@@ -132,61 +129,57 @@ export const limits = Object.freeze({
   leaseTtlSecondsMax: 9_000_000_000,
   /** Revokes proposed and not yet answered, as etcd bounds them. */
   leaseRevokesInFlightMax: 16,
-  /** etcd tells what is left of a long lease in this interval. */
+  /** etcd's interval for checkpointing the remaining TTL of a long lease. */
   leaseCheckpointMs: 5 * 60_000,
-  /** Leases in one log entry of those (etcd's batch), and such entries per half second. */
+  /** Leases per checkpoint entry (etcd's batch size), and checkpoint entries per half second. */
   leaseCheckpointsPerEntry: 1_000,
   leaseCheckpointEntriesPerStep: 500,
-  /** Keep-alives that wait on one stream before its client is slowed down. */
+  /** Keep-alives queued on one stream before backpressure applies. */
   keepAlivesQueuedMax: 1_024,
   // authentication
-  /** etcd's `--auth-token-ttl`, also when it is 0. */
+  /** etcd's default `--auth-token-ttl`; also used when the flag is 0. */
   simpleTokenTtlSecondsDefault: 300,
-  /** etcd's `--bcrypt-cost`, also when the given one is outside of what bcrypt allows. */
+  /** etcd's default `--bcrypt-cost`; also used when the flag is outside bcrypt's range. */
   bcryptCostDefault: 10,
   bcryptCostMin: 4,
   bcryptCostMax: 31,
-  /**
-   * Simple tokens in memory; beyond it the one used longest ago is forgotten. About 200 bytes each.
-   */
+  /** Simple tokens in memory, about 200 bytes each. The least recently used one is evicted. */
   simpleTokensMax: 100_000,
-  /**
-   * Verified JWTs remembered, so that a client's token is not verified for each of its requests.
-   */
+  /** Verified JWTs cached, so that a token is not verified again on every request. */
   verifiedTokensMax: 10_000,
-  /** A longer token is not remembered, only verified. */
+  /** Longer tokens are verified but not cached. */
   verifiedTokenBytesMax: 4_096,
-  /** Calls whose token was made by an entry that is not applied here yet. */
+  /** Calls waiting for this member to apply the entry that issued their token. */
   tokenWaitsMax: 1_000,
   /**
    * Passwords being hashed at once. Each holds a thread of Node's pool for tens of milliseconds;
    * the other threads are for the disk.
    */
   passwordHashesMax: 2,
-  /** Passwords that wait for one of them; further ones are refused. */
+  /** Passwords queued for hashing; further requests are rejected. */
   passwordHashesQueuedMax: 256,
   // watches
   /** A response without `fragment` is closed at a revision's end once it has this many bytes. */
   watchResponseBytesSoftMax: 1_048_576,
   /** Replies to requests on one stream that a client may leave unread before it is cut off. */
   watchUnreadRepliesMax: 16_384,
-  /** Requests of one stream behind a watch whose permission is being looked up. */
+  /** Requests queued on one stream while a watch's permission is being checked. */
   watchRequestsWaitingMax: 1_024,
-  /** etcd's bound for one replay response, in revisions; what one read of history brings. */
+  /** Changes per read of history (etcd's limit for one catch-up response, in revisions). */
   watchCatchUpChangesMax: 1_000,
-  /** Bytes that one read of history should bring: a step of catch-up must stay short. */
+  /** Target size of one read of history, which keeps each catch-up step short. */
   watchCatchUpBytesTarget: 4 * 1024 * 1024,
   /** Watchers that share one read of history (etcd's batch). */
   watchCatchUpWatchersMax: 512,
   // store
   /**
-   * Growth of the store file within a compaction that makes it wait for a checkpoint. Little, since
-   * the log's writes wait for the disk behind all of it.
+   * Store file growth after which a compaction waits for a checkpoint. It is small because WAL
+   * writes queue behind the checkpoint's disk writes.
    */
   compactionGrowthBytesMax: 4 * 1024 * 1024,
   /** Bytes of records that one step of a compaction reads; it reads few records anyway. */
   compactionStepBytesMax: 1024 * 1024,
-  /** etcd's `--compaction-batch-limit` and `--compaction-sleep-interval`, also when they are 0. */
+  /** etcd's default `--compaction-batch-limit` and `--compaction-sleep-interval`; also for 0. */
   compactionBatchRecords: 1_000,
   compactionRestMs: 10,
   /** A compaction leaves two thirds of the time to clients that write. */
@@ -221,39 +214,34 @@ export const limits = Object.freeze({
   peerPostBytesMax: 64 * 1024 * 1024,
   /** Body of the small peer requests (leases, HashKV), as etcd bounds them. */
   peerSmallRequestBytesMax: 64 * 1024,
-  /** Answers of other members to our small requests; a member list of thousands stays below. */
+  /** Responses to the small peer requests; enough for a list of thousands of members. */
   peerSmallAnswerBytesMax: 16 * 1024 * 1024,
-  /**
-   * Senders that are not members yet and get answers by POST /raft; the oldest one is forgotten.
-   */
+  /** Senders that are not members yet and are answered by POST /raft; the oldest is evicted. */
   peerRemotesMax: 64,
   /** Snapshots under way to all peers together (etcd's bound); a further one counts as failed. */
   peerSnapshotsMax: 16,
   /** A snapshot transfer that moves no byte for this long has failed, milliseconds. */
   peerSnapshotStallMs: 30_000,
-  /** Wait for a receiver to store a snapshot it has got all of, milliseconds. */
+  /** Timeout for the receiver to store a snapshot after its last byte was sent. */
   peerSnapshotAnswerMs: 300_000,
-  /** A probe of the round trip to each peer, milliseconds apart (etcd's interval). */
+  /** etcd's interval between round-trip probes of each peer. */
   peerProbeMs: 4_000,
   /** etcd's read and write deadline on a peer connection, milliseconds. */
   peerDeadlineMs: 5_000,
   /** Longest wait between two attempts to dial a stream, milliseconds (etcd's rate limit). */
   peerRedialMsMax: 100,
   // write-ahead log
-  /** etcd's segment size. Also how long one file takes to read at a start. */
+  /** etcd's segment size. It also bounds the time to read one file at startup. */
   walSegmentBytes: 64_000_000,
-  /** etcd's `--max-wals`: segments kept for people who want to look, though no longer needed. */
+  /** etcd's `--max-wals`: obsolete segments kept for inspection. */
   walSegmentsKeptDefault: 5,
-  /**
-   * Zeros written between two syncs while a segment is made ready; bounds how long an append queues
-   * behind it.
-   */
+  /** Zeros written per fsync when preallocating a segment; bounds the delay for an append. */
   walFillStepBytes: 512 * 1024,
-  /** Appends waiting for the disk. Consensus awaits each, so more is a defect; they are refused. */
+  /** Appends waiting for the disk. Consensus awaits each, so more indicate a bug and fail. */
   walWaitingAppendsMax: 10_000,
   /**
-   * When a disk counts as slow: by the middle one of its last syncs, so that late ones do not
-   * count. etcd asks for 99 of 100 below 10 ms. After a start a few such writes are measured.
+   * Slow-disk detection. It uses the median of recent fsyncs, so outliers do not count; etcd
+   * recommends a p99 below 10 ms. A few probe writes are timed at startup.
    */
   slowDisk: Object.freeze({
     syncsKept: 64,
@@ -268,65 +256,61 @@ export const limits = Object.freeze({
   // snapshots
   /** etcd's `--max-snapshots`: `.snap` files kept. */
   snapFilesKeptDefault: 5,
-  /** Pieces in which a database image is read, hashed and streamed (etcd's blob is 32 KiB). */
+  /** Chunk size for reading, hashing and streaming a database image (etcd sends 32 KiB). */
   bboltChunkBytes: 128 * 1024,
-  /** What a member takes from a received database in one turn of the event loop. */
+  /** How much of a received database a member imports per turn of the event loop. */
   importStep: Object.freeze({ records: 500, bytes: 16 * 1024 * 1024 }),
   /**
-   * The same for a tool that nobody waits for. A page is copied the first time that a transaction
-   * touches it, and no page is used again before a checkpoint: small steps make the file four
-   * times as large.
+   * The import step of offline tools, which block no clients. Each transaction copies the pages it
+   * touches and none is reused before a checkpoint, so small steps quadruple the file size.
    */
   importStepAlone: Object.freeze({ records: 20_000, bytes: 16 * 1024 * 1024 }),
-  /** The largest value that bbolt takes, and its key: what claims more in a foreign file is damaged. */
+  /** bbolt's largest value plus its key. A page that claims to be larger is corrupt. */
   bboltPageBytesMax: 2 ** 31 + 64 * 1024,
-  /** Of a log that a tool begins: its member fills it up at the first start. */
+  /** First segment of a WAL created by an offline tool; the member extends it on first start. */
   walFirstSegmentBytes: 64 * 1024,
   /**
    * Entries measured between two turns of the event loop while a snapshot is planned: about a
    * millisecond.
    */
   bboltEntriesPerTurn: 500,
-  /** Fewer when they had to come from the disk, which is then waited for once or twice. */
+  /** Ends a turn early when entries come from disk, so that it blocks on one or two reads. */
   bboltTurnMs: 5,
-  /** Their bytes, of which large entries have many. */
+  /** Ends a turn early when entries are large. */
   bboltBytesPerTurn: 512 * 1024,
-  /** Half of the time is left to clients that write; a slow receiver is not slowed down much more. */
+  /** Leaves half the time to writing clients, and adds little delay for a slow receiver. */
   snapshotPace: Object.freeze({ restPerWork: 1, restMsMax: 4 }),
   // defragmentation
-  /** Names of keys that may be written while the store is copied; beyond it the copy is given up. */
+  /** Total size of the keys written while the store is copied; beyond it the copy is aborted. */
   defragmentJournalBytesMax: 64 * 1024 * 1024,
-  /** Keys copied per turn of the event loop to follow the writes, besides twice what they wrote. */
+  /** Keys copied per turn to catch up with writes, in addition to twice the number written. */
   defragmentKeysPerTurn: 1_000,
-  /** Stays free on the disk beside the copy, for the next segment of the log and for writes. */
+  /** Disk space left free during the copy, for the next WAL segment and for writes. */
   defragmentSpareBytes: 128 * 1024 * 1024,
   // client connections
-  /** etcd's: file descriptors that clients' connections leave to the member itself. */
+  /** File descriptors that client connections must leave free for the member, as in etcd. */
   descriptorsReserved: 150,
-  /** Of those, for probes and scrapes on the metrics URLs when clients have taken all of theirs. */
+  /** Reserved descriptors available to probes and scrapes on the metrics URLs. */
   probeConnectionsSpare: 32,
-  /** Between two log lines about refused connections, milliseconds. */
+  /** Minimum interval between log lines about refused connections. */
   connectionsRefusedMs: 10_000,
-  /** A connection that says nothing is cut; Go's HTTP server waits five minutes for headers. */
+  /** Timeout for a connection's first bytes; Go's HTTP server waits five minutes for headers. */
   firstBytesTimeoutMs: 300_000,
-  /** From accepting a connection to the end of its TLS handshake; etcd's own bound. */
+  /** etcd's timeout from accepting a connection to the end of its TLS handshake. */
   tlsHandshakeTimeoutMs: 10_000,
-  /** For the rest of a body whose request is answered already, milliseconds. */
+  /** Timeout for the rest of a request body after the response has been sent. */
   lateBodyMs: 5_000,
-  /** Between two log lines about connections refused to one address for one reason. */
+  /** Minimum interval between log lines about refusals with the same address and reason. */
   refusalLogIntervalMs: 10_000,
-  /** Addresses and reasons; a line about a forgotten one comes early. */
+  /** Pairs of address and reason tracked. An evicted pair may be logged again early. */
   refusalsRememberedMax: 1_000,
   /**
-   * What a member keeps for its page in a browser: a quarter of an hour of a few numbers, about six
-   * kilobytes, and the last changes. However many look, the page is put together no more often.
+   * History for the status page: 15 minutes of samples (about 6 kB) and the latest events. The
+   * page's data is rebuilt at most every `freshMs`, however many browsers poll it.
    */
   page: Object.freeze({ stepMs: 5_000, stepsMax: 180, happeningsMax: 20, freshMs: 1_000 }),
   // HTTP/2 connections of clients
-  /**
-   * A header list after decoding, counted as in RFC 7541: a token of several KiB and all the rest
-   * fit many times.
-   */
+  /** Decoded header list size, counted as in RFC 7541; ample for a token of several KiB. */
   http2HeaderListBytesMax: 64 * 1024,
   /** A header block before decoding, with its CONTINUATION frames. */
   http2HeaderBlockBytesMax: 64 * 1024,
@@ -337,7 +321,7 @@ export const limits = Object.freeze({
    * default is no bound); about a kilobyte each.
    */
   http2StreamsMax: 65_536,
-  /** What a stream may send before we read it: a large Put must not wait for round trips. */
+  /** Receive window of a stream, sized so that a large Put needs no extra round trips. */
   http2StreamWindowBytes: 1024 * 1024,
   http2ConnectionWindowBytes: 16 * 1024 * 1024,
   /**
@@ -345,52 +329,52 @@ export const limits = Object.freeze({
    * reset.
    */
   http2UnreadBytesMax: 64 * 1024 * 1024,
-  /** Bytes that one connection's answers may wait for windows; a further answer is reset. */
+  /** Response bytes blocked by flow control on one connection; further responses are reset. */
   http2UnsentBytesMax: 256 * 1024 * 1024,
-  /** The same for one stream: whoever writes without asking for room is cut off. */
+  /** The same limit per stream. It cuts off a writer that ignores backpressure. */
   http2StreamUnsentBytesMax: 64 * 1024 * 1024,
-  /** Bytes of one stream that wait before its writer is asked to wait too. */
+  /** Bytes queued on one stream before its writer gets backpressure. */
   http2StreamQueueBytes: 128 * 1024,
   /**
    * Bytes handed to one socket that the kernel has not taken; further data stays with its stream.
    */
   http2SocketUnsentBytesMax: 1024 * 1024,
   /**
-   * Blocks of 64 KiB that answers were laid out in and that wait for their next use: while many are
-   * used at once (a thousand watchers of a busy key), and when nothing is asked.
+   * Pool of free 64 KiB output blocks: up to `max` under load (a thousand watchers of a busy key),
+   * and `kept` when idle.
    */
   http2FreeBlocks: { max: 256, kept: 64 },
-  /** More waiting than this on a connection that takes nothing for `http2StalledMs` is hoarding. */
+  /** A connection with this much unsent and no progress for `http2StalledMs` is closed. */
   http2StalledBytes: 1024 * 1024,
   http2StalledMs: 300_000,
   /**
-   * Streams reset before they were answered, by the peer or for its mistakes: a client that cancels
-   * all its calls at once passes, rapid reset does not.
+   * Unanswered streams reset by the peer or because of its protocol errors. The rate lets a client
+   * cancel all its calls at once but stops a rapid-reset attack.
    */
   http2Resets: { burst: 2_000, perSecond: 100 },
   /** SETTINGS frames: each is acknowledged. A client sends one, or a few to tune its windows. */
   http2Settings: { burst: 100, perSecond: 1 },
-  /** DATA frames without content that end nothing. */
+  /** Empty DATA frames without END_STREAM. */
   http2EmptyFrames: { burst: 1_000, perSecond: 100 },
-  /** Go's gRPC server gives a new connection as long to send its SETTINGS. */
+  /** gRPC-Go's timeout for the first SETTINGS frame of a connection. */
   http2HandshakeMs: 120_000,
-  /** A closed connection is cut when its peer has not closed its side by then. */
+  /** How long a closed connection waits for the peer to close its side. */
   http2LingerMs: 5_000,
-  /** How often connections are looked after. */
+  /** Interval between checks of connection timeouts. */
   http2SuperviseMs: 2_000,
-  /** However often a discovery service could not be reached. */
+  /** Maximum backoff when reconnecting to a discovery service. */
   discoveryReconnectMsMax: 5_000,
-  /** However short the times of the keepalive flags are. */
+  /** Lower bound for `http2SuperviseMs` when the keepalive flags ask for short times. */
   http2SuperviseMsMin: 250,
   /** etcd's `--grpc-keepalive-interval` and `--grpc-keepalive-timeout`. */
   grpcKeepaliveMs: 7_200_000,
   grpcKeepaliveTimeoutMs: 20_000,
-  /** etcd's `--grpc-keepalive-min-time`: pings of a client with streams, milliseconds apart. */
+  /** etcd's `--grpc-keepalive-min-time`: minimum ping interval for a client with streams. */
   grpcPingMsMin: 5_000,
-  /** The shortest interval, and the time between pings where no flag sets one (Go's gRPC). */
+  /** gRPC-Go's minimum keepalive interval, and its minimum ping interval when no flag is set. */
   grpcKeepaliveMsMin: 1_000,
   grpcUnsetPingMsMin: 300_000,
-  /** Pings of a client without streams, and how many early ones are forgiven (Go's gRPC). */
+  /** gRPC-Go's minimum ping interval without streams, and how many early pings it tolerates. */
   grpcIdlePingMsMin: 7_200_000,
   grpcPingStrikesMax: 2,
 });
