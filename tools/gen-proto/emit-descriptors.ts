@@ -4,21 +4,23 @@ import type { Model, ProtoField, ProtoMethod } from './model.ts';
 /** One module of plain data: what the JSON gateway and the RPC servers need at run time. */
 export function emitDescriptors(model: Model): string {
   const imports = new Map<string, Set<string>>();
-  const services = model.packages
-    .flatMap((pkg) => pkg.services)
-    .map((service) => {
-      const methods = service.methods.map((method) =>
-        emitMethod(model, service.name, method, imports),
-      );
-      return `  { name: '${service.name}', methods: [\n${methods.join('')}  ] },\n`;
-    });
+  const services = model.packages.flatMap((pkg) => pkg.services);
+  const shortName = (name: string) => name.slice(name.lastIndexOf('.') + 1);
+  const byName = services.map(({ name, methods }) => {
+    const rows = methods.map((method) => emitMethod(model, name, method, imports));
+    return `  ${shortName(name)}: {\n${rows.join('')}  },\n`;
+  });
+  const listed = services.map(
+    ({ name }) => `  { name: '${name}', methods: Object.values(methods.${shortName(name)}) },\n`,
+  );
   return (
     '// Made by tools/gen-proto.ts from proto/. Do not edit.\n' +
     `import type { EnumDescriptor, MessageDescriptor, ServiceDescriptor } from '../descriptor.ts';\n` +
     `${importLines(imports).join('\n')}\n\n` +
     `export const messages: Readonly<Record<string, MessageDescriptor>> = {\n${emitMessages(model)}};\n\n` +
     `export const enums: Readonly<Record<string, EnumDescriptor>> = {\n${emitEnums(model)}};\n\n` +
-    `export const services: readonly ServiceDescriptor[] = [\n${services.join('')}];\n`
+    `export const methods = {\n${byName.join('')}} as const;\n\n` +
+    `export const services: readonly ServiceDescriptor[] = [\n${listed.join('')}];\n`
   );
 }
 
@@ -73,7 +75,7 @@ function emitMethod(
   };
   const routes = method.routes.map((route) => `'${route}'`).join(', ');
   return [
-    '    {',
+    `    ${method.name}: {`,
     `      name: '${method.name}',`,
     `      path: '/${service}/${method.name}',`,
     `      kind: '${method.kind}',`,
@@ -81,6 +83,7 @@ function emitMethod(
     `      response: '${method.response}',`,
     `      routes: [${routes}],`,
     `      encodeRequest: ${codec(method.request, 'encode')},`,
+    `      decodeRequest: ${codec(method.request, 'decode')},`,
     `      decodeResponse: ${codec(method.response, 'decode')},`,
     '    },\n',
   ].join('\n');

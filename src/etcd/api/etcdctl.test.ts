@@ -3,6 +3,7 @@ import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
+import { partialRpcs } from '../../../test/support/member/partial-rpcs.ts';
 import { missingPeers, peerProgram } from '../../../test/support/processes/peers.ts';
 import { systemClock } from '../../base/clock.ts';
 import { silentLog } from '../../base/log.ts';
@@ -20,7 +21,7 @@ import {
 } from '../proto/generated/etcdserverpb.ts';
 import { Http2GrpcServer } from '../transport/grpc/http2-grpc-server.ts';
 import { PortMux } from '../transport/port-mux.ts';
-import { type Rpc, rpcTable } from './rpc.ts';
+import type { Rpc } from './rpc.ts';
 
 /*
  * Unmodified etcdctl against a table of fake methods: whether Go's client accepts our transport,
@@ -90,7 +91,7 @@ const rpcs: readonly Rpc[] = [
 
 async function withEndpoint(run: (endpoint: string) => Promise<void>): Promise<void> {
   const server = new Http2GrpcServer({
-    rpcs: rpcTable(rpcs).values(),
+    rpcs: partialRpcs(rpcs).values(),
     receiveBytesMax: 100_000,
     concurrentStreamsMax: 2 ** 32 - 1,
     clock: systemClock,

@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { partialRpcs } from '../../../test/support/member/partial-rpcs.ts';
 import { Code, EtcdError, StatusError } from '../errors.ts';
 import { EtcdMetrics } from '../metrics/etcd-metrics.ts';
 import type { MethodMeter } from '../metrics/rpc-metrics.ts';
 import { DecodeError } from '../proto/wire.ts';
 import { meteredRpcs } from './metered-rpcs.ts';
-import { type Call, callUnary, type Rpc, type RpcStream, rpcTable } from './rpc.ts';
+import { type Call, callUnary, type Rpc, type RpcStream } from './rpc.ts';
 
 const unaryPath = '/etcdserverpb.KV/Range';
 const streamPath = '/etcdserverpb.Watch/Watch';
@@ -21,7 +22,7 @@ function callWith(signal: AbortSignal): Call {
 
 function metered(rpc: Rpc): { readonly rpc: Rpc; readonly meter: MethodMeter } {
   const { rpcs } = new EtcdMetrics();
-  const wrapped = meteredRpcs(rpcTable([rpc]), rpcs).get(rpc.path);
+  const wrapped = meteredRpcs(partialRpcs([rpc]), rpcs).get(rpc.path);
   const meter = rpcs.get(rpc.path);
   assert.ok(wrapped !== undefined && meter !== undefined);
   return { rpc: wrapped, meter };

@@ -91,7 +91,7 @@ export class MemberPeerHandlers implements PeerHandlers {
 
   promoteMember(id: bigint, token: string | undefined): Promise<readonly Member[]> {
     const metadata = (name: string): string | undefined => (name === 'token' ? token : undefined);
-    return this.#parts.cluster().promoteHere(id, undefined, { metadata, viaGateway: false });
+    return this.#parts.cluster().promoteHere(id, { metadata, viaGateway: false });
   }
 
   async renewLease(id: bigint): Promise<number> {

@@ -1,10 +1,10 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
-import { implementedRpcs } from '../api/grpc/rpcs.ts';
+import { rpcTable } from '../api/grpc/rpcs.ts';
 import { HttpServer } from '../api/http/server.ts';
 import type { VersionSource } from '../api/http/version.ts';
 import { meteredRpcs } from '../api/metered-rpcs.ts';
-import { type RpcTable, rpcTable } from '../api/rpc.ts';
+import { type RpcTable } from '../api/rpc.ts';
 import { type Config, requestTimeoutMs } from '../config/config.ts';
 import { limits } from '../config/limits.ts';
 import type { TlsSettings } from '../config/tls-settings.ts';
@@ -40,15 +40,13 @@ export async function openClientPorts(parts: MemberPortsParts): Promise<ClientPo
   const log = parts.log.child('api');
   const telemetry = await openTelemetry(parts);
   const metered = meteredRpcs(
-    rpcTable(
-      implementedRpcs(parts.services, {
-        consensus,
-        clock,
-        electionTimeoutMs: config.electionTimeoutMs,
-        requestBytesMax: config.requestBytesMax,
-        countRequest: requestCounter(metrics),
-      }),
-    ),
+    rpcTable(parts.services, {
+      consensus,
+      clock,
+      electionTimeoutMs: config.electionTimeoutMs,
+      requestBytesMax: config.requestBytesMax,
+      countRequest: requestCounter(metrics),
+    }),
     metrics.rpcs,
     parts.timing,
   );

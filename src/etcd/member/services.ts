@@ -79,7 +79,7 @@ export function createServices(parts: MemberServicesParts): MemberServices {
   };
   return {
     kv: new KvService({ ...kv, timing: parts.timing }),
-    kvPieces: new KvService({ ...kv, timing: pieceTiming(parts.timing) }),
+    kvPages: new KvService({ ...kv, timing: pieceTiming(parts.timing) }),
     watch: new WatchService(hub, access),
     lease: createLeaseService(parts, access, space),
     cluster: createClusterService(parts, access),

@@ -21,7 +21,7 @@ export type MessageDescriptor = readonly FieldDescriptor[];
 /** Name → number. */
 export type EnumDescriptor = Readonly<Record<string, number>>;
 
-export type MethodDescriptor = {
+export type MethodDescriptor<Request = object> = {
   readonly name: string;
   /** As on the wire: `/package.Service/Method`. */
   readonly path: string;
@@ -31,6 +31,7 @@ export type MethodDescriptor = {
   /** Where the JSON gateway serves it; empty when it does not. */
   readonly routes: readonly string[];
   readonly encodeRequest: (message: object) => Uint8Array;
+  readonly decodeRequest: (bytes: Uint8Array) => Request;
   readonly decodeResponse: (bytes: Uint8Array) => object;
 };
 

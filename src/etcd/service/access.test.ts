@@ -2,12 +2,15 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { RpcMember, settle, type TestStream } from '../../../test/support/member/rpc-member.ts';
 import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
+import { services } from '../proto/generated/descriptors.ts';
 import {
   decodeAuthenticateResponse,
   decodeRangeResponse,
   decodeWatchResponse,
+  encodeAlarmRequest,
   encodeAuthenticateRequest,
   encodeAuthUserAddRequest,
+  encodeMemberListRequest,
   encodePutRequest,
   encodeRangeRequest,
   encodeWatchRequest,
@@ -182,4 +185,79 @@ test('forgetting and observing leaders is for root', async () => {
   assert.equal(await ask(undefined), `${empty}, ${empty}`);
   assert.equal(await ask('ann'), `${denied}, ${denied}`);
   assert.equal(await ask('root'), 'ok, reports');
+});
+
+/** The outcome of a call: `ok`, or the code and message of its error. */
+async function outcomeOf(member: RpcMember, path: string, request: Uint8Array, user?: string) {
+  const metadata = user === undefined ? {} : { ':certificate': user };
+  if (member.rpcs.get(path)?.kind === 'unary') {
+    return await member.call(path, request, () => 'ok', metadata);
+  }
+  const stream = member.open(path, metadata);
+  stream.onMessage(request);
+  await settle();
+  stream.controller.abort();
+  return stream.written.length > 0 ? 'ok' : String(stream.ending);
+}
+
+test('every method refuses anonymous clients and ordinary users, with the exceptions listed here', async () => {
+  const member = await enabled();
+  // One object serves as the request of every method: an encoder ignores the fields it lacks.
+  const key = b('forbidden');
+  const fields = {
+    key,
+    name: 'root',
+    success: [{ requestPut: { key } }],
+    peerURLs: ['http://127.0.0.1:1'],
+  };
+  const recipe = { key, name: key, leader: { key } };
+  const lowestRights: Record<string, string[]> = { anyone: [], user: [] };
+  for (const service of services) {
+    for (const { path, encodeRequest } of service.methods) {
+      const request = encodeRequest(service.name.startsWith('v3') ? recipe : fields);
+      const refuses = async (user?: string): Promise<boolean> =>
+        /user name is empty|permission denied/.test(await outcomeOf(member, path, request, user));
+      const name = path.slice(path.lastIndexOf('.') + 1);
+      if (!(await refuses())) lowestRights['anyone']?.push(name);
+      else if (!(await refuses('ann'))) lowestRights['user']?.push(name);
+    }
+  }
+  assert.deepEqual(lowestRights, {
+    anyone: [
+      'Auth/AuthStatus',
+      'Auth/Authenticate',
+      // The stream opens; each watch on it is checked.
+      'Watch/Watch',
+      'Health/Check',
+      'Health/List',
+      'Health/Watch',
+      // A refused stream ends without an error, as in etcd.
+      'Election/Observe',
+    ],
+    user: [
+      'Cluster/MemberList',
+      'Lease/LeaseGrant',
+      'Lease/LeaseRevoke',
+      'Lease/LeaseKeepAlive',
+      'Lease/LeaseTimeToLive',
+      'Lease/LeaseLeases',
+      'Maintenance/Alarm',
+      'Maintenance/Status',
+    ],
+  });
+  const disarm = encodeAlarmRequest({ action: 2 });
+  const refusal = await outcomeOf(member, '/etcdserverpb.Maintenance/Alarm', disarm, 'ann');
+  assert.equal(refusal, '7 etcdserver: permission denied');
+});
+
+test('bad peer URLs, a full store and a failed barrier are reported before missing rights', async () => {
+  const member = await enabled();
+  const ask = (method: string, request: Uint8Array = new Uint8Array(0)) =>
+    outcomeOf(member, `/etcdserverpb.${method}`, request);
+  assert.equal(await ask('Cluster/MemberAdd'), '3 etcdserver: given member URLs are invalid');
+  member.sizeBytes = 2_000_000;
+  assert.equal(await ask('Lease/LeaseGrant'), '8 etcdserver: mvcc: database space exceeded');
+  member.consensus.become({ leader: 0n });
+  const linearizable = encodeMemberListRequest({ linearizable: true });
+  assert.equal(await ask('Cluster/MemberList', linearizable), '14 etcdserver: request timed out');
 });

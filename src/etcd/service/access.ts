@@ -11,7 +11,7 @@ import { EtcdError } from '../errors.ts';
 import type { InternalRaftRequestInit } from '../proto/generated/etcdserverpb.ts';
 
 /** What a call brings to say who calls; a call of any transport is one. */
-export interface Credentials {
+export interface ServiceCall {
   /** The first value under this lower-case name. */
   metadata(name: string): string | undefined;
   /** Came in as JSON: a certificate is then the gateway's. */
@@ -69,14 +69,14 @@ export class Access {
    * The user that a token or a certificate names; undefined when auth is off or nothing names one.
    * At once for a token that is known here. Throws InvalidAuthToken.
    */
-  identify(by: Credentials | undefined): Identified | Promise<Identified> {
-    if (!this.isEnabled || by === undefined) return undefined;
-    const token = tokenOf(by);
-    if (token === undefined) return this.#bySubject(by);
+  identify(call: ServiceCall): Identified | Promise<Identified> {
+    if (!this.isEnabled) return undefined;
+    const token = tokenOf(call);
+    if (token === undefined) return this.#bySubject(call);
     const { tokens } = this.#options;
     switch (tokens.kind) {
       case 'simple':
-        return this.#bySimpleToken(tokens.tokens, token, by);
+        return this.#bySimpleToken(tokens.tokens, token, call);
       case 'jwt':
         return tokens.tokens.verify(token, this.#options.clock.wallMs());
       case 'none':
@@ -90,42 +90,38 @@ export class Access {
    */
   proposeFor(
     request: InternalRaftRequestInit,
+    call: ServiceCall,
     caller: Caller<Answer>,
-    by: Credentials | undefined,
     decoded?: DecodedRequest,
   ): void {
     const { consensus } = this.#options;
     if (!this.isEnabled) return consensus.proposeFor(request, caller, decoded);
-    const info = this.identify(by);
+    const info = this.identify(call);
     if (!(info instanceof Promise)) return consensus.proposeFor(inNameOf(info, request), caller);
     info
       .then((identified) => consensus.proposeFor(inNameOf(identified, request), caller))
       .catch((error: unknown) => caller.failed(error));
   }
 
-  propose(
-    request: InternalRaftRequestInit,
-    signal: AbortSignal | undefined,
-    by: Credentials | undefined,
-  ): Promise<Answer> {
-    return promised(signal, (caller) => this.proposeFor(request, caller, by));
+  propose(request: InternalRaftRequestInit, call: ServiceCall): Promise<Answer> {
+    return promised(call.signal, (caller) => this.proposeFor(request, call, caller));
   }
 
   /** Throws UserEmpty or InvalidAuthToken. */
-  async requireUser(by: Credentials | undefined): Promise<void> {
-    const info = await this.identify(by);
+  async requireUser(call: ServiceCall): Promise<void> {
+    const info = await this.identify(call);
     if (info === undefined && this.isEnabled) throw new EtcdError('UserEmpty');
   }
 
   /** Throws UserEmpty, InvalidAuthToken, UserNotFound or PermissionDenied. */
-  async requireRoot(by: Credentials | undefined): Promise<void> {
-    const info = await this.identify(by);
+  async requireRoot(call: ServiceCall): Promise<void> {
+    const info = await this.identify(call);
     this.#options.auth().checkRoot(info ?? anonymous);
   }
 
   /** For checks of a request that is served here: by the rules of this moment. */
-  async asking(by: Credentials | undefined): Promise<Asking> {
-    return this.#askingAs((await this.identify(by)) ?? anonymous);
+  async asking(call: ServiceCall): Promise<Asking> {
+    return this.#askingAs((await this.identify(call)) ?? anonymous);
   }
 
   /**
@@ -133,7 +129,7 @@ export class Access {
    * thrown away when the rules changed meanwhile: the caller is told AuthOldRevision.
    */
   readFor<T>(
-    by: Credentials | undefined,
+    call: ServiceCall,
     check: (asking: Asking) => void,
     caller: Caller<T>,
     read: (caller: Caller<T>) => void,
@@ -144,7 +140,7 @@ export class Access {
       const { revision } = info;
       read(revision === 0 ? caller : new UnderSameRules(caller, revision, () => this.revision));
     };
-    const info = this.identify(by);
+    const info = this.identify(call);
     if (!(info instanceof Promise)) return readAs(info);
     info.then(readAs).catch((error: unknown) => caller.failed(error));
   }
@@ -154,17 +150,17 @@ export class Access {
   }
 
   /** A gateway's certificate says nothing about its callers, also where the gateway is no part of us. */
-  #bySubject(by: Credentials): Identified {
-    const { viaGateway, certificateSubject } = by;
+  #bySubject(call: ServiceCall): Identified {
+    const { viaGateway, certificateSubject } = call;
     if (certificateSubject === undefined || viaGateway) return undefined;
-    if (gatewayMarks.some((mark) => by.metadata(mark) !== undefined)) return undefined;
+    if (gatewayMarks.some((mark) => call.metadata(mark) !== undefined)) return undefined;
     return { username: certificateSubject, revision: this.#options.auth().revision };
   }
 
   #bySimpleToken(
     tokens: SimpleTokens,
     token: string,
-    by: Credentials,
+    call: ServiceCall,
   ): AuthInfo | Promise<AuthInfo> {
     const known = this.#known(tokens, token);
     if (known !== undefined) return known;
@@ -172,7 +168,7 @@ export class Access {
     if (index === undefined || index < this.#options.appliedIndex()) {
       throw new EtcdError('InvalidAuthToken');
     }
-    return this.#whenApplied(index, by.signal).then(() => {
+    return this.#whenApplied(index, call.signal).then(() => {
       const now = this.#known(tokens, token);
       if (now === undefined) throw new EtcdError('InvalidAuthToken');
       return now;
@@ -239,8 +235,8 @@ function inNameOf(info: Identified, request: InternalRaftRequestInit): InternalR
 }
 
 /** The JSON gateway and HTTP clients use `authorization`, gRPC clients `token`. */
-export function tokenOf(by: Credentials): string | undefined {
-  const text = by.metadata('token') ?? by.metadata('authorization');
+export function tokenOf(call: ServiceCall): string | undefined {
+  const text = call.metadata('token') ?? call.metadata('authorization');
   return text?.startsWith('Bearer ') === true ? text.slice('Bearer '.length) : text;
 }
 

@@ -11,9 +11,8 @@ import {
   type AuthUserAddRequest,
   type AuthUserChangePasswordRequest,
   encodeAuthenticateResponse,
-  type InternalRaftRequestInit,
 } from '../proto/generated/etcdserverpb.ts';
-import type { Access, Credentials, Tokens } from './access.ts';
+import type { Access, ServiceCall, Tokens } from './access.ts';
 
 export type AuthServiceOptions = {
   readonly consensus: Consensus;
@@ -33,16 +32,11 @@ export class AuthService {
     this.#options = options;
   }
 
-  /** One of the requests that need nothing but to be proposed. */
-  async propose(request: InternalRaftRequestInit, by: Credentials): Promise<Answer> {
-    return await this.#options.access.propose(request, by.signal, by);
-  }
-
   /**
    * The password is checked here and never goes to the log; the rules may change meanwhile, and
    * then it is checked again. Throws AuthNotEnabled, AuthFailed, NoPasswordUser, TokenVerifyOnly.
    */
-  async authenticate(request: AuthenticateRequest, signal?: AbortSignal): Promise<Answer> {
+  async authenticate(request: AuthenticateRequest, { signal }: ServiceCall): Promise<Answer> {
     const { consensus, auth, random, tokens } = this.#options;
     const { name } = request;
     await consensus.readBarrier(signal);
@@ -60,18 +54,21 @@ export class AuthService {
   }
 
   /** What goes to the log is the hash. */
-  async addUser(request: AuthUserAddRequest, by: Credentials): Promise<Answer> {
+  async addUser(request: AuthUserAddRequest, call: ServiceCall): Promise<Answer> {
     const noPassword = request.options?.noPassword === true;
     const hashedPassword = noPassword ? '' : await this.#hash(request.password);
-    return await this.propose({ authUserAdd: { ...request, password: '', hashedPassword } }, by);
+    return await this.#options.access.propose(
+      { authUserAdd: { ...request, password: '', hashedPassword } },
+      call,
+    );
   }
 
   /** An empty password is not hashed: with it nobody can log in. */
-  async changePassword(request: AuthUserChangePasswordRequest, by: Credentials): Promise<Answer> {
+  async changePassword(request: AuthUserChangePasswordRequest, call: ServiceCall): Promise<Answer> {
     const { password } = request;
     const hashedPassword = password === '' ? request.hashedPassword : await this.#hash(password);
     const authUserChangePassword = { ...request, password: '', hashedPassword };
-    return await this.propose({ authUserChangePassword }, by);
+    return await this.#options.access.propose({ authUserChangePassword }, call);
   }
 
   async #hash(password: string): Promise<string> {

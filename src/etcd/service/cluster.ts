@@ -16,7 +16,7 @@ import {
   type MemberUpdateRequest,
 } from '../proto/generated/etcdserverpb.ts';
 import { ConfChangeType } from '../proto/generated/raftpb.ts';
-import { type Access, type Credentials, tokenOf } from './access.ts';
+import { type Access, type ServiceCall, tokenOf } from './access.ts';
 import { type LeaderAnswer, untilLeaderAnswers } from './at-leader.ts';
 import { checkAdd, checkPromote, checkRemove, type ReconfigView } from './reconfig-check.ts';
 
@@ -52,17 +52,23 @@ export class ClusterService {
     this.#options = options;
   }
 
-  async list(request: MemberListRequest, signal?: AbortSignal, by?: Credentials): Promise<Answer> {
-    const { consensus, access } = this.#options;
-    if (request.linearizable) await consensus.readBarrier(signal);
-    if (access.isEnabled) await access.requireUser(by);
+  /** etcd waits for the read barrier before it checks rights. */
+  async beforeList(request: MemberListRequest, call: ServiceCall): Promise<void> {
+    if (request.linearizable) await this.#options.consensus.readBarrier(call.signal);
+  }
+
+  list(): Answer {
     return membersAnswer(this.#options.members());
   }
 
-  async add(request: MemberAddRequest, signal?: AbortSignal, by?: Credentials): Promise<Answer> {
+  /** etcd validates the URLs before it checks rights. */
+  beforeAdd(request: MemberAddRequest): void {
+    parsePeerUrls(request.peerURLs);
+  }
+
+  async add(request: MemberAddRequest, call: ServiceCall): Promise<Answer> {
     const peerUrls = parsePeerUrls(request.peerURLs);
-    const { consensus, access, clock, strictReconfigCheck } = this.#options;
-    if (access.isEnabled) await access.requireRoot(by);
+    const { consensus, clock, strictReconfigCheck } = this.#options;
     const id = memberIdFor(peerUrls, '', Math.floor(clock.wallMs() / 1_000));
     if (strictReconfigCheck) checkAdd(this.#view(), request.isLearner);
     const { isLearner } = request;
@@ -72,7 +78,7 @@ export class ClusterService {
       nodeId: id,
       context: utf8Bytes(memberJson(added)),
     };
-    const members = await consensus.proposeConfChange(change, signal);
+    const members = await consensus.proposeConfChange(change, call.signal);
     const body = encodeMemberAddResponse({
       member: toProto(added),
       members: sortMembers(members).map(toProto),
@@ -80,25 +86,15 @@ export class ClusterService {
     return { body, revision: 0 };
   }
 
-  async remove(
-    request: MemberRemoveRequest,
-    signal?: AbortSignal,
-    by?: Credentials,
-  ): Promise<Answer> {
-    const { consensus, access, strictReconfigCheck } = this.#options;
-    if (access.isEnabled) await access.requireRoot(by);
+  async remove(request: MemberRemoveRequest, call: ServiceCall): Promise<Answer> {
+    const { consensus, strictReconfigCheck } = this.#options;
     if (strictReconfigCheck) checkRemove(this.#view(), request.ID);
     const change = { type: ConfChangeType.ConfChangeRemoveNode, nodeId: request.ID };
-    return membersAnswer(await consensus.proposeConfChange(change, signal));
+    return membersAnswer(await consensus.proposeConfChange(change, call.signal));
   }
 
-  async update(
-    request: MemberUpdateRequest,
-    signal?: AbortSignal,
-    by?: Credentials,
-  ): Promise<Answer> {
-    const { access, members } = this.#options;
-    if (access.isEnabled) await access.requireRoot(by);
+  async update(request: MemberUpdateRequest, call: ServiceCall): Promise<Answer> {
+    const { members } = this.#options;
     const { ID: id, peerURLs: peerUrls } = request;
     // etcd takes anything here, also no URL at all, and then all members end; of one that is not
     // there it says so first.
@@ -109,29 +105,21 @@ export class ClusterService {
       nodeId: id,
       context: utf8Bytes(memberJson(updated)),
     };
-    return membersAnswer(await this.#options.consensus.proposeConfChange(change, signal));
+    return membersAnswer(await this.#options.consensus.proposeConfChange(change, call.signal));
   }
 
-  async promote(
-    request: MemberPromoteRequest,
-    signal?: AbortSignal,
-    by?: Credentials,
-  ): Promise<Answer> {
+  async promote(request: MemberPromoteRequest, call: ServiceCall): Promise<Answer> {
     const { clock, requestTimeoutMs: timeoutMs } = this.#options;
     const attempt = (): Promise<LeaderAnswer<readonly Member[]>> =>
-      this.#tryPromote(request.ID, signal, by);
-    return membersAnswer(await untilLeaderAnswers({ clock, timeoutMs }, attempt, signal));
+      this.#tryPromote(request.ID, call);
+    return membersAnswer(await untilLeaderAnswers({ clock, timeoutMs }, attempt, call.signal));
   }
 
   /** What the leader does, for its own clients and for members that forward. Throws NotLeader. */
-  async promoteHere(
-    id: bigint,
-    signal?: AbortSignal,
-    by?: Credentials,
-  ): Promise<readonly Member[]> {
+  async promoteHere(id: bigint, call: ServiceCall): Promise<readonly Member[]> {
     const { promotionEnded = () => {} } = this.#options;
     try {
-      const members = await this.#promoteHere(id, signal, by);
+      const members = await this.#promoteHere(id, call);
       promotionEnded(undefined);
       return members;
     } catch (error) {
@@ -140,13 +128,9 @@ export class ClusterService {
     }
   }
 
-  async #promoteHere(
-    id: bigint,
-    signal?: AbortSignal,
-    by?: Credentials,
-  ): Promise<readonly Member[]> {
+  async #promoteHere(id: bigint, call: ServiceCall): Promise<readonly Member[]> {
     const { consensus, access, strictReconfigCheck } = this.#options;
-    if (access.isEnabled) await access.requireRoot(by);
+    if (access.isEnabled) await access.requireRoot(call);
     const leaderMatch = consensus.matchIndexOf(consensus.memberId);
     if (leaderMatch === undefined) throw new EtcdError('NotLeader');
     const match = consensus.matchIndexOf(id);
@@ -158,23 +142,19 @@ export class ClusterService {
       nodeId: id,
       context: utf8Bytes(promotionJson(id)),
     };
-    return await consensus.proposeConfChange(change, signal);
+    return await consensus.proposeConfChange(change, call.signal);
   }
 
-  async #tryPromote(
-    id: bigint,
-    signal: AbortSignal | undefined,
-    by: Credentials | undefined,
-  ): Promise<LeaderAnswer<readonly Member[]>> {
+  async #tryPromote(id: bigint, call: ServiceCall): Promise<LeaderAnswer<readonly Member[]>> {
     try {
-      return { kind: 'answer', value: await this.promoteHere(id, signal, by) };
+      return { kind: 'answer', value: await this.promoteHere(id, call) };
     } catch (error) {
       if (!isNotLeader(error)) throw error;
     }
     if (this.#options.consensus.status().leader === 0n) return 'try-again';
-    const token = by && tokenOf(by);
+    const token = tokenOf(call);
     try {
-      return { kind: 'answer', value: await this.#options.promoteAtLeader(id, token, signal) };
+      return { kind: 'answer', value: await this.#options.promoteAtLeader(id, token, call.signal) };
     } catch (error) {
       if (isRefusal(error)) throw error;
       return 'try-again';

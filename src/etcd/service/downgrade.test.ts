@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { FakeConsensus } from '../../../test/support/member/rpc-member.ts';
+import { FakeConsensus, testCall } from '../../../test/support/member/rpc-member.ts';
 import { silentLog } from '../../base/log.ts';
 import type { Downgrade } from '../membership/membership.ts';
 import {
@@ -29,7 +29,7 @@ function setUp() {
   /** The version that is answered, or the error's name. */
   const ask = async (action: number, version = ''): Promise<string> => {
     try {
-      const { body } = await service.answer({ action, version });
+      const { body } = await service.answer({ action, version }, testCall());
       return decodeDowngradeResponse(body).version;
     } catch (error) {
       return (error as Error).name;

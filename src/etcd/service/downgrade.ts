@@ -15,6 +15,7 @@ import {
   type DowngradeRequest,
   encodeDowngradeResponse,
 } from '../proto/generated/etcdserverpb.ts';
+import type { ServiceCall } from './access.ts';
 
 export type DowngradeServiceOptions = {
   readonly consensus: Consensus;
@@ -36,7 +37,7 @@ export class DowngradeService {
     this.#options = options;
   }
 
-  async answer({ action, version }: DowngradeRequest, signal?: AbortSignal): Promise<Answer> {
+  async answer({ action, version }: DowngradeRequest, { signal }: ServiceCall): Promise<Answer> {
     switch (action) {
       case Action.VALIDATE:
         return await this.#validate(version, signal);

@@ -32,8 +32,8 @@ type Candidate = Pick<LeaderKey, 'key' | 'rev' | 'lease'>;
 
 /** Answers when the caller leads; gives its place up when the call ends first. */
 export async function campaign(
-  client: LocalClient,
   request: CampaignRequest,
+  client: LocalClient,
 ): Promise<CampaignResponseInit> {
   const { name, value } = request;
   const lease = await sessionLease(client, request.lease);
@@ -61,8 +61,8 @@ export async function campaign(
 
 /** A new value for the leader that the request names, as long as it still leads. */
 export async function proclaim(
-  client: LocalClient,
   request: ProclaimRequest,
+  client: LocalClient,
 ): Promise<ProclaimResponseInit> {
   const candidate = leaderOf(request.leader);
   const lease = await sessionLease(client, candidate.lease);
@@ -71,8 +71,8 @@ export async function proclaim(
 
 /** A leader that is none any more has nothing to give up: that is no error. */
 export async function resign(
-  client: LocalClient,
   request: ResignRequest,
+  client: LocalClient,
 ): Promise<ResignResponseInit> {
   const candidate = leaderOf(request.leader);
   await sessionLease(client, candidate.lease);
@@ -80,8 +80,8 @@ export async function resign(
 }
 
 export async function leader(
-  client: LocalClient,
   request: LeaderRequest,
+  client: LocalClient,
 ): Promise<LeaderResponseInit> {
   const { header, kvs } = await client.range(oldestUnder(prefixOf(request.name)));
   if (kvs[0] === undefined) throw new StatusError(Code.unknown, 'election: no leader');
@@ -90,11 +90,11 @@ export async function leader(
 
 /** The leader, each of its values, and each leader after it; without end. */
 export async function* observe(
-  client: LocalClient,
   request: LeaderRequest,
+  client: LocalClient,
 ): AsyncGenerator<LeaderResponseInit, void, undefined> {
   try {
-    yield* leaders(client, request);
+    yield* leaders(request, client);
   } catch (error) {
     // As etcd: whoever may not look sees the stream end, without a reason.
     if (!(error instanceof StatusError)) throw error;
@@ -102,8 +102,8 @@ export async function* observe(
 }
 
 async function* leaders(
-  client: LocalClient,
   request: LeaderRequest,
+  client: LocalClient,
 ): AsyncGenerator<LeaderResponseInit, void, undefined> {
   const prefix = prefixOf(request.name);
   for (;;) {

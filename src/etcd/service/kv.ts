@@ -11,7 +11,7 @@ import type {
   TxnRequest,
 } from '../proto/generated/etcdserverpb.ts';
 import { type RequestTiming, untimed } from '../timing/timing.ts';
-import type { Access, Credentials } from './access.ts';
+import type { Access, ServiceCall } from './access.ts';
 import type { SpaceGuard } from './space-guard.ts';
 import { checkDeleteRange, checkPut, checkRange, checkTxn } from './txn-check.ts';
 import {
@@ -51,7 +51,7 @@ export class KvService {
   }
 
   /** What is short and needs no barrier is answered at once, without a turn of the event loop. */
-  range(request: RangeRequest, caller: Caller<RangeResult>, by?: Credentials): void {
+  range(request: RangeRequest, call: ServiceCall, caller: Caller<RangeResult>): void {
     checkRange(request);
     const { consensus, access } = this.#options;
     const startedMs = this.#timing.nowMs();
@@ -59,49 +59,49 @@ export class KvService {
     if (isNow && !access.isEnabled) return this.#rangeNow(request, caller, startedMs);
     const timed = new TimedRange(caller, request, startedMs, this.#timing);
     timed.attempt(() => {
-      if (isNow) return this.#readRange(request, timed, by);
+      if (isNow) return this.#readRange(request, call, timed);
       consensus.readBarrierFor(
-        new ReadAfterBarrier(timed, () => this.#readRange(request, timed, by)),
+        new ReadAfterBarrier(timed, () => this.#readRange(request, call, timed)),
       );
     });
   }
 
-  put(request: PutRequest, caller: Caller<Answer>, by?: Credentials): void {
+  put(request: PutRequest, call: ServiceCall, caller: Caller<Answer>): void {
     const refusal = this.#options.space.ensureSpace(putCost(request));
     if (refusal !== undefined) return failLater(refusal, caller);
     checkPut(request);
     const decoded = { put: request };
-    this.#options.access.proposeFor(decoded, caller, by, decoded);
+    this.#options.access.proposeFor(decoded, call, caller, decoded);
   }
 
-  deleteRange(request: DeleteRangeRequest, caller: Caller<Answer>, by?: Credentials): void {
+  deleteRange(request: DeleteRangeRequest, call: ServiceCall, caller: Caller<Answer>): void {
     checkDeleteRange(request);
-    this.#options.access.proposeFor({ deleteRange: request }, caller, by);
+    this.#options.access.proposeFor({ deleteRange: request }, call, caller);
   }
 
-  txn(request: TxnRequest, caller: Caller<TxnAnswer>, by?: Credentials): void {
+  txn(request: TxnRequest, call: ServiceCall, caller: Caller<TxnAnswer>): void {
     const { access, consensus, space } = this.#options;
     const refusal = space.ensureSpace(txnCost(request));
     if (refusal !== undefined) return failLater(refusal, caller);
     checkTxn(request, this.#options.txnOpsMax);
     if (!isReadOnly(request)) {
       const decoded = { txn: request };
-      return access.proposeFor(decoded, caller, by, decoded);
+      return access.proposeFor(decoded, call, caller, decoded);
     }
     const timed = new TimedTxn(caller, request, this.#timing);
-    const read = (): void => timed.attempt(() => this.#readTxn(request, timed, by));
+    const read = (): void => timed.attempt(() => this.#readTxn(request, call, timed));
     if (isSerializable(request) || consensus.canReadNow) return read();
     consensus.readBarrierFor(new ReadAfterBarrier(caller, read));
   }
 
   /** With `physical` the answer waits until the old revisions are gone from this member's disk. */
-  async compact(request: CompactionRequest, signal?: AbortSignal): Promise<Answer> {
+  async compact(request: CompactionRequest, { signal }: ServiceCall): Promise<Answer> {
     const answer = await this.#options.consensus.propose({ compaction: request }, signal);
     if (request.physical) await this.#options.compactionDone(request.revision);
     return { body: answer.body, revision: this.#options.store().currentRevision };
   }
 
-  #readTxn(request: TxnRequest, caller: Caller<TxnAnswer>, by: Credentials | undefined): void {
+  #readTxn(request: TxnRequest, call: ServiceCall, caller: Caller<TxnAnswer>): void {
     const { access } = this.#options;
     const tell = (to: Caller<TxnAnswer>): void => {
       const store = this.#options.store();
@@ -113,7 +113,7 @@ export class KvService {
       );
     };
     if (!access.isEnabled) return tell(caller);
-    access.readFor(by, (asking) => checkTxnAllowed(asking, request), caller, tell);
+    access.readFor(call, (asking) => checkTxnAllowed(asking, request), caller, tell);
   }
 
   /** The usual read: nothing is made for it. */
@@ -136,7 +136,7 @@ export class KvService {
   }
 
   /** Behind the barrier, so that no read is let in by rules that were over before it was asked. */
-  #readRange(request: RangeRequest, caller: TimedRange, by: Credentials | undefined): void {
+  #readRange(request: RangeRequest, call: ServiceCall, caller: TimedRange): void {
     const { access } = this.#options;
     const tell = (to: Caller<RangeResult>): void => {
       caller.readMs = this.#timing.nowMs();
@@ -144,7 +144,7 @@ export class KvService {
       tellWhenRead(this.#options.store().rangeInPieces(request, reader), to, reader);
     };
     if (!access.isEnabled) return tell(caller);
-    access.readFor(by, (asking) => checkRangeAllowed(asking, request), caller, tell);
+    access.readFor(call, (asking) => checkRangeAllowed(asking, request), caller, tell);
   }
 }
 

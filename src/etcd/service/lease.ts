@@ -9,13 +9,14 @@ import {
   encodeLeaseKeepAliveResponse,
   encodeLeaseLeasesResponse,
   encodeLeaseTimeToLiveResponse,
-  type InternalRaftRequestInit,
   type LeaseGrantRequest,
+  type LeaseKeepAliveRequest,
+  type LeaseLeasesRequest,
   type LeaseRevokeRequest,
   type LeaseTimeToLiveRequest,
   type LeaseTimeToLiveResponseInit,
 } from '../proto/generated/etcdserverpb.ts';
-import type { Access, Credentials } from './access.ts';
+import type { Access, ServiceCall } from './access.ts';
 import { type LeaderAnswer, untilLeaderAnswers } from './at-leader.ts';
 import type { SpaceGuard } from './space-guard.ts';
 
@@ -63,19 +64,19 @@ export class LeaseService {
     this.#ids = new SequentialIds(options.consensus.memberId, options.clock.wallMs());
   }
 
-  async grant(request: LeaseGrantRequest, signal?: AbortSignal, by?: Credentials): Promise<Answer> {
-    await this.#options.space.ensureSpace(leaseGrantCost);
-    const ID = request.ID === 0n ? this.#unusedId() : request.ID;
-    const leaseGrant = { ID, TTL: request.TTL };
-    return await this.#proposeAsUser({ leaseGrant }, signal, by);
+  /** etcd checks the quota before it checks rights. */
+  beforeGrant(): Promise<never> | undefined {
+    return this.#options.space.ensureSpace(leaseGrantCost);
   }
 
-  async revoke(
-    request: LeaseRevokeRequest,
-    signal?: AbortSignal,
-    by?: Credentials,
-  ): Promise<Answer> {
-    return await this.#proposeAsUser({ leaseRevoke: request }, signal, by);
+  async grant(request: LeaseGrantRequest, call: ServiceCall): Promise<Answer> {
+    const ID = request.ID === 0n ? this.#unusedId() : request.ID;
+    const leaseGrant = { ID, TTL: request.TTL };
+    return await this.#options.access.propose({ leaseGrant }, call);
+  }
+
+  async revoke(request: LeaseRevokeRequest, call: ServiceCall): Promise<Answer> {
+    return await this.#options.access.propose({ leaseRevoke: request }, call);
   }
 
   /**
@@ -97,10 +98,10 @@ export class LeaseService {
   }
 
   /** A lease that does not exist is answered with TTL 0, not with an error. */
-  async keepAlive(id: bigint, signal?: AbortSignal, by?: Credentials): Promise<Answer> {
+  async keepAlive({ ID: id }: LeaseKeepAliveRequest, call: ServiceCall): Promise<Answer> {
     // Taken first, as etcd does: the header must not promise more than was known at renewal.
     const revision = this.#options.currentRevision();
-    const TTL = await this.renew(id, signal, () => this.#checkRenewal(id, by)).catch(
+    const TTL = await this.renew(id, call.signal, () => this.#checkRenewal(id, call)).catch(
       zeroWhenNotFound,
     );
     return { body: encodeLeaseKeepAliveResponse({ ID: id, TTL }), revision };
@@ -117,17 +118,12 @@ export class LeaseService {
   }
 
   /** The keys of a lease are told only to those who may read them all. */
-  async timeToLive(
-    request: LeaseTimeToLiveRequest,
-    signal?: AbortSignal,
-    by?: Credentials,
-  ): Promise<Answer> {
+  async timeToLive(request: LeaseTimeToLiveRequest, call: ServiceCall): Promise<Answer> {
     const { access } = this.#options;
-    if (!access.isEnabled) return await this.timeToLiveForPeer(request, signal);
-    await access.requireUser(by);
-    if (!request.keys) return await this.timeToLiveForPeer(request, signal);
+    const { signal } = call;
+    if (!access.isEnabled || !request.keys) return await this.timeToLiveForPeer(request, signal);
     const { revision } = access;
-    checkLeaseReadAllowed(await access.asking(by), request.ID);
+    checkLeaseReadAllowed(await access.asking(call), request.ID);
     const answer = await this.timeToLiveForPeer(request, signal);
     if (access.isEnabled && access.revision !== revision) throw new EtcdError('AuthOldRevision');
     return answer;
@@ -149,36 +145,25 @@ export class LeaseService {
   }
 
   /** The leases this member knows, least remaining time first; not linearizable, as in etcd. */
-  async leases(by?: Credentials): Promise<Answer> {
+  async leases(_request: LeaseLeasesRequest, call: ServiceCall): Promise<Answer> {
     const { lessor, clock, currentRevision, access } = this.#options;
-    if (access.isEnabled) await access.requireUser(by);
     const ids = lessor()
       .list(clock.monotonicMs())
       .map(({ id }) => id);
     if (access.isEnabled) {
-      const asking = await access.asking(by);
+      const asking = await access.asking(call);
       for (const id of ids) checkLeaseReadAllowed(asking, id);
     }
     const leases = ids.map((ID) => ({ ID }));
     return { body: encodeLeaseLeasesResponse({ leases }), revision: currentRevision() };
   }
 
-  async #proposeAsUser(
-    request: InternalRaftRequestInit,
-    signal: AbortSignal | undefined,
-    by: Credentials | undefined,
-  ): Promise<Answer> {
-    const { access } = this.#options;
-    if (access.isEnabled) await access.requireUser(by);
-    return await access.propose(request, signal, by);
-  }
-
   /** Who may not write the keys of a lease may not keep it, and so them, alive. */
-  async #checkRenewal(id: bigint, by: Credentials | undefined): Promise<void> {
+  async #checkRenewal(id: bigint, call: ServiceCall): Promise<void> {
     const { access } = this.#options;
     if (!access.isEnabled) return;
-    await access.requireUser(by);
-    checkLeaseWriteAllowed(await access.asking(by), id);
+    await access.requireUser(call);
+    checkLeaseWriteAllowed(await access.asking(call), id);
   }
 
   async #tryRenew(

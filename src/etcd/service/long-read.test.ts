@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { turns } from '../../../test/support/manual-clock.ts';
+import { testCall } from '../../../test/support/member/rpc-member.ts';
 import { StateMachine } from '../../../test/support/member/state-machine.ts';
 import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
 import { utf8Bytes } from '../../base/bytes.ts';
@@ -51,11 +52,18 @@ function slowReads() {
 }
 
 const reads: readonly (readonly [string, (reads: ReturnType<typeof slowReads>) => void])[] = [
-  ['a list', ({ kv, caller }) => kv.range(decodeRangeRequest(encodeRangeRequest(all)), caller)],
+  [
+    'a list',
+    ({ kv, caller }) => kv.range(decodeRangeRequest(encodeRangeRequest(all)), testCall(), caller),
+  ],
   [
     'a transaction',
     ({ kv, caller }) =>
-      kv.txn(decodeTxnRequest(encodeTxnRequest({ success: [{ requestRange: all }] })), caller),
+      kv.txn(
+        decodeTxnRequest(encodeTxnRequest({ success: [{ requestRange: all }] })),
+        testCall(),
+        caller,
+      ),
   ],
 ];
 

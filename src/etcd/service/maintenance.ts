@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { emptyBytes } from '../../base/bytes.ts';
 import type { Answer, Consensus } from '../consensus/consensus.ts';
 import { Code, EtcdError, StatusError } from '../errors.ts';
 import type { Member } from '../membership/member.ts';
@@ -14,8 +15,10 @@ import {
   encodeSnapshotResponse,
   encodeStatusResponse,
   type HashKVRequest,
+  type HashRequest,
   type MoveLeaderRequest,
 } from '../proto/generated/etcdserverpb.ts';
+import type { ServiceCall } from './access.ts';
 
 /** A database file about to be streamed: its size is known before the first byte. */
 export type SnapshotSource = {
@@ -83,7 +86,7 @@ export class MaintenanceService {
   }
 
   /** Reading the alarms goes through the log too, so the answer is linearizable. */
-  async alarm(request: AlarmRequest, signal?: AbortSignal): Promise<Answer> {
+  async alarm(request: AlarmRequest, { signal }: ServiceCall): Promise<Answer> {
     // An entry with an unknown action would stop every Go member that applies it.
     if (request.action < 0 || request.action > Action.DEACTIVATE) {
       throw new StatusError(Code.invalidArgument, 'etcdserver: unknown alarm action');
@@ -91,34 +94,34 @@ export class MaintenanceService {
     return await this.#options.consensus.propose({ alarm: request }, signal);
   }
 
-  async hashKv(request: HashKVRequest, signal?: AbortSignal): Promise<Answer> {
+  async hashKv(request: HashKVRequest, { signal }: ServiceCall): Promise<Answer> {
     const { revision, ...result } = await this.#options.store().hashKv(request.revision, signal);
     return { body: encodeHashKVResponse(result), revision };
   }
 
   /** A response without a header. Goes on when its caller has gone away, as in etcd. */
-  async defragment(): Promise<Answer> {
+  async defragment(): Promise<Uint8Array> {
     try {
       await this.#options.defragment();
     } catch (error) {
       throw new StatusError(Code.unknown, messageOf(error));
     }
-    return { body: new Uint8Array(0), revision: 0 };
+    return emptyBytes;
   }
 
-  async hash(signal?: AbortSignal): Promise<Answer> {
+  async hash(_request: HashRequest, { signal }: ServiceCall): Promise<Answer> {
     const { hash, revision } = await this.#options.hash(signal);
     return { body: encodeHashResponse({ hash }), revision };
   }
 
   /** Only the leader moves its leadership, and only to a voter. */
-  async moveLeader(request: MoveLeaderRequest, signal?: AbortSignal): Promise<Answer> {
+  async moveLeader(request: MoveLeaderRequest, { signal }: ServiceCall): Promise<Uint8Array> {
     const { consensus, members } = this.#options;
     if (consensus.status().leader !== consensus.memberId) throw new EtcdError('NotLeader');
     const target = members().find((member) => member.id === request.targetID);
     if (target === undefined || target.isLearner) throw new EtcdError('BadLeaderTransferee');
     await consensus.transferLeadership(request.targetID, signal);
-    return { body: new Uint8Array(0), revision: 0 };
+    return emptyBytes;
   }
 
   /**

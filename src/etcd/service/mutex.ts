@@ -22,7 +22,7 @@ import {
  * A second call with the same name and lease finds its own key and waits on. Gives its place up
  * when the call ends first.
  */
-export async function lock(client: LocalClient, request: LockRequest): Promise<LockResponseInit> {
+export async function lock(request: LockRequest, client: LocalClient): Promise<LockResponseInit> {
   const lease = await sessionLease(client, request.lease);
   const key = keyOfSession(request.name, lease);
   const prefix = prefixOf(request.name);
@@ -44,8 +44,8 @@ export async function lock(client: LocalClient, request: LockRequest): Promise<L
 }
 
 export async function unlock(
-  client: LocalClient,
   request: UnlockRequest,
+  client: LocalClient,
 ): Promise<UnlockResponseInit> {
   return { header: await client.deleteKey(request.key) };
 }

@@ -2,7 +2,7 @@ import { Code, EtcdError } from '../errors.ts';
 import type { WatchHub } from '../watch/watch-hub.ts';
 import type { WatchCreate, WatchSink, WatchStream } from '../watch/watch-stream.ts';
 
-import type { Access, Credentials } from './access.ts';
+import type { Access, ServiceCall } from './access.ts';
 
 export type { WatchCreate, WatchStream };
 
@@ -38,10 +38,10 @@ export class WatchService {
    */
   async refusalOf(
     range: { readonly key: Uint8Array; readonly rangeEnd: Uint8Array },
-    by: Credentials,
+    call: ServiceCall,
   ): Promise<string | undefined> {
     try {
-      const { auth, info } = await this.#access.asking(by);
+      const { auth, info } = await this.#access.asking(call);
       const key = range.key.length === 0 ? smallestKey : range.key;
       auth.checkPermitted(info, 'read', key, range.rangeEnd);
       return undefined;

@@ -7,12 +7,12 @@ import type { Clock } from '../../../src/base/clock.ts';
 import { yieldToLoop } from '../../../src/base/end-of-turn.ts';
 import { silentLog } from '../../../src/base/log.ts';
 import { seededRandom } from '../../../src/base/random.ts';
-import { implementedRpcs } from '../../../src/etcd/api/grpc/rpcs.ts';
+import { rpcTable } from '../../../src/etcd/api/grpc/rpcs.ts';
 import {
   type Call,
   callUnary,
-  type Rpc,
   type RpcStream,
+  type RpcTable,
   type StreamRpc,
 } from '../../../src/etcd/api/rpc.ts';
 import { PasswordHasher } from '../../../src/etcd/auth/password-hasher.ts';
@@ -204,7 +204,7 @@ export class RpcMember {
   readonly serving = new ServingStatus();
   readonly consensus = new FakeConsensus((request) => this.#apply(request));
   readonly hub: WatchHub;
-  readonly rpcs = new Map<string, Rpc>();
+  readonly rpcs: RpcTable;
   /** Client API versions that were counted. */
   readonly counted: string[] = [];
   connectedForMs: (id: bigint) => number | undefined = () => 60_000;
@@ -229,7 +229,7 @@ export class RpcMember {
       requestBytesMax: limits.requestBytesDefault,
       countRequest: (_type: 'unary' | 'stream', version: string) => this.counted.push(version),
     };
-    for (const rpc of implementedRpcs(this.#services(), rpcOptions)) this.rpcs.set(rpc.path, rpc);
+    this.rpcs = rpcTable(this.#services(), rpcOptions);
   }
 
   /** The decoded answer, or `code words` of a refusal. */
@@ -323,7 +323,7 @@ export class RpcMember {
     });
     return {
       kv,
-      kvPieces: kv,
+      kvPages: kv,
       watch: new WatchService(this.hub, access),
       lease: new LeaseService({
         consensus,
@@ -465,8 +465,8 @@ export class TestStream implements RpcStream {
 }
 
 /** `:certificate` stands for the common name of the client's certificate. */
-function testCall(
-  metadata: Readonly<Record<string, string>>,
+export function testCall(
+  metadata: Readonly<Record<string, string>> = {},
   signal: AbortSignal = new AbortController().signal,
 ): Call {
   return {

@@ -1,50 +1,43 @@
 import { Code, StatusError } from '../../errors.ts';
 import {
-  decodeHealthCheckRequest,
-  decodeHealthListRequest,
   encodeHealthCheckResponse,
   encodeHealthListResponse,
+  type HealthCheckRequest,
   HealthCheckResponse_ServingStatus as Status,
 } from '../../proto/generated/healthpb.ts';
 import type { ServingStatus } from '../../service/serving-status.ts';
-import type { Rpc } from '../rpc.ts';
-import { decodeMessage, type Interceptors } from './interceptors.ts';
+import type { Call, RpcStream } from '../rpc.ts';
 
-const service = '/grpc.health.v1.Health';
-
-/** The server as a whole: the only name that etcd knows. */
+/** The only service name that etcd knows; it stands for the whole server. */
 const wholeServer = '';
 
 /**
- * gRPC's health protocol: a member that answers serves. Whether it has a leader and could write is
- * what `/readyz` tells.
+ * gRPC's health protocol reports only whether the member accepts calls. `/readyz` reports whether
+ * it also has a leader and can write.
  */
-export function healthRpcs(around: Interceptors, serving: ServingStatus): Rpc[] {
-  const status = (): Status => (serving.isServing ? Status.SERVING : Status.NOT_SERVING);
-  return [
-    around.unary(`${service}/Check`, decodeHealthCheckRequest, ({ service: name }) => {
-      if (name !== wholeServer) throw new StatusError(Code.notFound, 'unknown service');
-      return encodeHealthCheckResponse({ status: status() });
-    }),
-    around.unary(`${service}/List`, decodeHealthListRequest, () =>
-      encodeHealthListResponse({
-        statuses: [{ key: wholeServer, value: { status: status() } }],
-      }),
-    ),
-    around.stream('server-stream', `${service}/Watch`, (stream, call) => {
-      const tell = (what: Status): void => {
-        stream.write(encodeHealthCheckResponse({ status: what }));
-      };
-      stream.onMessage = (bytes) => {
-        const { service: name } = decodeMessage(decodeHealthCheckRequest, bytes);
-        if (name !== wholeServer) {
-          tell(Status.SERVICE_UNKNOWN);
-          return;
-        }
-        tell(status());
-        const stop = serving.onChange(() => tell(status()));
-        call.signal.addEventListener('abort', stop, { once: true });
-      };
-    }),
-  ];
+export function checkHealth({ service }: HealthCheckRequest, serving: ServingStatus): Uint8Array {
+  if (service !== wholeServer) throw new StatusError(Code.notFound, 'unknown service');
+  return encodeHealthCheckResponse({ status: statusOf(serving) });
+}
+
+export function listHealth(serving: ServingStatus): Uint8Array {
+  const value = { status: statusOf(serving) };
+  return encodeHealthListResponse({ statuses: [{ key: wholeServer, value }] });
+}
+
+export function watchHealth(
+  { service }: HealthCheckRequest,
+  call: Call,
+  stream: RpcStream,
+  serving: ServingStatus,
+): void {
+  const send = (status: Status): void => void stream.write(encodeHealthCheckResponse({ status }));
+  if (service !== wholeServer) return send(Status.SERVICE_UNKNOWN);
+  send(statusOf(serving));
+  const stop = serving.onChange(() => send(statusOf(serving)));
+  call.signal.addEventListener('abort', stop, { once: true });
+}
+
+function statusOf(serving: ServingStatus): Status {
+  return serving.isServing ? Status.SERVING : Status.NOT_SERVING;
 }

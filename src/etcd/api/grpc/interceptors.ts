@@ -1,9 +1,68 @@
+import { assert } from '../../../base/assert.ts';
 import type { Clock } from '../../../base/clock.ts';
-import type { Consensus } from '../../consensus/consensus.ts';
+import type { Answer, Consensus } from '../../consensus/consensus.ts';
 import { Code, EtcdError, StatusError } from '../../errors.ts';
+import type { MethodDescriptor } from '../../proto/descriptor.ts';
 import { DecodeError } from '../../proto/wire.ts';
+import type { Access } from '../../service/access.ts';
 import { ForwardedStream } from '../forwarded-stream.ts';
-import type { Call, Reply, RpcStream, StreamRpc, UnaryRpc } from '../rpc.ts';
+import type { Call, Reply, Rpc, RpcStream, StreamRpc, UnaryRpc } from '../rpc.ts';
+import type { ResponseHeader } from './response-header.ts';
+
+/** The rights that a method requires while authentication is enabled. */
+type Rights =
+  | 'anyone'
+  /** Any authenticated user; checked here. */
+  | 'user'
+  /** A user with the root role; checked here. */
+  | 'root'
+  /** Permission for the keys: the service checks reads, the applier checks writes. */
+  | 'per-key'
+  /** Checked by apply/auth.ts, against the users and roles at that point in the log. */
+  | 'at-apply'
+  /** Root, checked by the service because peers forward the request to it directly. */
+  | 'root-in-service';
+
+/** An `Answer` gets the response header prepended; bytes are sent as they are. */
+type Response = Answer | Uint8Array;
+
+type UnaryRow<Request> = {
+  /** Whether a learner serves the request; by default it refuses. */
+  readonly onLearner?: (request: Request) => boolean;
+  /** The step that etcd runs ahead of its rights check, so that its error takes precedence. */
+  readonly before?: (request: Request, call: Call) => void | Promise<void>;
+  readonly rights: Rights | ((request: Request) => Rights);
+  /** A `per-key` method may return undefined and answer through `reply`, to avoid a promise. */
+  readonly serve: (
+    request: Request,
+    call: Call,
+    reply: Reply,
+  ) => Response | Promise<Response> | undefined;
+};
+
+type ServerStreamRow<Request> = {
+  readonly onLearner?: () => boolean;
+  readonly rights: Rights;
+  /** Ends the stream itself; an exception or a rejection fails it. */
+  readonly serve: (request: Request, call: Call, stream: RpcStream) => void | Promise<void>;
+};
+
+type BidiStreamRow = {
+  readonly onLearner?: () => boolean;
+  /** etcd checks each message of such a stream, never the stream as a whole. */
+  readonly rights: 'anyone' | 'per-key';
+  readonly open: StreamRpc['open'];
+};
+
+type RowsByKind<Request> = {
+  readonly unary: UnaryRow<Request>;
+  readonly 'server-stream': ServerStreamRow<Request>;
+  readonly 'bidi-stream': BidiStreamRow;
+};
+
+/** The type of a generated method's row in the RPC table. */
+export type RowOf<Method> =
+  Method extends MethodDescriptor<infer Request> ? RowsByKind<Request>[Method['kind']] : never;
 
 export type InterceptorOptions = {
   readonly consensus: Consensus;
@@ -17,46 +76,120 @@ export type InterceptorOptions = {
 const CHECKS_WITHOUT_LEADER_MAX = 3;
 
 /**
- * What happens before every handler, in etcd's order: decode, learner filter, metadata. A learner
- * serves only what needs no vote of its own; a client may ask that a leader be known.
+ * Runs the steps that precede every handler, in etcd's order: decoding, the learner filter,
+ * metadata (a client may require a known leader), and rights.
  */
 export class Interceptors {
   readonly #options: InterceptorOptions;
-  readonly #needLeader = new Set<LedStream>();
+  readonly #access: Access;
+  readonly #header: ResponseHeader;
+  readonly #needLeader = new Set<LeaderBoundStream>();
   #checksWithoutLeader = 0;
   #stopChecking: (() => void) | undefined;
 
-  constructor(options: InterceptorOptions) {
+  constructor(options: InterceptorOptions, access: Access, header: ResponseHeader) {
     this.#options = options;
+    this.#access = access;
+    this.#header = header;
   }
 
-  unary<T>(
-    path: string,
-    decode: (bytes: Uint8Array) => T,
-    serve: (request: T, call: Call, reply: Reply) => Uint8Array | Promise<Uint8Array> | undefined,
-    servesLearner: (request: T) => boolean = () => false,
-  ): UnaryRpc {
+  /** Binds the methods of one service to their rows, which `RowOf` has already type-checked. */
+  bind(
+    methods: Readonly<Record<string, MethodDescriptor>>,
+    rows: Readonly<Record<string, object>>,
+  ): Rpc[] {
+    return Object.values(methods).map((method) => {
+      const row = rows[method.name];
+      switch (method.kind) {
+        case 'unary':
+          return this.unary(method, row as UnaryRow<object>);
+        case 'server-stream':
+          return this.#serverStream(method, row as ServerStreamRow<object>);
+        case 'bidi-stream': {
+          const { open, onLearner } = row as BidiStreamRow;
+          return this.#stream(method.kind, method.path, open, onLearner);
+        }
+      }
+    });
+  }
+
+  unary<T>({ path, decodeRequest }: MethodDescriptor<T>, row: UnaryRow<T>): UnaryRpc {
+    const { consensus } = this.#options;
+    const serve = this.#guarded(row);
+    const encode = (response: Response): Uint8Array =>
+      response instanceof Uint8Array ? response : this.#header.prepend(response);
     const handle: UnaryRpc['handle'] = (bytes, call, reply) => {
-      const request = decode(bytes);
-      if (this.#options.consensus.isLearner && !servesLearner(request)) throw notForLearners();
+      const request = decodeRequest(bytes);
+      if (consensus.isLearner && row.onLearner?.(request) !== true) throw notForLearners();
       this.#checkMetadata('unary', call);
-      return serve(request, call, reply);
+      const response = serve(request, call, reply);
+      if (response === undefined) return undefined;
+      return response instanceof Promise ? response.then(encode) : encode(response);
     };
     return { kind: 'unary', path, handle };
   }
 
-  stream(
+  /** Puts `before` and the rights check in front of `serve`. Range and Put get no wrapper. */
+  #guarded<T>({ before, rights, serve }: UnaryRow<T>): UnaryRow<T>['serve'] {
+    if (before === undefined && rights === 'per-key') return serve;
+    const checkThenServe = async (request: T, call: Call, reply: Reply): Promise<Response> => {
+      if (before !== undefined) await before(request, call);
+      const check = this.#checkRights(typeof rights === 'string' ? rights : rights(request), call);
+      if (check !== undefined) await check;
+      const response = serve(request, call, reply);
+      assert(response !== undefined, 'a guarded method returns its response');
+      return await response;
+    };
+    return (request, call, reply) =>
+      before !== undefined || this.#access.isEnabled
+        ? checkThenServe(request, call, reply)
+        : serve(request, call, reply);
+  }
+
+  /** Returns undefined when there is nothing to check here. */
+  #checkRights(rights: Rights, call: Call): Promise<void> | undefined {
+    if (!this.#access.isEnabled) return undefined;
+    switch (rights) {
+      case 'user':
+        return this.#access.requireUser(call);
+      case 'root':
+        return this.#access.requireRoot(call);
+      case 'anyone':
+      case 'per-key':
+      case 'at-apply':
+      case 'root-in-service':
+        return undefined;
+    }
+  }
+
+  #serverStream<T>(method: MethodDescriptor<T>, row: ServerStreamRow<T>): StreamRpc {
+    const serve = async (bytes: Uint8Array, call: Call, stream: RpcStream): Promise<void> => {
+      // The request is copied because the stream outlives the buffer that it arrived in.
+      const request = decodeMessage(method.decodeRequest, bytes.slice());
+      const check = this.#checkRights(row.rights, call);
+      if (check !== undefined) await check;
+      await row.serve(request, call, stream);
+    };
+    const open: StreamRpc['open'] = (stream, call) => {
+      stream.onMessage = (bytes) => {
+        serve(bytes, call, stream).catch((error: unknown) => stream.fail(error));
+      };
+    };
+    return this.#stream('server-stream', method.path, open, row.onLearner);
+  }
+
+  #stream(
     kind: StreamRpc['kind'],
     path: string,
-    serve: (stream: RpcStream, call: Call) => void,
-    servesLearner = false,
+    serve: StreamRpc['open'],
+    onLearner: (() => boolean) | undefined,
   ): StreamRpc {
     const open = (stream: RpcStream, call: Call): void => {
-      if (this.#options.consensus.isLearner && !servesLearner) throw notForLearners();
+      if (this.#options.consensus.isLearner && onLearner?.() !== true) throw notForLearners();
       this.#checkMetadata('stream', call);
       if (!requiresLeader(call)) return serve(stream, call);
-      const led = this.#led(stream, call);
-      serve(led.stream, led.call);
+      const bound = this.#bindToLeader(stream, call);
+      serve(bound.stream, bound.call);
     };
     return { kind, path, open };
   }
@@ -76,19 +209,19 @@ export class Interceptors {
    * Reconnecting a stream costs much more than refusing a request, so it is given several election
    * timeouts.
    */
-  #led(stream: RpcStream, call: Call): { stream: RpcStream; call: Call } {
+  #bindToLeader(stream: RpcStream, call: Call): { stream: RpcStream; call: Call } {
     const controller = new AbortController();
-    const led = new LedStream(stream, () => this.#forget(led), controller);
-    call.signal.addEventListener('abort', () => this.#forget(led), { once: true });
-    if (!call.signal.aborted) this.#remember(led);
+    const bound = new LeaderBoundStream(stream, () => this.#forget(bound), controller);
+    call.signal.addEventListener('abort', () => this.#forget(bound), { once: true });
+    if (!call.signal.aborted) this.#remember(bound);
     const signal = AbortSignal.any([call.signal, controller.signal]);
     const { viaGateway, deadlineMs, certificateSubject } = call;
     const metadata = (name: string): string | undefined => call.metadata(name);
-    const ledCall = { metadata, signal, viaGateway, deadlineMs, certificateSubject };
-    return { stream: led, call: ledCall };
+    const boundCall = { metadata, signal, viaGateway, deadlineMs, certificateSubject };
+    return { stream: bound, call: boundCall };
   }
 
-  #remember(stream: LedStream): void {
+  #remember(stream: LeaderBoundStream): void {
     this.#needLeader.add(stream);
     if (this.#stopChecking !== undefined) return;
     this.#checksWithoutLeader = 0;
@@ -96,7 +229,7 @@ export class Interceptors {
     this.#stopChecking = clock.every(electionTimeoutMs, () => this.#checkLeader());
   }
 
-  #forget(stream: LedStream): void {
+  #forget(stream: LeaderBoundStream): void {
     this.#needLeader.delete(stream);
     if (this.#needLeader.size > 0) return;
     this.#stopChecking?.();
@@ -112,7 +245,7 @@ export class Interceptors {
 }
 
 /** A stream that tells when it is over, and that can be ended from outside its handler. */
-class LedStream extends ForwardedStream {
+class LeaderBoundStream extends ForwardedStream {
   readonly #onOver: () => void;
   readonly #controller: AbortController;
 

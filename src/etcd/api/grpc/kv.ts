@@ -3,71 +3,50 @@ import { limits } from '../../config/limits.ts';
 import type { Caller } from '../../consensus/consensus.ts';
 import { answerTooLarge } from '../../errors.ts';
 import {
-  decodeCompactionRequest,
-  decodeDeleteRangeRequest,
-  decodePutRequest,
-  decodeRangeRequest,
-  decodeTxnRequest,
+  decodeRangeResponse,
+  encodeRangeRequest,
+  encodeRangeStreamResponse,
+  type RangeRequest,
 } from '../../proto/generated/etcdserverpb.ts';
-import type { Access } from '../../service/access.ts';
-import type { KvService } from '../../service/kv.ts';
 import {
   type RangeResult,
   rangeBody,
   rangeBodyBytes,
   writeRangeBody,
 } from '../../service/range-answer.ts';
-import { type Call, type Cancelable, REPLY_ROOM_BYTES, type Reply, type UnaryRpc } from '../rpc.ts';
-import { forRoot } from './access-rules.ts';
-import type { Interceptors } from './interceptors.ts';
-import { AnswerCaller, type ResponseHeader, SHORT_ANSWER_BYTES } from './response-header.ts';
+import { rangeInPieces } from '../../service/range-stream.ts';
+import {
+  type Call,
+  type Cancelable,
+  callUnary,
+  REPLY_ROOM_BYTES,
+  type Reply,
+  type RpcStream,
+  type UnaryRpc,
+} from '../rpc.ts';
+import { innerCall } from './local-client.ts';
+import { type ResponseHeader, SHORT_ANSWER_BYTES } from './response-header.ts';
 
-const service = '/etcdserverpb.KV';
-
-export function rangeRpc(around: Interceptors, header: ResponseHeader, kv: KvService): UnaryRpc {
-  return around.unary(
-    `${service}/Range`,
-    decodeRangeRequest,
-    (request, call, reply): undefined => {
-      kv.range(request, new RangeCaller(header, call, reply), call);
-    },
-    (request) => request.serializable,
-  );
-}
-
-export function kvRpcs(
-  around: Interceptors,
-  header: ResponseHeader,
-  kv: KvService,
-  access: Access,
-): UnaryRpc[] {
-  return [
-    rangeRpc(around, header, kv),
-    around.unary(`${service}/Put`, decodePutRequest, (request, call, reply): undefined => {
-      kv.put(request, new AnswerCaller(header, call, reply), call);
-    }),
-    around.unary(
-      `${service}/DeleteRange`,
-      decodeDeleteRangeRequest,
-      (request, call, reply): undefined => {
-        kv.deleteRange(request, new AnswerCaller(header, call, reply), call);
-      },
-    ),
-    around.unary(`${service}/Txn`, decodeTxnRequest, (request, call, reply): undefined => {
-      kv.txn(request, new AnswerCaller(header, call, reply), call);
-    }),
-    around.unary(
-      `${service}/Compact`,
-      decodeCompactionRequest,
-      forRoot(access, async (request, call) =>
-        header.prepend(await kv.compact(request, call.signal)),
-      ),
-    ),
-  ];
+/** Serves RangeStream as a series of Range calls, so checks, rights and errors are the same. */
+export async function serveRangeStream(
+  request: RangeRequest,
+  call: Call,
+  stream: RpcStream,
+  range: UnaryRpc,
+  pageBytesTarget: number,
+): Promise<void> {
+  const inner = innerCall(call);
+  const readPage = async (page: RangeRequest) =>
+    decodeRangeResponse(await callUnary(range, encodeRangeRequest(page), inner));
+  for await (const rangeResponse of rangeInPieces(request, readPage, pageBytesTarget)) {
+    if (!stream.write(encodeRangeStreamResponse({ rangeResponse }))) await stream.drained();
+    if (call.signal.aborted) return;
+  }
+  stream.end();
 }
 
 /** Replies with a list of keys. A short one is laid out behind its header: nothing is allocated. */
-class RangeCaller implements Caller<RangeResult> {
+export class RangeCaller implements Caller<RangeResult> {
   readonly #header: ResponseHeader;
   readonly #call: Call;
   readonly #reply: Reply;

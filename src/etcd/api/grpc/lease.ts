@@ -1,54 +1,20 @@
 import { emptyBytes } from '../../../base/bytes.ts';
 import { limits } from '../../config/limits.ts';
-import {
-  decodeLeaseGrantRequest,
-  decodeLeaseKeepAliveRequest,
-  decodeLeaseLeasesRequest,
-  decodeLeaseRevokeRequest,
-  decodeLeaseTimeToLiveRequest,
-} from '../../proto/generated/etcdserverpb.ts';
+import { decodeLeaseKeepAliveRequest } from '../../proto/generated/etcdserverpb.ts';
 import type { LeaseService } from '../../service/lease.ts';
-import type { Call, RpcStream, StreamRpc, UnaryRpc } from '../rpc.ts';
-import { decodeMessage, type Interceptors } from './interceptors.ts';
+import type { Call, RpcStream } from '../rpc.ts';
+import { decodeMessage } from './interceptors.ts';
 import { HEADER_BYTES_MAX, type ResponseHeader } from './response-header.ts';
 import { FIELD_BYTES_MAX, writeField, writeField64 } from './write-field.ts';
-
-const service = '/etcdserverpb.Lease';
 
 /** LeaseKeepAliveResponse.ID and .TTL */
 const ID_TAG = 0x10;
 const TTL_TAG = 0x18;
 /** The answer that is being written: header, ID and TTL. */
-const answer = new Uint8Array(HEADER_BYTES_MAX + 2 * FIELD_BYTES_MAX);
-
-export function leaseRpcs(
-  around: Interceptors,
-  header: ResponseHeader,
-  lease: LeaseService,
-): (UnaryRpc | StreamRpc)[] {
-  return [
-    around.unary(`${service}/LeaseGrant`, decodeLeaseGrantRequest, async (request, call) =>
-      header.prepend(await lease.grant(request, call.signal, call)),
-    ),
-    around.unary(`${service}/LeaseRevoke`, decodeLeaseRevokeRequest, async (request, call) =>
-      header.prepend(await lease.revoke(request, call.signal, call)),
-    ),
-    around.stream('bidi-stream', `${service}/LeaseKeepAlive`, (stream, call) =>
-      new KeepAliveStream(stream, call, header, lease).start(),
-    ),
-    around.unary(
-      `${service}/LeaseTimeToLive`,
-      decodeLeaseTimeToLiveRequest,
-      async (request, call) => header.prepend(await lease.timeToLive(request, call.signal, call)),
-    ),
-    around.unary(`${service}/LeaseLeases`, decodeLeaseLeasesRequest, async (_, call) =>
-      header.prepend(await lease.leases(call)),
-    ),
-  ];
-}
+const scratch = new Uint8Array(HEADER_BYTES_MAX + 2 * FIELD_BYTES_MAX);
 
 /** Renewals of one stream, answered one after the other in the order they came. */
-class KeepAliveStream {
+export class KeepAliveStream {
   readonly #stream: RpcStream;
   readonly #call: Call;
   readonly #header: ResponseHeader;
@@ -92,10 +58,10 @@ class KeepAliveStream {
   #answerAtOnce(id: bigint): boolean {
     const ttlSeconds = this.#lease.keepAliveAtOnce(id);
     if (ttlSeconds === undefined) return false;
-    let at = this.#header.begin(answer, this.#lease.currentRevision);
-    at = writeField64(answer, at, ID_TAG, id);
-    at = writeField(answer, at, TTL_TAG, ttlSeconds);
-    if (!this.#stream.writeParts(answer, at, emptyBytes)) void this.#work(this.#stream.drained());
+    let at = this.#header.begin(scratch, this.#lease.currentRevision);
+    at = writeField64(scratch, at, ID_TAG, id);
+    at = writeField(scratch, at, TTL_TAG, ttlSeconds);
+    if (!this.#stream.writeParts(scratch, at, emptyBytes)) void this.#work(this.#stream.drained());
     return true;
   }
 
@@ -118,7 +84,7 @@ class KeepAliveStream {
 
   async #answer(id: bigint): Promise<void> {
     if (this.#isOver || this.#call.signal.aborted) return;
-    const answer = await this.#lease.keepAlive(id, this.#call.signal, this.#call);
+    const answer = await this.#lease.keepAlive({ ID: id }, this.#call);
     if (!this.#stream.write(this.#header.prepend(answer))) await this.#stream.drained();
   }
 

@@ -1,5 +1,7 @@
 import { concatBytes } from '../../../base/bytes.ts';
 import { Code, StatusError } from '../../errors.ts';
+import type { MethodDescriptor } from '../../proto/descriptor.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
 import {
   decodeDeleteRangeResponse,
   decodeLeaseGrantResponse,
@@ -19,68 +21,44 @@ import type { LocalClient, WatchedEvents } from '../../service/local-client.ts';
 import {
   type Call,
   callUnary,
-  type Rpc,
   type RpcStream,
+  type RpcTable,
   type StreamRpc,
   type UnaryRpc,
 } from '../rpc.ts';
-import { innerCall } from './inner-call.ts';
 
-/** The member's own methods, called in a caller's name: rights, limits and errors are the same. */
-export function localClients(rpcs: readonly Rpc[]): (call: Call) => LocalClient {
-  const byPath = new Map(rpcs.map((rpc) => [rpc.path, rpc]));
-  const unary = (name: string): UnaryRpc => byPath.get(`/etcdserverpb.${name}`) as UnaryRpc;
-  const methods: Methods = {
-    range: unary('KV/Range'),
-    txn: unary('KV/Txn'),
-    deleteRange: unary('KV/DeleteRange'),
-    leaseGrant: unary('Lease/LeaseGrant'),
-    watch: byPath.get('/etcdserverpb.Watch/Watch') as StreamRpc,
-  };
-  return (call) => new CallersClient(methods, call);
-}
-
-type Methods = {
-  readonly range: UnaryRpc;
-  readonly txn: UnaryRpc;
-  readonly deleteRange: UnaryRpc;
-  readonly leaseGrant: UnaryRpc;
-  readonly watch: StreamRpc;
-};
-
-type UnaryName = Exclude<keyof Methods, 'watch'>;
-
-class CallersClient implements LocalClient {
-  readonly #methods: Methods;
+/** Calls the member's own methods on a client's behalf, with the same rights, limits and errors. */
+export class InProcessClient implements LocalClient {
+  readonly #table: RpcTable;
   readonly #call: Call;
 
-  constructor(methods: Methods, call: Call) {
-    this.#methods = methods;
+  constructor(table: RpcTable, call: Call) {
+    this.#table = table;
     this.#call = innerCall(call);
   }
 
   async range(request: Parameters<LocalClient['range']>[0]) {
-    return decodeRangeResponse(await this.#ask('range', encodeRangeRequest(request)));
+    return decodeRangeResponse(await this.#ask(methods.KV.Range, encodeRangeRequest(request)));
   }
 
   async txn(request: Parameters<LocalClient['txn']>[0]) {
-    return decodeTxnResponse(await this.#ask('txn', encodeTxnRequest(request)));
+    return decodeTxnResponse(await this.#ask(methods.KV.Txn, encodeTxnRequest(request)));
   }
 
   async deleteKey(key: Uint8Array): Promise<ResponseHeader> {
-    const answer = await this.#ask('deleteRange', encodeDeleteRangeRequest({ key }));
+    const answer = await this.#ask(methods.KV.DeleteRange, encodeDeleteRangeRequest({ key }));
     return headerOf(decodeDeleteRangeResponse(answer));
   }
 
   async grantLease(ttlSeconds: number) {
     const request = encodeLeaseGrantRequest({ TTL: ttlSeconds });
-    return decodeLeaseGrantResponse(await this.#ask('leaseGrant', request));
+    return decodeLeaseGrantResponse(await this.#ask(methods.Lease.LeaseGrant, request));
   }
 
   /** etcd's own client turns an error into its words: their code does not reach the caller. */
-  async #ask(name: UnaryName, request: Uint8Array): Promise<Uint8Array> {
+  async #ask({ path }: MethodDescriptor, request: Uint8Array): Promise<Uint8Array> {
     try {
-      return await callUnary(this.#methods[name], request, this.#call);
+      return await callUnary(this.#table.get(path) as UnaryRpc, request, this.#call);
     } catch (error) {
       if (this.#call.signal.aborted) throw error;
       throw new StatusError(Code.unknown, (error as Error).message);
@@ -91,7 +69,8 @@ class CallersClient implements LocalClient {
     const ended = new AbortController();
     const signal = AbortSignal.any([this.#call.signal, ended.signal]);
     const stream = new GatheredResponses(signal);
-    this.#methods.watch.open(stream, { ...this.#call, signal });
+    const watch = this.#table.get(methods.Watch.Watch.path) as StreamRpc;
+    watch.open(stream, { ...this.#call, signal });
     stream.onMessage(encodeWatchRequest({ createRequest: request }));
     try {
       for (;;) {
@@ -111,7 +90,7 @@ class CallersClient implements LocalClient {
   detached(): LocalClient {
     const { signal } = new AbortController();
     const deadlineMs = Number.POSITIVE_INFINITY;
-    return new CallersClient(this.#methods, { ...this.#call, deadlineMs, signal });
+    return new InProcessClient(this.#table, { ...this.#call, deadlineMs, signal });
   }
 }
 
@@ -178,4 +157,21 @@ class GatheredResponses implements RpcStream {
       });
     }
   }
+}
+
+/** What a method asks of other methods in its caller's name: the same rights, not counted again. */
+export function innerCall(call: Call): Call {
+  // The names are the call's own: a method of a class is not copied by a spread.
+  const { viaGateway, deadlineMs, certificateSubject, signal } = call;
+  const metadata = (name: string): string | undefined => call.metadata(name);
+  const inner: Call = {
+    metadata,
+    viaGateway,
+    deadlineMs,
+    certificateSubject,
+    signal,
+    isInner: true,
+  };
+  signal.addEventListener('abort', () => inner.underWay?.cancel(), { once: true });
+  return inner;
 }

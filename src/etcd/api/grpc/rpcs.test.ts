@@ -7,8 +7,9 @@ import {
   withHistory,
 } from '../../../../test/support/member/rpc-member.ts';
 import { utf8Bytes, utf8Text } from '../../../base/bytes.ts';
+import { type methods, services } from '../../proto/generated/descriptors.ts';
 import * as pb from '../../proto/generated/etcdserverpb.ts';
-import { rpcTable } from '../rpc.ts';
+import type { RowOf } from './interceptors.ts';
 
 const kv = '/etcdserverpb.KV';
 const lease = '/etcdserverpb.Lease';
@@ -200,12 +201,17 @@ test('a learner serves status, serializable ranges, snapshots and failover only'
 
 test('every method of the contract is there', () => {
   const member = new RpcMember();
-  const table = rpcTable([...member.rpcs.values()]);
-  const missing = [...table.keys()].filter((path) => !member.rpcs.has(path));
+  const declared = services.flatMap(({ methods }) => methods.map(({ path, kind }) => [path, kind]));
   assert.deepEqual(
-    missing.filter((path) => !path.startsWith('/etcdserverpb.Auth/')),
-    [],
+    [...member.rpcs].map(([path, { kind }]) => [path, kind]),
+    declared,
   );
+});
+
+test('a row must state its rights to compile', () => {
+  // @ts-expect-error `rights` is missing.
+  const row: RowOf<typeof methods.KV.Put> = { serve: () => undefined };
+  assert.equal(row.rights, undefined);
 });
 
 // ---- headers

@@ -1,33 +1,46 @@
+/**
+ * The RPC table: one row per method in proto/, with the rights it requires and the service that
+ * answers it. A method without a row, or a row without `rights`, does not compile. The columns are
+ * defined in interceptors.ts.
+ */
+import { methods } from '../../proto/generated/descriptors.ts';
+import {
+  AlarmRequest_AlarmAction as AlarmAction,
+  type InternalRaftRequestInit,
+} from '../../proto/generated/etcdserverpb.ts';
+import {
+  encodeCampaignResponse,
+  encodeLeaderResponse,
+  encodeProclaimResponse,
+  encodeResignResponse,
+} from '../../proto/generated/v3electionpb.ts';
+import { encodeLockResponse, encodeUnlockResponse } from '../../proto/generated/v3lockpb.ts';
 import type { Access } from '../../service/access.ts';
 import type { AuthService } from '../../service/auth.ts';
 import type { ClusterService } from '../../service/cluster.ts';
 import type { DowngradeService } from '../../service/downgrade.ts';
+import { campaign, leader, observe, proclaim, resign } from '../../service/election.ts';
 import type { FailoverService } from '../../service/failover.ts';
 import type { KvService } from '../../service/kv.ts';
 import type { LeaseService } from '../../service/lease.ts';
 import type { MaintenanceService } from '../../service/maintenance.ts';
+import { lock, unlock } from '../../service/mutex.ts';
 import type { ServingStatus } from '../../service/serving-status.ts';
 import type { WatchService } from '../../service/watch.ts';
-import type { Rpc } from '../rpc.ts';
-import { authRpcs } from './auth.ts';
-import { clusterRpcs } from './cluster.ts';
-import { electionRpcs } from './election.ts';
-import { failoverRpcs } from './failover.ts';
-import { healthRpcs } from './health.ts';
-import { type InterceptorOptions, Interceptors } from './interceptors.ts';
-import { kvRpcs, rangeRpc } from './kv.ts';
-import { leaseRpcs } from './lease.ts';
-import { localClients } from './local-client.ts';
-import { lockRpcs } from './lock.ts';
-import { maintenanceRpcs } from './maintenance.ts';
-import { rangeStreamRpc } from './range-stream.ts';
-import { ResponseHeader } from './response-header.ts';
-import { watchRpcs } from './watch.ts';
+import type { Call, Rpc, RpcTable } from '../rpc.ts';
+import { serveObserve } from './failover.ts';
+import { checkHealth, listHealth, watchHealth } from './health.ts';
+import { type InterceptorOptions, Interceptors, type RowOf } from './interceptors.ts';
+import { RangeCaller, serveRangeStream } from './kv.ts';
+import { KeepAliveStream } from './lease.ts';
+import { InProcessClient } from './local-client.ts';
+import { AnswerCaller, ResponseHeader } from './response-header.ts';
+import { serveWatch } from './watch.ts';
 
 export type RpcServices = {
   readonly kv: KvService;
-  /** The same for the pieces of a RangeStream, which are no requests of their own. */
-  readonly kvPieces: KvService;
+  /** Reads the pages of a RangeStream, which are not timed as requests of their own. */
+  readonly kvPages: KvService;
   readonly watch: WatchService;
   readonly lease: LeaseService;
   readonly cluster: ClusterService;
@@ -39,34 +52,257 @@ export type RpcServices = {
   readonly serving: ServingStatus;
 };
 
-export type RpcOptions = InterceptorOptions & {
-  /** `--max-request-bytes`: about this much of a streamed range goes into one message. */
+type RpcOptions = InterceptorOptions & {
+  /** `--max-request-bytes`, which is also the target size of one page of a RangeStream. */
   readonly requestBytesMax: number;
 };
 
-/**
- * The methods that are there, each once; `rpcTable` answers Unimplemented for the rest of the wire
- * contract.
- */
-export function implementedRpcs(services: RpcServices, options: RpcOptions): readonly Rpc[] {
-  const around = new Interceptors(options);
+type Methods = typeof methods;
+type Rows = {
+  readonly [S in keyof Methods]: { readonly [M in keyof Methods[S]]: RowOf<Methods[S][M]> };
+};
+
+/** Binds every row to its generated descriptor, which supplies path, kind and decoder. */
+export function rpcTable(services: RpcServices, options: RpcOptions): RpcTable {
   const header = new ResponseHeader(options.consensus);
-  const { access } = services;
-  const basic = [
-    ...kvRpcs(around, header, services.kv, access),
-    ...watchRpcs(around, header, services.watch),
-    ...leaseRpcs(around, header, services.lease),
-  ];
-  const clientOf = localClients(basic);
-  return [
-    ...basic,
-    rangeStreamRpc(around, rangeRpc(around, header, services.kvPieces), options.requestBytesMax),
-    ...lockRpcs(around, clientOf),
-    ...electionRpcs(around, clientOf),
-    ...healthRpcs(around, services.serving),
-    ...clusterRpcs(around, header, services.cluster),
-    ...maintenanceRpcs(around, header, services.maintenance, services.downgrade, access),
-    ...failoverRpcs(around, header, services.failover, access),
-    ...authRpcs(around, header, services.auth),
-  ];
+  const interceptors = new Interceptors(options, services.access, header);
+  const table = new Map<string, Rpc>();
+  const rows: Rows = {
+    KV: kvRows(services, header, interceptors, options.requestBytesMax),
+    Watch: watchRows(services, header),
+    Lease: leaseRows(services, header),
+    Cluster: clusterRows(services),
+    Maintenance: maintenanceRows(services),
+    Auth: authRows(services),
+    Lock: lockRows(table),
+    Election: electionRows(table),
+    Health: healthRows(services),
+    Failover: failoverRows(services, header),
+  };
+  for (const service of Object.keys(methods) as (keyof Methods)[]) {
+    for (const rpc of interceptors.bind(methods[service], rows[service])) table.set(rpc.path, rpc);
+  }
+  return table;
+}
+
+function kvRows(
+  { kv, kvPages }: RpcServices,
+  header: ResponseHeader,
+  interceptors: Interceptors,
+  pageBytesTarget: number,
+): Rows['KV'] {
+  const rangeRow = (service: KvService): Rows['KV']['Range'] => ({
+    rights: 'per-key',
+    onLearner: (request) => request.serializable,
+    serve: (request, call, reply): undefined => {
+      service.range(request, call, new RangeCaller(header, call, reply));
+    },
+  });
+  const readPage = interceptors.unary(methods.KV.Range, rangeRow(kvPages));
+  return {
+    Range: rangeRow(kv),
+    RangeStream: {
+      rights: 'per-key',
+      serve: (request, call, stream) =>
+        serveRangeStream(request, call, stream, readPage, pageBytesTarget),
+    },
+    Put: {
+      rights: 'per-key',
+      serve: (request, call, reply): undefined => {
+        kv.put(request, call, new AnswerCaller(header, call, reply));
+      },
+    },
+    DeleteRange: {
+      rights: 'per-key',
+      serve: (request, call, reply): undefined => {
+        kv.deleteRange(request, call, new AnswerCaller(header, call, reply));
+      },
+    },
+    Txn: {
+      rights: 'per-key',
+      serve: (request, call, reply): undefined => {
+        kv.txn(request, call, new AnswerCaller(header, call, reply));
+      },
+    },
+    Compact: { rights: 'root', serve: (request, call) => kv.compact(request, call) },
+  };
+}
+
+function watchRows({ watch }: RpcServices, header: ResponseHeader): Rows['Watch'] {
+  return {
+    Watch: { rights: 'per-key', open: (stream, call) => serveWatch(stream, call, header, watch) },
+  };
+}
+
+/** Beyond these rights, a user needs permission for the keys that are attached to a lease. */
+function leaseRows({ lease }: RpcServices, header: ResponseHeader): Rows['Lease'] {
+  return {
+    LeaseGrant: {
+      before: () => lease.beforeGrant(),
+      rights: 'user',
+      serve: (request, call) => lease.grant(request, call),
+    },
+    LeaseRevoke: { rights: 'user', serve: (request, call) => lease.revoke(request, call) },
+    LeaseKeepAlive: {
+      rights: 'per-key',
+      open: (stream, call) => new KeepAliveStream(stream, call, header, lease).start(),
+    },
+    LeaseTimeToLive: { rights: 'user', serve: (request, call) => lease.timeToLive(request, call) },
+    LeaseLeases: { rights: 'user', serve: (request, call) => lease.leases(request, call) },
+  };
+}
+
+function clusterRows({ cluster }: RpcServices): Rows['Cluster'] {
+  return {
+    MemberAdd: {
+      before: (request) => cluster.beforeAdd(request),
+      rights: 'root',
+      serve: (request, call) => cluster.add(request, call),
+    },
+    MemberRemove: { rights: 'root', serve: (request, call) => cluster.remove(request, call) },
+    MemberUpdate: { rights: 'root', serve: (request, call) => cluster.update(request, call) },
+    MemberList: {
+      before: (request, call) => cluster.beforeList(request, call),
+      rights: 'user',
+      serve: () => cluster.list(),
+    },
+    MemberPromote: {
+      rights: 'root-in-service',
+      serve: (request, call) => cluster.promote(request, call),
+    },
+  };
+}
+
+function maintenanceRows({ maintenance, downgrade }: RpcServices): Rows['Maintenance'] {
+  return {
+    Status: { rights: 'user', onLearner: () => true, serve: () => maintenance.status() },
+    Alarm: {
+      rights: ({ action }) => (action === AlarmAction.GET ? 'user' : 'root'),
+      serve: (request, call) => maintenance.alarm(request, call),
+    },
+    Hash: { rights: 'root', serve: (request, call) => maintenance.hash(request, call) },
+    HashKV: { rights: 'root', serve: (request, call) => maintenance.hashKv(request, call) },
+    Defragment: { rights: 'root', serve: () => maintenance.defragment() },
+    MoveLeader: { rights: 'root', serve: (request, call) => maintenance.moveLeader(request, call) },
+    Downgrade: { rights: 'root', serve: (request, call) => downgrade.answer(request, call) },
+    Snapshot: {
+      rights: 'root',
+      onLearner: () => true,
+      serve: async (_request, call, stream) => {
+        for await (const response of maintenance.snapshot()) {
+          call.signal.throwIfAborted();
+          if (!stream.write(response)) await stream.drained();
+        }
+        stream.end();
+      },
+    },
+  };
+}
+
+function authRows({ auth, access }: RpcServices): Rows['Auth'] {
+  /** Proposes the request unchanged, as this field of a log entry. */
+  const propose =
+    <F extends keyof InternalRaftRequestInit>(field: F) =>
+    (request: InternalRaftRequestInit[F], call: Call) =>
+      access.propose({ [field]: request }, call);
+  return {
+    Authenticate: { rights: 'anyone', serve: (request, call) => auth.authenticate(request, call) },
+    AuthEnable: { rights: 'at-apply', serve: propose('authEnable') },
+    AuthDisable: { rights: 'at-apply', serve: propose('authDisable') },
+    AuthStatus: { rights: 'anyone', serve: propose('authStatus') },
+    UserAdd: { rights: 'at-apply', serve: (request, call) => auth.addUser(request, call) },
+    UserChangePassword: {
+      rights: 'at-apply',
+      serve: (request, call) => auth.changePassword(request, call),
+    },
+    UserGet: { rights: 'at-apply', serve: propose('authUserGet') },
+    UserList: { rights: 'at-apply', serve: propose('authUserList') },
+    UserDelete: { rights: 'at-apply', serve: propose('authUserDelete') },
+    UserGrantRole: { rights: 'at-apply', serve: propose('authUserGrantRole') },
+    UserRevokeRole: { rights: 'at-apply', serve: propose('authUserRevokeRole') },
+    RoleAdd: { rights: 'at-apply', serve: propose('authRoleAdd') },
+    RoleGet: { rights: 'at-apply', serve: propose('authRoleGet') },
+    RoleList: { rights: 'at-apply', serve: propose('authRoleList') },
+    RoleDelete: { rights: 'at-apply', serve: propose('authRoleDelete') },
+    RoleGrantPermission: { rights: 'at-apply', serve: propose('authRoleGrantPermission') },
+    RoleRevokePermission: { rights: 'at-apply', serve: propose('authRoleRevokePermission') },
+  };
+}
+
+/** Locks and elections are clients of this same table, acting with the caller's identity. */
+function lockRows(table: RpcTable): Rows['Lock'] {
+  const client = (call: Call) => new InProcessClient(table, call);
+  return {
+    Lock: {
+      rights: 'per-key',
+      // The name is copied so that a long wait does not pin the connection's read buffer.
+      serve: ({ name, lease }, call) =>
+        lock({ name: name.slice(), lease }, client(call)).then(encodeLockResponse),
+    },
+    Unlock: {
+      rights: 'per-key',
+      serve: (request, call) => unlock(request, client(call)).then(encodeUnlockResponse),
+    },
+  };
+}
+
+function electionRows(table: RpcTable): Rows['Election'] {
+  const client = (call: Call) => new InProcessClient(table, call);
+  return {
+    Campaign: {
+      rights: 'per-key',
+      serve: ({ name, value, lease }, call) => {
+        const copy = { name: name.slice(), value: value.slice(), lease };
+        return campaign(copy, client(call)).then(encodeCampaignResponse);
+      },
+    },
+    Proclaim: {
+      rights: 'per-key',
+      serve: (request, call) => proclaim(request, client(call)).then(encodeProclaimResponse),
+    },
+    Leader: {
+      rights: 'per-key',
+      serve: (request, call) => leader(request, client(call)).then(encodeLeaderResponse),
+    },
+    Resign: {
+      rights: 'per-key',
+      serve: (request, call) => resign(request, client(call)).then(encodeResignResponse),
+    },
+    Observe: {
+      rights: 'per-key',
+      serve: async (request, call, stream) => {
+        for await (const response of observe(request, client(call))) {
+          if (!stream.write(encodeLeaderResponse(response))) await stream.drained();
+        }
+        stream.end();
+      },
+    },
+  };
+}
+
+function healthRows({ serving }: RpcServices): Rows['Health'] {
+  return {
+    Check: { rights: 'anyone', serve: (request) => checkHealth(request, serving) },
+    List: { rights: 'anyone', serve: () => listHealth(serving) },
+    Watch: {
+      rights: 'anyone',
+      serve: (request, call, stream) => watchHealth(request, call, stream, serving),
+    },
+  };
+}
+
+/** An etcd-ts extension. Learners serve it too, because they also follow a leader that may die. */
+function failoverRows({ failover }: RpcServices, header: ResponseHeader): Rows['Failover'] {
+  return {
+    ForgetLeader: {
+      rights: 'root',
+      onLearner: () => true,
+      serve: (request) => failover.forgetLeader(request),
+    },
+    Observe: {
+      rights: 'root',
+      onLearner: () => true,
+      serve: (_request, call, stream) => serveObserve(stream, call, header, failover),
+    },
+  };
 }

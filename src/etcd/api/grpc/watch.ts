@@ -7,33 +7,29 @@ import {
   type WatchRequest,
 } from '../../proto/generated/etcdserverpb.ts';
 import type { WatchCreate, WatchService, WatchStream } from '../../service/watch.ts';
-import type { Call, RpcStream, StreamRpc } from '../rpc.ts';
-import { decodeMessage, type Interceptors } from './interceptors.ts';
+import type { Call, RpcStream } from '../rpc.ts';
+import { decodeMessage } from './interceptors.ts';
 import { HEADER_BYTES_MAX, type ResponseHeader } from './response-header.ts';
 import { FIELD_BYTES_MAX } from './write-field.ts';
 
 /** The response that is being written: its header, watch id and fragment mark. */
-const head = new Uint8Array(HEADER_BYTES_MAX + 2 * FIELD_BYTES_MAX);
-
-export function watchRpcs(
-  around: Interceptors,
-  header: ResponseHeader,
-  watch: WatchService,
-): StreamRpc[] {
-  const open = (stream: RpcStream, call: Call): void => serve(stream, call, header, watch);
-  return [around.stream('bidi-stream', '/etcdserverpb.Watch/Watch', open)];
-}
+const scratch = new Uint8Array(HEADER_BYTES_MAX + 2 * FIELD_BYTES_MAX);
 
 /**
  * Many watches share one stream; requests are handled in order, responses written by the hub. While
  * the client does not read, its requests wait too.
  */
-function serve(stream: RpcStream, call: Call, header: ResponseHeader, service: WatchService): void {
+export function serveWatch(
+  stream: RpcStream,
+  call: Call,
+  header: ResponseHeader,
+  service: WatchService,
+): void {
   const watches = service.open({
     send: (revision, start, rest) => {
-      let at = header.begin(head, revision);
-      for (let i = 0; i < start.length; i += 1) head[at++] = start[i] as number;
-      const hasRoom = stream.writeParts(head, at, rest);
+      let at = header.begin(scratch, revision);
+      for (let i = 0; i < start.length; i += 1) scratch[at++] = start[i] as number;
+      const hasRoom = stream.writeParts(scratch, at, rest);
       if (!hasRoom) stream.pause();
       return hasRoom;
     },

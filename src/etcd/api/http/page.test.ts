@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { test } from 'node:test';
 import { ask, withServer } from '../../../../test/support/member/http-harness.ts';
 import { EtcdError } from '../../errors.ts';
-import type { Credentials } from '../../service/access.ts';
+import type { ServiceCall } from '../../service/access.ts';
 import type { PageOptions } from './page.ts';
 
 /** What browsers send. */
@@ -16,8 +16,8 @@ const guarded: PageOptions = {
   source: { json: () => secret },
   access: {
     isEnabled: true,
-    requireUser: async (by?: Credentials) => {
-      const token = by?.metadata('authorization');
+    requireUser: async (call: ServiceCall) => {
+      const token = call?.metadata('authorization');
       if (token === undefined) throw new EtcdError('UserEmpty');
       if (token !== 'good') throw new EtcdError('InvalidAuthToken');
     },

@@ -3,7 +3,7 @@ import type { FastifyInstance } from 'fastify';
 import { asksForPage, dataHeaders, pageHeaders } from '../../../base/page/http-rules.ts';
 import type { HealthOnly } from '../../../base/page/member-picture.ts';
 import { EtcdError } from '../../errors.ts';
-import type { Access, Credentials } from '../../service/access.ts';
+import type { Access, ServiceCall } from '../../service/access.ts';
 import { type HealthOptions, healthProblem } from './health.ts';
 import { notFound, refuse } from './plain-answer.ts';
 
@@ -48,12 +48,12 @@ async function hasRights(
 ): Promise<boolean> {
   if (!access.isEnabled) return true;
   // As in the gateway a certificate names no user: a proxy would lend its own to everybody.
-  const by: Credentials = {
+  const call: ServiceCall = {
     metadata: (name) => (name === 'authorization' ? sent.authorization : undefined),
     viaGateway: true,
   };
   try {
-    await access.requireUser(by);
+    await access.requireUser(call);
     return true;
   } catch (error) {
     if (error instanceof EtcdError) return false;

@@ -1,10 +1,10 @@
 // Made by tools/gen-proto.ts from proto/. Do not edit.
 import type { EnumDescriptor, MessageDescriptor, ServiceDescriptor } from '../descriptor.ts';
-import { decodeAlarmResponse, decodeAuthDisableResponse, decodeAuthEnableResponse, decodeAuthRoleAddResponse, decodeAuthRoleDeleteResponse, decodeAuthRoleGetResponse, decodeAuthRoleGrantPermissionResponse, decodeAuthRoleListResponse, decodeAuthRoleRevokePermissionResponse, decodeAuthStatusResponse, decodeAuthUserAddResponse, decodeAuthUserChangePasswordResponse, decodeAuthUserDeleteResponse, decodeAuthUserGetResponse, decodeAuthUserGrantRoleResponse, decodeAuthUserListResponse, decodeAuthUserRevokeRoleResponse, decodeAuthenticateResponse, decodeCompactionResponse, decodeDefragmentResponse, decodeDeleteRangeResponse, decodeDowngradeResponse, decodeHashKVResponse, decodeHashResponse, decodeLeaseGrantResponse, decodeLeaseKeepAliveResponse, decodeLeaseLeasesResponse, decodeLeaseRevokeResponse, decodeLeaseTimeToLiveResponse, decodeMemberAddResponse, decodeMemberListResponse, decodeMemberPromoteResponse, decodeMemberRemoveResponse, decodeMemberUpdateResponse, decodeMoveLeaderResponse, decodePutResponse, decodeRangeResponse, decodeRangeStreamResponse, decodeSnapshotResponse, decodeStatusResponse, decodeTxnResponse, decodeWatchResponse, encodeAlarmRequest, encodeAuthDisableRequest, encodeAuthEnableRequest, encodeAuthRoleAddRequest, encodeAuthRoleDeleteRequest, encodeAuthRoleGetRequest, encodeAuthRoleGrantPermissionRequest, encodeAuthRoleListRequest, encodeAuthRoleRevokePermissionRequest, encodeAuthStatusRequest, encodeAuthUserAddRequest, encodeAuthUserChangePasswordRequest, encodeAuthUserDeleteRequest, encodeAuthUserGetRequest, encodeAuthUserGrantRoleRequest, encodeAuthUserListRequest, encodeAuthUserRevokeRoleRequest, encodeAuthenticateRequest, encodeCompactionRequest, encodeDefragmentRequest, encodeDeleteRangeRequest, encodeDowngradeRequest, encodeHashKVRequest, encodeHashRequest, encodeLeaseGrantRequest, encodeLeaseKeepAliveRequest, encodeLeaseLeasesRequest, encodeLeaseRevokeRequest, encodeLeaseTimeToLiveRequest, encodeMemberAddRequest, encodeMemberListRequest, encodeMemberPromoteRequest, encodeMemberRemoveRequest, encodeMemberUpdateRequest, encodeMoveLeaderRequest, encodePutRequest, encodeRangeRequest, encodeSnapshotRequest, encodeStatusRequest, encodeTxnRequest, encodeWatchRequest } from './etcdserverpb.ts';
-import { decodeForgetLeaderResponse, decodeObserveResponse, encodeForgetLeaderRequest, encodeObserveRequest } from './etcdtspb.ts';
-import { decodeHealthCheckResponse, decodeHealthListResponse, encodeHealthCheckRequest, encodeHealthListRequest } from './healthpb.ts';
-import { decodeCampaignResponse, decodeLeaderResponse, decodeProclaimResponse, decodeResignResponse, encodeCampaignRequest, encodeLeaderRequest, encodeProclaimRequest, encodeResignRequest } from './v3electionpb.ts';
-import { decodeLockResponse, decodeUnlockResponse, encodeLockRequest, encodeUnlockRequest } from './v3lockpb.ts';
+import { decodeAlarmRequest, decodeAlarmResponse, decodeAuthDisableRequest, decodeAuthDisableResponse, decodeAuthEnableRequest, decodeAuthEnableResponse, decodeAuthRoleAddRequest, decodeAuthRoleAddResponse, decodeAuthRoleDeleteRequest, decodeAuthRoleDeleteResponse, decodeAuthRoleGetRequest, decodeAuthRoleGetResponse, decodeAuthRoleGrantPermissionRequest, decodeAuthRoleGrantPermissionResponse, decodeAuthRoleListRequest, decodeAuthRoleListResponse, decodeAuthRoleRevokePermissionRequest, decodeAuthRoleRevokePermissionResponse, decodeAuthStatusRequest, decodeAuthStatusResponse, decodeAuthUserAddRequest, decodeAuthUserAddResponse, decodeAuthUserChangePasswordRequest, decodeAuthUserChangePasswordResponse, decodeAuthUserDeleteRequest, decodeAuthUserDeleteResponse, decodeAuthUserGetRequest, decodeAuthUserGetResponse, decodeAuthUserGrantRoleRequest, decodeAuthUserGrantRoleResponse, decodeAuthUserListRequest, decodeAuthUserListResponse, decodeAuthUserRevokeRoleRequest, decodeAuthUserRevokeRoleResponse, decodeAuthenticateRequest, decodeAuthenticateResponse, decodeCompactionRequest, decodeCompactionResponse, decodeDefragmentRequest, decodeDefragmentResponse, decodeDeleteRangeRequest, decodeDeleteRangeResponse, decodeDowngradeRequest, decodeDowngradeResponse, decodeHashKVRequest, decodeHashKVResponse, decodeHashRequest, decodeHashResponse, decodeLeaseGrantRequest, decodeLeaseGrantResponse, decodeLeaseKeepAliveRequest, decodeLeaseKeepAliveResponse, decodeLeaseLeasesRequest, decodeLeaseLeasesResponse, decodeLeaseRevokeRequest, decodeLeaseRevokeResponse, decodeLeaseTimeToLiveRequest, decodeLeaseTimeToLiveResponse, decodeMemberAddRequest, decodeMemberAddResponse, decodeMemberListRequest, decodeMemberListResponse, decodeMemberPromoteRequest, decodeMemberPromoteResponse, decodeMemberRemoveRequest, decodeMemberRemoveResponse, decodeMemberUpdateRequest, decodeMemberUpdateResponse, decodeMoveLeaderRequest, decodeMoveLeaderResponse, decodePutRequest, decodePutResponse, decodeRangeRequest, decodeRangeResponse, decodeRangeStreamResponse, decodeSnapshotRequest, decodeSnapshotResponse, decodeStatusRequest, decodeStatusResponse, decodeTxnRequest, decodeTxnResponse, decodeWatchRequest, decodeWatchResponse, encodeAlarmRequest, encodeAuthDisableRequest, encodeAuthEnableRequest, encodeAuthRoleAddRequest, encodeAuthRoleDeleteRequest, encodeAuthRoleGetRequest, encodeAuthRoleGrantPermissionRequest, encodeAuthRoleListRequest, encodeAuthRoleRevokePermissionRequest, encodeAuthStatusRequest, encodeAuthUserAddRequest, encodeAuthUserChangePasswordRequest, encodeAuthUserDeleteRequest, encodeAuthUserGetRequest, encodeAuthUserGrantRoleRequest, encodeAuthUserListRequest, encodeAuthUserRevokeRoleRequest, encodeAuthenticateRequest, encodeCompactionRequest, encodeDefragmentRequest, encodeDeleteRangeRequest, encodeDowngradeRequest, encodeHashKVRequest, encodeHashRequest, encodeLeaseGrantRequest, encodeLeaseKeepAliveRequest, encodeLeaseLeasesRequest, encodeLeaseRevokeRequest, encodeLeaseTimeToLiveRequest, encodeMemberAddRequest, encodeMemberListRequest, encodeMemberPromoteRequest, encodeMemberRemoveRequest, encodeMemberUpdateRequest, encodeMoveLeaderRequest, encodePutRequest, encodeRangeRequest, encodeSnapshotRequest, encodeStatusRequest, encodeTxnRequest, encodeWatchRequest } from './etcdserverpb.ts';
+import { decodeForgetLeaderRequest, decodeForgetLeaderResponse, decodeObserveRequest, decodeObserveResponse, encodeForgetLeaderRequest, encodeObserveRequest } from './etcdtspb.ts';
+import { decodeHealthCheckRequest, decodeHealthCheckResponse, decodeHealthListRequest, decodeHealthListResponse, encodeHealthCheckRequest, encodeHealthListRequest } from './healthpb.ts';
+import { decodeCampaignRequest, decodeCampaignResponse, decodeLeaderRequest, decodeLeaderResponse, decodeProclaimRequest, decodeProclaimResponse, decodeResignRequest, decodeResignResponse, encodeCampaignRequest, encodeLeaderRequest, encodeProclaimRequest, encodeResignRequest } from './v3electionpb.ts';
+import { decodeLockRequest, decodeLockResponse, decodeUnlockRequest, decodeUnlockResponse, encodeLockRequest, encodeUnlockRequest } from './v3lockpb.ts';
 
 export const messages: Readonly<Record<string, MessageDescriptor>> = {
   'authpb.UserAddOptions': [
@@ -712,9 +712,9 @@ export const enums: Readonly<Record<string, EnumDescriptor>> = {
   'raftpb.ConfChangeType': { ConfChangeAddNode: 0, ConfChangeRemoveNode: 1, ConfChangeUpdateNode: 2, ConfChangeAddLearnerNode: 3 },
 };
 
-export const services: readonly ServiceDescriptor[] = [
-  { name: 'etcdserverpb.Auth', methods: [
-    {
+export const methods = {
+  Auth: {
+    AuthEnable: {
       name: 'AuthEnable',
       path: '/etcdserverpb.Auth/AuthEnable',
       kind: 'unary',
@@ -722,9 +722,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.AuthEnableResponse',
       routes: ['/v3/auth/enable'],
       encodeRequest: encodeAuthEnableRequest,
+      decodeRequest: decodeAuthEnableRequest,
       decodeResponse: decodeAuthEnableResponse,
     },
-    {
+    AuthDisable: {
       name: 'AuthDisable',
       path: '/etcdserverpb.Auth/AuthDisable',
       kind: 'unary',
@@ -732,9 +733,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.AuthDisableResponse',
       routes: ['/v3/auth/disable'],
       encodeRequest: encodeAuthDisableRequest,
+      decodeRequest: decodeAuthDisableRequest,
       decodeResponse: decodeAuthDisableResponse,
     },
-    {
+    AuthStatus: {
       name: 'AuthStatus',
       path: '/etcdserverpb.Auth/AuthStatus',
       kind: 'unary',
@@ -742,9 +744,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.AuthStatusResponse',
       routes: ['/v3/auth/status'],
       encodeRequest: encodeAuthStatusRequest,
+      decodeRequest: decodeAuthStatusRequest,
       decodeResponse: decodeAuthStatusResponse,
     },
-    {
+    Authenticate: {
       name: 'Authenticate',
       path: '/etcdserverpb.Auth/Authenticate',
       kind: 'unary',
@@ -752,9 +755,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.AuthenticateResponse',
       routes: ['/v3/auth/authenticate'],
       encodeRequest: encodeAuthenticateRequest,
+      decodeRequest: decodeAuthenticateRequest,
       decodeResponse: decodeAuthenticateResponse,
     },
-    {
+    UserAdd: {
       name: 'UserAdd',
       path: '/etcdserverpb.Auth/UserAdd',
       kind: 'unary',
@@ -762,9 +766,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.AuthUserAddResponse',
       routes: ['/v3/auth/user/add'],
       encodeRequest: encodeAuthUserAddRequest,
+      decodeRequest: decodeAuthUserAddRequest,
       decodeResponse: decodeAuthUserAddResponse,
     },
-    {
+    UserGet: {
       name: 'UserGet',
       path: '/etcdserverpb.Auth/UserGet',
       kind: 'unary',
@@ -772,9 +777,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.AuthUserGetResponse',
       routes: ['/v3/auth/user/get'],
       encodeRequest: encodeAuthUserGetRequest,
+      decodeRequest: decodeAuthUserGetRequest,
       decodeResponse: decodeAuthUserGetResponse,
     },
-    {
+    UserList: {
       name: 'UserList',
       path: '/etcdserverpb.Auth/UserList',
       kind: 'unary',
@@ -782,9 +788,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.AuthUserListResponse',
       routes: ['/v3/auth/user/list'],
       encodeRequest: encodeAuthUserListRequest,
+      decodeRequest: decodeAuthUserListRequest,
       decodeResponse: decodeAuthUserListResponse,
     },
-    {
+    UserDelete: {
       name: 'UserDelete',
       path: '/etcdserverpb.Auth/UserDelete',
       kind: 'unary',
@@ -792,9 +799,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.AuthUserDeleteResponse',
       routes: ['/v3/auth/user/delete'],
       encodeRequest: encodeAuthUserDeleteRequest,
+      decodeRequest: decodeAuthUserDeleteRequest,
       decodeResponse: decodeAuthUserDeleteResponse,
     },
-    {
+    UserChangePassword: {
       name: 'UserChangePassword',
       path: '/etcdserverpb.Auth/UserChangePassword',
       kind: 'unary',
@@ -802,9 +810,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.AuthUserChangePasswordResponse',
       routes: ['/v3/auth/user/changepw'],
       encodeRequest: encodeAuthUserChangePasswordRequest,
+      decodeRequest: decodeAuthUserChangePasswordRequest,
       decodeResponse: decodeAuthUserChangePasswordResponse,
     },
-    {
+    UserGrantRole: {
       name: 'UserGrantRole',
       path: '/etcdserverpb.Auth/UserGrantRole',
       kind: 'unary',
@@ -812,9 +821,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.AuthUserGrantRoleResponse',
       routes: ['/v3/auth/user/grant'],
       encodeRequest: encodeAuthUserGrantRoleRequest,
+      decodeRequest: decodeAuthUserGrantRoleRequest,
       decodeResponse: decodeAuthUserGrantRoleResponse,
     },
-    {
+    UserRevokeRole: {
       name: 'UserRevokeRole',
       path: '/etcdserverpb.Auth/UserRevokeRole',
       kind: 'unary',
@@ -822,9 +832,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.AuthUserRevokeRoleResponse',
       routes: ['/v3/auth/user/revoke'],
       encodeRequest: encodeAuthUserRevokeRoleRequest,
+      decodeRequest: decodeAuthUserRevokeRoleRequest,
       decodeResponse: decodeAuthUserRevokeRoleResponse,
     },
-    {
+    RoleAdd: {
       name: 'RoleAdd',
       path: '/etcdserverpb.Auth/RoleAdd',
       kind: 'unary',
@@ -832,9 +843,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.AuthRoleAddResponse',
       routes: ['/v3/auth/role/add'],
       encodeRequest: encodeAuthRoleAddRequest,
+      decodeRequest: decodeAuthRoleAddRequest,
       decodeResponse: decodeAuthRoleAddResponse,
     },
-    {
+    RoleGet: {
       name: 'RoleGet',
       path: '/etcdserverpb.Auth/RoleGet',
       kind: 'unary',
@@ -842,9 +854,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.AuthRoleGetResponse',
       routes: ['/v3/auth/role/get'],
       encodeRequest: encodeAuthRoleGetRequest,
+      decodeRequest: decodeAuthRoleGetRequest,
       decodeResponse: decodeAuthRoleGetResponse,
     },
-    {
+    RoleList: {
       name: 'RoleList',
       path: '/etcdserverpb.Auth/RoleList',
       kind: 'unary',
@@ -852,9 +865,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.AuthRoleListResponse',
       routes: ['/v3/auth/role/list'],
       encodeRequest: encodeAuthRoleListRequest,
+      decodeRequest: decodeAuthRoleListRequest,
       decodeResponse: decodeAuthRoleListResponse,
     },
-    {
+    RoleDelete: {
       name: 'RoleDelete',
       path: '/etcdserverpb.Auth/RoleDelete',
       kind: 'unary',
@@ -862,9 +876,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.AuthRoleDeleteResponse',
       routes: ['/v3/auth/role/delete'],
       encodeRequest: encodeAuthRoleDeleteRequest,
+      decodeRequest: decodeAuthRoleDeleteRequest,
       decodeResponse: decodeAuthRoleDeleteResponse,
     },
-    {
+    RoleGrantPermission: {
       name: 'RoleGrantPermission',
       path: '/etcdserverpb.Auth/RoleGrantPermission',
       kind: 'unary',
@@ -872,9 +887,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.AuthRoleGrantPermissionResponse',
       routes: ['/v3/auth/role/grant'],
       encodeRequest: encodeAuthRoleGrantPermissionRequest,
+      decodeRequest: decodeAuthRoleGrantPermissionRequest,
       decodeResponse: decodeAuthRoleGrantPermissionResponse,
     },
-    {
+    RoleRevokePermission: {
       name: 'RoleRevokePermission',
       path: '/etcdserverpb.Auth/RoleRevokePermission',
       kind: 'unary',
@@ -882,11 +898,12 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.AuthRoleRevokePermissionResponse',
       routes: ['/v3/auth/role/revoke'],
       encodeRequest: encodeAuthRoleRevokePermissionRequest,
+      decodeRequest: decodeAuthRoleRevokePermissionRequest,
       decodeResponse: decodeAuthRoleRevokePermissionResponse,
     },
-  ] },
-  { name: 'etcdserverpb.Cluster', methods: [
-    {
+  },
+  Cluster: {
+    MemberAdd: {
       name: 'MemberAdd',
       path: '/etcdserverpb.Cluster/MemberAdd',
       kind: 'unary',
@@ -894,9 +911,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.MemberAddResponse',
       routes: ['/v3/cluster/member/add'],
       encodeRequest: encodeMemberAddRequest,
+      decodeRequest: decodeMemberAddRequest,
       decodeResponse: decodeMemberAddResponse,
     },
-    {
+    MemberRemove: {
       name: 'MemberRemove',
       path: '/etcdserverpb.Cluster/MemberRemove',
       kind: 'unary',
@@ -904,9 +922,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.MemberRemoveResponse',
       routes: ['/v3/cluster/member/remove'],
       encodeRequest: encodeMemberRemoveRequest,
+      decodeRequest: decodeMemberRemoveRequest,
       decodeResponse: decodeMemberRemoveResponse,
     },
-    {
+    MemberUpdate: {
       name: 'MemberUpdate',
       path: '/etcdserverpb.Cluster/MemberUpdate',
       kind: 'unary',
@@ -914,9 +933,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.MemberUpdateResponse',
       routes: ['/v3/cluster/member/update'],
       encodeRequest: encodeMemberUpdateRequest,
+      decodeRequest: decodeMemberUpdateRequest,
       decodeResponse: decodeMemberUpdateResponse,
     },
-    {
+    MemberList: {
       name: 'MemberList',
       path: '/etcdserverpb.Cluster/MemberList',
       kind: 'unary',
@@ -924,9 +944,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.MemberListResponse',
       routes: ['/v3/cluster/member/list'],
       encodeRequest: encodeMemberListRequest,
+      decodeRequest: decodeMemberListRequest,
       decodeResponse: decodeMemberListResponse,
     },
-    {
+    MemberPromote: {
       name: 'MemberPromote',
       path: '/etcdserverpb.Cluster/MemberPromote',
       kind: 'unary',
@@ -934,11 +955,12 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.MemberPromoteResponse',
       routes: ['/v3/cluster/member/promote'],
       encodeRequest: encodeMemberPromoteRequest,
+      decodeRequest: decodeMemberPromoteRequest,
       decodeResponse: decodeMemberPromoteResponse,
     },
-  ] },
-  { name: 'etcdserverpb.KV', methods: [
-    {
+  },
+  KV: {
+    Range: {
       name: 'Range',
       path: '/etcdserverpb.KV/Range',
       kind: 'unary',
@@ -946,9 +968,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.RangeResponse',
       routes: ['/v3/kv/range'],
       encodeRequest: encodeRangeRequest,
+      decodeRequest: decodeRangeRequest,
       decodeResponse: decodeRangeResponse,
     },
-    {
+    RangeStream: {
       name: 'RangeStream',
       path: '/etcdserverpb.KV/RangeStream',
       kind: 'server-stream',
@@ -956,9 +979,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.RangeStreamResponse',
       routes: [],
       encodeRequest: encodeRangeRequest,
+      decodeRequest: decodeRangeRequest,
       decodeResponse: decodeRangeStreamResponse,
     },
-    {
+    Put: {
       name: 'Put',
       path: '/etcdserverpb.KV/Put',
       kind: 'unary',
@@ -966,9 +990,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.PutResponse',
       routes: ['/v3/kv/put'],
       encodeRequest: encodePutRequest,
+      decodeRequest: decodePutRequest,
       decodeResponse: decodePutResponse,
     },
-    {
+    DeleteRange: {
       name: 'DeleteRange',
       path: '/etcdserverpb.KV/DeleteRange',
       kind: 'unary',
@@ -976,9 +1001,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.DeleteRangeResponse',
       routes: ['/v3/kv/deleterange'],
       encodeRequest: encodeDeleteRangeRequest,
+      decodeRequest: decodeDeleteRangeRequest,
       decodeResponse: decodeDeleteRangeResponse,
     },
-    {
+    Txn: {
       name: 'Txn',
       path: '/etcdserverpb.KV/Txn',
       kind: 'unary',
@@ -986,9 +1012,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.TxnResponse',
       routes: ['/v3/kv/txn'],
       encodeRequest: encodeTxnRequest,
+      decodeRequest: decodeTxnRequest,
       decodeResponse: decodeTxnResponse,
     },
-    {
+    Compact: {
       name: 'Compact',
       path: '/etcdserverpb.KV/Compact',
       kind: 'unary',
@@ -996,11 +1023,12 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.CompactionResponse',
       routes: ['/v3/kv/compaction'],
       encodeRequest: encodeCompactionRequest,
+      decodeRequest: decodeCompactionRequest,
       decodeResponse: decodeCompactionResponse,
     },
-  ] },
-  { name: 'etcdserverpb.Lease', methods: [
-    {
+  },
+  Lease: {
+    LeaseGrant: {
       name: 'LeaseGrant',
       path: '/etcdserverpb.Lease/LeaseGrant',
       kind: 'unary',
@@ -1008,9 +1036,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.LeaseGrantResponse',
       routes: ['/v3/lease/grant'],
       encodeRequest: encodeLeaseGrantRequest,
+      decodeRequest: decodeLeaseGrantRequest,
       decodeResponse: decodeLeaseGrantResponse,
     },
-    {
+    LeaseRevoke: {
       name: 'LeaseRevoke',
       path: '/etcdserverpb.Lease/LeaseRevoke',
       kind: 'unary',
@@ -1018,9 +1047,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.LeaseRevokeResponse',
       routes: ['/v3/lease/revoke', '/v3/kv/lease/revoke'],
       encodeRequest: encodeLeaseRevokeRequest,
+      decodeRequest: decodeLeaseRevokeRequest,
       decodeResponse: decodeLeaseRevokeResponse,
     },
-    {
+    LeaseKeepAlive: {
       name: 'LeaseKeepAlive',
       path: '/etcdserverpb.Lease/LeaseKeepAlive',
       kind: 'bidi-stream',
@@ -1028,9 +1058,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.LeaseKeepAliveResponse',
       routes: ['/v3/lease/keepalive'],
       encodeRequest: encodeLeaseKeepAliveRequest,
+      decodeRequest: decodeLeaseKeepAliveRequest,
       decodeResponse: decodeLeaseKeepAliveResponse,
     },
-    {
+    LeaseTimeToLive: {
       name: 'LeaseTimeToLive',
       path: '/etcdserverpb.Lease/LeaseTimeToLive',
       kind: 'unary',
@@ -1038,9 +1069,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.LeaseTimeToLiveResponse',
       routes: ['/v3/lease/timetolive', '/v3/kv/lease/timetolive'],
       encodeRequest: encodeLeaseTimeToLiveRequest,
+      decodeRequest: decodeLeaseTimeToLiveRequest,
       decodeResponse: decodeLeaseTimeToLiveResponse,
     },
-    {
+    LeaseLeases: {
       name: 'LeaseLeases',
       path: '/etcdserverpb.Lease/LeaseLeases',
       kind: 'unary',
@@ -1048,11 +1080,12 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.LeaseLeasesResponse',
       routes: ['/v3/lease/leases', '/v3/kv/lease/leases'],
       encodeRequest: encodeLeaseLeasesRequest,
+      decodeRequest: decodeLeaseLeasesRequest,
       decodeResponse: decodeLeaseLeasesResponse,
     },
-  ] },
-  { name: 'etcdserverpb.Maintenance', methods: [
-    {
+  },
+  Maintenance: {
+    Alarm: {
       name: 'Alarm',
       path: '/etcdserverpb.Maintenance/Alarm',
       kind: 'unary',
@@ -1060,9 +1093,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.AlarmResponse',
       routes: ['/v3/maintenance/alarm'],
       encodeRequest: encodeAlarmRequest,
+      decodeRequest: decodeAlarmRequest,
       decodeResponse: decodeAlarmResponse,
     },
-    {
+    Status: {
       name: 'Status',
       path: '/etcdserverpb.Maintenance/Status',
       kind: 'unary',
@@ -1070,9 +1104,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.StatusResponse',
       routes: ['/v3/maintenance/status'],
       encodeRequest: encodeStatusRequest,
+      decodeRequest: decodeStatusRequest,
       decodeResponse: decodeStatusResponse,
     },
-    {
+    Defragment: {
       name: 'Defragment',
       path: '/etcdserverpb.Maintenance/Defragment',
       kind: 'unary',
@@ -1080,9 +1115,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.DefragmentResponse',
       routes: ['/v3/maintenance/defragment'],
       encodeRequest: encodeDefragmentRequest,
+      decodeRequest: decodeDefragmentRequest,
       decodeResponse: decodeDefragmentResponse,
     },
-    {
+    Hash: {
       name: 'Hash',
       path: '/etcdserverpb.Maintenance/Hash',
       kind: 'unary',
@@ -1090,9 +1126,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.HashResponse',
       routes: ['/v3/maintenance/hash'],
       encodeRequest: encodeHashRequest,
+      decodeRequest: decodeHashRequest,
       decodeResponse: decodeHashResponse,
     },
-    {
+    HashKV: {
       name: 'HashKV',
       path: '/etcdserverpb.Maintenance/HashKV',
       kind: 'unary',
@@ -1100,9 +1137,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.HashKVResponse',
       routes: ['/v3/maintenance/hashkv'],
       encodeRequest: encodeHashKVRequest,
+      decodeRequest: decodeHashKVRequest,
       decodeResponse: decodeHashKVResponse,
     },
-    {
+    Snapshot: {
       name: 'Snapshot',
       path: '/etcdserverpb.Maintenance/Snapshot',
       kind: 'server-stream',
@@ -1110,9 +1148,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.SnapshotResponse',
       routes: ['/v3/maintenance/snapshot'],
       encodeRequest: encodeSnapshotRequest,
+      decodeRequest: decodeSnapshotRequest,
       decodeResponse: decodeSnapshotResponse,
     },
-    {
+    MoveLeader: {
       name: 'MoveLeader',
       path: '/etcdserverpb.Maintenance/MoveLeader',
       kind: 'unary',
@@ -1120,9 +1159,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.MoveLeaderResponse',
       routes: ['/v3/maintenance/transfer-leadership'],
       encodeRequest: encodeMoveLeaderRequest,
+      decodeRequest: decodeMoveLeaderRequest,
       decodeResponse: decodeMoveLeaderResponse,
     },
-    {
+    Downgrade: {
       name: 'Downgrade',
       path: '/etcdserverpb.Maintenance/Downgrade',
       kind: 'unary',
@@ -1130,11 +1170,12 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.DowngradeResponse',
       routes: ['/v3/maintenance/downgrade'],
       encodeRequest: encodeDowngradeRequest,
+      decodeRequest: decodeDowngradeRequest,
       decodeResponse: decodeDowngradeResponse,
     },
-  ] },
-  { name: 'etcdserverpb.Watch', methods: [
-    {
+  },
+  Watch: {
+    Watch: {
       name: 'Watch',
       path: '/etcdserverpb.Watch/Watch',
       kind: 'bidi-stream',
@@ -1142,11 +1183,12 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdserverpb.WatchResponse',
       routes: ['/v3/watch'],
       encodeRequest: encodeWatchRequest,
+      decodeRequest: decodeWatchRequest,
       decodeResponse: decodeWatchResponse,
     },
-  ] },
-  { name: 'etcdts.v1.Failover', methods: [
-    {
+  },
+  Failover: {
+    Observe: {
       name: 'Observe',
       path: '/etcdts.v1.Failover/Observe',
       kind: 'server-stream',
@@ -1154,9 +1196,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdts.v1.ObserveResponse',
       routes: [],
       encodeRequest: encodeObserveRequest,
+      decodeRequest: decodeObserveRequest,
       decodeResponse: decodeObserveResponse,
     },
-    {
+    ForgetLeader: {
       name: 'ForgetLeader',
       path: '/etcdts.v1.Failover/ForgetLeader',
       kind: 'unary',
@@ -1164,11 +1207,12 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'etcdts.v1.ForgetLeaderResponse',
       routes: [],
       encodeRequest: encodeForgetLeaderRequest,
+      decodeRequest: decodeForgetLeaderRequest,
       decodeResponse: decodeForgetLeaderResponse,
     },
-  ] },
-  { name: 'grpc.health.v1.Health', methods: [
-    {
+  },
+  Health: {
+    Check: {
       name: 'Check',
       path: '/grpc.health.v1.Health/Check',
       kind: 'unary',
@@ -1176,9 +1220,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'grpc.health.v1.HealthCheckResponse',
       routes: [],
       encodeRequest: encodeHealthCheckRequest,
+      decodeRequest: decodeHealthCheckRequest,
       decodeResponse: decodeHealthCheckResponse,
     },
-    {
+    List: {
       name: 'List',
       path: '/grpc.health.v1.Health/List',
       kind: 'unary',
@@ -1186,9 +1231,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'grpc.health.v1.HealthListResponse',
       routes: [],
       encodeRequest: encodeHealthListRequest,
+      decodeRequest: decodeHealthListRequest,
       decodeResponse: decodeHealthListResponse,
     },
-    {
+    Watch: {
       name: 'Watch',
       path: '/grpc.health.v1.Health/Watch',
       kind: 'server-stream',
@@ -1196,11 +1242,12 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'grpc.health.v1.HealthCheckResponse',
       routes: [],
       encodeRequest: encodeHealthCheckRequest,
+      decodeRequest: decodeHealthCheckRequest,
       decodeResponse: decodeHealthCheckResponse,
     },
-  ] },
-  { name: 'v3electionpb.Election', methods: [
-    {
+  },
+  Election: {
+    Campaign: {
       name: 'Campaign',
       path: '/v3electionpb.Election/Campaign',
       kind: 'unary',
@@ -1208,9 +1255,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'v3electionpb.CampaignResponse',
       routes: ['/v3/election/campaign'],
       encodeRequest: encodeCampaignRequest,
+      decodeRequest: decodeCampaignRequest,
       decodeResponse: decodeCampaignResponse,
     },
-    {
+    Proclaim: {
       name: 'Proclaim',
       path: '/v3electionpb.Election/Proclaim',
       kind: 'unary',
@@ -1218,9 +1266,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'v3electionpb.ProclaimResponse',
       routes: ['/v3/election/proclaim'],
       encodeRequest: encodeProclaimRequest,
+      decodeRequest: decodeProclaimRequest,
       decodeResponse: decodeProclaimResponse,
     },
-    {
+    Leader: {
       name: 'Leader',
       path: '/v3electionpb.Election/Leader',
       kind: 'unary',
@@ -1228,9 +1277,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'v3electionpb.LeaderResponse',
       routes: ['/v3/election/leader'],
       encodeRequest: encodeLeaderRequest,
+      decodeRequest: decodeLeaderRequest,
       decodeResponse: decodeLeaderResponse,
     },
-    {
+    Observe: {
       name: 'Observe',
       path: '/v3electionpb.Election/Observe',
       kind: 'server-stream',
@@ -1238,9 +1288,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'v3electionpb.LeaderResponse',
       routes: ['/v3/election/observe'],
       encodeRequest: encodeLeaderRequest,
+      decodeRequest: decodeLeaderRequest,
       decodeResponse: decodeLeaderResponse,
     },
-    {
+    Resign: {
       name: 'Resign',
       path: '/v3electionpb.Election/Resign',
       kind: 'unary',
@@ -1248,11 +1299,12 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'v3electionpb.ResignResponse',
       routes: ['/v3/election/resign'],
       encodeRequest: encodeResignRequest,
+      decodeRequest: decodeResignRequest,
       decodeResponse: decodeResignResponse,
     },
-  ] },
-  { name: 'v3lockpb.Lock', methods: [
-    {
+  },
+  Lock: {
+    Lock: {
       name: 'Lock',
       path: '/v3lockpb.Lock/Lock',
       kind: 'unary',
@@ -1260,9 +1312,10 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'v3lockpb.LockResponse',
       routes: ['/v3/lock/lock'],
       encodeRequest: encodeLockRequest,
+      decodeRequest: decodeLockRequest,
       decodeResponse: decodeLockResponse,
     },
-    {
+    Unlock: {
       name: 'Unlock',
       path: '/v3lockpb.Lock/Unlock',
       kind: 'unary',
@@ -1270,7 +1323,21 @@ export const services: readonly ServiceDescriptor[] = [
       response: 'v3lockpb.UnlockResponse',
       routes: ['/v3/lock/unlock'],
       encodeRequest: encodeUnlockRequest,
+      decodeRequest: decodeUnlockRequest,
       decodeResponse: decodeUnlockResponse,
     },
-  ] },
+  },
+} as const;
+
+export const services: readonly ServiceDescriptor[] = [
+  { name: 'etcdserverpb.Auth', methods: Object.values(methods.Auth) },
+  { name: 'etcdserverpb.Cluster', methods: Object.values(methods.Cluster) },
+  { name: 'etcdserverpb.KV', methods: Object.values(methods.KV) },
+  { name: 'etcdserverpb.Lease', methods: Object.values(methods.Lease) },
+  { name: 'etcdserverpb.Maintenance', methods: Object.values(methods.Maintenance) },
+  { name: 'etcdserverpb.Watch', methods: Object.values(methods.Watch) },
+  { name: 'etcdts.v1.Failover', methods: Object.values(methods.Failover) },
+  { name: 'grpc.health.v1.Health', methods: Object.values(methods.Health) },
+  { name: 'v3electionpb.Election', methods: Object.values(methods.Election) },
+  { name: 'v3lockpb.Lock', methods: Object.values(methods.Lock) },
 ];

@@ -5,7 +5,7 @@ import { RpcMember } from '../../../../test/support/member/rpc-member.ts';
 import { utf8Bytes } from '../../../base/bytes.ts';
 import { encodeRangeRequest } from '../../proto/generated/etcdserverpb.ts';
 import type { Call } from '../rpc.ts';
-import { innerCall } from './inner-call.ts';
+import { innerCall } from './local-client.ts';
 
 test('a streamed range counts as one request, however many pieces it has', async () => {
   const member = new RpcMember();

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { StatusError } from '../errors.ts';
-import { services } from '../proto/generated/descriptors.ts';
-import { type Call, callUnary, type RpcStream, rpcTable } from './rpc.ts';
+import { type Call, callUnary, type RpcStream } from '../../../src/etcd/api/rpc.ts';
+import { StatusError } from '../../../src/etcd/errors.ts';
+import { services } from '../../../src/etcd/proto/generated/descriptors.ts';
+import { partialRpcs } from './partial-rpcs.ts';
 
 const call: Call = {
   metadata: () => undefined,
@@ -12,7 +13,7 @@ const call: Call = {
 };
 
 test('every declared method is in the table, and what nobody implements is Unimplemented', async () => {
-  const table = rpcTable([]);
+  const table = partialRpcs([]);
   assert.equal(table.size, services.flatMap((service) => service.methods).length);
   for (const [path, rpc] of table) {
     const message = `method ${path.split('/')[2]} not implemented`;
@@ -30,7 +31,7 @@ test('every declared method is in the table, and what nobody implements is Unimp
 
 test('an implementation replaces the refusal', async () => {
   const path = '/etcdserverpb.KV/Range';
-  const table = rpcTable([{ kind: 'unary', path, handle: (request) => request }]);
+  const table = partialRpcs([{ kind: 'unary', path, handle: (request) => request }]);
   const range = table.get(path);
   assert.ok(range?.kind === 'unary');
   assert.deepEqual(await callUnary(range, new Uint8Array([1]), call), new Uint8Array([1]));
@@ -38,7 +39,7 @@ test('an implementation replaces the refusal', async () => {
 
 test('a method that proto/ does not declare, or declares as another kind, is a defect', () => {
   const handle = (request: Uint8Array) => request;
-  const unary = (path: string) => rpcTable([{ kind: 'unary', path, handle }]);
+  const unary = (path: string) => partialRpcs([{ kind: 'unary', path, handle }]);
   assert.throws(() => unary('/etcdserverpb.KV/Rage'), /is not declared in proto/);
   assert.throws(() => unary('/etcdserverpb.Watch/Watch'), /is declared as bidi-stream/);
 });
