@@ -123,5 +123,5 @@ async function assertNotCompacted(connection: Connection, figures: Figures): Pro
 }
 
 function isCompacted(error: unknown): boolean {
-  return hasWords(error, 'etcdserver: mvcc: required revision has been compacted');
+  return hasWords(error, 'Compacted');
 }

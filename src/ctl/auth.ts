@@ -32,7 +32,7 @@ async function runEnable({ args, session }: Call): Promise<void> {
   try {
     await connection.call(enable, {}, deadline);
   } catch (error) {
-    if (!hasWords(error, 'etcdserver: root user does not have root role')) throw error;
+    if (!hasWords(error, 'RootRoleNotExist')) throw error;
     await connection.call(addRole, { name: 'root' }, deadline);
     await connection.call(grantRole, { user: 'root', role: 'root' }, deadline);
     await connection.call(enable, {}, deadline);

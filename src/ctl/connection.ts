@@ -7,6 +7,7 @@ import {
   type ServiceError,
   status,
 } from '@grpc/grpc-js';
+import { type EtcdErrorName, etcdMessage } from '../etcd/errors.ts';
 import {
   decodeAuthenticateResponse,
   encodeAuthenticateRequest,
@@ -96,7 +97,7 @@ export class Connection {
       const deadline = dialTimeoutMs > 0 ? Date.now() + dialTimeoutMs : Infinity;
       this.#token = (await this.call(authenticate, request, deadline)).token;
     } catch (error) {
-      if (!hasWords(error, 'etcdserver: authentication is not enabled')) throw error;
+      if (!hasWords(error, 'AuthNotEnabled')) throw error;
     }
   }
 
@@ -174,14 +175,12 @@ export class Connection {
 
   async #mayRepeat(error: CallError, method: Method<never, unknown>): Promise<boolean> {
     const { login } = this.#settings;
-    const hasOldToken =
-      hasWords(error, 'etcdserver: invalid auth token') ||
-      hasWords(error, 'etcdserver: revision of auth store is old');
+    const hasOldToken = hasWords(error, 'InvalidAuthToken') || hasWords(error, 'AuthOldRevision');
     if (hasOldToken && this.#settings.token === undefined) {
       if (login !== undefined) await this.login();
       return true;
     }
-    const isLearner = hasWords(error, 'etcdserver: rpc not supported for learner');
+    const isLearner = hasWords(error, 'NotSupportedForLearner');
     const isRepeated =
       (isLearner && this.#clients.length > 1) ||
       (method.canRepeat && error.code === status.UNAVAILABLE);
@@ -285,6 +284,6 @@ export function callErrorOf({ code, details }: ServiceError, hint?: string): Cal
   return new CallError(status.RESOURCE_EXHAUSTED, words);
 }
 
-export function hasWords(error: unknown, details: string): boolean {
-  return error instanceof CallError && error.details === details;
+export function hasWords(error: unknown, name: EtcdErrorName): boolean {
+  return error instanceof CallError && error.details === etcdMessage(name);
 }

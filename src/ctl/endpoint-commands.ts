@@ -122,7 +122,7 @@ async function healthOf(name: string, session: Session): Promise<Health> {
     const deadline = session.deadlineFromNow();
     await connection.call(range, { key: bytesOf('health') }, deadline).catch((error: unknown) => {
       // Whoever may not read the key has been told so by the cluster.
-      if (!hasWords(error, 'etcdserver: permission denied')) throw error;
+      if (!hasWords(error, 'PermissionDenied')) throw error;
     });
     const answered = tookSince(startedAt);
     const { alarms } = await connection.call(alarmMethod, {}, deadline).catch(() => {

@@ -1,5 +1,6 @@
 /** What ends a command: the words behind `Error:` and etcdctl's exit codes. */
 import { status } from '@grpc/grpc-js';
+import { etcdMessage, statusText } from '../etcd/errors.ts';
 
 export const exitCodes = {
   error: 1,
@@ -52,36 +53,16 @@ export class CallError extends Error {
   }
 }
 
-/** Go's names of the codes. */
-const codeNames: Readonly<Record<number, string>> = {
-  [status.CANCELLED]: 'Canceled',
-  [status.UNKNOWN]: 'Unknown',
-  [status.INVALID_ARGUMENT]: 'InvalidArgument',
-  [status.DEADLINE_EXCEEDED]: 'DeadlineExceeded',
-  [status.NOT_FOUND]: 'NotFound',
-  [status.ALREADY_EXISTS]: 'AlreadyExists',
-  [status.PERMISSION_DENIED]: 'PermissionDenied',
-  [status.RESOURCE_EXHAUSTED]: 'ResourceExhausted',
-  [status.FAILED_PRECONDITION]: 'FailedPrecondition',
-  [status.ABORTED]: 'Aborted',
-  [status.OUT_OF_RANGE]: 'OutOfRange',
-  [status.UNIMPLEMENTED]: 'Unimplemented',
-  [status.INTERNAL]: 'Internal',
-  [status.UNAVAILABLE]: 'Unavailable',
-  [status.DATA_LOSS]: 'DataLoss',
-  [status.UNAUTHENTICATED]: 'Unauthenticated',
-};
-
 /** etcd's client library has a table of etcd's errors, and these are not in it. */
 const unlisted: ReadonlySet<string> = new Set([
-  'etcdserver: invalid client api version',
-  'etcdserver: watch canceled',
-  'etcdserver: permission not given',
-  'etcdserver: request timed out, waiting for the applied index took too long',
-  'etcdserver: request timed out, leader transfer took too long',
-  'etcdserver: unknown method',
-  'etcdserver: request canceled',
-  'etcdserver: context deadline exceeded',
+  etcdMessage('InvalidClientAPIVersion'),
+  etcdMessage('WatchCanceled'),
+  etcdMessage('PermissionNotGiven'),
+  etcdMessage('TimeoutWaitAppliedIndex'),
+  etcdMessage('TimeoutLeaderTransfer'),
+  etcdMessage('UnknownMethod'),
+  etcdMessage('Canceled'),
+  etcdMessage('DeadlineExceeded'),
 ]);
 
 function callWords(code: number, details: string): string {
@@ -91,5 +72,5 @@ function callWords(code: number, details: string): string {
 
 function plainWords(code: number, details: string): string {
   if (code === status.DEADLINE_EXCEEDED) return 'context deadline exceeded';
-  return `rpc error: code = ${codeNames[code] ?? `Code(${code})`} desc = ${details}`;
+  return statusText(code, details);
 }

@@ -1,3 +1,4 @@
+import { etcdMessage } from '../etcd/errors.ts';
 import {
   decodeLeaseGrantResponse,
   decodeLeaseLeasesResponse,
@@ -152,7 +153,7 @@ async function runKeepAlive({ args, flags, session }: Call): Promise<void> {
   if (flags.isOn('once')) {
     const renewed = await renewOnce(connection, id, session.deadline).catch(notConnected);
     if (renewed.TTL > 0) return session.show(renewedAnswer(renewed, session.isHex));
-    throw new Failure(exitCodes.badConnection, 'etcdserver: requested lease not found');
+    throw new Failure(exitCodes.badConnection, etcdMessage('LeaseNotFound'));
   }
   for await (const renewed of renewals(connection, id)) {
     session.show(renewedAnswer(renewed, session.isHex));

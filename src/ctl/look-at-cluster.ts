@@ -103,8 +103,8 @@ async function servingError(connection: Connection, deadline: number): Promise<s
     await connection.call(range, { key: bytesOf('health') }, deadline);
     return '';
   } catch (error) {
-    const isLearner = hasWords(error, 'etcdserver: rpc not supported for learner');
-    const isServing = isLearner || hasWords(error, 'etcdserver: permission denied');
+    const isLearner = hasWords(error, 'NotSupportedForLearner');
+    const isServing = isLearner || hasWords(error, 'PermissionDenied');
     return isServing ? '' : (error as Error).message;
   }
 }

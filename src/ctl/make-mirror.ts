@@ -1,3 +1,4 @@
+import { etcdMessage } from '../etcd/errors.ts';
 import {
   RangeRequest_SortOrder as order,
   type RequestOpInit,
@@ -146,7 +147,7 @@ class Mirror {
     if (news.kind === 'lost') throw new Failure(exitCodes.error, news.reason.message);
     if (news.kind === 'over') throw new Failure(exitCodes.error, 'the watch has ended');
     if (news.response.compactRevision !== 0) {
-      const words = 'etcdserver: mvcc: required revision has been compacted';
+      const words = etcdMessage('Compacted');
       throw new Failure(exitCodes.error, words);
     }
     let operations: RequestOpInit[] = [];

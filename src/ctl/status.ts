@@ -1,6 +1,7 @@
 /** `etcd-ts status`: how a cluster is, on one screen, and what to do when it is not well. */
 import { humanBytes } from '../base/human-bytes.ts';
 import { typedProgram } from '../base/typed-program.ts';
+import { mentions } from '../etcd/errors.ts';
 import { formatId, stringifyBigJson } from '../etcd/proto/ids.ts';
 import {
   behindOf,
@@ -83,8 +84,8 @@ function asTyped({ what, next }: Finding): Finding {
 }
 
 function adviceFor(message: string): string {
-  if (message.includes('user name is empty')) return 'log in with --user=NAME:PASSWORD';
-  if (message.includes('authentication failed')) return 'look at the name and the password';
+  if (mentions(message, 'UserEmpty')) return 'log in with --user=NAME:PASSWORD';
+  if (mentions(message, 'AuthFailed', 'NoPasswordUser')) return 'look at the name and the password';
   if (/certificate|socket disconnected|TLS|SSL|ECONNRESET/i.test(message)) {
     return 'for a cluster with TLS give --cacert, and --cert and --key if it asks for them';
   }

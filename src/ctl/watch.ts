@@ -1,4 +1,5 @@
 import { createInterface } from 'node:readline';
+import { etcdMessage } from '../etcd/errors.ts';
 import {
   encodeWatchResponse,
   type WatchCreateRequestInit,
@@ -166,7 +167,7 @@ async function printNews(
   const response = news.kind === 'response' ? news.response : nothing;
   const { header, canceled, events } = response;
   if (canceled) {
-    const compacted = 'etcdserver: mvcc: required revision has been compacted';
+    const compacted = etcdMessage('Compacted');
     const reason = news.kind === 'lost' ? news.reason.message : compacted;
     session.output.complaint(`watch was canceled (${reason})`);
   }

@@ -1,4 +1,5 @@
 import { type ClientDuplexStream, type ServiceError, status } from '@grpc/grpc-js';
+import { etcdMessage } from '../etcd/errors.ts';
 import {
   decodeWatchResponse,
   encodeWatchRequest,
@@ -134,7 +135,7 @@ export class Watcher {
   #onEnd(error: CallError): void {
     if (this.#isClosed) return;
     const passes = error.code === status.UNAVAILABLE || error.code === status.INTERNAL;
-    if (passes && error.details !== 'etcdserver: no leader') {
+    if (passes && error.details !== etcdMessage('NoLeader')) {
       setTimeout(() => void this.#comeBack(), this.#pauseMs);
       this.#pauseMs = Math.min(this.#pauseMs * 2, pauseMsMax);
       return;

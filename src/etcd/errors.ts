@@ -168,3 +168,52 @@ export function answerTooLarge(bytes: number, bytesMax: number): StatusError {
   const message = `grpc: trying to send message larger than max (${bytes} vs. ${bytesMax})`;
   return new StatusError(Code.resourceExhausted, message);
 }
+
+export function etcdMessage(name: EtcdErrorName): string {
+  return table[name][1];
+}
+
+/** The message without `etcdserver: `, a prefix that etcd adds only on the way to a client. */
+export function bareMessage(name: EtcdErrorName): string {
+  return etcdMessage(name).replace(/^etcdserver: /, '');
+}
+
+/** Whether an error that was thrown in this process is one of the named ones. */
+export function isEtcdError(error: unknown, ...names: readonly EtcdErrorName[]): boolean {
+  return error instanceof EtcdError && names.includes(error.name as EtcdErrorName);
+}
+
+/**
+ * Whether an error or text from another process contains one of the named messages. Note that the
+ * message of MemberNotLearner is a prefix of that of LearnerNotReady, as Timeout's is of others.
+ */
+export function mentions(error: unknown, ...names: readonly EtcdErrorName[]): boolean {
+  const text = error instanceof Error ? error.message : error;
+  return typeof text === 'string' && names.some((name) => text.includes(bareMessage(name)));
+}
+
+/** gRPC-Go's names of the status codes, indexed by code. */
+export const codeNames: readonly string[] = [
+  'OK',
+  'Canceled',
+  'Unknown',
+  'InvalidArgument',
+  'DeadlineExceeded',
+  'NotFound',
+  'AlreadyExists',
+  'PermissionDenied',
+  'ResourceExhausted',
+  'FailedPrecondition',
+  'Aborted',
+  'OutOfRange',
+  'Unimplemented',
+  'Internal',
+  'Unavailable',
+  'DataLoss',
+  'Unauthenticated',
+];
+
+/** A status as gRPC-Go prints it. */
+export function statusText(code: number, message: string): string {
+  return `rpc error: code = ${codeNames[code] ?? `Code(${code})`} desc = ${message}`;
+}

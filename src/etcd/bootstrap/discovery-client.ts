@@ -12,6 +12,7 @@ import { plainPem } from '../../base/decode-text.ts';
 import { clientSocketFile, parseSocketUrl } from '../../base/socket-url.ts';
 import type { ServiceDiscovery } from '../config/discovery-settings.ts';
 import { limits } from '../config/limits.ts';
+import { mentions } from '../errors.ts';
 import {
   decodeAuthenticateResponse,
   decodePutResponse,
@@ -125,7 +126,7 @@ export class DiscoveryClient implements DiscoveryService {
       const answer = await this.#call(path, request, decodeAuthenticateResponse, dialTimeoutMs);
       this.#token = answer.token;
     } catch (error) {
-      if (!(error as Error).message.includes('authentication is not enabled')) throw error;
+      if (!mentions(error, 'AuthNotEnabled')) throw error;
     }
   }
 

@@ -1,5 +1,6 @@
 import { crc32c } from '@node-rs/crc32';
 import { compareBytes, utf8Bytes, utf8Text } from '../../base/bytes.ts';
+import { bareMessage } from '../errors.ts';
 import { HashFeed } from '../mvcc/hash-feed.ts';
 import { keyOf } from '../mvcc/key-value.ts';
 import { type EtcdRevision, parseEtcdRevisionKey } from '../mvcc/revision.ts';
@@ -54,7 +55,7 @@ export type HashKvFigures = {
 export function hashKvOfBuckets(source: BboltSource, wanted: number): HashKvFigures {
   const compactRevision = compactRevisionOf(source);
   if (wanted > 0 && wanted < compactRevision) {
-    throw new DbRefusal('mvcc: required revision has been compacted');
+    throw new DbRefusal(bareMessage('Compacted'));
   }
   // Without a compaction nothing is left out, and the records need not be known beforehand.
   const keys = compactRevision < 0 ? undefined : keysAt(source, wanted);
@@ -72,7 +73,7 @@ export function hashKvOfBuckets(source: BboltSource, wanted: number): HashKvFigu
     if (main === compactRevision && tombstone) continue;
     if (main > compactRevision || isAlive(record)) feed.record(main, sub, tombstone, value);
   }
-  if (wanted > current) throw new DbRefusal('mvcc: required revision is a future revision');
+  if (wanted > current) throw new DbRefusal(bareMessage('FutureRev'));
   return { hash: feed.sum(), hashRevision: wanted === 0 ? current : wanted, compactRevision };
 }
 

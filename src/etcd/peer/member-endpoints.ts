@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { utf8Text } from '../../base/bytes.ts';
 import { limits } from '../config/limits.ts';
-import { EtcdError, type EtcdErrorName } from '../errors.ts';
+import { EtcdError, type EtcdErrorName, etcdMessage } from '../errors.ts';
 import type { Member } from '../membership/member.ts';
 import { formatId, parseBigJson, stringifyBigJson } from '../proto/ids.ts';
 import type { PeerEndpointContext } from './endpoint.ts';
@@ -144,7 +144,7 @@ const promotionRefusals: Partial<Record<EtcdErrorName, { status: number; text: s
   MemberNotLearner: { status: 412, text: 'membership: can only promote a learner member' },
   LearnerNotReady: {
     status: 412,
-    text: 'etcdserver: can only promote a learner member which is in sync with leader',
+    text: etcdMessage('LearnerNotReady'),
   },
 };
 

@@ -1,7 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { utf8Text } from '../../base/bytes.ts';
 import { limits } from '../config/limits.ts';
-import { EtcdError } from '../errors.ts';
+import { EtcdError, mentions } from '../errors.ts';
 import type { Member } from '../membership/member.ts';
 import {
   decodeLeaseKeepAliveResponse,
@@ -96,10 +96,10 @@ export async function promoteOnLeader(
   if (answer.status === 200) return parseMembers(answer.body);
   const words = utf8Text(answer.body);
   if (answer.status === 408) throw new EtcdError('Timeout');
-  if (answer.status === 412 && words.includes('in sync with leader')) {
+  if (answer.status === 412 && mentions(words, 'LearnerNotReady')) {
     throw new EtcdError('LearnerNotReady');
   }
-  if (answer.status === 412 && words.includes('can only promote a learner')) {
+  if (answer.status === 412 && mentions(words, 'MemberNotLearner')) {
     throw new EtcdError('MemberNotLearner');
   }
   if (answer.status === 404 && words.includes('ID not found')) {
@@ -148,10 +148,10 @@ export async function hashKvOf(
   const extra = { 'X-Etcd-Cluster-ID': formatId(clusterId) };
   const answer = await exchange(dialer, 'GET', url, '/members/hashkv', signal, body, extra);
   const words = utf8Text(answer.body);
-  if (answer.status === 400 && words.includes('has been compacted')) {
+  if (answer.status === 400 && mentions(words, 'Compacted')) {
     throw new EtcdError('Compacted');
   }
-  if (answer.status === 400 && words.includes('is a future revision')) {
+  if (answer.status === 400 && mentions(words, 'FutureRev')) {
     throw new EtcdError('FutureRev');
   }
   if (answer.status === 412) throw new EtcdError('ClusterIDMismatch');

@@ -2,7 +2,7 @@ import { utf8Bytes } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
 import { parseUrlList } from '../config/urls.ts';
 import type { Answer, Consensus } from '../consensus/consensus.ts';
-import { EtcdError } from '../errors.ts';
+import { EtcdError, isEtcdError } from '../errors.ts';
 import { type Member, memberIdFor, sortMembers } from '../membership/member.ts';
 import { memberJson, promotionJson } from '../membership/member-json.ts';
 import {
@@ -123,7 +123,7 @@ export class ClusterService {
       promotionEnded(undefined);
       return members;
     } catch (error) {
-      if (!isNotLeader(error)) promotionEnded(error as Error);
+      if (!isEtcdError(error, 'NotLeader')) promotionEnded(error as Error);
       throw error;
     }
   }
@@ -149,7 +149,7 @@ export class ClusterService {
     try {
       return { kind: 'answer', value: await this.promoteHere(id, call) };
     } catch (error) {
-      if (!isNotLeader(error)) throw error;
+      if (!isEtcdError(error, 'NotLeader')) throw error;
     }
     if (this.#options.consensus.status().leader === 0n) return 'try-again';
     const token = tokenOf(call);
@@ -192,9 +192,5 @@ function parsePeerUrls(texts: readonly string[]): readonly string[] {
 /** What the leader says about the member itself; anything else may be different a moment later. */
 function isRefusal(error: unknown): boolean {
   if (!(error instanceof EtcdError)) return false;
-  return !['NotLeader', 'NoLeader', 'Timeout'].includes(error.name);
-}
-
-function isNotLeader(error: unknown): boolean {
-  return error instanceof EtcdError && error.name === 'NotLeader';
+  return !isEtcdError(error, 'NotLeader', 'NoLeader', 'Timeout');
 }

@@ -3,7 +3,7 @@ import { leaseGrantCost } from '../alarm/quota.ts';
 import { checkLeaseReadAllowed, checkLeaseWriteAllowed } from '../auth/request-permission.ts';
 import type { Answer, Consensus } from '../consensus/consensus.ts';
 import { SequentialIds } from '../consensus/sequential-ids.ts';
-import { EtcdError } from '../errors.ts';
+import { EtcdError, isEtcdError } from '../errors.ts';
 import type { RenewResult } from '../lease/lessor.ts';
 import {
   encodeLeaseKeepAliveResponse,
@@ -137,7 +137,7 @@ export class LeaseService {
       this.#tryTimeToLive(request, signal);
     const response = await untilLeaderAnswers({ clock, timeoutMs }, attempt, signal).catch(
       (error: unknown) => {
-        if (!isNotFound(error)) throw error;
+        if (!isEtcdError(error, 'LeaseNotFound')) throw error;
         return { ID: request.ID, TTL: -1 };
       },
     );
@@ -209,7 +209,7 @@ export class LeaseService {
     try {
       return { kind: 'answer', value: await this.#options.renewAtLeader(id, signal) };
     } catch (error) {
-      if (isNotFound(error)) throw error;
+      if (isEtcdError(error, 'LeaseNotFound')) throw error;
       return 'try-again';
     }
   }
@@ -237,7 +237,7 @@ export class LeaseService {
     try {
       return { kind: 'answer', value: await timeToLiveAtLeader(ID, keys, signal) };
     } catch (error) {
-      if (isNotFound(error)) throw error;
+      if (isEtcdError(error, 'LeaseNotFound')) throw error;
       return 'try-again';
     }
   }
@@ -258,11 +258,7 @@ export class LeaseService {
   }
 }
 
-function isNotFound(error: unknown): boolean {
-  return error instanceof EtcdError && error.name === 'LeaseNotFound';
-}
-
 function zeroWhenNotFound(error: unknown): number {
-  if (isNotFound(error)) return 0;
+  if (isEtcdError(error, 'LeaseNotFound')) return 0;
   throw error;
 }

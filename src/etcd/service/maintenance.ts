@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { emptyBytes } from '../../base/bytes.ts';
 import type { Answer, Consensus } from '../consensus/consensus.ts';
-import { Code, EtcdError, StatusError } from '../errors.ts';
+import { Code, EtcdError, etcdMessage, StatusError } from '../errors.ts';
 import type { Member } from '../membership/member.ts';
 import type { Downgrade } from '../membership/membership.ts';
 import type { HashKvAnswer } from '../mvcc/store.ts';
@@ -148,7 +148,7 @@ export class MaintenanceService {
   }
 
   #errors(leader: bigint): string[] {
-    const errors = leader === 0n ? [new EtcdError('NoLeader').message] : [];
+    const errors = leader === 0n ? [etcdMessage('NoLeader')] : [];
     for (const { memberID, alarm } of this.#options.alarms()) {
       // As Go prints a message: a zero is not there.
       const raisedBy = memberID === 0n ? '' : `memberID:${memberID} `;

@@ -1,4 +1,4 @@
-import { Code, EtcdError } from '../errors.ts';
+import { EtcdError, statusText } from '../errors.ts';
 import type { WatchHub } from '../watch/watch-hub.ts';
 import type { WatchCreate, WatchSink, WatchStream } from '../watch/watch-stream.ts';
 
@@ -7,14 +7,6 @@ import type { Access, ServiceCall } from './access.ts';
 export type { WatchCreate, WatchStream };
 
 const smallestKey = Uint8Array.of(0);
-
-/** As Go's gRPC prints them. */
-const codeNames: Readonly<Record<number, string>> = {
-  [Code.invalidArgument]: 'InvalidArgument',
-  [Code.permissionDenied]: 'PermissionDenied',
-  [Code.resourceExhausted]: 'ResourceExhausted',
-  [Code.unauthenticated]: 'Unauthenticated',
-};
 
 /** Watches of clients. Thin: the hub decides everything but who may watch what. */
 export class WatchService {
@@ -47,8 +39,7 @@ export class WatchService {
       return undefined;
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
-      const code = codeNames[error.code] ?? 'Unknown';
-      return `rpc error: code = ${code} desc = ${error.message}`;
+      return statusText(error.code, error.message);
     }
   }
 

@@ -2,7 +2,7 @@ import type { Clock } from '../../base/clock.ts';
 import { CoarseClock } from '../../base/coarse-clock.ts';
 import type { Log } from '../../base/log.ts';
 import type { Random } from '../../base/random.ts';
-import { EtcdError } from '../errors.ts';
+import { isEtcdError } from '../errors.ts';
 import type { Distribution } from '../metrics/instruments.ts';
 import type { ServerMetrics } from '../metrics/server-metrics.ts';
 import type {
@@ -133,7 +133,7 @@ export class MemberTiming implements RequestTiming {
     const nowMs = this.#time.exactMs();
     const tookMs = nowMs - this.#appliedMs;
     this.#appliedMs = nowMs;
-    const isOk = error === undefined || (error instanceof EtcdError && error.name === 'Compacted');
+    const isOk = error === undefined || isEtcdError(error, 'Compacted');
     const kind = requestKindOf(request);
     if (kind !== undefined) this.#applies.get(kind)?.observe(isOk, tookMs);
     if (tookMs > this.#options.warnApplyMs) {

@@ -1,6 +1,7 @@
 import type { KubernetesObject } from '@kubernetes/client-node';
 import type { Clock } from '../../base/clock.ts';
 import { type Random, systemRandom } from '../../base/random.ts';
+import { mentions } from '../../etcd/errors.ts';
 import { operatorUser, rootRole } from '../api/auth-spec.ts';
 import { accessFinalizer, type DeclaredStatus } from '../api/declared-access.ts';
 import { type EtcdCluster, reconcileAnnotation } from '../api/etcd-cluster.ts';
@@ -256,6 +257,6 @@ function wordsOf(error: unknown): string {
 
 /** Etcd's word on the change itself, not on who asks for it or on a member that is in trouble. */
 function isRefusal(words: string): boolean {
-  if (/user name is empty|revision of auth store/.test(words)) return false;
+  if (mentions(words, 'UserEmpty', 'AuthOldRevision')) return false;
   return /(FAILED_PRECONDITION|INVALID_ARGUMENT): (etcdserver|auth)/.test(words);
 }

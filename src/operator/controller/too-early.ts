@@ -1,10 +1,8 @@
+import { mentions } from '../../etcd/errors.ts';
+
 /** Refusals that pass by themselves and are part of every membership change. */
 export function isTooEarly(message: string): boolean {
-  return (
-    message.includes('etcdserver: unhealthy cluster') ||
-    message.includes('not enough started members') ||
-    message.includes('in sync with leader')
-  );
+  return mentions(message, 'Unhealthy', 'MemberNotEnoughStarted', 'LearnerNotReady');
 }
 
 /** Without what differs every time, so that the same error again is the same event. */

@@ -1,3 +1,4 @@
+import { type EtcdErrorName, mentions } from '../../etcd/errors.ts';
 import { Permission_Type } from '../../etcd/proto/generated/authpb.ts';
 import {
   decodeAuthDisableResponse,
@@ -31,13 +32,13 @@ export type EtcdAccessChange = Exclude<AccessChange, { do: 'make-secret' }>;
 const service = '/etcdserverpb.Auth';
 
 /** Answers that say the wanted state is there already: a repeated change has succeeded. */
-const alreadyDone = [
-  'role name already exists',
-  'role name not found',
-  'user name not found',
-  'role is not granted to the user',
-  'permission is not granted to the role',
-  'authentication is not enabled',
+const alreadyDone: readonly EtcdErrorName[] = [
+  'RoleAlreadyExist',
+  'RoleNotFound',
+  'UserNotFound',
+  'RoleNotGranted',
+  'PermissionNotGranted',
+  'AuthNotEnabled',
 ];
 
 /** Changes that are in vain when what they are about is missing. */
@@ -59,8 +60,7 @@ export async function changeAccess(
   try {
     await carryOut(change, client, password);
   } catch (error) {
-    const text = error instanceof Error ? error.message : '';
-    const isDone = alreadyDone.some((words) => text.includes(words));
+    const isDone = mentions(error, ...alreadyDone);
     if (!isDone || needsPresence.has(change.do)) throw error;
   }
 }
@@ -137,7 +137,7 @@ async function addUser(
     await client.change(`${service}/UserAdd`, encode, decode, request);
   } catch (error) {
     // Made by a try before whose answer was lost, perhaps with an older password.
-    const isThere = error instanceof Error && error.message.includes('user name already exists');
+    const isThere = mentions(error, 'UserAlreadyExist');
     if (!isThere) throw error;
     if (password !== undefined) await setPassword(name, password, client);
   }

@@ -1,4 +1,5 @@
 import type { Log } from '../../base/log.ts';
+import { type EtcdErrorName, mentions } from '../../etcd/errors.ts';
 import { ForgetLeaderResponse_Outcome } from '../../etcd/proto/generated/etcdtspb.ts';
 import type { MemberClient } from '../member-client/member-client.ts';
 import type { Action, ForgetLeader } from '../model/action.ts';
@@ -23,17 +24,14 @@ export type MemberAction = Extract<
 export type ClientOf = (memberName: string) => MemberClient | undefined;
 
 /** Answers that say the wanted state is there already (a repeated action has succeeded). */
-const alreadyDone: Readonly<Partial<Record<MemberAction['kind'], string>>> = {
-  'add-learner': 'Peer URLs already exists',
-  'promote-member': 'can only promote a learner member',
-  'remove-member': 'member not found',
-  'update-member': 'member not found',
-  'move-leader': 'not leader',
-  compact: 'required revision has been compacted',
+const alreadyDone: Readonly<Partial<Record<MemberAction['kind'], EtcdErrorName>>> = {
+  'add-learner': 'PeerURLExist',
+  'promote-member': 'MemberNotLearner',
+  'remove-member': 'MemberNotFound',
+  'update-member': 'MemberNotFound',
+  'move-leader': 'NotLeader',
+  compact: 'Compacted',
 };
-
-/** Not «already done» although it starts with the same words: the learner has not caught up yet. */
-const learnerNotReady = 'in sync with leader';
 
 /** Asks the named members in turn until one carries the change out. Throws the last refusal. */
 export async function executeMemberAction(action: MemberAction, clientOf: ClientOf): Promise<void> {
@@ -53,8 +51,9 @@ export async function executeMemberAction(action: MemberAction, clientOf: Client
 }
 
 function isAlreadyDone(action: MemberAction, message: string): boolean {
-  const words = alreadyDone[action.kind];
-  return words !== undefined && message.includes(words) && !message.includes(learnerNotReady);
+  const name = alreadyDone[action.kind];
+  // LearnerNotReady begins with the message of MemberNotLearner, but means that work remains.
+  return name !== undefined && mentions(message, name) && !mentions(message, 'LearnerNotReady');
 }
 
 function carryOut(action: MemberAction, client: MemberClient): Promise<void> {

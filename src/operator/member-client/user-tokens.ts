@@ -1,4 +1,5 @@
 import { type Clock, systemClock } from '../../base/clock.ts';
+import { mentions } from '../../etcd/errors.ts';
 import type { UserCredentials } from './member-credentials.ts';
 
 /** Every refused login costs a member a slow hash: the next one comes after this time. */
@@ -120,11 +121,11 @@ export class UserTokens {
 }
 
 export function isWrongPassword(error: unknown): boolean {
-  return error instanceof Error && error.message.includes('authentication failed');
+  return mentions(error, 'AuthFailed', 'NoPasswordUser');
 }
 
 function isLearners(error: unknown): boolean {
-  return error instanceof Error && error.message.includes('not supported for learner');
+  return mentions(error, 'NotSupportedForLearner');
 }
 
 /**
@@ -132,10 +133,6 @@ function isLearners(error: unknown): boolean {
  * caller without a token it may also have taken a certificate's name for a user's.
  */
 export function wantsLogin(error: unknown, token: string | undefined): boolean {
-  const text = error instanceof Error ? error.message : '';
-  const words = token === undefined ? [...logins, ...strangers] : logins;
-  return words.some((one) => text.includes(one));
+  if (mentions(error, 'UserEmpty', 'InvalidAuthToken', 'AuthOldRevision')) return true;
+  return token === undefined && mentions(error, 'PermissionDenied', 'UserNotFound');
 }
-
-const logins = ['user name is empty', 'invalid auth token', 'revision of auth store is old'];
-const strangers = ['permission denied', 'user name not found'];

@@ -1,17 +1,14 @@
 import { status } from '@grpc/grpc-js';
+import { mentions } from '../../etcd/errors.ts';
 import type { GuardedReport } from '../model/observed.ts';
 import { ports } from '../resources/names.ts';
 
 /** Like a call to the member itself: one that does not answer is unreachable. */
 const REQUEST_TIMEOUT_MS = 2_000;
 
-/** What etcd answers to a caller without a user, or with one that has no rights any more. */
-const refusals = ['user name is empty', 'permission denied', 'invalid auth token'];
-
-/** A member wants to know who calls. */
+/** Whether the member refused a call that had no user, or a user without the needed rights. */
 export function asksForUser(error: unknown): boolean {
-  const text = error instanceof Error ? error.message : '';
-  return refusals.some((refusal) => text.includes(refusal));
+  return mentions(error, 'UserEmpty', 'PermissionDenied', 'InvalidAuthToken');
 }
 
 /**

@@ -1,3 +1,4 @@
+import { mentions } from '../../etcd/errors.ts';
 import { Permission_Type } from '../../etcd/proto/generated/authpb.ts';
 import {
   decodeAuthRoleGetResponse,
@@ -56,7 +57,7 @@ async function unlessMissing<T>(answer: Promise<T>): Promise<T | undefined> {
   try {
     return await answer;
   } catch (error) {
-    if (/user name not found|role name not found/.test(String(error))) return undefined;
+    if (mentions(error, 'UserNotFound', 'RoleNotFound')) return undefined;
     throw error;
   }
 }
