@@ -3,9 +3,9 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { setImmediate } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import { turns } from '../test/support/manual-clock.ts';
 import { claimFolder, removeLeftovers, temporaryPrefix } from './embedded-folder.ts';
 import { nodeDisk } from './etcd/io/node-disk.ts';
 
@@ -26,7 +26,7 @@ test('a claimed folder stays, whatever the garbage collector finds', async (t) =
   symlinkSync(folder('claimed'), join(temporary, `${temporaryPrefix}link`));
   for (let i = 0; i < 5; i += 1) {
     collectGarbage();
-    await setImmediate();
+    await turns(1);
   }
   await removeLeftovers(nodeDisk, temporary, 0);
   const left = readdirSync(temporary).map((name) => name.slice(temporaryPrefix.length));

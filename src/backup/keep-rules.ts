@@ -1,4 +1,5 @@
 import type { Backup } from './backups.ts';
+import { isSound } from './stream/reach.ts';
 
 export type KeepRules = {
   /** So many of the newest that are sound. */
@@ -21,8 +22,4 @@ export function dispensable(
   const kept = new Set([...sound.slice(-Math.max(1, keep)), ...proved.slice(-1)]);
   const isYoung = ({ note }: Backup): boolean => Date.parse(note.savedAt) >= nowMs - keepWithinMs;
   return backups.filter((backup) => !kept.has(backup) && !isYoung(backup));
-}
-
-function isSound({ isWhole, note }: Backup): boolean {
-  return isWhole && note.damage === undefined;
 }

@@ -31,3 +31,44 @@ export function utf8Bytes(text: string): Uint8Array {
 export function utf8Text(bytes: Uint8Array): string {
   return decoder.decode(bytes);
 }
+
+/** One character per byte: a lossless key for a Map, which also sorts as the bytes do. */
+export function latin1Text(bytes: Uint8Array): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('latin1');
+}
+
+export function base64(bytes: Uint8Array): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('base64');
+}
+
+/** The smallest key that sorts after `key`. */
+export function afterKey(key: Uint8Array): Uint8Array {
+  const next = new Uint8Array(key.length + 1);
+  next.set(key);
+  return next;
+}
+
+/** Whether `key` sorts before the end of a range; an undefined end is open. */
+export function isBefore(key: Uint8Array, end: Uint8Array | undefined): boolean {
+  return end === undefined || compareBytes(key, end) < 0;
+}
+
+/** Sorts strings as Go does, by their UTF-8 bytes. */
+export function sortedBytewise(texts: Iterable<string>): string[] {
+  return [...texts].sort((a, b) => compareBytes(utf8Bytes(a), utf8Bytes(b)));
+}
+
+/** Reads a big-endian integer without allocating a view. */
+export function uint32At(bytes: Uint8Array, at: number): number {
+  const high = ((bytes[at] as number) << 24) | ((bytes[at + 1] as number) << 16);
+  return (high | ((bytes[at + 2] as number) << 8) | (bytes[at + 3] as number)) >>> 0;
+}
+
+/** The range end that covers all keys with the prefix; a single zero byte is etcd's open end. */
+export function prefixEnd(prefix: Uint8Array): Uint8Array {
+  const at = prefix.findLastIndex((byte) => byte < 0xff);
+  if (at === -1) return Uint8Array.of(0);
+  const end = Buffer.from(prefix.subarray(0, at + 1));
+  end[at] = (prefix[at] ?? 0) + 1;
+  return end;
+}

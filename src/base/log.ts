@@ -1,4 +1,5 @@
 import { pino } from 'pino';
+import { messageWithCauses } from './error-text.ts';
 import { printable, printableJson } from './printable.ts';
 
 /** Takes whole lines, each with its end. */
@@ -87,10 +88,5 @@ function wrap(root: pino.Logger, caller: string): Log {
  * nested object, and the last cause is often the one that says what to do.
  */
 function describeError(error: unknown): unknown {
-  if (!(error instanceof Error)) return error;
-  const messages: string[] = [];
-  for (let at: unknown = error; at instanceof Error && messages.length < 8; at = at.cause) {
-    messages.push(at.message);
-  }
-  return messages.join(': ');
+  return error instanceof Error ? messageWithCauses(error) : error;
 }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { compareBytes } from '../base/bytes.ts';
-import { fromKeyRange, plainRange, prefixEnd, prefixRange } from './key-range.ts';
+import { compareBytes, prefixEnd } from '../base/bytes.ts';
+import { fromKeyRange, plainRange, prefixRange } from './key-range.ts';
 
 test('the end of a prefix is the first key behind all that begin so', () => {
   const rows = [

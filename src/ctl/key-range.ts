@@ -1,4 +1,6 @@
 /** The keys that `get`, `del`, `watch` and permissions are about. */
+
+import { prefixEnd } from '../base/bytes.ts';
 import { bytesOf } from './go-text.ts';
 
 export type KeyRange = { readonly key: Uint8Array; readonly rangeEnd: Uint8Array };
@@ -20,13 +22,4 @@ export function prefixRange(prefix: string): KeyRange {
 export function fromKeyRange(first: string): KeyRange {
   // No key is empty, so the first one possible is a zero byte.
   return { key: first === '' ? openEnd : bytesOf(first), rangeEnd: openEnd };
-}
-
-/** The first key behind all that begin with the prefix. */
-export function prefixEnd(prefix: Uint8Array): Uint8Array {
-  const at = prefix.findLastIndex((byte) => byte < 0xff);
-  if (at === -1) return openEnd;
-  const end = Buffer.from(prefix.subarray(0, at + 1));
-  end[at] = (prefix[at] ?? 0) + 1;
-  return end;
 }

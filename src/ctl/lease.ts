@@ -1,3 +1,4 @@
+import { base64 } from '../base/bytes.ts';
 import { etcdMessage } from '../etcd/errors.ts';
 import {
   decodeLeaseGrantResponse,
@@ -207,8 +208,4 @@ function failedTo(what: string): (error: Error) => never {
 
 function notConnected(error: Error): never {
   throw new Failure(exitCodes.badConnection, error.message, true, error);
-}
-
-function base64(bytes: Uint8Array): string {
-  return Buffer.from(bytes).toString('base64');
 }

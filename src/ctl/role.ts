@@ -1,3 +1,4 @@
+import { prefixEnd } from '../base/bytes.ts';
 import { Permission_Type as access, type Permission } from '../etcd/proto/generated/authpb.ts';
 import {
   type AuthRoleGetResponse,
@@ -22,7 +23,7 @@ import { method } from './connection.ts';
 import { badArguments } from './failure.ts';
 import type { FlagValues } from './flag-values.ts';
 import { quoted } from './go-text.ts';
-import { type KeyRange, openEnd, plainRange, prefixEnd, prefixRange } from './key-range.ts';
+import { type KeyRange, openEnd, plainRange, prefixRange } from './key-range.ts';
 import type { Session } from './session.ts';
 
 export const addRole = method('Auth/RoleAdd', encodeAuthRoleAddRequest, decodeAuthRoleAddResponse);

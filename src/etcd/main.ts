@@ -17,6 +17,7 @@ import { openLogOutputs } from './logging/log-outputs.ts';
 import { notifyReady } from './logging/notify-ready.ts';
 import { readBitnamiHabits, withOwnerAdvice } from './member/container-habits.ts';
 import { RunningMember } from './member/running-member.ts';
+import { readIfThere } from './storage/storage-facts.ts';
 
 /** Set by supervisors that give the process a pipe as its standard input and hold the other end. */
 const stopWithStdinVariable = 'ETCDTS_STOP_WITH_STDIN';
@@ -171,12 +172,4 @@ function refuse(exitCode: 1 | 2, message: string): 1 | 2 {
   if (exitCode === 2) process.stderr.write(`${message}\n${help.length > 0 ? `${cause}\n` : ''}`);
   else jsonLog('info', process.stderr).warn('failed to verify flags', { error: message });
   return exitCode;
-}
-
-function readIfThere(path: string): string | undefined {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch {
-    return undefined;
-  }
 }

@@ -3,6 +3,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { KubeConfig } from '@kubernetes/client-node';
 import { systemClock } from '../base/clock.ts';
+import { messageOf } from '../base/error-text.ts';
 import { jsonLog, type Log } from '../base/log.ts';
 import { etcdTsVersion } from '../version.ts';
 import { type OperatorConfig, operatorUsage, parseOperatorConfig } from './config.ts';
@@ -66,7 +67,7 @@ function loadKubeConfig(file: string): KubeConfig | string {
     if (file === '') kubeConfig.loadFromDefault();
     else kubeConfig.loadFromFile(file);
   } catch (error) {
-    return `the kubeconfig cannot be read: ${error instanceof Error ? error.message : String(error)}`;
+    return `the kubeconfig cannot be read: ${messageOf(error)}`;
   }
   if (kubeConfig.getCurrentCluster() !== null) return kubeConfig;
   return 'no Kubernetes cluster is configured: set KUBECONFIG or run in a pod with an account';

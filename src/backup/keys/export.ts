@@ -1,9 +1,9 @@
+import { prefixEnd } from '../../base/bytes.ts';
 import type { Call, Command } from '../../ctl/command.ts';
 import type { Connection } from '../../ctl/connection.ts';
 import { badArguments } from '../../ctl/failure.ts';
 import { range } from '../../ctl/get.ts';
 import { bytesOf } from '../../ctl/go-text.ts';
-import { prefixEnd } from '../../ctl/key-range.ts';
 import { nodeDisk } from '../../etcd/io/node-disk.ts';
 import type { RangeResponse } from '../../etcd/proto/generated/etcdserverpb.ts';
 import { formatId } from '../../etcd/proto/ids.ts';

@@ -1,4 +1,4 @@
-import { compareBytes, equalBytes, utf8Bytes, utf8Text } from '../../base/bytes.ts';
+import { compareBytes, equalBytes, sortedBytewise, utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import type { ReadTxn, WriteTxn } from '../backend/backend.ts';
 import { EtcdError } from '../errors.ts';
 import type { Permission, Role, User } from '../proto/generated/authpb.ts';
@@ -93,7 +93,7 @@ export class AuthStore {
   }
 
   userNames(): readonly string[] {
-    return sorted(this.#users.keys());
+    return sortedBytewise(this.#users.keys());
   }
 
   addUser(txn: WriteTxn, request: AuthUserAddRequest): void {
@@ -129,7 +129,7 @@ export class AuthStore {
     const user = this.#userOrThrow(name);
     if (role !== rootName) this.#roleOrThrow(role);
     if (user.roles.includes(role)) return;
-    this.#putUser(txn, { ...user, roles: sorted([...user.roles, role]) });
+    this.#putUser(txn, { ...user, roles: sortedBytewise([...user.roles, role]) });
     this.#changed(txn);
   }
 
@@ -153,7 +153,7 @@ export class AuthStore {
   }
 
   roleNames(): readonly string[] {
-    return sorted(this.#roles.keys());
+    return sortedBytewise(this.#roles.keys());
   }
 
   /** Throws RoleNotFound. */
@@ -314,9 +314,4 @@ function withPermission(
     equalBytes(found.rangeEnd, granted.rangeEnd);
   if (isSame) return permissions.with(at, granted);
   return [...permissions, granted].sort((a, b) => compareBytes(a.key, b.key));
-}
-
-/** By bytes, as Go sorts strings. */
-function sorted(names: Iterable<string>): readonly string[] {
-  return [...names].sort((a, b) => compareBytes(utf8Bytes(a), utf8Bytes(b)));
 }

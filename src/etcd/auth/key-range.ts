@@ -1,3 +1,5 @@
+import { afterKey } from '../../base/bytes.ts';
+
 /** Keys from `from` up to, and without, `to`; undefined: no end. */
 export type KeyRange = { readonly from: Uint8Array; readonly to: Uint8Array | undefined };
 
@@ -9,11 +11,4 @@ export function keyRange(key: Uint8Array, rangeEnd: Uint8Array): KeyRange {
 
 export function isOpenEnd(rangeEnd: Uint8Array): boolean {
   return rangeEnd.length === 1 && rangeEnd[0] === 0;
-}
-
-/** The smallest key that is greater. */
-function afterKey(key: Uint8Array): Uint8Array {
-  const after = new Uint8Array(key.length + 1);
-  after.set(key);
-  return after;
 }

@@ -1,4 +1,4 @@
-import { compareBytes } from '../../base/bytes.ts';
+import { compareBytes, isBefore } from '../../base/bytes.ts';
 import { IntervalTree } from './interval-tree.ts';
 import { isOpenEnd, type KeyRange } from './key-range.ts';
 
@@ -61,10 +61,6 @@ function merged(ranges: readonly KeyRange[]): KeyRange[] {
     }
   }
   return result;
-}
-
-function isBefore(key: Uint8Array, end: Uint8Array | undefined): boolean {
-  return end === undefined || compareBytes(key, end) < 0;
 }
 
 function reaches(end: Uint8Array | undefined, start: Uint8Array): boolean {

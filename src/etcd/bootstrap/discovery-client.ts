@@ -6,7 +6,7 @@ import {
   Metadata,
   type ServiceError,
 } from '@grpc/grpc-js';
-import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
+import { prefixEnd, utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
 import { plainPem } from '../../base/decode-text.ts';
 import { clientSocketFile, parseSocketUrl } from '../../base/socket-url.ts';
@@ -72,7 +72,10 @@ export class DiscoveryClient implements DiscoveryService {
   }
 
   async list(prefix: string) {
-    const request = encodeRangeRequest({ key: utf8Bytes(prefix), rangeEnd: endOf(prefix) });
+    const request = encodeRangeRequest({
+      key: utf8Bytes(prefix),
+      rangeEnd: prefixEnd(utf8Bytes(prefix)),
+    });
     const answer = await this.#call('/etcdserverpb.KV/Range', request, decodeRangeResponse);
     const revision = answer.header?.revision ?? 0;
     return { revision, members: answer.kvs.map(registered) };
@@ -93,7 +96,7 @@ export class DiscoveryClient implements DiscoveryService {
     stream.write({
       createRequest: {
         key: utf8Bytes(prefix),
-        rangeEnd: endOf(prefix),
+        rangeEnd: prefixEnd(utf8Bytes(prefix)),
         startRevision: fromRevision,
       },
     });
@@ -212,11 +215,4 @@ function tlsCredentials(settings: ServiceDiscovery): () => ChannelCredentials {
 
 function registered({ key, value, createRevision }: KeyValue): RegisteredMember {
   return { key: utf8Text(key), value: utf8Text(value), createRevision };
-}
-
-/** The first key behind all that start with the prefix. */
-function endOf(prefix: string): Uint8Array {
-  const end = utf8Bytes(prefix);
-  end[end.length - 1] = (end[end.length - 1] as number) + 1;
-  return end;
 }

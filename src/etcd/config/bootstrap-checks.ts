@@ -1,4 +1,5 @@
 import { lookup } from 'node:dns/promises';
+import { messageOf } from '../../base/error-text.ts';
 import { parseSocketUrl } from '../../base/socket-url.ts';
 import type { Config } from './config.ts';
 import { formatInitialCluster } from './urls.ts';
@@ -80,7 +81,7 @@ async function addressDifference(
     try {
       addresses.push(await resolve(url));
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = messageOf(error);
       return `failed to resolve ${JSON.stringify(url)} (${reason})`;
     }
   }

@@ -1,4 +1,5 @@
 import type { LogFormat, LogLevel } from '../../base/log.ts';
+import { kindOf } from './file-types.ts';
 import { type Parsed, parsed, refused } from './go-values.ts';
 import type { Settings } from './settings.ts';
 
@@ -96,7 +97,7 @@ function readRotation(outputs: readonly string[], text: string): Parsed<LogRotat
   if (typeof fields !== 'object' || fields === null || Array.isArray(fields)) {
     if (fields === null) return readRotation(outputs, '{}');
     return refused(
-      `invalid log rotation config: json: cannot unmarshal ${goKind(fields)} into Go value of type ${goName}`,
+      `invalid log rotation config: json: cannot unmarshal ${kindOf(fields)} into Go value of type ${goName}`,
     );
   }
   return readFields(fields as Readonly<Record<string, unknown>>);
@@ -111,7 +112,7 @@ function readFields(fields: Readonly<Record<string, unknown>>): Parsed<LogRotati
     const isRight = wanted === 'int' ? Number.isSafeInteger(value) : typeof value === wanted;
     if (!isRight) {
       const what =
-        wanted === 'int' && typeof value === 'number' ? `number ${value}` : goKind(value);
+        wanted === 'int' && typeof value === 'number' ? `number ${value}` : kindOf(value);
       return refused(
         `invalid log rotation config: json: cannot unmarshal ${what} into Go struct field ` +
           `logRotationConfig.Logger.${key} of type ${wanted === 'boolean' ? 'bool' : wanted}`,
@@ -149,9 +150,4 @@ function parseJson(text: string): Parsed<unknown> {
   } catch (error) {
     return refused((error as Error).message);
   }
-}
-
-function goKind(value: unknown): string {
-  if (Array.isArray(value)) return 'array';
-  return typeof value === 'boolean' ? 'bool' : typeof value;
 }

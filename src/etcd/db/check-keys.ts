@@ -1,6 +1,7 @@
 import { compareBytes, emptyBytes, equalBytes } from '../../base/bytes.ts';
+import { messageOf } from '../../base/error-text.ts';
 import type { Progress } from '../../base/progress.ts';
-import { attachedKeys } from '../backend/lease-keys.ts';
+import { attachedKeys, leaseIdBytes } from '../backend/lease-keys.ts';
 import { keyValueOf, readHistoryHeader } from '../mvcc/history-record.ts';
 import { decodeTrees, IndexUpdate, isTombstoneRecord } from '../mvcc/index-record.ts';
 import { KeyIndex } from '../mvcc/key-index.ts';
@@ -128,7 +129,7 @@ class KeysCheck {
 
   #checkAttached(key: Uint8Array, lease: bigint): void {
     const id = BigInt.asUintN(64, lease).toString(16);
-    if (this.#reads.get('lease', leaseKey(lease)) === undefined) {
+    if (this.#reads.get('lease', leaseIdBytes(lease)) === undefined) {
       this.#damage('index', key, 'lease-missing', `its lease ${id} does not exist`);
     }
     if (key.length > attachedKeyBytesMax) {
@@ -137,7 +138,7 @@ class KeysCheck {
       else this.#damage('index', key, 'lease-keys', `lease ${id} does not list it`);
       return;
     }
-    const entry = Buffer.concat([leaseKey(lease), key]);
+    const entry = Buffer.concat([leaseIdBytes(lease), key]);
     if (this.#reads.get('lease_keys', entry) !== undefined) this.#attached += 1;
     else this.#damage('index', key, 'lease-keys', `lease ${id} does not list it`);
   }
@@ -252,7 +253,7 @@ class KeysCheck {
         record !== undefined &&
         indexRecordProblem(record) === undefined &&
         !update.tombstone &&
-        equalBytes(leaseKey(update.lease), entry.subarray(0, 8));
+        equalBytes(leaseIdBytes(update.lease), entry.subarray(0, 8));
       if (isRight) continue;
       this.#damage('lease_keys', entry, 'lease-keys', 'the key is not attached to this lease');
     }
@@ -286,7 +287,7 @@ class KeysCheck {
     try {
       return parseHistoryRecord(bytes, main);
     } catch (error) {
-      return error instanceof Error ? error.message : String(error);
+      return messageOf(error);
     }
   }
 
@@ -297,12 +298,6 @@ class KeysCheck {
 
 /** Above this a lease's entry has a hash of the key (backend/lease-keys.ts). */
 const attachedKeyBytesMax = 1_900;
-
-function leaseKey(lease: bigint): Buffer {
-  const bytes = Buffer.alloc(8);
-  bytes.writeBigUInt64BE(BigInt.asUintN(64, lease));
-  return bytes;
-}
 
 /** What can be read must be what is written of it; leaves it in `update`. */
 function indexRecordProblem(bytes: Uint8Array): string | undefined {

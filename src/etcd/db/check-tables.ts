@@ -1,4 +1,5 @@
 import { emptyBytes, equalBytes, utf8Text } from '../../base/bytes.ts';
+import { messageOf } from '../../base/error-text.ts';
 import type { Progress } from '../../base/progress.ts';
 import { authRecordKey } from '../auth/auth-record.ts';
 import { type Bucket, buckets } from '../backend/backend.ts';
@@ -61,7 +62,7 @@ function checkEach(
     try {
       look(key, value);
     } catch (error) {
-      const message = error instanceof Error ? error.message : String(error);
+      const message = messageOf(error);
       findings.damage('record', { table, key: printable(key) }, message);
     }
   }

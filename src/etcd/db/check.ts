@@ -1,5 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { messageOf } from '../../base/error-text.ts';
 import { noProgress, type Progress } from '../../base/progress.ts';
 import { nodeDisk } from '../io/node-disk.ts';
 import { openBbolt } from '../snap/bbolt-reader.ts';
@@ -146,7 +147,7 @@ function checkSnapDatabase(file: string, findings: Findings): void {
       database.close();
     }
   } catch (error) {
-    findings.damage('snapshot', { file }, error instanceof Error ? error.message : String(error));
+    findings.damage('snapshot', { file }, messageOf(error));
   }
 }
 

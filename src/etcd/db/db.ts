@@ -1,4 +1,5 @@
 import { systemClock } from '../../base/clock.ts';
+import { messageWithCauses } from '../../base/error-text.ts';
 import { type Log, type LogFields, silentLog } from '../../base/log.ts';
 import type { Progress } from '../../base/progress.ts';
 import { type ErrorOutput, progressOn } from '../../base/progress-output.ts';
@@ -54,7 +55,7 @@ export async function runDb(argv: readonly string[], streams: DbStreams): Promis
   try {
     return await runCommand(command, rest, streams);
   } catch (error) {
-    streams.err.write(`Error: ${wordsOf(error)}\n`);
+    streams.err.write(`Error: ${messageWithCauses(error)}\n`);
     return error instanceof DbRefusal ? error.exitCode : ExitCode.failed;
   }
 }
@@ -137,13 +138,4 @@ function commandUsage({ name, operands, summary, flags }: DbCommand): string {
   const width = Math.max(...shown.map(([left = '']) => left.length));
   const lines = shown.map(([left = '', right]) => `  ${left.padEnd(width)}  ${right}`);
   return `usage: etcd-ts db ${name} ${operands} [flags]\n\n${summary}\n\n${lines.join('\n')}\n`;
-}
-
-/** An error with its causes: the last one often says where. */
-function wordsOf(error: unknown): string {
-  const words: string[] = [];
-  for (let at = error; at instanceof Error && words.length < 8; at = at.cause) {
-    words.push(at.message);
-  }
-  return words.join(': ');
 }

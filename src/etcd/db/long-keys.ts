@@ -1,4 +1,5 @@
 import { concatBytes, emptyBytes } from '../../base/bytes.ts';
+import { messageOf } from '../../base/error-text.ts';
 import type { Entry } from '../backend/backend.ts';
 import { type LongEntry, parseLong, shortKeyBytesMax } from '../mvcc/key-index.ts';
 import type { LmdbReads } from './lmdb-reads.ts';
@@ -31,7 +32,7 @@ function listed(
   try {
     return parseLong(value);
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
+    const why = messageOf(error);
     damaged(prefix, 'index-record', `its list of long keys cannot be read: ${why}`);
     return [];
   }

@@ -1,3 +1,4 @@
+import { messageOf } from '../../base/error-text.ts';
 import type { Progress } from '../../base/progress.ts';
 import { importBuckets } from '../apply/state-transfer.ts';
 import { type Backend, type Bucket, backendKeyBytesMax, buckets } from '../backend/backend.ts';
@@ -207,6 +208,6 @@ function recordProblem(key: Uint8Array, record: Uint8Array): string | undefined 
     const parsed = parseHistoryRecord(record, mainOf(key));
     return typeof parsed === 'string' ? parsed : undefined;
   } catch (error) {
-    return error instanceof Error ? error.message : String(error);
+    return messageOf(error);
   }
 }

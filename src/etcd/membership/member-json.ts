@@ -76,7 +76,7 @@ function goJson(value: string | readonly string[]): string {
   );
 }
 
-function strings(value: unknown): readonly string[] {
+export function strings(value: unknown): readonly string[] {
   return Array.isArray(value) ? value.filter((item) => typeof item === 'string') : [];
 }
 

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { compareBytes, utf8Bytes } from '../../base/bytes.ts';
+import { sortedBytewise } from '../../base/bytes.ts';
 
 export type Member = {
   readonly id: bigint;
@@ -20,7 +20,7 @@ export function memberIdFor(
   unixSeconds?: number,
 ): bigint {
   const hash = createHash('sha1');
-  for (const url of sortedUrls(peerUrls)) hash.update(url);
+  for (const url of sortedBytewise(peerUrls)) hash.update(url);
   hash.update(token);
   if (unixSeconds !== undefined) hash.update(String(unixSeconds));
   return hash.digest().readBigUInt64BE(0);
@@ -42,8 +42,4 @@ export function idHex(id: bigint): string {
 /** By id, the order of every member list that etcd shows. */
 export function sortMembers(members: Iterable<Member>): Member[] {
   return [...members].sort((a, b) => (a.id < b.id ? -1 : a.id > b.id ? 1 : 0));
-}
-
-function sortedUrls(urls: readonly string[]): string[] {
-  return [...urls].sort((a, b) => compareBytes(utf8Bytes(a), utf8Bytes(b)));
 }

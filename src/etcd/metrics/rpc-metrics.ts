@@ -1,26 +1,6 @@
+import { codeNames } from '../errors.ts';
 import { services } from '../proto/generated/descriptors.ts';
 import type { Distribution, Instruments } from './instruments.ts';
-
-/** gRPC's names for its codes, by number. */
-const codeNames = [
-  'OK',
-  'Canceled',
-  'Unknown',
-  'InvalidArgument',
-  'DeadlineExceeded',
-  'NotFound',
-  'AlreadyExists',
-  'PermissionDenied',
-  'ResourceExhausted',
-  'FailedPrecondition',
-  'Aborted',
-  'OutOfRange',
-  'Unimplemented',
-  'Internal',
-  'Unavailable',
-  'DataLoss',
-  'Unauthenticated',
-] as const;
 
 const grpcTypes = {
   unary: 'unary',

@@ -1,3 +1,4 @@
+import { uint32At } from '../../base/bytes.ts';
 import { readEntryAt } from '../proto/entry-bytes.ts';
 import { decodeEntry, type Entry } from '../proto/generated/raftpb.ts';
 
@@ -121,9 +122,4 @@ export class FrameWriter {
 /** The other side sent what no peer sends: the stream is closed, nothing else suffers. */
 export class FrameError extends Error {
   override readonly name = 'FrameError';
-}
-
-function uint32At(bytes: Uint8Array, at: number): number {
-  const high = ((bytes[at] as number) << 8) | (bytes[at + 1] as number);
-  return high * 0x1_0000 + (((bytes[at + 2] as number) << 8) | (bytes[at + 3] as number));
 }

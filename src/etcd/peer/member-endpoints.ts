@@ -1,5 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { utf8Text } from '../../base/bytes.ts';
+import { messageOf } from '../../base/error-text.ts';
 import { limits } from '../config/limits.ts';
 import { EtcdError, type EtcdErrorName, etcdMessage } from '../errors.ts';
 import type { Member } from '../membership/member.ts';
@@ -101,7 +102,7 @@ export function membersJson(members: readonly Member[]): string {
 
 /** Words of an error without the prefix that etcd puts before them for clients only. */
 export function bareWords(error: unknown): string {
-  const words = error instanceof Error ? error.message : String(error);
+  const words = messageOf(error);
   return words.replace(/^etcdserver: /, '');
 }
 

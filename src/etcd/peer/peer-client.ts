@@ -3,6 +3,7 @@ import { utf8Text } from '../../base/bytes.ts';
 import { limits } from '../config/limits.ts';
 import { EtcdError, mentions } from '../errors.ts';
 import type { Member } from '../membership/member.ts';
+import { strings } from '../membership/member-json.ts';
 import {
   decodeLeaseKeepAliveResponse,
   encodeLeaseKeepAliveRequest,
@@ -210,15 +211,11 @@ function parseMembers(body: Uint8Array): readonly Member[] {
     return {
       id: fields['id'],
       name: typeof fields['name'] === 'string' ? fields['name'] : '',
-      peerUrls: texts(fields['peerURLs']),
-      clientUrls: texts(fields['clientURLs']),
+      peerUrls: strings(fields['peerURLs']),
+      clientUrls: strings(fields['clientURLs']),
       isLearner: fields['isLearner'] === true,
     };
   });
-}
-
-function texts(value: unknown): readonly string[] {
-  return Array.isArray(value) ? value.filter((item) => typeof item === 'string') : [];
 }
 
 function maybeNumber(text: string): number | undefined {

@@ -1,4 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { messageOf } from '../../base/error-text.ts';
 import { limits } from '../config/limits.ts';
 import { decodeMessage, type Message, MessageType } from '../proto/generated/raftpb.ts';
 import { formatId, maybeParseId } from '../proto/ids.ts';
@@ -53,7 +54,7 @@ export async function serveSnapshot(
   try {
     incoming = await receiveSnapshotHead(request as AsyncIterable<Buffer>);
   } catch (error) {
-    return answerError(response, 400, `failed to decode raft message (${wordsOf(error)})`);
+    return answerError(response, 400, `failed to decode raft message (${messageOf(error)})`);
   }
   const { message, database } = incoming;
   if (!isSnapshot(message)) return answerError(response, 400, 'wrong raft message type');
@@ -68,7 +69,7 @@ export async function serveSnapshot(
   } catch (error) {
     context.metrics.snapshotReceive(message.from, { kind: 'failed' });
     context.log.warn('failed to receive database snapshot', { ...fields, error });
-    return answerError(response, 500, `failed to save KV snapshot (${wordsOf(error)})`);
+    return answerError(response, 500, `failed to save KV snapshot (${messageOf(error)})`);
   }
   const seconds = (context.clock.monotonicMs() - startedMs) / 1_000;
   context.metrics.snapshotReceive(message.from, { kind: 'succeeded', seconds });
@@ -145,8 +146,4 @@ async function* counted(
     context.metrics.receivedBytes(from, chunk.length);
     yield chunk;
   }
-}
-
-function wordsOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

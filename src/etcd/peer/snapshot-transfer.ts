@@ -1,6 +1,7 @@
 import type { ClientRequest, IncomingMessage } from 'node:http';
 import type { Clock } from '../../base/clock.ts';
 import { yieldToLoop } from '../../base/end-of-turn.ts';
+import { drained } from '../../base/node-http.ts';
 import { limits } from '../config/limits.ts';
 import {
   decodeMessage,
@@ -151,18 +152,6 @@ async function writeBody(
   }
   deadline.extend(limits.peerSnapshotAnswerMs);
   post.end();
-}
-
-function drained(post: ClientRequest): Promise<void> {
-  return new Promise((resolve) => {
-    const done = (): void => {
-      post.off('drain', done);
-      post.off('close', done);
-      resolve();
-    };
-    post.on('drain', done);
-    post.on('close', done);
-  });
 }
 
 function statusOf(post: ClientRequest): Promise<number> {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { RpcMember, settle, type TestStream } from '../../../test/support/member/rpc-member.ts';
+import { turns } from '../../../test/support/manual-clock.ts';
+import { RpcMember, type TestStream } from '../../../test/support/member/rpc-member.ts';
 import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import { services } from '../proto/generated/descriptors.ts';
 import {
@@ -90,7 +91,7 @@ test('a token of an entry that is not applied here yet waits for it', async () =
   const index = member.machine.applier.appliedIndex;
   const early = `abcdefghijklmnop.${index}`;
   const waiting = put(member, 'b', { token: early });
-  await settle();
+  await turns();
   const authenticate = { name: 'ann', simpleToken: 'abcdefghijklmnop' };
   await member.consensus.propose({ authenticate });
   assert.equal(await waiting, 'put');
@@ -138,12 +139,12 @@ test('requests of a watch stream are answered in their order while a token is lo
   create('b', '\0');
   stream.onMessage(encodeWatchRequest({ cancelRequest: { watchId: 0n } }));
   create('c', '');
-  await settle();
+  await turns();
   assert.deepEqual(refusals(stream), []);
   await member.consensus.propose({
     authenticate: { name: 'ann', simpleToken: 'ponmlkjihgfedcba' },
   });
-  await settle();
+  await turns();
   const denied = 'rpc error: code = PermissionDenied desc = etcdserver: permission denied';
   assert.deepEqual(refusals(stream), [
     [0n, ''],
@@ -158,7 +159,7 @@ test('a watch without a user, or with a token that is none, is refused in etcdâ€
   const reasonFor = async (metadata: Readonly<Record<string, string>>): Promise<string> => {
     const stream = member.open('/etcdserverpb.Watch/Watch', metadata);
     stream.onMessage(encodeWatchRequest({ createRequest: { key: b('b') } }));
-    await settle();
+    await turns();
     return refusals(stream)[0]?.[1] ?? '';
   };
   const empty = 'rpc error: code = InvalidArgument desc = etcdserver: user name is empty';
@@ -175,7 +176,7 @@ test('forgetting and observing leaders is for root', async () => {
     const metadata = name === undefined ? {} : { token: await tokenOf(member, name) };
     const observed = member.open('/etcdts.v1.Failover/Observe', metadata);
     observed.onMessage(encodeObserveRequest({}));
-    await settle();
+    await turns();
     const seen = observed.ending ?? (observed.written.length > 0 ? 'reports' : 'nothing');
     observed.controller.abort(new Error('done'));
     return `${await member.call(path, forget, () => 'ok', metadata)}, ${seen}`;
@@ -195,7 +196,7 @@ async function outcomeOf(member: RpcMember, path: string, request: Uint8Array, u
   }
   const stream = member.open(path, metadata);
   stream.onMessage(request);
-  await settle();
+  await turns();
   stream.controller.abort();
   return stream.written.length > 0 ? 'ok' : String(stream.ending);
 }

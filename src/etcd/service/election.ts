@@ -1,4 +1,4 @@
-import { equalBytes } from '../../base/bytes.ts';
+import { equalBytes, prefixEnd } from '../../base/bytes.ts';
 import { Code, StatusError } from '../errors.ts';
 import {
   type RequestOpInit,
@@ -20,7 +20,6 @@ import type {
 import type { LocalClient } from './local-client.ts';
 import {
   createdAt,
-  endOfPrefix,
   keyOfSession,
   oldestUnder,
   prefixOf,
@@ -124,7 +123,7 @@ async function firstPut(
   prefix: Uint8Array,
   startRevision: number,
 ): Promise<Found> {
-  const range = { key: prefix, rangeEnd: endOfPrefix(prefix), startRevision };
+  const range = { key: prefix, rangeEnd: prefixEnd(prefix), startRevision };
   for await (const { header, events } of client.watch(range)) {
     const put = events.find(({ type }) => type === Event_EventType.PUT);
     if (put?.kv === undefined) continue;

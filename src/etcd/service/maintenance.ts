@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { emptyBytes } from '../../base/bytes.ts';
+import { messageOf } from '../../base/error-text.ts';
 import type { Answer, Consensus } from '../consensus/consensus.ts';
 import { Code, EtcdError, etcdMessage, StatusError } from '../errors.ts';
 import type { Member } from '../membership/member.ts';
@@ -183,8 +184,4 @@ async function* inBlobs(
 function alarmName(alarm: number): string {
   const found = Object.entries(AlarmType).find(([, value]) => value === alarm);
   return found?.[0] ?? String(alarm);
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

@@ -1,4 +1,4 @@
-import { concatBytes, utf8Bytes } from '../../base/bytes.ts';
+import { concatBytes, prefixEnd, utf8Bytes } from '../../base/bytes.ts';
 import { Code, StatusError } from '../errors.ts';
 import {
   Compare_CompareResult,
@@ -51,7 +51,7 @@ export function createdAt(key: Uint8Array, createRevision: number) {
 export function oldestUnder(prefix: Uint8Array) {
   return {
     key: prefix,
-    rangeEnd: endOfPrefix(prefix),
+    rangeEnd: prefixEnd(prefix),
     sortTarget: RangeRequest_SortTarget.CREATE,
     sortOrder: RangeRequest_SortOrder.ASCEND,
     limit: 1,
@@ -67,7 +67,7 @@ export async function waitUntilOldest(
   for (;;) {
     const { header, kvs } = await client.range({
       key: prefix,
-      rangeEnd: endOfPrefix(prefix),
+      rangeEnd: prefixEnd(prefix),
       sortTarget: RangeRequest_SortTarget.CREATE,
       sortOrder: RangeRequest_SortOrder.DESCEND,
       limit: 1,
@@ -77,13 +77,6 @@ export async function waitUntilOldest(
     if (newest === undefined) return;
     await waitUntilDeleted(client, newest.key, header);
   }
-}
-
-/** The smallest key that is greater than every key with this prefix, which ends in "/". */
-export function endOfPrefix(prefix: Uint8Array): Uint8Array {
-  const end = Uint8Array.from(prefix);
-  end[end.length - 1] = (end.at(-1) ?? 0) + 1;
-  return end;
 }
 
 async function waitUntilDeleted(

@@ -1,3 +1,4 @@
+import { latin1Text } from '../../base/bytes.ts';
 import { limits } from '../config/limits.ts';
 import { EtcdError } from '../errors.ts';
 import type {
@@ -99,7 +100,7 @@ function checkOverlaps(ops: readonly RequestOp[]): Touched {
     for (const range of failure.deletes) addDelete(range);
   }
   for (const { requestPut } of ops) {
-    if (requestPut !== undefined) addPut(keyText(requestPut.key), undefined);
+    if (requestPut !== undefined) addPut(latin1Text(requestPut.key), undefined);
   }
   return { puts, deletes };
 }
@@ -115,8 +116,4 @@ function deletedRange(request: DeleteRangeRequest): Deleted {
 
 function isEnumValue(value: number, max: number): boolean {
   return value >= 0 && value <= max;
-}
-
-function keyText(key: Uint8Array): string {
-  return Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString('latin1');
 }

@@ -79,7 +79,7 @@ function fastCommitInSuperblock(device: string): StorageFacts['fastCommit'] {
   return (bytes.readUInt32LE(ext4.featuresAt) & fastCommitFeature) === 0 ? 'off' : 'on';
 }
 
-function readIfThere(path: string): string | undefined {
+export function readIfThere(path: string): string | undefined {
   try {
     return readFileSync(path, 'utf8');
   } catch {

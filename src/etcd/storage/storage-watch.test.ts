@@ -1,8 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ManualClock } from '../../../test/support/manual-clock.ts';
+import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
 import { MemoryDisk } from '../../../test/support/storage/memory-disk.ts';
-import { yieldToLoop } from '../../base/end-of-turn.ts';
 import { type Log, type LogFields, silentLog } from '../../base/log.ts';
 import { limits } from '../config/limits.ts';
 import type { Disk } from '../io/disk.ts';
@@ -119,7 +118,7 @@ test('a member that nobody writes to measures its disk, and leaves nothing', asy
   const { watch, disk, clock, shown } = await watchOf({ '/data': {} });
   clock.syncMs = 12;
   watch.measure();
-  while (shown().length === 0) await yieldToLoop();
+  while (shown().length === 0) await turns(1);
   await watch.stop();
   assert.deepEqual(shown(), ['slow-disk']);
   assert.deepEqual(await disk.list('/data/member/wal'), []);
@@ -131,7 +130,7 @@ test('a very slow disk is not measured for long', async () => {
   clock.syncMs = 500;
   watch.measure();
   while (clock.passed < limits.slowDisk.probeMsMax) {
-    await yieldToLoop();
+    await turns(1);
   }
   await watch.stop();
   assert.ok(clock.passed < 3 * limits.slowDisk.probeMsMax);

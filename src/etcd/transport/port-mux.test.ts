@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { test } from 'node:test';
-import { yieldToLoop } from '../../base/end-of-turn.ts';
+import { turns } from '../../../test/support/manual-clock.ts';
 import { PortMux } from './port-mux.ts';
 
 const preface = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n';
@@ -30,7 +30,7 @@ async function sendPieces(pieces: readonly string[]): Promise<{ side: string; re
   await once(client, 'connect');
   for (const piece of pieces) {
     await new Promise((sent) => client.write(piece, sent));
-    await yieldToLoop();
+    await turns(1);
   }
   const result = await promise;
   await mux.close();

@@ -1,4 +1,5 @@
 import { InvariantError } from '../../base/assert.ts';
+import { messageOf } from '../../base/error-text.ts';
 import { Code, EtcdError, StatusError } from '../errors.ts';
 import { DecodeError } from '../proto/wire.ts';
 
@@ -31,7 +32,7 @@ export function statusOf(error: unknown): Status {
   }
   if (isNamed(error, 'AbortError')) return statusOf(callCanceled);
   if (isNamed(error, 'TimeoutError')) return statusOf(callDeadlineExceeded);
-  return { code: Code.unknown, message: error instanceof Error ? error.message : String(error) };
+  return { code: Code.unknown, message: messageOf(error) };
 }
 
 /**

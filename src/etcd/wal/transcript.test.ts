@@ -1,5 +1,6 @@
 import test from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { turns } from '../../../test/support/manual-clock.ts';
 import { loggingDisk } from '../../../test/support/storage/logging-disk.ts';
 import { MemoryDisk } from '../../../test/support/storage/memory-disk.ts';
 import {
@@ -8,7 +9,6 @@ import {
   runScenario,
   scenarioFiles,
 } from '../../../test/support/text/datadriven.ts';
-import { yieldToLoop } from '../../base/end-of-turn.ts';
 import { silentLog } from '../../base/log.ts';
 import { Wal } from './wal.ts';
 
@@ -76,7 +76,7 @@ for (const path of scenarioFiles(fileURLToPath(new URL('testdata', import.meta.u
     await runScenario(path, async (command) => {
       lines.length = 0;
       await run(command);
-      await yieldToLoop();
+      await turns(1);
       return lines.join('\n') || 'nothing';
     });
   });

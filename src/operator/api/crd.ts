@@ -9,7 +9,7 @@ import { recoverySchema } from './recovery-spec.ts';
 import { bootstrapSchema, restoreSchema } from './restore-spec.ts';
 import { clusterNameAdvice, patterns, specBounds } from './rules.ts';
 import { type Schema, statusSchema } from './status-schema.ts';
-import { tlsSchema } from './tls-schema.ts';
+import { rule, tlsSchema } from './tls-schema.ts';
 
 /**
  * The CustomResourceDefinition, from the same bounds and patterns as the parser. Validation is all
@@ -323,10 +323,6 @@ function podTemplateSchema(): Schema {
       },
     },
   };
-}
-
-function rule(expression: string, message: string): Schema {
-  return { rule: expression, message };
 }
 
 /** A pattern as a CEL string: CEL reads backslash escapes, so they are doubled. */

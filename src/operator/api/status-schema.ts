@@ -1,5 +1,6 @@
 import { maintenanceStatusSchema } from './maintenance-status.ts';
 import { recoveryStatusSchema } from './recovery-status.ts';
+import { object } from './tls-schema.ts';
 
 /** An OpenAPI v3 schema as the API server reads it. */
 export type Schema = { readonly [key: string]: unknown };
@@ -102,10 +103,6 @@ export const conditionSchema: Schema = {
   }),
   required: ['type', 'status'],
 };
-
-function object(properties: Record<string, Schema>): Schema {
-  return { type: 'object', properties };
-}
 
 function list(items: Schema): Schema {
   return { type: 'array', items };

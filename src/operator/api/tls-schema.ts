@@ -126,10 +126,10 @@ function duration(description: string): Schema {
   };
 }
 
-function object(properties: Record<string, Schema>): Schema {
+export function object(properties: Record<string, Schema>): Schema {
   return { type: 'object', properties };
 }
 
-function rule(expression: string, message: string): Schema {
+export function rule(expression: string, message: string): Schema {
   return { rule: expression, message };
 }

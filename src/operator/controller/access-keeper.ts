@@ -1,5 +1,6 @@
 import type { KubernetesObject } from '@kubernetes/client-node';
 import type { Clock } from '../../base/clock.ts';
+import { messageOf } from '../../base/error-text.ts';
 import { type Random, systemRandom } from '../../base/random.ts';
 import { mentions } from '../../etcd/errors.ts';
 import { operatorUser, rootRole } from '../api/auth-spec.ts';
@@ -92,7 +93,7 @@ export class AccessKeeper {
         await client.mergePatch(resources.secret, { namespace: metadata.namespace, name }, patch);
       } catch (error) {
         this.#ownersDueMs.set(access, clock.monotonicMs() + OWNERS_RETRY_MS);
-        const message = `the owners of Secret ${name} could not be changed: ${wordsOf(error)}`;
+        const message = `the owners of Secret ${name} could not be changed: ${messageOf(error)}`;
         return await events.record(cluster, { type: 'Warning', reason: 'ActionFailed', message });
       }
       access.stale();
@@ -124,7 +125,7 @@ export class AccessKeeper {
         await client.create(resources.secret, passwordSecret(cluster, change, random));
       } catch (error) {
         if (!hasStatus(error, 409)) {
-          access.etcd.refuse(change, wordsOf(error), clock.monotonicMs());
+          access.etcd.refuse(change, messageOf(error), clock.monotonicMs());
           return false;
         }
       }
@@ -138,7 +139,7 @@ export class AccessKeeper {
     try {
       for (const one of [...first, change]) await this.#change(tended, one, member);
     } catch (error) {
-      const words = wordsOf(error);
+      const words = messageOf(error);
       if (!isRefusal(words)) throw error;
       access.etcd.refuse(change, words, clock.monotonicMs());
       return false;
@@ -249,10 +250,6 @@ function ableMember({ connections }: KeptCluster): MemberClient | undefined {
   );
   const best = able.find(({ report }) => report.leader === report.memberId) ?? able[0];
   return best === undefined ? undefined : connections.clientOf(best.memberName);
-}
-
-function wordsOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }
 
 /** Etcd's word on the change itself, not on who asks for it or on a member that is in trouble. */

@@ -229,6 +229,6 @@ function isMadeByJob({ metadata }: EtcdBackup): boolean {
   return metadata.annotations[madeByJob] !== undefined;
 }
 
-function createdMs({ metadata }: V1Pod): number {
+export function createdMs({ metadata }: V1Pod): number {
   return new Date(metadata?.creationTimestamp ?? 0).getTime();
 }

@@ -2,7 +2,12 @@ import type { KubernetesObject } from '@kubernetes/client-node';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import { hasStatus } from '../kubernetes-client/kubernetes-client.ts';
-import { type ObjectName, type Resource, resources } from '../kubernetes-client/resources.ts';
+import {
+  microTime,
+  type ObjectName,
+  type Resource,
+  resources,
+} from '../kubernetes-client/resources.ts';
 
 /** coordination.k8s.io/v1, as plain JSON. */
 export type Lease = KubernetesObject & {
@@ -201,9 +206,4 @@ export class LeaderElection {
   #sinceRenewalMs(): number {
     return this.#clock.monotonicMs() - this.#renewedMs;
   }
-}
-
-/** Leases carry microseconds; the API server refuses times without them. */
-export function microTime(ms: number): string {
-  return new Date(ms).toISOString().replace('Z', '000Z');
 }

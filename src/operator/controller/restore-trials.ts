@@ -7,7 +7,7 @@ import type { TrialAction } from '../model/action.ts';
 import type { ObservedTrial } from '../model/observed.ts';
 import { readTrial } from '../observe/read-trial.ts';
 import { trialJob, trialName } from '../resources/trial-job.ts';
-import { type BackupEdge, refusalOf } from './backup-keeper.ts';
+import { type BackupEdge, createdMs, refusalOf } from './backup-keeper.ts';
 
 /** What the API server has refused is offered to it again. */
 const REFUSED_MS = 15_000;
@@ -91,8 +91,4 @@ export class RestoreTrials {
 /** Nothing that could be removed, and nothing else is begun beside it. */
 function refusal(message: string): ObservedTrial {
   return { uid: '', hash: '', state: 'running', message, isBeingDeleted: false };
-}
-
-function createdMs({ metadata }: V1Pod): number {
-  return new Date(metadata?.creationTimestamp ?? 0).getTime();
 }

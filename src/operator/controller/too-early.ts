@@ -1,3 +1,4 @@
+import { messageOf } from '../../base/error-text.ts';
 import { mentions } from '../../etcd/errors.ts';
 
 /** Refusals that pass by themselves and are part of every membership change. */
@@ -7,6 +8,6 @@ export function isTooEarly(message: string): boolean {
 
 /** Without what differs every time, so that the same error again is the same event. */
 export function steadyText(error: unknown): string {
-  const text = error instanceof Error ? error.message : String(error);
+  const text = messageOf(error);
   return text.replace(/(Deadline exceeded) after .*/, '$1');
 }

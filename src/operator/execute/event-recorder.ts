@@ -2,7 +2,12 @@ import type { KubernetesObject } from '@kubernetes/client-node';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import { apiVersion, clusterKind } from '../api/etcd-cluster.ts';
-import { type ObjectName, type Resource, resources } from '../kubernetes-client/resources.ts';
+import {
+  microTime,
+  type ObjectName,
+  type Resource,
+  resources,
+} from '../kubernetes-client/resources.ts';
 import { fieldManager } from '../resources/names.ts';
 
 export interface EventClient {
@@ -104,9 +109,4 @@ export class EventRecorder {
     const [oldest] = this.#series.keys();
     if (this.#series.size > SERIES_MAX && oldest !== undefined) this.#series.delete(oldest);
   }
-}
-
-/** Times with microseconds, as these objects need them. */
-function microTime(ms: number): string {
-  return new Date(ms).toISOString().replace('Z', '000Z');
 }

@@ -1,3 +1,4 @@
+import { messageOf } from '../../base/error-text.ts';
 import type { Log } from '../../base/log.ts';
 import { type EtcdErrorName, mentions } from '../../etcd/errors.ts';
 import { ForgetLeaderResponse_Outcome } from '../../etcd/proto/generated/etcdtspb.ts';
@@ -131,7 +132,7 @@ async function askOne(
     const outcomes = Object.entries(ForgetLeaderResponse_Outcome);
     return outcomes.find(([, value]) => value === answer.outcome)?.[0] ?? 'UNKNOWN';
   } catch (error) {
-    return error instanceof Error ? error.message : String(error);
+    return messageOf(error);
   }
 }
 

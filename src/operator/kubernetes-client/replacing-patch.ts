@@ -1,16 +1,14 @@
+import { isFields } from '../resources/content-drift.ts';
+
 /**
  * What a merge patch must say to make `next` of `before`: such a patch keeps what it does not name,
  * so whatever is to go stands in it as null. `before` is what the API server has now.
  */
 export function replacingPatch(before: unknown, next: object): object {
-  const old = isObject(before) ? before : {};
+  const old = isFields(before) ? before : {};
   const gone = Object.keys(old).map((key) => [key, null]);
   const kept = Object.entries(next).flatMap(([key, value]: [string, unknown]) =>
-    value === undefined ? [] : [[key, isObject(value) ? replacingPatch(old[key], value) : value]],
+    value === undefined ? [] : [[key, isFields(value) ? replacingPatch(old[key], value) : value]],
   );
   return Object.fromEntries([...gone, ...kept]) as object;
-}
-
-function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }

@@ -58,3 +58,8 @@ export function objectPath(resource: Resource, { namespace, name }: ObjectName):
 function namespaced(apiVersion: string, kind: string, plural: string): Resource {
   return { apiVersion, kind, plural, isNamespaced: true };
 }
+
+/** A Kubernetes MicroTime, which requires exactly six decimal places. */
+export function microTime(ms: number): string {
+  return new Date(ms).toISOString().replace('Z', '000Z');
+}

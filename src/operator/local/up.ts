@@ -2,6 +2,7 @@ import { existsSync, mkdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { systemClock } from '../../base/clock.ts';
 import { whenAllIsRead } from '../../base/end-of-turn.ts';
+import { messageOf } from '../../base/error-text.ts';
 import { jsonLog } from '../../base/log.ts';
 import { printable, printableLines } from '../../base/printable.ts';
 import { identityOf } from '../../base/process-identity.ts';
@@ -479,8 +480,4 @@ class Up {
 /** Its members' certificates name the namespace, which means nothing here and so never changes. */
 function withIdentity(cluster: EtcdCluster, uid: string): EtcdCluster {
   return { ...cluster, metadata: { ...cluster.metadata, uid, namespace: 'default' } };
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

@@ -1,5 +1,6 @@
 import type { V1Secret } from '@kubernetes/client-node';
 import type { Clock } from '../../base/clock.ts';
+import { messageOf } from '../../base/error-text.ts';
 import { operatorUser, rootUser } from '../api/auth-spec.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import type { EtcdRole } from '../api/etcd-role.ts';
@@ -183,7 +184,7 @@ export class AccessObserver {
       // A password that was read before goes on being used: members still know it.
       const known = this.#readings.get(id);
       if (known?.kind === 'text') return [id, known];
-      const why = error instanceof Error ? error.message : String(error);
+      const why = messageOf(error);
       const message = `Secret ${source.name} cannot be read: ${why}`;
       return [id, { kind: 'unusable', reason: 'SecretUnreadable', message }];
     }

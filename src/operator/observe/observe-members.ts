@@ -1,3 +1,4 @@
+import { messageOf } from '../../base/error-text.ts';
 import type { MemberClient } from '../member-client/member-client.ts';
 import type { MemberList, MemberReport, MemberView } from '../model/observed.ts';
 import { asksForUser, guardedReportOf, isAuthRefusal, knownPeerUrls } from './guarded-member.ts';
@@ -46,7 +47,7 @@ function unreachable(
   memberName: string,
   error: unknown,
 ): Extract<MemberView, { kind: 'unreachable' }> {
-  const reason = error instanceof Error ? error.message : String(error);
+  const reason = messageOf(error);
   return { kind: 'unreachable', memberName, reason };
 }
 

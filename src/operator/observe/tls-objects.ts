@@ -1,4 +1,5 @@
 import type { KubernetesObject, V1Secret } from '@kubernetes/client-node';
+import { messageOf } from '../../base/error-text.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { secretNames } from '../certificates/secret-names.ts';
 import { hasStatus, type ObjectList } from '../kubernetes-client/kubernetes-client.ts';
@@ -79,11 +80,7 @@ function refusalOf(error: unknown): SecretRefusal {
     const message = 'the operator may not read it; upgrade the chart, which has the role for it';
     return { reason: 'NotPermitted', message };
   }
-  return { reason: 'SecretUnreadable', message: `it cannot be read: ${textOf(error)}` };
-}
-
-function textOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
+  return { reason: 'SecretUnreadable', message: `it cannot be read: ${messageOf(error)}` };
 }
 
 /** Cert-manager's Certificates of this cluster; undefined: there are none in this Kubernetes. */

@@ -27,7 +27,7 @@ export function driftOf(present: unknown, applied: unknown, path = ''): string |
   return undefined;
 }
 
-function isFields(value: unknown): value is Readonly<Record<string, unknown>> {
+export function isFields(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 

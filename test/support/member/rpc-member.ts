@@ -4,7 +4,6 @@
  */
 import { concatBytes, utf8Bytes } from '../../../src/base/bytes.ts';
 import type { Clock } from '../../../src/base/clock.ts';
-import { yieldToLoop } from '../../../src/base/end-of-turn.ts';
 import { silentLog } from '../../../src/base/log.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import { rpcTable } from '../../../src/etcd/api/grpc/rpcs.ts';
@@ -49,6 +48,7 @@ import { SpaceGuard } from '../../../src/etcd/service/space-guard.ts';
 import { WatchService } from '../../../src/etcd/service/watch.ts';
 import { statusOf } from '../../../src/etcd/transport/status.ts';
 import { WatchHub } from '../../../src/etcd/watch/watch-hub.ts';
+import { turns } from '../manual-clock.ts';
 import { MemoryBackend } from '../storage/memory-backend.ts';
 import { StateMachine, stateOptions } from './state-machine.ts';
 
@@ -177,7 +177,7 @@ export class TestClock implements Clock {
 
   async after(ms: number): Promise<void> {
     this.nowMs += ms;
-    await yieldToLoop();
+    await turns(1);
   }
 
   every(_ms: number, run: () => void): () => void {
@@ -476,11 +476,4 @@ export function testCall(
     certificateSubject: metadata[':certificate'],
     deadlineMs: Number.POSITIVE_INFINITY,
   };
-}
-
-/** Lets promises and immediates run until nothing that the test started is left. */
-export async function settle(): Promise<void> {
-  for (let turn = 0; turn < 20; turn += 1) {
-    await yieldToLoop();
-  }
 }

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { RpcMember, settle } from '../../../../test/support/member/rpc-member.ts';
+import { turns } from '../../../../test/support/manual-clock.ts';
+import { RpcMember } from '../../../../test/support/member/rpc-member.ts';
 import * as failoverpb from '../../proto/generated/etcdtspb.ts';
 
 test('observing reports at once, on every change and on every heartbeat, until it is over', async () => {
@@ -31,7 +32,7 @@ test('an observer that reads slowly gets the newest state, not the missed ones',
   stream.onMessage(new Uint8Array(0));
   for (const term of [8, 9, 10]) member.consensus.become({ term });
   stream.makeRoom();
-  await settle();
+  await turns();
   const terms = stream.written.map((bytes) => failoverpb.decodeObserveResponse(bytes).term);
   assert.deepEqual(terms, [7, 10]);
 });

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { put, RpcMember, settle, withHistory } from '../../../../test/support/member/rpc-member.ts';
+import { turns } from '../../../../test/support/manual-clock.ts';
+import { put, RpcMember, withHistory } from '../../../../test/support/member/rpc-member.ts';
 import { testSeed } from '../../../../test/support/seed.ts';
 import { utf8Bytes } from '../../../base/bytes.ts';
 import { seededRandom } from '../../../base/random.ts';
@@ -100,9 +101,9 @@ test('beyond the quota writes are refused, one alarm is raised and deletes still
   const before = member.consensus.proposed.length;
   const noSpace = '8 etcdserver: mvcc: database space exceeded';
   assert.equal(await put(member, 'a', 'x'), noSpace);
-  await settle();
+  await turns();
   assert.equal(await put(member, 'a', 'x'), noSpace);
-  await settle();
+  await turns();
   assert.deepEqual(
     member.consensus.proposed.slice(before).map((request) => request.alarm),
     [{ action: 1, memberID: 11n, alarm: 1 }],

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { RpcMember, settle } from '../../../../test/support/member/rpc-member.ts';
+import { turns } from '../../../../test/support/manual-clock.ts';
+import { RpcMember } from '../../../../test/support/member/rpc-member.ts';
 import * as pb from '../../proto/generated/etcdserverpb.ts';
 
 const lease = '/etcdserverpb.Lease';
@@ -14,7 +15,7 @@ async function grant(member: RpcMember, TTL: number): Promise<void> {
 async function keepAlive(member: RpcMember): Promise<number | undefined> {
   const stream = member.open(`${lease}/LeaseKeepAlive`);
   stream.onMessage(pb.encodeLeaseKeepAliveRequest({ ID: 5n }));
-  await settle();
+  await turns();
   const [answer] = stream.written.map(pb.decodeLeaseKeepAliveResponse);
   return answer?.TTL;
 }

@@ -1,13 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import {
-  headerIds,
-  RpcMember,
-  settle,
-  withHistory,
-} from '../../../../test/support/member/rpc-member.ts';
+import { turns } from '../../../../test/support/manual-clock.ts';
+import { headerIds, RpcMember, withHistory } from '../../../../test/support/member/rpc-member.ts';
 import { utf8Bytes } from '../../../base/bytes.ts';
-import { yieldToLoop } from '../../../base/end-of-turn.ts';
 import * as pb from '../../proto/generated/etcdserverpb.ts';
 
 const lease = '/etcdserverpb.Lease';
@@ -38,7 +33,7 @@ test('keep-alives are answered in order, an unknown lease with TTL 0', async () 
   const stream = member.open(`${lease}/LeaseKeepAlive`);
   for (const ID of [5n, 9n, 5n]) stream.onMessage(pb.encodeLeaseKeepAliveRequest({ ID }));
   stream.onHalfClose();
-  await settle();
+  await turns();
   const answers = stream.written.map(pb.decodeLeaseKeepAliveResponse);
   assert.deepEqual(
     answers.map(({ ID, TTL }) => [ID, TTL]),
@@ -58,10 +53,10 @@ test('an expired lease is not renewed: the answer waits for its revocation', asy
   member.clock.nowMs += 3_000;
   const stream = member.open(`${lease}/LeaseKeepAlive`);
   stream.onMessage(pb.encodeLeaseKeepAliveRequest({ ID: 5n }));
-  await yieldToLoop();
+  await turns(1);
   assert.equal(stream.written.length, 0);
   await member.consensus.propose({ leaseRevoke: { ID: 5n } });
-  await settle();
+  await turns();
   assert.equal(pb.decodeLeaseKeepAliveResponse(stream.written[0] ?? a).TTL, 0);
 });
 
@@ -71,7 +66,7 @@ test('a leader that cannot confirm its leadership renews nothing', async () => {
   member.consensus.leads = false;
   const stream = member.open(`${lease}/LeaseKeepAlive`);
   stream.onMessage(pb.encodeLeaseKeepAliveRequest({ ID: 5n }));
-  await settle();
+  await turns();
   assert.equal(stream.ending, '2 not a primary lessor');
 });
 
@@ -83,7 +78,7 @@ test('a leader that stood still asks a quorum before it renews', async () => {
   const stream = member.open(`${lease}/LeaseKeepAlive`);
   stream.onMessage(pb.encodeLeaseKeepAliveRequest({ ID: 5n }));
   assert.equal(stream.written.length, 0);
-  await settle();
+  await turns();
   assert.equal(pb.decodeLeaseKeepAliveResponse(stream.written[0] ?? a).TTL, 60);
   member.consensus.isUncertain = false;
   stream.onMessage(pb.encodeLeaseKeepAliveRequest({ ID: 5n }));
@@ -99,10 +94,10 @@ test('keep-alives that are not read are renewed no further, and answered in orde
   stream.hasRoom = false;
   for (const ID of [5n, 6n, 7n]) stream.onMessage(pb.encodeLeaseKeepAliveRequest({ ID }));
   stream.onHalfClose();
-  await settle();
+  await turns();
   assert.equal(stream.written.length, 1);
   stream.makeRoom();
-  await settle();
+  await turns();
   assert.deepEqual(
     stream.written.map((answer) => pb.decodeLeaseKeepAliveResponse(answer).ID),
     [5n, 6n, 7n],
@@ -121,7 +116,7 @@ test('a follower has the leader renew, and tries again when it is not reached', 
   };
   const stream = member.open(`${lease}/LeaseKeepAlive`);
   stream.onMessage(pb.encodeLeaseKeepAliveRequest({ ID: 5n }));
-  await settle();
+  await turns();
   assert.equal(pb.decodeLeaseKeepAliveResponse(stream.written[0] ?? a).TTL, 50);
 });
 
@@ -130,7 +125,7 @@ test('without a leader a keep-alive ends with a timeout', async () => {
   member.consensus.become({ role: 'follower', leader: 0n });
   const stream = member.open(`${lease}/LeaseKeepAlive`);
   stream.onMessage(pb.encodeLeaseKeepAliveRequest({ ID: 5n }));
-  for (let turn = 0; turn < 10; turn += 1) await settle();
+  for (let turn = 0; turn < 10; turn += 1) await turns();
   assert.equal(stream.ending, '14 etcdserver: request timed out');
 });
 

@@ -1,12 +1,8 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { test } from 'node:test';
-import {
-  headerIds,
-  RpcMember,
-  settle,
-  withHistory,
-} from '../../../../test/support/member/rpc-member.ts';
+import { turns } from '../../../../test/support/manual-clock.ts';
+import { headerIds, RpcMember, withHistory } from '../../../../test/support/member/rpc-member.ts';
 import { utf8Bytes } from '../../../base/bytes.ts';
 import * as pb from '../../proto/generated/etcdserverpb.ts';
 
@@ -22,10 +18,10 @@ test('a snapshot comes in blobs of 32 KiB with what remains, then its SHA-256', 
   const stream = member.open(`${maintenance}/Snapshot`);
   stream.hasRoom = false;
   stream.onMessage(new Uint8Array(0));
-  await settle();
+  await turns();
   assert.equal(stream.written.length, 1, 'no faster than the client reads');
   stream.makeRoom();
-  await settle();
+  await turns();
   const responses = stream.written.map(pb.decodeSnapshotResponse);
   assert.deepEqual(
     responses.map(({ remainingBytes, blob }) => [remainingBytes, blob.length]),
@@ -52,10 +48,10 @@ test('a snapshot that nobody reads any more releases its source', async () => {
   const stream = member.open(`${maintenance}/Snapshot`);
   stream.hasRoom = false;
   stream.onMessage(new Uint8Array(0));
-  await settle();
+  await turns();
   stream.controller.abort(new Error('gone'));
   stream.makeRoom();
-  await settle();
+  await turns();
   assert.equal(member.snapshotCloses, 1);
 });
 

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { EtcdClient } from '../../../../test/support/etcd-client.ts';
+import { turns } from '../../../../test/support/manual-clock.ts';
 import { RpcMember } from '../../../../test/support/member/rpc-member.ts';
 import { until } from '../../../../test/support/until.ts';
 import { systemClock } from '../../../base/clock.ts';
-import { yieldToLoop } from '../../../base/end-of-turn.ts';
 import { silentLog } from '../../../base/log.ts';
 import { limits } from '../../config/limits.ts';
 import type { WatchResponse } from '../../proto/generated/etcdserverpb.ts';
@@ -72,7 +72,7 @@ test('one watcher that does not read holds up none of twenty others, and misses 
     for (let i = 0; i < puts; i += 1) {
       await member.consensus.propose({ put: { key, value } });
       // As between entries of a real member: sockets get their turn.
-      await yieldToLoop();
+      await turns(1);
     }
     const wanted = Array.from({ length: puts }, (_, i) => 2 + i);
     await until('the others have read all', () =>

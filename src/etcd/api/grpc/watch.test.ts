@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { put, RpcMember, settle, withHistory } from '../../../../test/support/member/rpc-member.ts';
+import { turns } from '../../../../test/support/manual-clock.ts';
+import { put, RpcMember, withHistory } from '../../../../test/support/member/rpc-member.ts';
 import { utf8Bytes } from '../../../base/bytes.ts';
 import * as pb from '../../proto/generated/etcdserverpb.ts';
 
@@ -13,7 +14,7 @@ test('a watch stream delivers history and news, and lives on after a half-close'
   stream.onMessage(pb.encodeWatchRequest({ createRequest }));
   stream.onMessage(pb.encodeWatchRequest({}));
   stream.onHalfClose();
-  await settle();
+  await turns();
   await put(member, 'a', '4');
   const responses = stream.written.map(pb.decodeWatchResponse);
   assert.deepEqual(
@@ -48,7 +49,7 @@ test('a watch client that does not read is not read from either', async () => {
   await put(member, 'a', '5');
   assert.equal(stream.written.length, 2);
   stream.makeRoom();
-  await settle();
+  await turns();
   assert.equal(stream.isPaused, false);
   assert.equal(stream.written.length, 3);
 });

@@ -1,5 +1,6 @@
 import type { ServerResponse } from 'node:http';
 import { concatBytes } from '../../../base/bytes.ts';
+import { drained } from '../../../base/node-http.ts';
 import { type Status, statusOf } from '../../transport/status.ts';
 import type { RpcStream } from '../rpc.ts';
 import { httpStatusOf, statusJson } from './http-status.ts';
@@ -51,15 +52,7 @@ export class GatewayStream implements RpcStream {
   drained(): Promise<void> {
     const response = this.#response;
     if (this.#isOver || !response.writableNeedDrain) return Promise.resolve();
-    return new Promise((resolve) => {
-      const done = () => {
-        response.off('drain', done);
-        response.off('close', done);
-        resolve();
-      };
-      response.once('drain', done);
-      response.once('close', done);
-    });
+    return drained(response);
   }
 
   pause(): void {

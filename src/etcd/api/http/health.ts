@@ -1,5 +1,6 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { Clock } from '../../../base/clock.ts';
+import { messageOf } from '../../../base/error-text.ts';
 import type { Log } from '../../../base/log.ts';
 import { AlarmType } from '../../proto/generated/etcdserverpb.ts';
 import { type PlainAnswer, refuse, send } from './plain-answer.ts';
@@ -137,7 +138,7 @@ async function failureOf(
     await check.run(source, signal);
     return undefined;
   } catch (error) {
-    return error instanceof Error ? error.message : String(error);
+    return messageOf(error);
   }
 }
 
@@ -199,7 +200,7 @@ async function readReason(
     await Promise.race([read, timer]);
     return undefined;
   } catch (error) {
-    return `RANGE ERROR:${error instanceof Error ? error.message : String(error)}`;
+    return `RANGE ERROR:${messageOf(error)}`;
   } finally {
     done.abort();
   }

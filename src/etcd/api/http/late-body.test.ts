@@ -2,9 +2,8 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { test } from 'node:test';
-import { ManualClock } from '../../../../test/support/manual-clock.ts';
+import { ManualClock, turns } from '../../../../test/support/manual-clock.ts';
 import { put, receiveBytesMax, withServer } from '../../../../test/support/member/http-harness.ts';
-import { yieldToLoop } from '../../../base/end-of-turn.ts';
 import { limits } from '../../config/limits.ts';
 import { encodePutResponse } from '../../proto/generated/etcdserverpb.ts';
 
@@ -38,7 +37,7 @@ test('who never ends a body that is refused is cut off', async () => {
     const socket = connect(port, '127.0.0.1');
     socket.write(`${head(1_000)}x`);
     assert.equal(await statusLine(socket), 'HTTP/1.1 400 Bad Request');
-    while (clock.timerCount === 0) await yieldToLoop();
+    while (clock.timerCount === 0) await turns(1);
     clock.advance(limits.lateBodyMs);
     await once(socket, 'close');
   });

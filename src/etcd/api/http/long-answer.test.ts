@@ -3,8 +3,8 @@ import { EventEmitter } from 'node:events';
 import type { ServerResponse } from 'node:http';
 import { test } from 'node:test';
 import fc from 'fast-check';
+import { turns } from '../../../../test/support/manual-clock.ts';
 import { concatBytes } from '../../../base/bytes.ts';
-import { yieldToLoop } from '../../../base/end-of-turn.ts';
 import {
   decodeRangeResponse,
   decodeTxnResponse,
@@ -128,13 +128,13 @@ test('each piece leaves in a turn of its own, and waits for who reads slowly', a
   const client = new Client();
   client.reads = false;
   const { signal } = new AbortController();
-  let turns = 0;
+  let turnCount = 0;
   const sent = sendLong(client.asResponse(), ['one', 'two', 'three'], signal);
-  for (; client.ending === '' && turns < 10; turns++) {
-    assert.equal(client.written, Math.min(turns + 1, 3));
+  for (; client.ending === '' && turnCount < 10; turnCount++) {
+    assert.equal(client.written, Math.min(turnCount + 1, 3));
     client.emit('drain');
-    await yieldToLoop();
+    await turns(1);
   }
   await sent;
-  assert.deepEqual([client.written, client.ending, turns], [3, 'whole', 3]);
+  assert.deepEqual([client.written, client.ending, turnCount], [3, 'whole', 3]);
 });

@@ -1,6 +1,7 @@
 import type { ServerResponse } from 'node:http';
 import { sizeOf } from '../../../base/bytes.ts';
 import { yieldToLoop } from '../../../base/end-of-turn.ts';
+import { drained } from '../../../base/node-http.ts';
 import { limits } from '../../config/limits.ts';
 import { decodeResponseHeader } from '../../proto/generated/etcdserverpb.ts';
 import { decodeKeyValue } from '../../proto/generated/mvccpb.ts';
@@ -96,16 +97,4 @@ export async function sendLong(
     response.destroy();
     throw error;
   }
-}
-
-function drained(response: ServerResponse): Promise<void> {
-  return new Promise((resolve) => {
-    const done = (): void => {
-      response.off('drain', done);
-      response.off('close', done);
-      resolve();
-    };
-    response.once('drain', done);
-    response.once('close', done);
-  });
 }

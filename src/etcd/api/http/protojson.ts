@@ -1,3 +1,4 @@
+import { base64 } from '../../../base/bytes.ts';
 import { Code, StatusError } from '../../errors.ts';
 import type { FieldDescriptor, MessageDescriptor } from '../../proto/descriptor.ts';
 import { enums, messages } from '../../proto/generated/descriptors.ts';
@@ -97,10 +98,6 @@ function valueToJson(field: FieldDescriptor, value: unknown): string {
     case 'uint32':
       return String(value);
   }
-}
-
-function base64(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('base64');
 }
 
 function enumToJson(type: string, value: number): string {

@@ -1,4 +1,5 @@
 import { gunzipSync } from 'node:zlib';
+import { uint32At } from '../../../base/bytes.ts';
 import { Code, StatusError } from '../../errors.ts';
 import { messageTooLarge } from '../status.ts';
 
@@ -161,12 +162,6 @@ export function messageStart(head: Uint8Array, headBytes: number, restBytes: num
 const prefix = new Uint8Array(MESSAGE_PREFIX_BYTES);
 let start = new Uint8Array(128);
 const nothing = new Uint8Array(0);
-
-function uint32At(bytes: Uint8Array, at: number): number {
-  const high = ((bytes[at] as number) << 8) | (bytes[at + 1] as number);
-  const low = ((bytes[at + 2] as number) << 8) | (bytes[at + 3] as number);
-  return high * 0x1_0000 + low;
-}
 
 export function tooMuchHeld(): StatusError {
   const words = 'grpc: too many bytes of unfinished requests on one connection';

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ManualClock } from '../../../../test/support/manual-clock.ts';
-import { yieldToLoop } from '../../../base/end-of-turn.ts';
+import { ManualClock, turns } from '../../../../test/support/manual-clock.ts';
 import { createServer } from '../../../base/node-http.ts';
 import { limits } from '../../config/limits.ts';
 import { bridgeToHttp1 } from './http1-bridge.ts';
@@ -32,7 +31,7 @@ async function refused() {
     clock,
   );
   await answered;
-  while (clock.timerCount === 0) await yieldToLoop();
+  while (clock.timerCount === 0) await turns(1);
   assert.deepEqual(sent, ['405', 'no']);
   return { reader, sent, clock };
 }
@@ -40,16 +39,16 @@ async function refused() {
 test('the answer of a refused request ends when the request has: no reset breaks it off', async () => {
   const { reader, sent } = await refused();
   reader.data(Buffer.from('abc'), 0, 3, false);
-  await yieldToLoop();
+  await turns(1);
   assert.deepEqual(sent, ['405', 'no']);
   reader.data(Buffer.from('abc'), 0, 3, true);
-  await yieldToLoop();
+  await turns(1);
   assert.deepEqual(sent, ['405', 'no', 'end']);
 });
 
 test('the answer ends by itself when the request does not', async () => {
   const { sent, clock } = await refused();
   clock.advance(limits.lateBodyMs);
-  await yieldToLoop();
+  await turns(1);
   assert.deepEqual(sent, ['405', 'no', 'end']);
 });

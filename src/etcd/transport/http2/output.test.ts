@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { Duplex } from 'node:stream';
 import { test } from 'node:test';
+import { turns } from '../../../../test/support/manual-clock.ts';
 import { testSeed } from '../../../../test/support/seed.ts';
-import { yieldToLoop } from '../../../base/end-of-turn.ts';
 import { seededRandom } from '../../../base/random.ts';
 import { limits } from '../../config/limits.ts';
 import { Output, OutputBlocks } from './output.ts';
@@ -73,14 +73,14 @@ test('whatever sockets are slow, each gets its bytes, from blocks that all of th
     if (random.below(4) === 0) socket.isFast = random.below(2) === 0;
     if (random.below(3) === 0) socket.takeAll();
     if (random.below(8) === 0) output.reclaim();
-    if (random.below(16) === 0) await yieldToLoop();
+    if (random.below(16) === 0) await turns(1);
   }
   for (const { socket, output, said } of sides) {
     output.flush();
     socket.isFast = true;
     while (socket.writableLength > 0) {
       socket.takeAll();
-      await yieldToLoop();
+      await turns(1);
     }
     assert.ok(Buffer.concat(said).equals(Buffer.concat(socket.taken)));
     assert.equal(output.unsentBytes, 0);
@@ -96,9 +96,9 @@ test('what a slow socket held is used again once it was taken', async () => {
     for (let i = 0; i < 20; i++) output.append(bytes);
     output.flush();
     socket.takeAll();
-    await yieldToLoop();
+    await turns(1);
     socket.takeAll();
-    await yieldToLoop();
+    await turns(1);
   }
   assert.ok(blocks.made.size <= 12, `${blocks.made.size} blocks`);
 });
