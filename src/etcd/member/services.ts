@@ -4,6 +4,7 @@ import { systemRandom } from '../../base/random.ts';
 import { servedEtcdVersion } from '../../version.ts';
 import type { RpcServices } from '../api/grpc/rpcs.ts';
 import type { VersionSource } from '../api/http/version.ts';
+import type { State } from '../apply/state.ts';
 import { type Config, requestTimeoutMs } from '../config/config.ts';
 import type { Consensus } from '../consensus/consensus.ts';
 import { EtcdError } from '../errors.ts';
@@ -20,12 +21,12 @@ import type { PeerTransport } from '../peer/transport.ts';
 import { AlarmType } from '../proto/generated/etcdserverpb.ts';
 import { Access } from '../service/access.ts';
 import { AuthService } from '../service/auth.ts';
-import { ClusterService } from '../service/cluster.ts';
+import { ClusterService, type ClusterServiceOptions } from '../service/cluster.ts';
 import { DowngradeService } from '../service/downgrade.ts';
 import { FailoverService } from '../service/failover.ts';
 import { KvService, type KvServiceOptions } from '../service/kv.ts';
-import { LeaseService } from '../service/lease.ts';
-import { MaintenanceService } from '../service/maintenance.ts';
+import { LeaseService, type LeaseServiceOptions } from '../service/lease.ts';
+import { MaintenanceService, type SnapshotSource } from '../service/maintenance.ts';
 import { ServingStatus } from '../service/serving-status.ts';
 import { SpaceGuard } from '../service/space-guard.ts';
 import { WatchService } from '../service/watch.ts';
@@ -36,14 +37,22 @@ import type { RequestTiming } from '../timing/timing.ts';
 import type { WatchHub } from '../watch/watch-hub.ts';
 import type { MemberAuth } from './auth.ts';
 
-export type MemberServicesParts = {
+/** The part of the live state that services use. */
+type ServedState = Pick<LiveState, 'hash' | 'defragment'> & {
+  readonly current: State & Pick<LiveState['current'], 'applier'>;
+  openDatabase(reader: 'client'): Promise<SnapshotSource>;
+};
+
+/** What services ask of other members. */
+type PeerRequests = Pick<LeaseServiceOptions, 'renewAtLeader' | 'timeToLiveAtLeader'> &
+  Pick<ClusterServiceOptions, 'promoteAtLeader' | 'connectedForMs'>;
+
+type ServiceParts = {
   readonly config: Config;
   readonly consensus: Consensus;
-  readonly state: LiveState;
-  readonly auth: MemberAuth;
+  readonly state: ServedState;
+  readonly auth: Pick<MemberAuth, 'tokens' | 'passwords'>;
   readonly hub: WatchHub;
-  readonly peers: () => PeerTransport;
-  readonly dialer: PeerDialer;
   readonly members: () => readonly Member[];
   readonly version: VersionSource;
   readonly compactionDone: (revision: number) => Promise<void>;
@@ -54,10 +63,24 @@ export type MemberServicesParts = {
   readonly metrics: EtcdMetrics;
 };
 
+type MemberParts = ServiceParts & {
+  readonly state: LiveState;
+  readonly peers: () => PeerTransport;
+  readonly dialer: PeerDialer;
+};
+
 export type MemberServices = RpcServices & { readonly page: MemberPage };
 
-/** The services of one member, wired to its log and to the state of this moment. */
-export function createServices(parts: MemberServicesParts): MemberServices {
+/** Creates a member's RPC services and its status page. */
+export function createServices(parts: MemberParts): MemberServices {
+  const peers = peerRequests(parts);
+  const { quotaShownBytes } = parts.config;
+  const page = new MemberPage({ ...parts, connectedForMs: peers.connectedForMs, quotaShownBytes });
+  return { ...createRpcServices(parts, peers), page };
+}
+
+/** Wires the services to the log and the current state. Their unit tests run this wiring too. */
+export function createRpcServices(parts: ServiceParts, peers: PeerRequests): RpcServices {
   const { config, consensus, state, hub, clock } = parts;
   const { quotaBytes } = config;
   const currentRevision = (): number => state.current.store.currentRevision;
@@ -81,8 +104,8 @@ export function createServices(parts: MemberServicesParts): MemberServices {
     kv: new KvService({ ...kv, timing: parts.timing }),
     kvPages: new KvService({ ...kv, timing: pieceTiming(parts.timing) }),
     watch: new WatchService(hub, access),
-    lease: createLeaseService(parts, access, space),
-    cluster: createClusterService(parts, access),
+    lease: createLeaseService(parts, peers, access, space),
+    cluster: createClusterService(parts, peers, access),
     maintenance: new MaintenanceService({
       consensus,
       store: () => state.current.store,
@@ -114,16 +137,11 @@ export function createServices(parts: MemberServicesParts): MemberServices {
     auth: createAuthService(parts, access),
     access,
     serving,
-    page: new MemberPage({
-      ...parts,
-      connectedForMs: (id) => connectedForMs(parts, id),
-      quotaShownBytes: config.quotaShownBytes,
-    }),
   };
 }
 
 /** etcd's reads and writes wait meanwhile; ours do not, but the gate asks for the same signal. */
-async function defragment({ config, state }: MemberServicesParts, serving: ServingStatus) {
+async function defragment({ config, state }: ServiceParts, serving: ServingStatus) {
   const resume = config.gates.StopGRPCServiceOnDefrag ? serving.suspend() : undefined;
   try {
     await state.defragment();
@@ -132,7 +150,7 @@ async function defragment({ config, state }: MemberServicesParts, serving: Servi
   }
 }
 
-function createAccess(parts: MemberServicesParts): Access {
+function createAccess(parts: ServiceParts): Access {
   const { config, consensus, state, clock } = parts;
   return new Access({
     consensus,
@@ -145,7 +163,7 @@ function createAccess(parts: MemberServicesParts): Access {
   });
 }
 
-function createAuthService(parts: MemberServicesParts, access: Access): AuthService {
+function createAuthService(parts: ServiceParts, access: Access): AuthService {
   const { consensus, state, clock } = parts;
   const { tokens, passwords } = parts.auth;
   return new AuthService({
@@ -159,13 +177,14 @@ function createAuthService(parts: MemberServicesParts, access: Access): AuthServ
   });
 }
 
-function attachedKeys(state: LiveState, lease: bigint): readonly Uint8Array[] {
+function attachedKeys(state: ServedState, lease: bigint): readonly Uint8Array[] {
   const { backend, lessor } = state.current;
   return backend.read((txn) => lessor.attachedKeys(txn, lease));
 }
 
 function createLeaseService(
-  parts: MemberServicesParts,
+  parts: ServiceParts,
+  peers: PeerRequests,
   access: Access,
   space: SpaceGuard,
 ): LeaseService {
@@ -180,36 +199,47 @@ function createLeaseService(
     clock,
     requestTimeoutMs: requestTimeoutMs(config),
     renewsFast: config.gates.FastLeaseKeepAlive,
+    renewAtLeader: peers.renewAtLeader,
+    timeToLiveAtLeader: peers.timeToLiveAtLeader,
+  });
+}
+
+function createClusterService(
+  parts: ServiceParts,
+  peers: PeerRequests,
+  access: Access,
+): ClusterService {
+  const { config, consensus, clock } = parts;
+  return new ClusterService({
+    consensus,
+    access,
+    members: parts.members,
+    connectedForMs: peers.connectedForMs,
+    clock,
+    strictReconfigCheck: config.strictReconfigCheck,
+    promotionEnded: (failure) => countPromotion(parts.metrics, failure),
+    requestTimeoutMs: requestTimeoutMs(config),
+    promoteAtLeader: peers.promoteAtLeader,
+  });
+}
+
+function peerRequests(parts: MemberParts): PeerRequests {
+  return {
+    connectedForMs: (id) => {
+      const sinceMs = parts.peers().activeSinceMs(id);
+      return sinceMs === undefined ? undefined : parts.clock.monotonicMs() - sinceMs;
+    },
     renewAtLeader: (id, signal) =>
       atLeader(parts, signal, (url, bounded) => renewLeaseOnLeader(url, id, bounded, parts.dialer)),
     timeToLiveAtLeader: (id, keys, signal) =>
       atLeader(parts, signal, (url, bounded) =>
         leaseTimeToLiveOnLeader(url, id, keys, bounded, parts.dialer),
       ),
-  });
-}
-
-function createClusterService(parts: MemberServicesParts, access: Access): ClusterService {
-  const { config, consensus, clock } = parts;
-  return new ClusterService({
-    consensus,
-    access,
-    members: parts.members,
-    connectedForMs: (id) => connectedForMs(parts, id),
-    clock,
-    strictReconfigCheck: config.strictReconfigCheck,
-    promotionEnded: (failure) => countPromotion(parts.metrics, failure),
-    requestTimeoutMs: requestTimeoutMs(config),
     promoteAtLeader: (id, token, signal) =>
       atLeader(parts, signal, (url, bounded) =>
         promoteOnLeader(url, id, token, bounded, parts.dialer),
       ),
-  });
-}
-
-function connectedForMs({ peers, clock }: MemberServicesParts, id: bigint): number | undefined {
-  const sinceMs = peers().activeSinceMs(id);
-  return sinceMs === undefined ? undefined : clock.monotonicMs() - sinceMs;
+  };
 }
 
 function countPromotion({ server }: EtcdMetrics, failure: Error | undefined): void {
@@ -219,7 +249,7 @@ function countPromotion({ server }: EtcdMetrics, failure: Error | undefined): vo
 
 /** Asks the leader at its peer URLs, one after the other. */
 async function atLeader<T>(
-  parts: MemberServicesParts,
+  parts: ServiceParts,
   signal: AbortSignal | undefined,
   ask: (url: string, signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
@@ -243,14 +273,14 @@ async function atLeader<T>(
  * Pages that are free count as room, as in the applier. Asking for them costs a walk over the free
  * list, so the file's size is asked first.
  */
-function usedBytes(state: LiveState, quotaBytes: number | undefined): number {
+function usedBytes(state: ServedState, quotaBytes: number | undefined): number {
   const { backend } = state.current;
   const sizeBytes = backend.sizeBytes();
   const isClose = quotaBytes !== undefined && sizeBytes > quotaBytes / 2;
   return isClose ? backend.sizeInUseBytes() : sizeBytes;
 }
 
-function hasOwnAlarm(state: LiveState, memberId: bigint): boolean {
+function hasOwnAlarm(state: ServedState, memberId: bigint): boolean {
   const alarms = state.current.alarms.list(AlarmType.NOSPACE);
   return alarms.some(({ memberID }) => memberID === memberId);
 }

@@ -94,12 +94,14 @@ test('a token of an entry that is not applied here yet waits for it', async () =
   await turns();
   const authenticate = { name: 'ann', simpleToken: 'abcdefghijklmnop' };
   await member.consensus.propose({ authenticate });
+  await member.elapse(10);
   assert.equal(await waiting, 'put');
 });
 
 test('a token that names an entry far ahead is waited for no longer than a request', async () => {
   const member = await enabled();
   const waiting = put(member, 'b', { token: 'abcdefghijklmnop.99999' });
+  await member.elapse(7_000);
   assert.equal(await waiting, '16 etcdserver: invalid auth token');
 });
 
@@ -144,7 +146,7 @@ test('requests of a watch stream are answered in their order while a token is lo
   await member.consensus.propose({
     authenticate: { name: 'ann', simpleToken: 'ponmlkjihgfedcba' },
   });
-  await turns();
+  await member.elapse(10);
   const denied = 'rpc error: code = PermissionDenied desc = etcdserver: permission denied';
   assert.deepEqual(refusals(stream), [
     [0n, ''],

@@ -1,9 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { turns } from '../../../test/support/manual-clock.ts';
-import { testCall } from '../../../test/support/member/rpc-member.ts';
-import { StateMachine } from '../../../test/support/member/state-machine.ts';
-import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
+import { RpcMember, testCall } from '../../../test/support/member/rpc-member.ts';
 import { utf8Bytes } from '../../base/bytes.ts';
 import type { Cancelable } from '../consensus/caller.ts';
 import {
@@ -12,7 +10,6 @@ import {
   encodeRangeRequest,
   encodeTxnRequest,
 } from '../proto/generated/etcdserverpb.ts';
-import { KvService, type KvServiceOptions } from './kv.ts';
 
 const all = { key: utf8Bytes('\0'), rangeEnd: utf8Bytes('\0') };
 
@@ -21,16 +18,10 @@ function slowReads() {
   const waiting: (() => void)[] = [];
   const readBounds = { keysMax: 2, bytesMax: 1_000_000, answerBytesMax: 1_000_000 };
   const yieldToLoop = (): Promise<void> => new Promise((resolve) => void waiting.push(resolve));
-  const machine = new StateMachine(new MemoryBackend(), { readBounds, yieldToLoop });
+  const { machine, consensus, services } = new RpcMember({ readBounds, yieldToLoop });
   for (let i = 0; i < 10; i++) machine.apply({ put: { key: utf8Bytes(`k${i}`) } });
-  const options = {
-    consensus: { canReadNow: true },
-    access: { isEnabled: false },
-    store: () => machine.state.store,
-    space: { ensureSpace: () => {} },
-    txnOpsMax: 10,
-  };
-  const kv = new KvService(options as unknown as KvServiceOptions);
+  consensus.canReadNow = true;
+  const { kv } = services;
   const outcome = { answered: false, failure: undefined as unknown };
   let underWay: Cancelable | undefined;
   const caller = {

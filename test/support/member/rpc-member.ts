@@ -2,11 +2,10 @@
  * A member without log, peers and sockets: the real services, applier, store and watch hub behind
  * the RPC table, and a consensus that applies at once and does what the test says.
  */
-import { concatBytes, utf8Bytes } from '../../../src/base/bytes.ts';
-import type { Clock } from '../../../src/base/clock.ts';
+import { concatBytes, sizeOf, utf8Bytes } from '../../../src/base/bytes.ts';
 import { silentLog } from '../../../src/base/log.ts';
 import { seededRandom } from '../../../src/base/random.ts';
-import { rpcTable } from '../../../src/etcd/api/grpc/rpcs.ts';
+import { type RpcServices, rpcTable } from '../../../src/etcd/api/grpc/rpcs.ts';
 import {
   type Call,
   callUnary,
@@ -15,6 +14,7 @@ import {
   type StreamRpc,
 } from '../../../src/etcd/api/rpc.ts';
 import { PasswordHasher } from '../../../src/etcd/auth/password-hasher.ts';
+import type { Config } from '../../../src/etcd/config/config.ts';
 import { limits } from '../../../src/etcd/config/limits.ts';
 import type { Caller } from '../../../src/etcd/consensus/caller.ts';
 import type {
@@ -25,8 +25,9 @@ import type {
   ForgetLeaderRequest,
 } from '../../../src/etcd/consensus/consensus.ts';
 import { EtcdError } from '../../../src/etcd/errors.ts';
-import type { LeaseCheckpoints } from '../../../src/etcd/lease/lessor.ts';
+import { createRpcServices } from '../../../src/etcd/member/services.ts';
 import type { Member } from '../../../src/etcd/membership/member.ts';
+import { EtcdMetrics } from '../../../src/etcd/metrics/etcd-metrics.ts';
 import {
   decodeCompactionResponse,
   decodePutResponse,
@@ -35,22 +36,13 @@ import {
   type InternalRaftRequestInit,
   type PutResponse,
 } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
-import { Access } from '../../../src/etcd/service/access.ts';
-import { AuthService } from '../../../src/etcd/service/auth.ts';
-import { ClusterService } from '../../../src/etcd/service/cluster.ts';
-import { DowngradeService } from '../../../src/etcd/service/downgrade.ts';
-import { FailoverService } from '../../../src/etcd/service/failover.ts';
-import { KvService } from '../../../src/etcd/service/kv.ts';
-import { LeaseService } from '../../../src/etcd/service/lease.ts';
-import { MaintenanceService } from '../../../src/etcd/service/maintenance.ts';
-import { ServingStatus } from '../../../src/etcd/service/serving-status.ts';
-import { SpaceGuard } from '../../../src/etcd/service/space-guard.ts';
-import { WatchService } from '../../../src/etcd/service/watch.ts';
+import { untimed } from '../../../src/etcd/timing/timing.ts';
 import { statusOf } from '../../../src/etcd/transport/status.ts';
 import { WatchHub } from '../../../src/etcd/watch/watch-hub.ts';
-import { turns } from '../manual-clock.ts';
+import { ManualClock, turns } from '../manual-clock.ts';
 import { MemoryBackend } from '../storage/memory-backend.ts';
-import { StateMachine, stateOptions } from './state-machine.ts';
+import { configOf } from './parsed-command.ts';
+import { StateMachine, type StateMachineOptions, stateOptions } from './state-machine.ts';
 
 /** Answers at once; the test sets role, members and what the leader would say. */
 export class FakeConsensus implements Consensus {
@@ -162,74 +154,48 @@ export class FakeConsensus implements Consensus {
   }
 }
 
-/** Time that stands still until the test moves it; `after` never waits. */
-export class TestClock implements Clock {
-  nowMs = 1_000;
-  readonly tickers = new Set<() => void>();
-
-  wallMs(): number {
-    return this.nowMs;
-  }
-
-  monotonicMs(): number {
-    return this.nowMs;
-  }
-
-  async after(ms: number): Promise<void> {
-    this.nowMs += ms;
-    await turns(1);
-  }
-
-  every(_ms: number, run: () => void): () => void {
-    this.tickers.add(run);
-    return () => this.tickers.delete(run);
-  }
-
-  tick(): void {
-    for (const run of [...this.tickers]) run();
-  }
-}
-
-export type RpcMemberOptions = {
-  readonly leaseCheckpoints?: LeaseCheckpoints;
-  readonly renewsFast?: boolean;
+export type RpcMemberOptions = StateMachineOptions & {
+  /** Additional server flags. */
+  readonly flags?: readonly string[];
 };
 
 export class RpcMember {
-  readonly clock = new TestClock();
+  readonly clock = new ManualClock();
   defragmentations = 0;
   defragmentFailure: Error | undefined;
   readonly backend = new MemoryBackend();
   readonly machine: StateMachine;
-  readonly serving = new ServingStatus();
+  readonly services: RpcServices;
   readonly consensus = new FakeConsensus((request) => this.#apply(request));
   readonly hub: WatchHub;
   readonly rpcs: RpcTable;
   /** Client API versions that were counted. */
   readonly counted: string[] = [];
-  connectedForMs: (id: bigint) => number | undefined = () => 60_000;
+  /** The sizes that the backend reports, against a quota of 1,000,000. */
   sizeBytes = 0;
+  freeBytes = 0;
   renewAtLeader: (id: bigint) => Promise<number> = () => Promise.reject(new Error('unreachable'));
   promoteAtLeader: (id: bigint) => Promise<readonly Member[]> = () =>
     Promise.reject(new Error('unreachable'));
   snapshotChunks: readonly Uint8Array[] = [];
   snapshotCloses = 0;
 
-  readonly #options: RpcMemberOptions;
-
   constructor(options: RpcMemberOptions = {}) {
-    this.#options = options;
+    const config = configOf(['--quota-backend-bytes=1000000', ...(options.flags ?? [])]);
+    this.backend.sizeBytes = () => this.sizeBytes;
+    this.backend.sizeInUseBytes = () => this.sizeBytes - this.freeBytes;
     this.machine = new StateMachine(this.backend, { memberId: 11n, ...options });
     this.hub = this.#createHub();
     const { consensus, clock } = this;
     const rpcOptions = {
       consensus,
       clock,
-      electionTimeoutMs: 1_000,
-      requestBytesMax: limits.requestBytesDefault,
+      electionTimeoutMs: config.electionTimeoutMs,
+      requestBytesMax: config.requestBytesMax,
       countRequest: (_type: 'unary' | 'stream', version: string) => this.counted.push(version),
     };
-    this.rpcs = rpcTable(this.#services(), rpcOptions);
+    this.services = this.#createServices(config);
+    this.rpcs = rpcTable(this.services, rpcOptions);
   }
 
   /** The decoded answer, or `code words` of a refusal. */
@@ -260,12 +226,19 @@ export class RpcMember {
     return stream;
   }
 
+  /** Lets pending work start its waits, advances the clock, and lets the woken work finish. */
+  async elapse(ms: number): Promise<void> {
+    await turns();
+    this.clock.advance(ms);
+    await turns();
+  }
+
   get revision(): number {
     return this.machine.state.store.currentRevision;
   }
 
   #apply(request: InternalRaftRequestInit): Answer {
-    this.machine.nowMs = this.clock.nowMs;
+    this.machine.nowMs = this.clock.monotonicMs();
     const { outcome, changes } = this.machine.apply(request);
     this.hub.publish(changes, this.revision);
     if (outcome.kind === 'error') throw outcome.error;
@@ -289,105 +262,55 @@ export class RpcMember {
     });
   }
 
-  #services() {
-    const { consensus, clock, machine } = this;
-    const space = new SpaceGuard({
-      consensus,
-      sizeBytes: () => this.sizeBytes,
-      quotaBytes: 1_000_000,
-      hasAlarm: () => machine.state.alarms.list().length > 0,
-    });
-    const currentRevision = (): number => this.revision;
-    const attachedKeys = (id: bigint): readonly Uint8Array[] =>
-      this.backend.read((txn) => machine.state.lessor.attachedKeys(txn, id));
-    const common = {
-      consensus,
-      auth: () => machine.state.auth,
-      tokens: { kind: 'simple', tokens: stateOptions.tokens } as const,
-    };
-    const access = new Access({
-      ...common,
-      attachedKeys,
-      appliedIndex: () => machine.applier.appliedIndex,
-      clock,
-      requestTimeoutMs: 7_000,
-    });
-    const passwords = new PasswordHasher({ cost: 4, hashesMax: 2, queuedMax: 10 });
-    const kv = new KvService({
-      consensus,
-      access,
-      store: () => machine.state.store,
-      space,
-      txnOpsMax: limits.txnOpsDefault,
-      compactionDone: async () => {},
-    });
-    return {
-      kv,
-      kvPages: kv,
-      watch: new WatchService(this.hub, access),
-      lease: new LeaseService({
+  #createServices(config: Config): RpcServices {
+    const { consensus, clock, hub } = this;
+    return createRpcServices(
+      {
+        config,
         consensus,
-        access,
-        lessor: () => machine.state.lessor,
-        attachedKeys,
-        currentRevision,
-        space,
-        clock,
-        requestTimeoutMs: 7_000,
-        renewsFast: this.#options.renewsFast ?? true,
-        renewAtLeader: (id) => this.renewAtLeader(id),
-        timeToLiveAtLeader: async (ID) => ({ ID, TTL: 3, grantedTTL: 9, header: { revision: 77 } }),
-      }),
-      cluster: new ClusterService({
-        consensus,
-        access,
-        members: () => consensus.members,
-        connectedForMs: (id) => this.connectedForMs(id),
-        clock,
-        strictReconfigCheck: true,
-        requestTimeoutMs: 7_000,
-        promoteAtLeader: (id) => this.promoteAtLeader(id),
-      }),
-      maintenance: new MaintenanceService({
-        consensus,
-        store: () => machine.state.store,
-        backend: () => this.backend,
-        members: () => consensus.members,
-        alarms: () => machine.state.alarms.list(),
-        version: '3.7.0',
-        storageVersion: () => '3.7.0',
-        downgrade: () => machine.state.membership.downgrade,
-        quotaShownBytes: 1_000_000,
-        defragment: async () => {
-          this.defragmentations += 1;
-          if (this.defragmentFailure !== undefined) throw this.defragmentFailure;
+        state: this.#state(),
+        auth: {
+          tokens: { kind: 'simple', tokens: stateOptions.tokens },
+          passwords: new PasswordHasher({ cost: 4, hashesMax: 2, queuedMax: 10 }),
         },
-        hash: async () => ({ hash: 0xfeed_f00d, revision: machine.state.store.currentRevision }),
-        openSnapshot: () => ({
-          sizeBytes: this.snapshotChunks.reduce((sum, chunk) => sum + chunk.length, 0),
-          chunks: this.snapshotChunks,
-          close: () => {
-            this.snapshotCloses += 1;
-          },
-        }),
-      }),
-      downgrade: new DowngradeService({
-        consensus,
-        clusterVersion: () => machine.state.membership.clusterVersion,
-        downgrade: () => machine.state.membership.downgrade,
-        currentRevision,
-        log: silentLog,
-      }),
-      failover: new FailoverService({
-        consensus,
-        currentRevision,
+        hub,
+        members: () => consensus.members,
+        version: { clusterVersion: () => '3.7.0', storageVersion: () => '3.7.0' },
+        compactionDone: async () => {},
         storageWarnings: () => [],
         clock,
-        heartbeatMs: 100,
+        log: silentLog,
+        timing: untimed,
+        metrics: new EtcdMetrics(),
+      },
+      {
+        connectedForMs: () => 60_000,
+        renewAtLeader: (id) => this.renewAtLeader(id),
+        timeToLiveAtLeader: async (ID) => ({ ID, TTL: 3, grantedTTL: 9, header: { revision: 77 } }),
+        promoteAtLeader: (id) => this.promoteAtLeader(id),
+      },
+    );
+  }
+
+  /** The real state in memory, with stand-ins for the operations that need files. */
+  #state() {
+    const { machine } = this;
+    return {
+      get current() {
+        return { ...machine.state, applier: machine.applier };
+      },
+      defragment: async () => {
+        this.defragmentations += 1;
+        if (this.defragmentFailure !== undefined) throw this.defragmentFailure;
+      },
+      hash: async () => ({ hash: 0xfeed_f00d, revision: this.revision }),
+      openDatabase: async () => ({
+        sizeBytes: sizeOf(this.snapshotChunks),
+        chunks: this.snapshotChunks,
+        close: () => {
+          this.snapshotCloses += 1;
+        },
       }),
-      auth: new AuthService({ ...common, access, passwords, random: seededRandom(3), clock }),
-      access,
-      serving: this.serving,
     };
   }
 }

@@ -61,7 +61,9 @@ test('a follower has the leader promote', async () => {
   };
   const request = pb.encodeMemberPromoteRequest({ ID: 12n });
   const path = `${cluster}/MemberPromote`;
-  const answer = await member.call(path, request, pb.decodeMemberPromoteResponse);
+  const answering = member.call(path, request, pb.decodeMemberPromoteResponse);
+  await member.elapse(50);
+  const answer = await answering;
   assert.ok(typeof answer !== 'string', String(answer));
   assert.equal(answer.members[0]?.name, 'two');
 });

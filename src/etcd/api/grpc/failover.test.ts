@@ -10,7 +10,7 @@ test('observing reports at once, on every change and on every heartbeat, until i
   stream.onMessage(new Uint8Array(0));
   assert.equal(stream.written.length, 1);
   member.consensus.become({ leader: 0n, role: 'pre-candidate', millisSinceLeaderHeard: 1_234.5 });
-  member.clock.tick();
+  member.clock.advance(100);
   const reports = stream.written.map(failoverpb.decodeObserveResponse);
   assert.deepEqual(
     reports.map(({ leaderId, role, millisSinceLeader }) => [leaderId, role, millisSinceLeader]),
@@ -22,7 +22,7 @@ test('observing reports at once, on every change and on every heartbeat, until i
   );
   stream.controller.abort(new Error('gone'));
   assert.equal(member.consensus.listeners.size, 0);
-  assert.equal(member.clock.tickers.size, 0);
+  assert.equal(member.clock.timerCount, 0);
 });
 
 test('an observer that reads slowly gets the newest state, not the missed ones', async () => {

@@ -17,7 +17,7 @@ test('who watches the health hears when the member does not want to be asked, an
   const unknown = member.open(`${health}/Watch`);
   stream.onMessage(wholeServer);
   unknown.onMessage(encodeHealthCheckRequest({ service: 'etcdserverpb.KV' }));
-  const resume = member.serving.suspend();
+  const resume = member.services.serving.suspend();
   const checked = await member.call(`${health}/Check`, wholeServer, decodeHealthCheckResponse);
   assert.deepEqual(checked, { status: Status.NOT_SERVING });
   const listed = await member.call(`${health}/List`, new Uint8Array(0), decodeHealthListResponse);
@@ -35,6 +35,17 @@ test('who has gone away hears nothing more', () => {
   const stream = member.open(`${health}/Watch`);
   stream.onMessage(wholeServer);
   stream.controller.abort();
-  member.serving.suspend();
+  member.services.serving.suspend();
   assert.equal(stream.written.length, 1);
+});
+
+test('defragmentation suspends serving only with StopGRPCServiceOnDefrag, even if it fails', async () => {
+  for (const isOn of [false, true]) {
+    const member = new RpcMember({ flags: [`--feature-gates=StopGRPCServiceOnDefrag=${isOn}`] });
+    const changes: boolean[] = [];
+    member.services.serving.onChange((isServing) => changes.push(isServing));
+    member.defragmentFailure = new Error('No space left on device');
+    await member.call('/etcdserverpb.Maintenance/Defragment', new Uint8Array(0), () => 'done');
+    assert.deepEqual(changes, isOn ? [false, true] : []);
+  }
 });

@@ -9,7 +9,7 @@ const lease = '/etcdserverpb.Lease';
 async function grant(member: RpcMember, TTL: number): Promise<void> {
   const request = pb.encodeLeaseGrantRequest({ ID: 5n, TTL });
   await member.call(`${lease}/LeaseGrant`, request, pb.decodeLeaseGrantResponse);
-  member.machine.state.lessor.promote(0, member.clock.nowMs);
+  member.machine.state.lessor.promote(0, member.clock.monotonicMs());
 }
 
 async function keepAlive(member: RpcMember): Promise<number | undefined> {
@@ -33,7 +33,7 @@ test('a lease of which the others know what was left is renewed after they know 
 });
 
 test('without FastLeaseKeepAlive a renewal waits for all that is committed', async () => {
-  const member = new RpcMember({ renewsFast: false });
+  const member = new RpcMember({ flags: ['--feature-gates=FastLeaseKeepAlive=false'] });
   await grant(member, 100);
   const { consensus } = member;
   const barriers = consensus.barriers;

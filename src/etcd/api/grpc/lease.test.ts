@@ -29,7 +29,7 @@ test('leases without id get positive ones that ascend', async () => {
 test('keep-alives are answered in order, an unknown lease with TTL 0', async () => {
   const member = new RpcMember();
   await grant(member, 60, 5n);
-  member.machine.state.lessor.promote(0, member.clock.nowMs);
+  member.machine.state.lessor.promote(0, member.clock.monotonicMs());
   const stream = member.open(`${lease}/LeaseKeepAlive`);
   for (const ID of [5n, 9n, 5n]) stream.onMessage(pb.encodeLeaseKeepAliveRequest({ ID }));
   stream.onHalfClose();
@@ -49,14 +49,14 @@ test('keep-alives are answered in order, an unknown lease with TTL 0', async () 
 test('an expired lease is not renewed: the answer waits for its revocation', async () => {
   const member = new RpcMember();
   await grant(member, 2, 5n);
-  member.machine.state.lessor.promote(0, member.clock.nowMs);
-  member.clock.nowMs += 3_000;
+  member.machine.state.lessor.promote(0, member.clock.monotonicMs());
+  member.clock.advance(3_000);
   const stream = member.open(`${lease}/LeaseKeepAlive`);
   stream.onMessage(pb.encodeLeaseKeepAliveRequest({ ID: 5n }));
   await turns(1);
   assert.equal(stream.written.length, 0);
   await member.consensus.propose({ leaseRevoke: { ID: 5n } });
-  await turns();
+  await member.elapse(50);
   assert.equal(pb.decodeLeaseKeepAliveResponse(stream.written[0] ?? a).TTL, 0);
 });
 
@@ -73,7 +73,7 @@ test('a leader that cannot confirm its leadership renews nothing', async () => {
 test('a leader that stood still asks a quorum before it renews', async () => {
   const member = new RpcMember();
   await grant(member, 60, 5n);
-  member.machine.state.lessor.promote(0, member.clock.nowMs);
+  member.machine.state.lessor.promote(0, member.clock.monotonicMs());
   member.consensus.isUncertain = true;
   const stream = member.open(`${lease}/LeaseKeepAlive`);
   stream.onMessage(pb.encodeLeaseKeepAliveRequest({ ID: 5n }));
@@ -89,7 +89,7 @@ test('a leader that stood still asks a quorum before it renews', async () => {
 test('keep-alives that are not read are renewed no further, and answered in order later', async () => {
   const member = new RpcMember();
   for (const id of [5n, 6n, 7n]) await grant(member, 60, id);
-  member.machine.state.lessor.promote(0, member.clock.nowMs);
+  member.machine.state.lessor.promote(0, member.clock.monotonicMs());
   const stream = member.open(`${lease}/LeaseKeepAlive`);
   stream.hasRoom = false;
   for (const ID of [5n, 6n, 7n]) stream.onMessage(pb.encodeLeaseKeepAliveRequest({ ID }));
@@ -116,7 +116,8 @@ test('a follower has the leader renew, and tries again when it is not reached', 
   };
   const stream = member.open(`${lease}/LeaseKeepAlive`);
   stream.onMessage(pb.encodeLeaseKeepAliveRequest({ ID: 5n }));
-  await turns();
+  await member.elapse(50);
+  await member.elapse(50);
   assert.equal(pb.decodeLeaseKeepAliveResponse(stream.written[0] ?? a).TTL, 50);
 });
 
@@ -125,7 +126,9 @@ test('without a leader a keep-alive ends with a timeout', async () => {
   member.consensus.become({ role: 'follower', leader: 0n });
   const stream = member.open(`${lease}/LeaseKeepAlive`);
   stream.onMessage(pb.encodeLeaseKeepAliveRequest({ ID: 5n }));
-  for (let turn = 0; turn < 10; turn += 1) await turns();
+  await member.elapse(6_950);
+  assert.equal(stream.ending, undefined);
+  await member.elapse(50);
   assert.equal(stream.ending, '14 etcdserver: request timed out');
 });
 
@@ -139,7 +142,7 @@ test('the time to live comes from the leader, with our own header', async () => 
       pb.encodeLeaseTimeToLiveRequest({ ID, keys: true }),
       pb.decodeLeaseTimeToLiveResponse,
     );
-  member.machine.state.lessor.promote(0, member.clock.nowMs);
+  member.machine.state.lessor.promote(0, member.clock.monotonicMs());
   const header = { ...headerIds, revision: 4 };
   assert.deepEqual(await ask(5n), { header, ID: 5n, TTL: 60, grantedTTL: 60, keys: [] });
   assert.deepEqual(await ask(9n), { header, ID: 9n, TTL: -1, grantedTTL: 0, keys: [] });

@@ -277,19 +277,19 @@ test('a stream that needs a leader ends after three checks without one', async (
   const other = member.open('/etcdserverpb.Watch/Watch');
   stream.onMessage(pb.encodeWatchRequest({ createRequest: { key: a } }));
   member.consensus.become({ leader: 0n });
-  member.clock.tick();
-  member.clock.tick();
+  member.clock.advance(1_000);
+  member.clock.advance(1_000);
   member.consensus.become({ leader: 12n });
-  member.clock.tick();
+  member.clock.advance(1_000);
   member.consensus.become({ leader: 0n });
-  member.clock.tick();
-  member.clock.tick();
+  member.clock.advance(1_000);
+  member.clock.advance(1_000);
   assert.equal(stream.ending, undefined);
-  member.clock.tick();
+  member.clock.advance(1_000);
   assert.equal(stream.ending, '14 etcdserver: no leader');
   assert.equal(other.ending, undefined);
   assert.equal(member.hub.counts.synced, 0, 'its watchers are gone');
-  assert.equal(member.clock.tickers.size, 0, 'nothing is checked any more');
+  assert.equal(member.clock.timerCount, 0, 'nothing is checked any more');
 });
 
 test('requests are counted by the API version of the client', async () => {

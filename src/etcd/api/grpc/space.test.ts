@@ -37,3 +37,10 @@ test('who is told that there is no room finds the alarm raised', async () => {
   assert.equal(await member.call(path, grant, pb.decodeLeaseGrantResponse), noSpace);
   assert.equal(raised(), 1);
 });
+
+test('free pages in a file that is larger than the quota count as room', async () => {
+  const member = new RpcMember();
+  member.sizeBytes = 2_000_000;
+  member.freeBytes = 1_500_000;
+  assert.equal(typeof (await txn(member, [{ requestPut: { key } }])), 'object');
+});
