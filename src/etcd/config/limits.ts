@@ -42,7 +42,7 @@ export const limits = Object.freeze({
   tracingStopMs: 1_000,
   /** Larger responses are converted to JSON in chunks of about the length below. */
   jsonAnswerBytesAtOnce: 512 * 1024,
-  jsonPieceLength: 256 * 1024,
+  jsonChunkLength: 256 * 1024,
   /** Larger responses are not decoded again for the slow-request log line. */
   timedResponseBytesMax: 4 * 1024 * 1024,
   /**

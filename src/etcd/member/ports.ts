@@ -1,6 +1,8 @@
+import { utf8Bytes } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import { rpcTable } from '../api/grpc/rpcs.ts';
+import type { HealthSource } from '../api/http/health.ts';
 import { HttpServer } from '../api/http/server.ts';
 import type { VersionSource } from '../api/http/version.ts';
 import { meteredRpcs } from '../api/metered-rpcs.ts';
@@ -10,6 +12,7 @@ import { limits } from '../config/limits.ts';
 import type { TlsSettings } from '../config/tls-settings.ts';
 import type { Consensus } from '../consensus/consensus.ts';
 import type { EtcdMetrics } from '../metrics/etcd-metrics.ts';
+import { decodeRangeRequest, encodeRangeRequest } from '../proto/generated/etcdserverpb.ts';
 import { formatId } from '../proto/ids.ts';
 import type { LiveState } from '../state/live-state.ts';
 import { fileDescriptors } from '../state/state-meter.ts';
@@ -17,10 +20,9 @@ import type { RequestTiming } from '../timing/timing.ts';
 import { ConnectionLimit, clientConnectionsMax } from '../transport/connection-limit.ts';
 import { Http2GrpcServer } from '../transport/grpc/http2-grpc-server.ts';
 import { ClientPorts } from './client-ports.ts';
-import { healthSource } from './health-source.ts';
 import type { MemberServices } from './services.ts';
 
-export type MemberPortsParts = {
+type MemberPortsParts = {
   readonly config: Config;
   readonly consensus: Consensus;
   readonly state: LiveState;
@@ -161,5 +163,37 @@ function raftStatus(consensus: Consensus): Readonly<Record<string, unknown>> {
     applied: appliedIndex,
     lead: formatId(leader),
     raftState: role,
+  };
+}
+
+/** etcd's health read: whatever the first key is, without its value. */
+const healthRange = decodeRangeRequest(
+  encodeRangeRequest({ key: utf8Bytes('\0'), rangeEnd: utf8Bytes('\0'), limit: 1, keysOnly: true }),
+);
+
+/** What the health endpoints see of a member. */
+function healthSource(consensus: Consensus, state: LiveState, timing: RequestTiming): HealthSource {
+  /** Times it as any other Range. */
+  const read = async (ready: () => Promise<void> | undefined): Promise<void> => {
+    const startedMs = timing.nowMs();
+    let readMs = Number.POSITIVE_INFINITY;
+    try {
+      await ready();
+      readMs = timing.nowMs();
+      const result = state.current.store.range(healthRange);
+      timing.rangeEnded(healthRange, startedMs, readMs, result, undefined);
+    } catch (error) {
+      timing.rangeEnded(healthRange, startedMs, readMs, undefined, error);
+      throw error;
+    }
+  };
+  return {
+    memberId: consensus.memberId,
+    serializableRead: () => read(() => undefined),
+    linearizableRead: (signal) => read(() => consensus.readBarrier(signal)),
+    isLearner: () => consensus.status().isLearner,
+    hasLeader: () => consensus.status().leader !== 0n,
+    alarms: () =>
+      state.current.alarms.list().map(({ memberID, alarm }) => ({ memberId: memberID, alarm })),
   };
 }

@@ -32,8 +32,8 @@ import { SpaceGuard } from '../service/space-guard.ts';
 import { WatchService } from '../service/watch.ts';
 import type { LiveState } from '../state/live-state.ts';
 import type { StorageWarning } from '../storage/storage-warnings.ts';
-import { pieceTiming } from '../timing/piece-timing.ts';
 import type { RequestTiming } from '../timing/timing.ts';
+import { pageTiming } from '../timing/timing.ts';
 import type { WatchHub } from '../watch/watch-hub.ts';
 import type { MemberAuth } from './auth.ts';
 
@@ -102,7 +102,7 @@ export function createRpcServices(parts: ServiceParts, peers: PeerRequests): Rpc
   };
   return {
     kv: new KvService({ ...kv, timing: parts.timing }),
-    kvPages: new KvService({ ...kv, timing: pieceTiming(parts.timing) }),
+    kvPages: new KvService({ ...kv, timing: pageTiming(parts.timing) }),
     watch: new WatchService(hub, access),
     lease: createLeaseService(parts, peers, access, space),
     cluster: createClusterService(parts, peers, access),

@@ -59,7 +59,7 @@ const reads: readonly (readonly [string, (reads: ReturnType<typeof slowReads>) =
 ];
 
 for (const [name, begin] of reads) {
-  test(`${name} ends with the piece at which its client goes away`, async () => {
+  test(`${name} ends with the slice at which its client goes away`, async () => {
     const slow = slowReads();
     begin(slow);
     await slow.pass();
@@ -72,9 +72,9 @@ for (const [name, begin] of reads) {
   test(`${name} is read to its end for a client that stays`, async () => {
     const slow = slowReads();
     begin(slow);
-    let pieces = 0;
-    for (; !slow.outcome.answered && pieces < 10; pieces++) await slow.pass();
+    let slices = 0;
+    for (; !slow.outcome.answered && slices < 10; slices++) await slow.pass();
     assert.equal(slow.outcome.failure, undefined);
-    assert.ok(pieces > 2, `${pieces} pieces`);
+    assert.ok(slices > 2, `${slices} slices`);
   });
 }

@@ -15,8 +15,8 @@ import {
   encodeRangeRequest,
   type InternalRaftRequestInit,
 } from '../proto/generated/etcdserverpb.ts';
-import { pieceTiming } from './piece-timing.ts';
 import { MemberTiming } from './request-timing.ts';
+import { pageTiming } from './timing.ts';
 
 const b = utf8Bytes;
 
@@ -71,20 +71,14 @@ test('fast requests are counted and say nothing', async () => {
   ]);
 });
 
-test('pieces of a RangeStream are reads and no requests, and nothing is said of slow ones', async () => {
+test('pages of a RangeStream are reads and no requests, and nothing is said of slow ones', async () => {
   const { timing, clock, lines, counted } = timed();
-  const pieces = pieceTiming(timing);
-  const startedMs = pieces.nowMs();
+  const pages = pageTiming(timing);
+  const startedMs = pages.nowMs();
   clock.advance(500);
-  pieces.rangeEnded(range, startedMs, pieces.exactMs(), result, undefined);
-  pieces.rangeEnded(range, startedMs, startedMs, undefined, new EtcdError('Compacted'));
-  pieces.rangeEnded(
-    range,
-    startedMs,
-    Number.POSITIVE_INFINITY,
-    undefined,
-    new EtcdError('Stopped'),
-  );
+  pages.rangeEnded(range, startedMs, pages.exactMs(), result, undefined);
+  pages.rangeEnded(range, startedMs, startedMs, undefined, new EtcdError('Compacted'));
+  pages.rangeEnded(range, startedMs, Number.POSITIVE_INFINITY, undefined, new EtcdError('Stopped'));
   assert.deepEqual(lines, []);
   assert.deepEqual(await counted('etcd_server_request_duration_seconds'), []);
   assert.deepEqual(await counted('etcd_server_range_duration_seconds'), [

@@ -18,8 +18,15 @@ import {
   type TxnRequest,
 } from '../proto/generated/etcdserverpb.ts';
 import type { RequestKind } from '../proto/request-kind.ts';
-import { durationText, timeText } from './go-text.ts';
-import { cut, entryText, messageText, putText, txnText } from './request-text.ts';
+import {
+  cut,
+  durationText,
+  entryText,
+  messageText,
+  putText,
+  timeText,
+  txnText,
+} from './request-text.ts';
 import type { SampledLog } from './sampled-log.ts';
 import type { TimedAnswer, TimedCall, TimedRange } from './timing.ts';
 

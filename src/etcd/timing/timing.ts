@@ -55,7 +55,7 @@ export interface RequestTiming {
     error: unknown,
   ): void;
   /** A piece of a RangeStream: since when it was read; Infinity: it was refused before. */
-  pieceEnded(readMs: number, isOk: boolean): void;
+  pageEnded(readMs: number, isOk: boolean): void;
   /** A transaction that only reads, from the moment its read barrier was passed. */
   readTxnEnded(
     request: TxnRequest,
@@ -83,7 +83,7 @@ export const untimed: RequestTiming = {
   nowMs: () => 0,
   exactMs: () => 0,
   rangeEnded: () => {},
-  pieceEnded: () => {},
+  pageEnded: () => {},
   readTxnEnded: () => {},
   proposalEnded: () => {},
   applyBegins: () => {},
@@ -91,3 +91,17 @@ export const untimed: RequestTiming = {
   isSlowCall: () => false,
   slowCall: () => {},
 };
+
+/**
+ * For the pieces of a RangeStream: as in etcd each is a read of the store and none is a request,
+ * so only the reading is timed, and nothing is said about slow ones.
+ */
+export function pageTiming(timing: RequestTiming): RequestTiming {
+  return {
+    ...untimed,
+    nowMs: () => timing.nowMs(),
+    exactMs: () => timing.exactMs(),
+    rangeEnded: (_request: RangeRequest, _startedMs, readMs, result) =>
+      timing.pageEnded(readMs, result !== undefined),
+  };
+}

@@ -5,7 +5,7 @@ import type { IssuerRef, SurfaceSpec } from '../api/tls-spec.ts';
 import { clusterLabels } from '../resources/labels.ts';
 import { ownerReference } from '../resources/owner.ts';
 import { issuedSecretName } from '../resources/tls-names.ts';
-import type { TlsProblem } from './tls-problem.ts';
+import type { TlsProblem } from './judge-secret.ts';
 
 /** What asks cert-manager for one certificate. Both usages: members and the operator dial, too. */
 export function managedCertificate(

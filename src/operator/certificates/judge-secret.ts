@@ -3,7 +3,6 @@ import type { ObservedSecret } from '../model/observed.ts';
 import { tlsFiles } from '../resources/tls-names.ts';
 import { isKeyFor, isSelfSigned, isTrusted, readCertificates } from './certificate-text.ts';
 import { pairOf } from './surface-secrets.ts';
-import type { TlsProblem, TlsProblemReason } from './tls-problem.ts';
 
 const usages = { server: '1.3.6.1.5.5.7.3.1', client: '1.3.6.1.5.5.7.3.2' };
 
@@ -105,3 +104,23 @@ function timeProblem(name: string, own: X509Certificate, nowMs: number): TlsProb
 function teller(name: string): (reason: TlsProblemReason, what: string) => TlsProblem {
   return (reason, what) => ({ reason, message: `Secret ${name}: ${what}` });
 }
+
+/** Why certificates cannot be used, in the words of the condition TLSReady. */
+export type TlsProblem = { readonly reason: TlsProblemReason; readonly message: string };
+
+export type TlsProblemReason =
+  | 'SecretMissing'
+  | 'SecretIncomplete'
+  | 'NotPermitted'
+  | 'SecretUnreadable'
+  | 'SecretUnwritable'
+  | 'KeyMismatch'
+  | 'Expired'
+  | 'NotYetValid'
+  | 'WrongUsage'
+  | 'NamesMissing'
+  | 'UnknownAuthority'
+  | 'NoAuthority'
+  | 'NameTaken'
+  | 'CertManagerMissing'
+  | 'WaitingForCertManager';

@@ -13,10 +13,10 @@ import {
 } from '../resources/tls-names.ts';
 import { managedCertificate, waitingFor } from './cert-manager.ts';
 import { isSelfSigned, readCertificates, union } from './certificate-text.ts';
+import type { TlsProblem } from './judge-secret.ts';
 import { authorityProblem, type LeafNeeds, leafProblem } from './judge-secret.ts';
 import { type MountedSecret, mountedSecrets, securedSurfaces } from './secret-names.ts';
 import { pairOf, planSurface, type SurfacePlan, type WantedLeaf } from './surface-secrets.ts';
-import type { TlsProblem } from './tls-problem.ts';
 
 export type CertificateInput = {
   readonly cluster: EtcdCluster;

@@ -2,7 +2,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import type { EtcdCluster, RestoredStatus } from '../api/etcd-cluster.ts';
 import { executeForgetLeader } from '../execute/member-actions.ts';
-import { FailoverRecords } from '../failover/failover-records.ts';
+import { FailoverRecords } from '../failover/rate-limit.ts';
 import type { MemberCredentials } from '../member-client/member-credentials.ts';
 import { expectedClusterId } from '../member-client/member-identity.ts';
 import type { ForgetLeader } from '../model/action.ts';

@@ -16,7 +16,7 @@ import type {
 import type { StepOutcome } from '../model/outcome.ts';
 import { forgetDeadLeader } from '../reconcile/steps/forget-dead-leader.ts';
 import { failoverBounds } from './bounds.ts';
-import { chooseCandidate } from './choose-candidate.ts';
+import { chooseCandidate } from './evidence.ts';
 import { failoverDelayMs } from './rate-limit.ts';
 
 const cluster = clusterOf({ size: 3 });

@@ -8,7 +8,7 @@ import type { EtcdCluster, EtcdClusterStatus, RestoredStatus } from '../api/etcd
 import type { MemberPlan, VolumePlan } from '../api/member-plan.ts';
 import { firstData, formedId } from '../api/replaced-cluster.ts';
 import { executeForgetLeader, executeMemberAction } from '../execute/member-actions.ts';
-import { FailoverRecords } from '../failover/failover-records.ts';
+import { FailoverRecords } from '../failover/rate-limit.ts';
 import { MemberClient } from '../member-client/member-client.ts';
 import { expectedClusterId } from '../member-client/member-identity.ts';
 import type { Action } from '../model/action.ts';

@@ -78,7 +78,7 @@ test('a read-only transaction is answered as the applier would have answered it'
   }
 });
 
-test('a long read-only transaction, sent in pieces, is answered as the applier would have', async () => {
+test('a long read-only transaction, sent in chunks, is answered as the applier would have', async () => {
   const member = new RpcMember();
   for (let i = 0; i < 60; i += 1) await put(member, `k${i}`, String(i % 10).repeat(30_000));
   const range = { key: b('k'), rangeEnd: b('l') };

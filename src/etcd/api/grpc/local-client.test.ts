@@ -7,7 +7,7 @@ import { encodeRangeRequest } from '../../proto/generated/etcdserverpb.ts';
 import type { Call } from '../rpc.ts';
 import { innerCall } from './local-client.ts';
 
-test('a streamed range counts as one request, however many pieces it has', async () => {
+test('a streamed range counts as one request, however many pages it has', async () => {
   const member = new RpcMember();
   const stream = member.open('/etcdserverpb.KV/RangeStream');
   stream.onMessage(encodeRangeRequest({ key: utf8Bytes('\0'), rangeEnd: utf8Bytes('\0') }));

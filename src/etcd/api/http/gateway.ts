@@ -72,9 +72,9 @@ async function answerUnary(
     call.assertInTime();
     const parts = await untilAborted(call, (open) => callInParts(rpc, message, open));
     if (isLong(parts)) {
-      const pieces = longJson(method, parts);
+      const chunks = longJson(method, parts);
       takeOver(reply).writeHead(200, streamHeaders);
-      await sendLong(reply.raw, pieces, call.signal);
+      await sendLong(reply.raw, chunks, call.signal);
     } else {
       json = messageToJson(method.response, method.decodeResponse(joined(parts)));
     }
@@ -99,7 +99,7 @@ function joined(parts: readonly Uint8Array[]): Uint8Array {
   return parts.length === 1 ? (parts[0] as Uint8Array) : concatBytes(parts);
 }
 
-/** From here on the answer is written piece by piece, past the framework. */
+/** From here on the answer is written chunk by chunk, past the framework. */
 function takeOver(reply: FastifyReply): ServerResponse {
   reply.hijack();
   for (const [name, value] of Object.entries(reply.getHeaders())) {

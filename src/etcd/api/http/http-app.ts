@@ -1,8 +1,11 @@
-import type { Server } from 'node:http';
+import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { TLSSocket } from 'node:tls';
+import { promisify } from 'node:util';
+import { gzip } from 'node:zlib';
 import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify';
+import type { Clock } from '../../../base/clock.ts';
 import { createServer } from '../../../base/node-http.ts';
 import { limits } from '../../config/limits.ts';
 import { cleanTarget, redirectPage } from './clean-path.ts';
@@ -10,13 +13,10 @@ import { crossOriginHeaders, unknownHostAnswer } from './cross-origin.ts';
 import { registerDebugVars } from './debug-vars.ts';
 import { registerGateway } from './gateway.ts';
 import { type HealthOptions, registerHealth } from './health.ts';
-import type { HttpServerOptions } from './http-options.ts';
-import { dropLateBody } from './late-body.ts';
-import { registerMetrics } from './metrics.ts';
+import type { HttpServerOptions, MetricsSource } from './http-options.ts';
 import type { OpenCalls } from './open-calls.ts';
-import { registerOpenApi } from './openapi-route.ts';
 import { registerPage } from './page.ts';
-import { notFound, send } from './plain-answer.ts';
+import { notFound, refuse, send } from './plain-answer.ts';
 import { registerProfiles } from './profiles.ts';
 import { registerVersion } from './version.ts';
 
@@ -146,4 +146,62 @@ function admit(
   if (request.method !== 'OPTIONS') return true;
   reply.code(200).send();
   return false;
+}
+
+/**
+ * What a client still sends when it has its answer, such as the rest of a body that was refused for
+ * its size, is read and dropped, so that clients that send everything before they read come to read
+ * the answer, and the connection goes on. Who does not come to an end in time is cut off.
+ */
+function dropLateBody(request: IncomingMessage, response: ServerResponse, clock: Clock): void {
+  const { headers, socket } = request;
+  const hasBody = 'content-length' in headers || 'transfer-encoding' in headers;
+  if (!hasBody) return;
+  response.once('finish', () => {
+    if (request.complete) return;
+    const ended = new AbortController();
+    request.once('end', () => ended.abort());
+    socket.once('close', () => ended.abort());
+    request.resume();
+    clock.after(limits.lateBodyMs, ended.signal).then(
+      () => socket.destroy(),
+      () => {},
+    );
+  });
+}
+
+/** Where etcd has nothing, so that no client of etcd's can miss it. */
+const openApiPath = '/openapi.json';
+
+function registerOpenApi(app: FastifyInstance): void {
+  let document: Promise<Buffer> | undefined;
+  app.all(openApiPath, async (request, reply) => {
+    if (request.method !== 'GET') return refuse(reply);
+    document ??= writeDocument();
+    return reply.header('content-type', 'application/json').send(await document);
+  });
+}
+
+async function writeDocument(): Promise<Buffer> {
+  const { openApiDocument } = await import('./openapi.ts');
+  return Buffer.from(JSON.stringify(openApiDocument()));
+}
+
+const compress = promisify(gzip);
+
+function registerMetrics(app: FastifyInstance, source: MetricsSource): void {
+  app.all('/metrics', async (request, reply) => {
+    const text = await source.text();
+    reply.header('content-type', source.contentType);
+    if (!takesGzip(request.headers['accept-encoding'])) return reply.send(text);
+    return reply.header('content-encoding', 'gzip').send(await compress(text));
+  });
+}
+
+/** Compression shrinks a scrape of about 300 kB to a tenth. */
+function takesGzip(accepted: string | string[] | undefined): boolean {
+  const offers = String(accepted ?? '')
+    .split(',')
+    .map((offer) => offer.replaceAll(' ', ''));
+  return offers.some((offer) => /^gzip(?:;q=(?:1|0?\.0*[1-9]).*)?$/.test(offer));
 }

@@ -3,7 +3,6 @@ import type { Log } from '../../../base/log.ts';
 import type { RpcTable } from '../rpc.ts';
 import type { DebugSource } from './debug-vars.ts';
 import type { HealthObserver, HealthSource } from './health.ts';
-import type { MetricsSource } from './metrics.ts';
 import type { PageOptions } from './page.ts';
 import type { VersionSource } from './version.ts';
 
@@ -19,6 +18,12 @@ export type HttpServerOptions = {
   readonly clock: Clock;
   readonly log: Log;
 };
+
+/** Supplies the text of /metrics; the metrics themselves are in metrics/. */
+export interface MetricsSource {
+  readonly contentType: string;
+  text(): Promise<string>;
+}
 
 /** Whose pages may ask, and under which names; see cross-origin.ts. */
 export type BrowserRules = {

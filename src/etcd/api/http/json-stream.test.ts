@@ -6,9 +6,9 @@ import { JsonSplitter } from './json-stream.ts';
 
 const seed = testSeed();
 
-function split(pieces: readonly Uint8Array[], bytesMax = 1_000): string[] {
+function split(chunks: readonly Uint8Array[], bytesMax = 1_000): string[] {
   const splitter = new JsonSplitter(bytesMax);
-  return [...pieces.flatMap((piece) => [...splitter.push(piece)]), ...splitter.finish()];
+  return [...chunks.flatMap((chunk) => [...splitter.push(chunk)]), ...splitter.finish()];
 }
 
 test('values are cut apart whatever stands between them', () => {
@@ -28,11 +28,11 @@ test(`how the bytes arrive makes no difference (seed ${seed})`, () => {
     fc.nat(20),
     (values, size) => {
       const body = Buffer.from(values.map((value) => JSON.stringify(value)).join(' '));
-      const pieces: Uint8Array[] = [];
+      const chunks: Uint8Array[] = [];
       for (let at = 0; at < body.length; at += size + 1) {
-        pieces.push(body.subarray(at, at + size + 1));
+        chunks.push(body.subarray(at, at + size + 1));
       }
-      const parsed = split(pieces, 1_000_000).map((text) => JSON.parse(text) as unknown);
+      const parsed = split(chunks, 1_000_000).map((text) => JSON.parse(text) as unknown);
       assert.deepEqual(parsed, JSON.parse(JSON.stringify(values)));
     },
   );

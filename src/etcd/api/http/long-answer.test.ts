@@ -30,7 +30,7 @@ const header = fc.option(
   { nil: undefined },
 );
 
-test('the JSON of a list in pieces is that of the whole list', () => {
+test('the JSON of a list in chunks is that of the whole list', () => {
   const list = fc.record({ header, kvs: fc.array(kv), more: fc.boolean(), count: fc.nat(99) });
   fc.assert(
     fc.property(list, fc.array(fc.nat(50)), ({ header: head, kvs, more, count }, cuts) => {
@@ -48,18 +48,18 @@ test('the JSON of a list in pieces is that of the whole list', () => {
   );
 });
 
-test('what is long comes in several pieces, what is short in one', () => {
+test('what is long comes in several chunks, what is short in one', () => {
   const long = Array.from({ length: 40 }, (_, i) =>
     encodeRangeResponse({ kvs: [{ key: Uint8Array.of(i), value: new Uint8Array(50_000) }] }),
   );
   assert.ok(isLong(long) && !isLong(long.slice(0, 5)));
-  const pieces = [...rangeJson(long)];
-  assert.ok(pieces.length >= 5);
-  assert.equal((JSON.parse(pieces.join('')) as { kvs: unknown[] }).kvs.length, 40);
+  const chunks = [...rangeJson(long)];
+  assert.ok(chunks.length >= 5);
+  assert.equal((JSON.parse(chunks.join('')) as { kvs: unknown[] }).kvs.length, 40);
   assert.equal([...rangeJson(long.slice(0, 3))].length, 1);
 });
 
-test('the JSON of a transaction in pieces is that of the whole', () => {
+test('the JSON of a transaction in chunks is that of the whole', () => {
   const range = fc.record({ header, kvs: fc.array(kv), more: fc.boolean(), count: fc.nat(99) });
   const put = fc.record({ header, prevKv: fc.option(kv, { nil: undefined }) });
   const { txn } = fc.letrec<{ txn: TxnResponseInit; op: ResponseOpInit }>((tie) => ({
@@ -85,12 +85,12 @@ test('the JSON of a transaction in pieces is that of the whole', () => {
   );
 });
 
-test('a transaction that read much comes in several pieces', () => {
+test('a transaction that read much comes in several chunks', () => {
   const kvs = [{ key: Uint8Array.of(1), value: new Uint8Array(100_000) }];
   const made = { responses: Array.from({ length: 20 }, () => ({ responseRange: { kvs } })) };
   const whole = decodeTxnResponse(encodeTxnResponse(made));
-  const pieces = [...messageJson('etcdserverpb.TxnResponse', whole)];
-  assert.ok(pieces.length >= 5, `${pieces.length} pieces`);
+  const chunks = [...messageJson('etcdserverpb.TxnResponse', whole)];
+  assert.ok(chunks.length >= 5, `${chunks.length} chunks`);
 });
 
 class Client extends EventEmitter {
@@ -114,17 +114,17 @@ class Client extends EventEmitter {
 test('a client that has left gets nothing more, and no end that looks like one', async () => {
   const client = new Client();
   const leaving = new AbortController();
-  const pieces = function* (): Generator<string> {
+  const chunks = function* (): Generator<string> {
     for (let i = 0; ; i++) {
       if (i === 3) leaving.abort();
-      yield 'piece';
+      yield 'chunk';
     }
   };
-  await sendLong(client.asResponse(), pieces(), leaving.signal);
+  await sendLong(client.asResponse(), chunks(), leaving.signal);
   assert.deepEqual([client.written, client.ending], [3, 'cut off']);
 });
 
-test('each piece leaves in a turn of its own, and waits for who reads slowly', async () => {
+test('each chunk leaves in a turn of its own, and waits for who reads slowly', async () => {
   const client = new Client();
   client.reads = false;
   const { signal } = new AbortController();

@@ -22,7 +22,7 @@ export function isLong(parts: readonly Uint8Array[]): boolean {
   return sizeOf(parts) > limits.jsonAnswerBytesAtOnce;
 }
 
-/** The JSON of a RangeResponse, piece by piece; together the same as `messageToJson` gives. */
+/** The JSON of a RangeResponse, chunk by chunk; together the same as `messageToJson` gives. */
 export function* rangeJson(parts: readonly Uint8Array[]): Generator<string, void, undefined> {
   let text = '{';
   let kvs = 0;
@@ -38,7 +38,7 @@ export function* rangeJson(parts: readonly Uint8Array[]): Generator<string, void
         kvs = kvs > 0 ? 0 : kvs;
         text += `${text === '{' ? '' : ','}${scalarField(reader, field)}`;
       }
-      if (text.length < limits.jsonPieceLength) continue;
+      if (text.length < limits.jsonChunkLength) continue;
       yield text;
       text = '';
     }
@@ -47,14 +47,14 @@ export function* rangeJson(parts: readonly Uint8Array[]): Generator<string, void
 }
 
 /**
- * The JSON of any message, piece by piece: a transaction may read as much as many ranges. Unlike a
+ * The JSON of any message, chunk by chunk: a transaction may read as much as many ranges. Unlike a
  * range's it is decoded as a whole, which is a small part of the work.
  */
 export function* messageJson(type: string, message: object): Generator<string, void, undefined> {
   let text = '';
   for (const fragment of jsonFragments(type, message)) {
     text += fragment;
-    if (text.length < limits.jsonPieceLength) continue;
+    if (text.length < limits.jsonChunkLength) continue;
     yield text;
     text = '';
   }
@@ -77,18 +77,18 @@ function scalarField(reader: Reader, field: number): string {
 }
 
 /**
- * One piece per turn of the event loop, and none for a client that is gone or does not read. What
+ * One chunk per turn of the event loop, and none for a client that is gone or does not read. What
  * was begun and is given up is cut off, so that nobody takes it for whole.
  */
 export async function sendLong(
   response: ServerResponse,
-  pieces: Iterable<string>,
+  chunks: Iterable<string>,
   signal: AbortSignal,
 ): Promise<void> {
   try {
-    for (const piece of pieces) {
+    for (const chunk of chunks) {
       if (signal.aborted) return void response.destroy();
-      const hasRoom = response.write(piece);
+      const hasRoom = response.write(chunk);
       if (hasRoom) await yieldToLoop();
       else await drained(response);
     }

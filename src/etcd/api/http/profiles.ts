@@ -21,7 +21,7 @@ const index = `<html>
 </html>
 `;
 
-export type ProfilesParts = { readonly clock: Clock; readonly commandLine: readonly string[] };
+type ProfilesParts = { readonly clock: Clock; readonly commandLine: readonly string[] };
 
 /**
  * The counterpart of Go’s pprof under its paths (`--enable-pprof`). The profiles are V8’s, made

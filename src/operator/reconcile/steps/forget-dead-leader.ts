@@ -1,7 +1,6 @@
 import { optionValue } from '../../api/etcd-options.ts';
 import { failoverBounds } from '../../failover/bounds.ts';
-import { chooseCandidate } from '../../failover/choose-candidate.ts';
-import { examineLeader } from '../../failover/evidence.ts';
+import { chooseCandidate, examineLeader } from '../../failover/evidence.ts';
 import { failoverDelayMs } from '../../failover/rate-limit.ts';
 import type { FailoverReport, ListedMember, ObservedStream } from '../../model/observed.ts';
 import type { StepInput, StepOutcome } from '../../model/outcome.ts';

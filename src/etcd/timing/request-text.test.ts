@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { durationText, timeText } from './go-text.ts';
+import { durationText, timeText } from './request-text.ts';
 
 test('durations are written as Go writes them', () => {
   const texts = [0, 0.000_001, 0.0175, 102.3, 1_500, 60_000, 123_500, 3_723_000].map(durationText);
