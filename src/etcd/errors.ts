@@ -19,8 +19,8 @@ export const Code = {
 export type Code = (typeof Code)[keyof typeof Code];
 
 /**
- * etcd's error table: name → code and exact words. Client libraries recognise errors by their
- * words, so these strings are part of the protocol.
+ * etcd's error table: name → code and exact message. Client libraries recognise errors by their
+ * message, so these strings are part of the protocol.
  */
 const table = {
   EmptyKey: [Code.invalidArgument, 'etcdserver: key is not provided'],
@@ -40,7 +40,7 @@ const table = {
   WatchCanceled: [Code.canceled, 'etcdserver: watch canceled'],
   MemberExist: [Code.failedPrecondition, 'etcdserver: member ID already exist'],
   PeerURLExist: [Code.failedPrecondition, 'etcdserver: Peer URLs already exists'],
-  // etcd has a code for this one and for too many requests, and does not send it.
+  // etcd defines a code for this error and for RequestTooManyRequests, but sends Unknown.
   MemberNotEnoughStarted: [
     Code.unknown,
     'etcdserver: re-configuration failed due to not enough started members',
@@ -136,10 +136,7 @@ const table = {
 
 export type EtcdErrorName = keyof typeof table;
 
-/**
- * An expected refusal that a client sees. `new EtcdError('EmptyKey')` carries etcd's code and
- * words.
- */
+/** An expected error for a client, with etcd's code and message: `new EtcdError('EmptyKey')`. */
 export class EtcdError extends Error {
   override readonly name: string;
   readonly code: Code;
@@ -152,7 +149,7 @@ export class EtcdError extends Error {
   }
 }
 
-/** A refusal whose words are made at run time (`Unimplemented`, messages with values). */
+/** An error for a client whose message is not in the table, usually because it contains values. */
 export class StatusError extends Error {
   override readonly name = 'StatusError';
   readonly code: Code;
@@ -163,7 +160,7 @@ export class StatusError extends Error {
   }
 }
 
-/** gRPC-Go's words; `bytes` may be what was collected so far. */
+/** gRPC-Go's error for an oversized response; `bytes` may be the size collected so far. */
 export function answerTooLarge(bytes: number, bytesMax: number): StatusError {
   const message = `grpc: trying to send message larger than max (${bytes} vs. ${bytesMax})`;
   return new StatusError(Code.resourceExhausted, message);

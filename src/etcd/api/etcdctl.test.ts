@@ -23,9 +23,9 @@ import { Http2GrpcServer } from '../transport/grpc/http2-grpc-server.ts';
 import { PortMux } from '../transport/port-mux.ts';
 import type { Rpc } from './rpc.ts';
 
-/*
- * Unmodified etcdctl against a table of fake methods: whether Go's client accepts our transport,
- * our encoding and our errors. What the methods answer is tested elsewhere.
+/**
+ * Runs unmodified etcdctl against fake methods, to show that Go's client accepts our transport,
+ * encoding and errors. The real methods are tested elsewhere.
  */
 
 const skip = missingPeers('etcdctl');
@@ -135,7 +135,7 @@ test('etcdctl reads and writes through our transport', { skip }, async () => {
   });
 });
 
-test('etcdctl shows our errors in the words of etcd', { skip }, async () => {
+test('etcdctl prints our errors with etcd’s messages', { skip }, async () => {
   await withEndpoint(async (endpoint) => {
     const large = etcdctl(endpoint, 'put', 'k', 'v'.repeat(2_000));
     await assert.rejects(large, /Error: etcdserver: request is too large/);

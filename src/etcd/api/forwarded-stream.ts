@@ -1,6 +1,6 @@
 import type { RpcStream } from './rpc.ts';
 
-/** A stream that passes everything on; who looks at some of it overrides that alone. */
+/** Delegates everything to another stream. A subclass overrides only what it needs to observe. */
 export class ForwardedStream implements RpcStream {
   readonly #stream: RpcStream;
 

@@ -60,7 +60,7 @@ test('a unary call counts the same whether it answers at once, later or not at a
   }
 });
 
-test('a unary call whose bytes are no request is none, as in etcd', () => {
+test('an undecodable unary request is not counted, as in etcd', () => {
   const { rpc, meter } = metered({
     kind: 'unary',
     path: unaryPath,
@@ -90,7 +90,7 @@ const sink: RpcStream = {
 test('a stream counts its messages and ends once, however it ends', () => {
   type Ending = (stream: RpcStream, caller: AbortController, outer: RpcStream) => void;
   const unreadable = new StatusError(Code.internal, 'grpc: failed to unmarshal');
-  // A handler that waits for a message and hears that there is none has received, as in etcd.
+  // As in etcd, the end of input counts as a received message if the handler is waiting for one.
   const endings: readonly (readonly [finish: Ending, code: number, received: number])[] = [
     [(stream) => stream.end(), 0, 2],
     [(stream, _caller, outer) => (outer.onHalfClose(), stream.end()), 0, 3],
@@ -128,7 +128,7 @@ test('a stream counts its messages and ends once, however it ends', () => {
   }
 });
 
-test('a stream of answers receives one message, be it none, and says why it ended', () => {
+test('a server stream counts one request, even a missing one, and records its final code', () => {
   const unreadable = new StatusError(Code.resourceExhausted, 'grpc: received message larger than');
   for (const messages of [0, 1]) {
     const { rpc, meter } = metered({

@@ -17,10 +17,7 @@ import {
   type UnaryRpc,
 } from './rpc.ts';
 
-/**
- * The same methods, counted and timed. Calls by gRPC and by JSON count alike, as etcd's gateway's
- * do.
- */
+/** Wraps every method with counters and timing. As in etcd, gateway calls count like gRPC calls. */
 export function meteredRpcs(
   table: RpcTable,
   meters: RpcMeters,
@@ -77,7 +74,7 @@ class MeteredReply implements Reply, TimedCall {
     timing: RequestTiming,
   ) {
     this.path = path;
-    // A long one is not kept for a line in the log.
+    // A large request is not retained just for a possible log line.
     this.#request = request.length > limits.decodedRequestBytesMax ? emptyBytes : request;
     this.#call = call;
     this.#reply = reply;
@@ -111,15 +108,15 @@ class MeteredReply implements Reply, TimedCall {
     this.#reply.fail(error);
   }
 
-  /** For who hands its answer back. */
+  /** Records a response that the handler returned. */
   returned(response: Uint8Array): Uint8Array {
     if (this.#ended(0, response.length)) this.#slow([response]);
     return response;
   }
 
-  /** For who throws its error. */
+  /** Records an error that the handler threw, and rethrows it. */
   threw(error: unknown): never {
-    // Go's gRPC reads the request before anything that counts: bytes that are none are no call.
+    // gRPC-Go decodes before it counts, so an undecodable request is not counted.
     if (error instanceof DecodeError) this.#meter.takeBack();
     else this.#failed(error);
     throw error;
@@ -159,16 +156,16 @@ function meterStream(rpc: StreamRpc, meter: MethodMeter, timing: RequestTiming):
 }
 
 /**
- * Counts as etcd's interceptor does, which sees what its handlers do: a handler that waits for the
- * next message counts one when it hears instead that there is none, and a stream in both directions
- * whose message cannot be read has been canceled by gRPC before its handler hears of it.
+ * Counts a stream as etcd's interceptor does. The end of input counts as a message if the handler
+ * is waiting for one. A bidirectional stream with an unreadable message counts as canceled, because
+ * gRPC-Go cancels it before the handler sees the error.
  */
 class MeteredStream extends ForwardedStream {
   readonly #meter: MethodMeter;
   readonly #timing: RequestTiming;
   readonly #startedMs: number;
   readonly #takesMany: boolean;
-  /** The handler will ask for another message. */
+  /** Whether the handler expects another message. */
   #isReceiving = true;
   #isOver = false;
 
@@ -240,7 +237,7 @@ class MeteredStream extends ForwardedStream {
     this.#isReceiving = false;
   }
 
-  /** These two say that a message could not be read; the handlers of such streams have neither. */
+  /** Bidirectional handlers never use these two codes, so both indicate an unreadable message. */
   #codeOf(error: unknown): number {
     const { code } = statusOf(error);
     const isUnread = code === Code.internal || code === Code.resourceExhausted;

@@ -35,7 +35,7 @@ type MemberPortsParts = {
   readonly log: Log;
 };
 
-/** gRPC, the JSON gateway, health and metrics: one RPC table behind all of them. */
+/** Builds the client ports: gRPC and the JSON gateway over one RPC table, health and metrics. */
 export async function openClientPorts(parts: MemberPortsParts): Promise<ClientPorts> {
   const { config, consensus, metrics, clock } = parts;
   const { access, page } = parts.services;
@@ -106,7 +106,7 @@ type Telemetry = {
   readonly stop: () => Promise<void>;
 };
 
-/** The libraries take as long to load as all the rest: only who traces pays for them. */
+/** Loads the tracing libraries only if tracing is enabled, because they double the load time. */
 async function openTelemetry({
   config,
   log,
@@ -130,8 +130,8 @@ async function openTelemetry({
 }
 
 /**
- * Requests by API version. Every request passes, so they are counted in plain numbers and handed to
- * the metric before a scrape, or when a connection's client speaks another version.
+ * Counts requests by API version. This is on the hot path, so it uses plain numbers and flushes
+ * them to the metric before a scrape or when the version changes.
  */
 function requestCounter(metrics: EtcdMetrics): (type: 'unary' | 'stream', version: string) => void {
   const counts = { unary: 0, stream: 0 };
@@ -153,7 +153,7 @@ function requestCounter(metrics: EtcdMetrics): (type: 'unary' | 'stream', versio
   };
 }
 
-/** As etcd's variable of that name: ids in hex, and numbers. */
+/** The raft status in /debug/vars, with ids in hex as in etcd. */
 function raftStatus(consensus: Consensus): Readonly<Record<string, unknown>> {
   const { leader, role, term, commitIndex, appliedIndex } = consensus.status();
   return {
@@ -166,14 +166,14 @@ function raftStatus(consensus: Consensus): Readonly<Record<string, unknown>> {
   };
 }
 
-/** etcd's health read: whatever the first key is, without its value. */
+/** etcd's health check reads the first key, without its value. */
 const healthRange = decodeRangeRequest(
   encodeRangeRequest({ key: utf8Bytes('\0'), rangeEnd: utf8Bytes('\0'), limit: 1, keysOnly: true }),
 );
 
 /** What the health endpoints see of a member. */
 function healthSource(consensus: Consensus, state: LiveState, timing: RequestTiming): HealthSource {
-  /** Times it as any other Range. */
+  /** The read is timed like any other Range. */
   const read = async (ready: () => Promise<void> | undefined): Promise<void> => {
     const startedMs = timing.nowMs();
     let readMs = Number.POSITIVE_INFINITY;

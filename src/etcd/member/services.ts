@@ -140,7 +140,10 @@ export function createRpcServices(parts: ServiceParts, peers: PeerRequests): Rpc
   };
 }
 
-/** etcd's reads and writes wait meanwhile; ours do not, but the gate asks for the same signal. */
+/**
+ * Reports NOT_SERVING during defragmentation if the gate is on, although requests do not block here
+ * as they do in etcd.
+ */
 async function defragment({ config, state }: ServiceParts, serving: ServingStatus) {
   const resume = config.gates.StopGRPCServiceOnDefrag ? serving.suspend() : undefined;
   try {
@@ -247,7 +250,7 @@ function countPromotion({ server }: EtcdMetrics, failure: Error | undefined): vo
   server.learnerPromoteFailures.inc({ Reason: failure.message });
 }
 
-/** Asks the leader at its peer URLs, one after the other. */
+/** Tries the leader's peer URLs in turn. */
 async function atLeader<T>(
   parts: ServiceParts,
   signal: AbortSignal | undefined,
@@ -270,8 +273,8 @@ async function atLeader<T>(
 }
 
 /**
- * Pages that are free count as room, as in the applier. Asking for them costs a walk over the free
- * list, so the file's size is asked first.
+ * The size that counts against the quota. Free pages do not count, as in the applier. Finding them
+ * takes a walk over the free list, so it is done only when the file exceeds half the quota.
  */
 function usedBytes(state: ServedState, quotaBytes: number | undefined): number {
   const { backend } = state.current;

@@ -54,7 +54,7 @@ function put(member: RpcMember, key: string, metadata: Readonly<Record<string, s
   return member.call(`${kv}/Put`, request, () => 'put', metadata);
 }
 
-test('a token is taken under either name, with Bearer before it or not', async () => {
+test('a token is accepted under either name, with or without Bearer', async () => {
   const member = await enabled();
   const token = await tokenOf(member, 'ann');
   for (const metadata of [
@@ -71,7 +71,7 @@ test('a token is taken under either name, with Bearer before it or not', async (
   assert.equal(await put(member, 'b', unknown), '16 etcdserver: invalid auth token');
 });
 
-test('a certificate speaks for its owner, and not for callers of a gateway that shows it', async () => {
+test('a certificate identifies its owner, but not the clients of a gateway', async () => {
   const member = await enabled();
   const certificate = { ':certificate': 'ann' };
   assert.equal(await put(member, 'b', certificate), 'put');
@@ -86,7 +86,7 @@ test('a certificate speaks for its owner, and not for callers of a gateway that 
   );
 });
 
-test('a token of an entry that is not applied here yet waits for it', async () => {
+test('a token whose entry is not applied yet waits for that entry', async () => {
   const member = await enabled();
   const index = member.machine.applier.appliedIndex;
   const early = `abcdefghijklmnop.${index}`;
@@ -98,14 +98,14 @@ test('a token of an entry that is not applied here yet waits for it', async () =
   assert.equal(await waiting, 'put');
 });
 
-test('a token that names an entry far ahead is waited for no longer than a request', async () => {
+test('the wait for a token’s entry ends at the request timeout', async () => {
   const member = await enabled();
   const waiting = put(member, 'b', { token: 'abcdefghijklmnop.99999' });
   await member.elapse(7_000);
   assert.equal(await waiting, '16 etcdserver: invalid auth token');
 });
 
-test('reads are for those who may read all of the range, serializable ones too', async () => {
+test('a read needs permission for the whole range, even a serializable read', async () => {
   const member = await enabled();
   const token = await tokenOf(member, 'ann');
   await put(member, 'b', { token });
@@ -156,7 +156,7 @@ test('requests of a watch stream are answered in their order while a token is lo
   ]);
 });
 
-test('a watch without a user, or with a token that is none, is refused in etcd’s words', async () => {
+test('a watch without a user or with an invalid token is refused with etcd’s message', async () => {
   const member = await enabled();
   const reasonFor = async (metadata: Readonly<Record<string, string>>): Promise<string> => {
     const stream = member.open('/etcdserverpb.Watch/Watch', metadata);
@@ -170,7 +170,7 @@ test('a watch without a user, or with a token that is none, is refused in etcd�
   assert.equal(await reasonFor({ token: 'x' }), invalid);
 });
 
-test('forgetting and observing leaders is for root', async () => {
+test('ForgetLeader and Observe require root', async () => {
   const member = await enabled();
   const forget = encodeForgetLeaderRequest({ leaderId: 1n, term: 1 });
   const path = '/etcdts.v1.Failover/ForgetLeader';

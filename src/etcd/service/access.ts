@@ -10,13 +10,16 @@ import type { Answer, Consensus, DecodedRequest } from '../consensus/consensus.t
 import { EtcdError } from '../errors.ts';
 import type { InternalRaftRequestInit } from '../proto/generated/etcdserverpb.ts';
 
-/** What a call brings to say who calls; a call of any transport is one. */
+/**
+ * The `call` in every service's `(request, call)`: the client's credentials and its abort signal. A
+ * call of any transport satisfies it.
+ */
 export interface ServiceCall {
   /** The first value under this lower-case name. */
   metadata(name: string): string | undefined;
-  /** Came in as JSON: a certificate is then the gateway's. */
+  /** Whether the call came through the JSON gateway, where certificates do not identify users. */
   readonly viaGateway: boolean;
-  /** The CommonName of the client's verified certificate, when it may stand for a user. */
+  /** The CommonName of the client's verified certificate, if it may identify a user. */
   readonly certificateSubject?: string | undefined;
   readonly signal?: AbortSignal;
 }
@@ -24,12 +27,12 @@ export interface ServiceCall {
 export type Tokens =
   | { readonly kind: 'simple'; readonly tokens: SimpleTokens }
   | { readonly kind: 'jwt'; readonly tokens: JwtTokens }
-  /** `--auth-token=`: nobody can log in. */
+  /** An empty `--auth-token` disables login. */
   | { readonly kind: 'none' };
 
 export type AccessOptions = {
   readonly consensus: Consensus;
-  /** The users and roles of this moment: a snapshot from the leader replaces them. */
+  /** Returns the current users and roles; a snapshot from the leader replaces them. */
   readonly auth: () => AuthStore;
   readonly attachedKeys: AttachedKeys;
   readonly tokens: Tokens;
@@ -43,12 +46,12 @@ type Identified = AuthInfo | undefined;
 const waitStepMs = 10;
 
 /**
- * What JSON gateways in front of etcd add to the calls that they forward. etcd looks for the first
- * alone, which a caller can leave out by sending no such header.
+ * Metadata that external JSON gateways add to forwarded calls. etcd checks only the first, which a
+ * client can avoid by omitting the Accept header.
  */
 const gatewayMarks = ['grpcgateway-accept', 'x-forwarded-host'];
 
-/** Who calls, and whether it may do what it asks. With auth off nobody is asked. */
+/** Identifies clients and checks their rights. With authentication disabled, all is allowed. */
 export class Access {
   readonly #options: AccessOptions;
   #waits = 0;
@@ -66,8 +69,8 @@ export class Access {
   }
 
   /**
-   * The user that a token or a certificate names; undefined when auth is off or nothing names one.
-   * At once for a token that is known here. Throws InvalidAuthToken.
+   * Returns the user named by a token or certificate, or undefined if there is no such credential
+   * or authentication is disabled. A known token resolves synchronously. Throws InvalidAuthToken.
    */
   identify(call: ServiceCall): Identified | Promise<Identified> {
     if (!this.isEnabled) return undefined;
@@ -85,8 +88,8 @@ export class Access {
   }
 
   /**
-   * Proposes in the client's name, by which the request is checked when it is applied. With auth
-   * off it is proposed as it is.
+   * Proposes a request with the client's identity, against which the applier checks it. With
+   * authentication disabled the request is proposed unchanged.
    */
   proposeFor(
     request: InternalRaftRequestInit,
@@ -119,14 +122,14 @@ export class Access {
     this.#options.auth().checkRoot(info ?? anonymous);
   }
 
-  /** For checks of a request that is served here: by the rules of this moment. */
+  /** Returns the client's identity and the current rules, to check a request served locally. */
   async asking(call: ServiceCall): Promise<Asking> {
     return this.#askingAs((await this.identify(call)) ?? anonymous);
   }
 
   /**
-   * Reads as the client, after `check`, which throws what speaks against it. What was read is
-   * thrown away when the rules changed meanwhile: the caller is told AuthOldRevision.
+   * Runs `check`, which throws to refuse, and then `read`. If the rules change during the read, the
+   * result is discarded and the caller gets AuthOldRevision.
    */
   readFor<T>(
     call: ServiceCall,
@@ -149,7 +152,7 @@ export class Access {
     return { auth: this.#options.auth(), info, attachedKeys: this.#options.attachedKeys };
   }
 
-  /** A gateway's certificate says nothing about its callers, also where the gateway is no part of us. */
+  /** Identifies by certificate, except behind a gateway, whose certificate is not its clients'. */
   #bySubject(call: ServiceCall): Identified {
     const { viaGateway, certificateSubject } = call;
     if (certificateSubject === undefined || viaGateway) return undefined;
@@ -182,8 +185,8 @@ export class Access {
   }
 
   /**
-   * A client may come with its new token before the entry that made it, the one behind `index`, is
-   * applied here.
+   * Waits for the entry after `index`, which created the token. A client may present a new token
+   * before this member has applied that entry.
    */
   async #whenApplied(index: number, signal: AbortSignal | undefined): Promise<void> {
     const { clock, appliedIndex, requestTimeoutMs } = this.#options;
@@ -203,7 +206,7 @@ export class Access {
   }
 }
 
-/** Tells its caller what was read only while the rules are those it was let in by. */
+/** Delivers a read's result only if the auth revision is unchanged since the permission check. */
 class UnderSameRules<T> implements Caller<T> {
   readonly #caller: Caller<T>;
   readonly #revision: number;
@@ -240,7 +243,7 @@ export function tokenOf(call: ServiceCall): string | undefined {
   return text?.startsWith('Bearer ') === true ? text.slice('Bearer '.length) : text;
 }
 
-/** What the server does by itself while auth is on, it does as root. */
+/** Marks one of the server's own requests as root's while authentication is enabled. */
 export function asRoot(auth: AuthStore, request: InternalRaftRequestInit): InternalRaftRequestInit {
   if (!auth.isEnabled) return request;
   return { ...request, header: { username: rootName, authRevision: auth.revision } };

@@ -4,7 +4,7 @@ import { EtcdError } from '../errors.ts';
 /** etcd's pause between two attempts to reach the leader. */
 const RETRY_MS = 50;
 
-/** The leader refused for good: asking again would not change its answer. */
+/** The outcome of one attempt. A final refusal is thrown instead. */
 export type LeaderAnswer<T> = { readonly kind: 'answer'; readonly value: T } | 'try-again';
 
 export type AtLeaderOptions = {
@@ -13,9 +13,8 @@ export type AtLeaderOptions = {
 };
 
 /**
- * Repeats `attempt` until it has an answer, for as long as a request may take. Leadership may move
- * meanwhile, so each attempt looks for the leader anew. Throws Timeout or Canceled, and what
- * `attempt` throws.
+ * Repeats `attempt` until it succeeds or the request times out. Each attempt must look up the
+ * leader again, since leadership may move. Throws Timeout, Canceled, or the error of `attempt`.
  */
 export async function untilLeaderAnswers<T>(
   options: AtLeaderOptions,

@@ -24,7 +24,7 @@ export type AuthServiceOptions = {
   readonly clock: Clock;
 };
 
-/** Users, roles and tokens. Everything goes through the log, reading them too. */
+/** The Auth methods that handle passwords. The others are proposed unchanged by the RPC table. */
 export class AuthService {
   readonly #options: AuthServiceOptions;
 
@@ -33,8 +33,8 @@ export class AuthService {
   }
 
   /**
-   * The password is checked here and never goes to the log; the rules may change meanwhile, and
-   * then it is checked again. Throws AuthNotEnabled, AuthFailed, NoPasswordUser, TokenVerifyOnly.
+   * Checks the password locally, so it never enters the log, and checks again if the rules changed
+   * in the meantime. Throws AuthNotEnabled, AuthFailed, NoPasswordUser or TokenVerifyOnly.
    */
   async authenticate(request: AuthenticateRequest, { signal }: ServiceCall): Promise<Answer> {
     const { consensus, auth, random, tokens } = this.#options;
@@ -53,7 +53,7 @@ export class AuthService {
     }
   }
 
-  /** What goes to the log is the hash. */
+  /** Only the password's hash enters the log. */
   async addUser(request: AuthUserAddRequest, call: ServiceCall): Promise<Answer> {
     const noPassword = request.options?.noPassword === true;
     const hashedPassword = noPassword ? '' : await this.#hash(request.password);
@@ -63,7 +63,7 @@ export class AuthService {
     );
   }
 
-  /** An empty password is not hashed: with it nobody can log in. */
+  /** An empty password is not hashed, so it cannot be used to log in. */
   async changePassword(request: AuthUserChangePasswordRequest, call: ServiceCall): Promise<Answer> {
     const { password } = request;
     const hashedPassword = password === '' ? request.hashedPassword : await this.#hash(password);
@@ -75,7 +75,7 @@ export class AuthService {
     return encodeHash(await this.#options.passwords.hash(password));
   }
 
-  /** The auth revision at which the password was right. */
+  /** Returns the auth revision at which the password was valid. */
   async #checkPassword({ name, password }: AuthenticateRequest): Promise<number> {
     const auth = this.#options.auth();
     if (!auth.isEnabled) throw new EtcdError('AuthNotEnabled');

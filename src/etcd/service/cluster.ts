@@ -28,11 +28,11 @@ export type ClusterServiceOptions = {
   readonly clock: Clock;
   readonly strictReconfigCheck: boolean;
   readonly requestTimeoutMs: number;
-  /** For metrics: of a learner, asked of this leader. */
+  /** Reports the outcome of a promotion at this leader, for metrics. */
   readonly promotionEnded?: (failure: Error | undefined) => void;
   /**
-   * Asks the leader by its peer URL. What it says about the member is an EtcdError and final;
-   * everything else is retried.
+   * Forwards to the leader's peer URL. An EtcdError about the member is final; other failures are
+   * retried.
    */
   readonly promoteAtLeader: (
     id: bigint,
@@ -44,7 +44,7 @@ export type ClusterServiceOptions = {
 /** A learner may vote once it has nine tenths of the leader's log. */
 const READY_SHARE = 0.9;
 
-/** Membership. One change at a time goes through the log; its header carries no revision. */
+/** Serves membership. Changes go through the log one at a time; responses have no revision. */
 export class ClusterService {
   readonly #options: ClusterServiceOptions;
 
@@ -96,8 +96,8 @@ export class ClusterService {
   async update(request: MemberUpdateRequest, call: ServiceCall): Promise<Answer> {
     const { members } = this.#options;
     const { ID: id, peerURLs: peerUrls } = request;
-    // etcd takes anything here, also no URL at all, and then all members end; of one that is not
-    // there it says so first.
+    // etcd accepts any URLs here, even an empty list, and then all members crash. We validate only
+    // for a known member, so that MemberNotFound still comes first.
     if (members().some((member) => member.id === id)) parsePeerUrls(peerUrls);
     const updated = { id, name: '', peerUrls, clientUrls: [], isLearner: false };
     const change = {
@@ -115,7 +115,7 @@ export class ClusterService {
     return membersAnswer(await untilLeaderAnswers({ clock, timeoutMs }, attempt, call.signal));
   }
 
-  /** What the leader does, for its own clients and for members that forward. Throws NotLeader. */
+  /** Promotes at the leader, for its own clients and for forwarding members. Throws NotLeader. */
   async promoteHere(id: bigint, call: ServiceCall): Promise<readonly Member[]> {
     const { promotionEnded = () => {} } = this.#options;
     try {
@@ -182,14 +182,16 @@ function toProto(member: Member): MemberInit {
   };
 }
 
-/** As in etcd: at least one, each `scheme://host:port` without a path; sorted. */
+/**
+ * Requires at least one URL, each `scheme://host:port` without a path, and sorts them as etcd does.
+ */
 function parsePeerUrls(texts: readonly string[]): readonly string[] {
   const urls = parseUrlList(texts);
   if (!urls.ok || urls.value.length === 0) throw new EtcdError('MemberBadURLs');
   return urls.value.map((url) => url.text);
 }
 
-/** What the leader says about the member itself; anything else may be different a moment later. */
+/** Whether the error is about the member and therefore final. Other errors may be transient. */
 function isRefusal(error: unknown): boolean {
   if (!(error instanceof EtcdError)) return false;
   return !isEtcdError(error, 'NotLeader', 'NoLeader', 'Timeout');

@@ -9,7 +9,7 @@ import {
 function setUp({ hasVersion = true } = {}) {
   const { machine, consensus, services } = new RpcMember();
   if (hasVersion) machine.apply({ clusterVersionSet: { ver: '3.7.0' } });
-  /** The version that is answered, or the error's name. */
+  /** Returns the version in the response, or the error's name. */
   const ask = async (action: number, version = ''): Promise<string> => {
     try {
       const { body } = await services.downgrade.answer({ action, version }, testCall());
@@ -21,7 +21,7 @@ function setUp({ hasVersion = true } = {}) {
   return { machine, consensus, ask };
 }
 
-test('only the minor version before is a target, and only once', async () => {
+test('only the previous minor version is a valid target, and only once', async () => {
   const { machine, consensus, ask } = setUp();
   for (const version of ['3.6', '3.6.0', '3.6.7']) {
     assert.equal(await ask(Action.VALIDATE, version), '3.7');
@@ -39,7 +39,7 @@ test('only the minor version before is a target, and only once', async () => {
   assert.equal(await ask(Action.VALIDATE, '3.6'), 'InvalidDowngradeTargetVersion');
 });
 
-test('every answer stands behind a barrier: another member may know more', async () => {
+test('every downgrade action waits for a read barrier', async () => {
   const { consensus, ask } = setUp();
   for (const action of [Action.VALIDATE, Action.ENABLE, Action.CANCEL]) {
     const before = consensus.barriers;
@@ -50,7 +50,7 @@ test('every answer stands behind a barrier: another member may know more', async
   assert.equal(await ask(Action.VALIDATE, '3.6'), 'Timeout');
 });
 
-test('cancelling succeeds even when there is nothing to cancel or nobody to ask', async () => {
+test('cancelling succeeds even without a downgrade or without a leader', async () => {
   const { machine, consensus, ask } = setUp();
   assert.equal(await ask(Action.CANCEL), '3.7');
   assert.deepEqual(consensus.proposed, []);
@@ -61,7 +61,7 @@ test('cancelling succeeds even when there is nothing to cancel or nobody to ask'
   assert.equal(await ask(Action.CANCEL), '3.7');
 });
 
-test('a cluster without a version has nothing to go down from', async () => {
+test('a cluster without a version cannot be downgraded', async () => {
   const { ask } = setUp({ hasVersion: false });
   for (const action of [Action.VALIDATE, Action.ENABLE, Action.CANCEL]) {
     assert.equal(await ask(action, '3.6'), 'ClusterVersionUnavailable');

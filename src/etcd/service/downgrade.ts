@@ -26,9 +26,8 @@ export type DowngradeServiceOptions = {
 };
 
 /**
- * The way back to the minor version before. Enabling it only writes down that it is wanted: the
- * leader then lowers the cluster's version, and each member's server is replaced by whoever runs
- * it.
+ * Serves downgrades to the previous minor version. Enabling one only records the intent: the leader
+ * then lowers the cluster version, and the administrator replaces each member's binary.
  */
 export class DowngradeService {
   readonly #options: DowngradeServiceOptions;
@@ -50,7 +49,7 @@ export class DowngradeService {
     }
   }
 
-  /** Names the version that the cluster had when it was asked. */
+  /** Responds with the cluster version from when the request arrived. */
   async #validate(version: string, signal: AbortSignal | undefined): Promise<Answer> {
     const target = targetOf(version);
     const current = this.#clusterVersion();
@@ -72,7 +71,7 @@ export class DowngradeService {
     return this.#answerWith(this.#clusterVersion());
   }
 
-  /** As in etcd, success whatever happens: only the log says that there was nothing to cancel. */
+  /** Succeeds even if cancelling fails, as in etcd; the failure is only logged. */
   async #cancel(signal: AbortSignal | undefined): Promise<Answer> {
     const { consensus, downgrade, log } = this.#options;
     try {
@@ -85,7 +84,7 @@ export class DowngradeService {
     return this.#answerWith(this.#clusterVersion());
   }
 
-  /** Behind a barrier: another member may have enabled one already. */
+  /** Checks after a read barrier, because another member may have enabled a downgrade already. */
   async #check(target: EtcdVersion, signal: AbortSignal | undefined): Promise<void> {
     const { consensus, downgrade } = this.#options;
     await consensus.readBarrier(signal);
@@ -95,7 +94,9 @@ export class DowngradeService {
     if (downgrade().enabled) throw new EtcdError('DowngradeInProcess');
   }
 
-  /** etcd breaks where a cluster that has none yet is asked to enable or cancel. */
+  /**
+   * Throws if the cluster has no version yet, a case in which etcd crashes on enable and cancel.
+   */
   #clusterVersion(): EtcdVersion {
     const version = maybeParseVersion(this.#options.clusterVersion() ?? '');
     if (version === undefined) throw new EtcdError('ClusterVersionUnavailable');

@@ -29,7 +29,7 @@ import {
 
 type Candidate = Pick<LeaderKey, 'key' | 'rev' | 'lease'>;
 
-/** Answers when the caller leads; gives its place up when the call ends first. */
+/** Resolves when the caller is the leader. Leaves the queue if the call ends first. */
 export async function campaign(
   request: CampaignRequest,
   client: LocalClient,
@@ -51,14 +51,14 @@ export async function campaign(
     }
     await waitUntilOldest(client, prefixOf(name), rev - 1);
   } catch (error) {
-    // The first failure is the one to tell; if this one fails too, the lease frees the place.
+    // The first error is reported. If resigning fails too, the key expires with its lease.
     await resignAs(client.detached(), candidate).catch(() => undefined);
     throw error;
   }
   return { header: answer.header, leader: { name, ...candidate } };
 }
 
-/** A new value for the leader that the request names, as long as it still leads. */
+/** Updates the value of the given leader, provided that it still leads. */
 export async function proclaim(
   request: ProclaimRequest,
   client: LocalClient,
@@ -68,7 +68,7 @@ export async function proclaim(
   return { header: await proclaimAs(client, { ...candidate, lease }, request.value) };
 }
 
-/** A leader that is none any more has nothing to give up: that is no error. */
+/** Gives up leadership. It is not an error if the leadership was already lost. */
 export async function resign(
   request: ResignRequest,
   client: LocalClient,
@@ -87,7 +87,7 @@ export async function leader(
   return { header, kv: kvs[0] };
 }
 
-/** The leader, each of its values, and each leader after it; without end. */
+/** Yields the current leader, each of its new values, and every later leader, indefinitely. */
 export async function* observe(
   request: LeaderRequest,
   client: LocalClient,
@@ -95,7 +95,7 @@ export async function* observe(
   try {
     yield* leaders(request, client);
   } catch (error) {
-    // As etcd: whoever may not look sees the stream end, without a reason.
+    // As in etcd, a client without permission sees the stream end without an error.
     if (!(error instanceof StatusError)) throw error;
   }
 }
@@ -127,7 +127,7 @@ async function firstPut(
   for await (const { header, events } of client.watch(range)) {
     const put = events.find(({ type }) => type === Event_EventType.PUT);
     if (put?.kv === undefined) continue;
-    // Several events may come at once: what is read next begins after this one.
+    // One response may hold several events, so the next watch must start right after this one.
     return { header: { ...header, revision: put.kv.modRevision }, kv: put.kv };
   }
   throw observeEnded();

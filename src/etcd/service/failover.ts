@@ -27,12 +27,12 @@ const outcomes: Readonly<Record<ForgetLeaderOutcome['did'], number>> = {
   'is-leader': Outcome.IS_LEADER,
 };
 
-/** As storage-warnings.ts has them; an operator only shows them. */
+/** A warning from storage/, which the operator only displays. */
 type StorageWarning = { readonly name: string; readonly message: string };
 
 /**
- * How an operator shortens the time without a leader: it observes every member, and when a leader
- * is dead on its evidence it tells the survivors to stop waiting for it.
+ * Lets an operator shorten the time without a leader. The operator observes every member and, given
+ * evidence that the leader is dead, tells the survivors to stop waiting for it.
  */
 export class FailoverService {
   readonly #options: FailoverServiceOptions;

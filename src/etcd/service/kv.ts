@@ -22,7 +22,7 @@ import {
   txnSteps,
 } from './txn-read.ts';
 
-/** Long reads let others have their turns meanwhile; short ones are answered at once. */
+/** Long reads yield to the event loop between slices; short ones return synchronously. */
 export interface ReadableStore extends StoreState {
   rangeInPieces(request: RangeRequest, reader?: Leaving): RangeResult | Promise<RangeResult>;
   readInPieces<T>(steps: () => ReadSteps<T>, reader?: Leaving): T | Promise<T>;
@@ -31,7 +31,7 @@ export interface ReadableStore extends StoreState {
 export type KvServiceOptions = {
   readonly consensus: Consensus;
   readonly access: Access;
-  /** The store of this moment: a snapshot from the leader replaces it. */
+  /** Returns the current store; a snapshot from the leader replaces it. */
   readonly store: () => ReadableStore;
   readonly space: SpaceGuard;
   readonly txnOpsMax: number;
@@ -40,7 +40,10 @@ export type KvServiceOptions = {
   readonly timing?: RequestTiming;
 };
 
-/** Reads and writes of keys: check the request, then read locally or go through the log. */
+/**
+ * Reads and writes keys: validates the request, then reads locally or proposes it. The hot methods
+ * deliver their result to `caller` instead of returning a promise.
+ */
 export class KvService {
   readonly #options: KvServiceOptions;
   readonly #timing: RequestTiming;
@@ -50,7 +53,7 @@ export class KvService {
     this.#timing = options.timing ?? untimed;
   }
 
-  /** What is short and needs no barrier is answered at once, without a turn of the event loop. */
+  /** A short read that needs no barrier is answered synchronously. */
   range(request: RangeRequest, call: ServiceCall, caller: Caller<RangeResult>): void {
     checkRange(request);
     const { consensus, access } = this.#options;
@@ -116,7 +119,7 @@ export class KvService {
     access.readFor(call, (asking) => checkTxnAllowed(asking, request), caller, tell);
   }
 
-  /** The usual read: nothing is made for it. */
+  /** The fast path, which allocates no closure or wrapper for a single key. */
   #rangeNow(request: RangeRequest, caller: Caller<RangeResult>, startedMs: number): void {
     let read: RangeResult | Promise<RangeResult>;
     const reader = readerOf(request);
@@ -135,7 +138,7 @@ export class KvService {
     caller.answered(read);
   }
 
-  /** Behind the barrier, so that no read is let in by rules that were over before it was asked. */
+  /** Checks permission after the barrier, so that an already revoked permission cannot apply. */
   #readRange(request: RangeRequest, call: ServiceCall, caller: TimedRange): void {
     const { access } = this.#options;
     const tell = (to: Caller<RangeResult>): void => {
@@ -148,7 +151,7 @@ export class KvService {
   }
 }
 
-/** A client that waits for a long read: when it goes away, no further piece is read. */
+/** The cancellation flag of a long read: no further slice is read after the client has left. */
 class Reader implements Cancelable {
   hasLeft = false;
 
@@ -157,12 +160,12 @@ class Reader implements Cancelable {
   }
 }
 
-/** A single key is read at once. */
+/** A single key is read in one step and needs no cancellation flag. */
 function readerOf({ rangeEnd }: RangeRequest): Reader | undefined {
   return rangeEnd.length === 0 ? undefined : new Reader();
 }
 
-/** What is short is told without a turn of the event loop. */
+/** Delivers a result, synchronously if it is already available. */
 function tellWhenRead<T>(
   read: T | Promise<T>,
   caller: Caller<T>,
@@ -176,7 +179,7 @@ function tellWhenRead<T>(
   );
 }
 
-/** Tells how long a read took before it tells its caller what was read. */
+/** Records the duration of a read before passing on its outcome. */
 abstract class TimedRead<T> implements Caller<T> {
   readonly #caller: Caller<T>;
 
@@ -198,7 +201,7 @@ abstract class TimedRead<T> implements Caller<T> {
     this.#caller.waitsFor(work);
   }
 
-  /** What is thrown has ended the read, too; whoever called is told by it. */
+  /** Runs `read`; an exception is recorded as the end of the read and rethrown. */
   attempt(read: () => void): void {
     try {
       read();
@@ -235,7 +238,7 @@ class TimedRange extends TimedRead<RangeResult> {
   }
 }
 
-/** etcd times transactions that only read from behind their barrier. */
+/** etcd times a read-only transaction from the moment its barrier is passed. */
 class TimedTxn extends TimedRead<TxnAnswer> {
   readonly #request: TxnRequest;
   readonly #startedMs: number;
@@ -259,7 +262,7 @@ class TimedTxn extends TimedRead<TxnAnswer> {
   }
 }
 
-/** Reads for its caller when the barrier is passed. */
+/** Starts the read once the barrier is passed. */
 class ReadAfterBarrier implements Caller<void> {
   readonly #caller: Caller<never>;
   readonly #read: () => void;

@@ -40,7 +40,7 @@ export type LeaseServiceOptions = {
   readonly space: SpaceGuard;
   readonly clock: Clock;
   readonly requestTimeoutMs: number;
-  /** etcd's gate FastLeaseKeepAlive: without it everything committed is applied first. */
+  /** etcd's FastLeaseKeepAlive gate. When it is off, a renewal waits for a read barrier. */
   readonly renewsFast: boolean;
   /** Asks the leader by its peer URL; throws EtcdError LeaseNotFound, anything else is retried. */
   readonly renewAtLeader: (id: bigint, signal?: AbortSignal) => Promise<number>;
@@ -52,8 +52,8 @@ export type LeaseServiceOptions = {
 };
 
 /**
- * Leases. Granting and revoking go through the log; renewing and reading the remaining time is the
- * leader's business, because only its lessor has expiry times.
+ * Serves leases. Grants and revocations go through the log. Renewals and TTL queries go to the
+ * leader, because only its lessor tracks expiry times.
  */
 export class LeaseService {
   readonly #options: LeaseServiceOptions;
@@ -80,8 +80,8 @@ export class LeaseService {
   }
 
   /**
-   * The usual renewal, at a leader that has the lease: its granted TTL in seconds, without a
-   * promise in between. undefined: nothing was done, `keepAlive` finds out.
+   * The synchronous fast path, for a leader that has the lease. Returns the granted TTL in seconds,
+   * or undefined if nothing was done and `keepAlive` must be called.
    */
   keepAliveAtOnce(id: bigint): number | undefined {
     const { access, consensus, lessor, clock, renewsFast } = this.#options;
@@ -92,14 +92,14 @@ export class LeaseService {
     return typeof renewed === 'number' ? renewed : undefined;
   }
 
-  /** For the header of `keepAliveAtOnce`. */
+  /** The revision for the header of a response from `keepAliveAtOnce`. */
   get currentRevision(): number {
     return this.#options.currentRevision();
   }
 
   /** A lease that does not exist is answered with TTL 0, not with an error. */
   async keepAlive({ ID: id }: LeaseKeepAliveRequest, call: ServiceCall): Promise<Answer> {
-    // Taken first, as etcd does: the header must not promise more than was known at renewal.
+    // The revision is read first, as in etcd, so that it is not newer than the renewal.
     const revision = this.#options.currentRevision();
     const TTL = await this.renew(id, call.signal, () => this.#checkRenewal(id, call)).catch(
       zeroWhenNotFound,
@@ -108,8 +108,8 @@ export class LeaseService {
   }
 
   /**
-   * The granted TTL in seconds. Throws LeaseNotFound, NotPrimaryLessor, Timeout, and what `check`
-   * throws. Also for peers, who have checked already.
+   * Returns the granted TTL in seconds. Throws LeaseNotFound, NotPrimaryLessor, Timeout, or the
+   * error of `check`. Forwarded renewals have no `check`, because the peer has already run it.
    */
   async renew(id: bigint, signal?: AbortSignal, check?: () => Promise<void>): Promise<number> {
     const { clock, requestTimeoutMs: timeoutMs } = this.#options;
@@ -117,7 +117,7 @@ export class LeaseService {
     return await untilLeaderAnswers({ clock, timeoutMs }, attempt, signal);
   }
 
-  /** The keys of a lease are told only to those who may read them all. */
+  /** Listing the keys of a lease requires read permission for all of them. */
   async timeToLive(request: LeaseTimeToLiveRequest, call: ServiceCall): Promise<Answer> {
     const { access } = this.#options;
     const { signal } = call;
@@ -129,7 +129,7 @@ export class LeaseService {
     return answer;
   }
 
-  /** Without a check: the member that asks has made it. */
+  /** Skips the permission check, which the forwarding member has already made. */
   async timeToLiveForPeer(request: LeaseTimeToLiveRequest, signal?: AbortSignal): Promise<Answer> {
     const { clock, requestTimeoutMs: timeoutMs, currentRevision } = this.#options;
     const revision = currentRevision();
@@ -158,7 +158,7 @@ export class LeaseService {
     return { body: encodeLeaseLeasesResponse({ leases }), revision: currentRevision() };
   }
 
-  /** Who may not write the keys of a lease may not keep it, and so them, alive. */
+  /** A renewal keeps the lease's keys alive, so it requires write permission for all of them. */
   async #checkRenewal(id: bigint, call: ServiceCall): Promise<void> {
     const { access } = this.#options;
     if (!access.isEnabled) return;
@@ -186,7 +186,7 @@ export class LeaseService {
       this.#options.lessor().renew(id, this.#options.clock.monotonicMs());
     let renewed = renew();
     if (renewed === 'checkpointed') {
-      // The whole time is promised only when no new leader can count from what was left before.
+      // Clear the checkpoint first, or a new leader would resume from the old remaining time.
       const leaseCheckpoint = { checkpoints: [{ ID: id, remainingTTL: 0 }] };
       await this.#options.consensus.propose({ leaseCheckpoint }, signal);
       renewed = renew();
@@ -247,8 +247,8 @@ export class LeaseService {
   }
 
   /**
-   * A positive number of 63 bits that no lease known here has. They ascend: lists of the keys of a
-   * lock, which end in their lease, begin with its holder's.
+   * Returns a positive 63-bit id that no known lease has. Ids ascend so that a lock's keys, which
+   * end in their lease id, list the holder first.
    */
   #unusedId(): bigint {
     for (;;) {

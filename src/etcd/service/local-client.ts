@@ -16,8 +16,8 @@ export type WatchedEvents = {
 };
 
 /**
- * This member's own API in the name of one caller: with the caller's rights, and ended with the
- * caller's call. What etcd builds on its client library is built on this.
+ * A client of this member's own API that has one caller's rights and ends with its call. Locks and
+ * elections are built on it, as etcd's are on its client library.
  */
 export interface LocalClient {
   range(request: RangeRequestInit): Promise<RangeResponse>;
@@ -30,6 +30,6 @@ export interface LocalClient {
    * canceled or the call ends.
    */
   watch(request: WatchCreateRequestInit): AsyncIterable<WatchedEvents>;
-  /** The same rights, no longer bound to the call: for what must be undone after it. */
+  /** Returns a client with the same rights that outlives the call, for cleaning up after it. */
   detached(): LocalClient;
 }

@@ -38,15 +38,15 @@ export type MaintenanceServiceOptions = {
   readonly backend: () => { sizeBytes(): number; sizeInUseBytes(): number };
   readonly members: () => readonly Member[];
   readonly alarms: () => readonly Pick<AlarmMember, 'memberID' | 'alarm'>[];
-  /** Without a leading `v`. */
+  /** The version, without a leading `v`. */
   readonly version: string;
   readonly storageVersion: () => string | undefined;
   readonly downgrade: () => Downgrade;
-  /** Negative: no quota. */
+  /** A negative value means no quota. */
   readonly quotaShownBytes: number;
   /** Makes the store's file as small as its contents; rejects when there is no room to do it. */
   readonly defragment: () => Promise<void>;
-  /** Of the whole state but for what is each member's own. */
+  /** Hashes the whole state, except for the parts that differ between members. */
   readonly hash: (
     signal?: AbortSignal,
   ) => Promise<{ readonly hash: number; readonly revision: number }>;
@@ -57,7 +57,7 @@ export type MaintenanceServiceOptions = {
 /** etcd's blob size. */
 const SNAPSHOT_BLOB_BYTES = 32 * 1024;
 
-/** What concerns this member rather than the keys. */
+/** Serves the methods that concern this member rather than the keys. */
 export class MaintenanceService {
   readonly #options: MaintenanceServiceOptions;
 
@@ -100,7 +100,7 @@ export class MaintenanceService {
     return { body: encodeHashKVResponse(result), revision };
   }
 
-  /** A response without a header. Goes on when its caller has gone away, as in etcd. */
+  /** The response has no header. As in etcd, the work continues if the client disconnects. */
   async defragment(): Promise<Uint8Array> {
     try {
       await this.#options.defragment();
@@ -126,8 +126,8 @@ export class MaintenanceService {
   }
 
   /**
-   * SnapshotResponses: blobs with what remains after each, then the SHA-256 of all of it, by which
-   * etcdctl and etcdutl know that the file is whole.
+   * Yields SnapshotResponses: the blobs, each with the number of bytes remaining, and then their
+   * SHA-256, with which etcdctl and etcdutl verify the file.
    */
   async *snapshot(): AsyncGenerator<Uint8Array, void, undefined> {
     const version = this.#options.storageVersion() ?? '';
@@ -151,7 +151,7 @@ export class MaintenanceService {
   #errors(leader: bigint): string[] {
     const errors = leader === 0n ? [etcdMessage('NoLeader')] : [];
     for (const { memberID, alarm } of this.#options.alarms()) {
-      // As Go prints a message: a zero is not there.
+      // Go's text format omits a zero field.
       const raisedBy = memberID === 0n ? '' : `memberID:${memberID} `;
       errors.push(`${raisedBy}alarm:${alarmName(alarm)}`);
     }

@@ -18,9 +18,9 @@ import {
 } from './queue-by-creation.ts';
 
 /**
- * Answers when the caller holds the lock, which it does as long as the key of the answer exists.
- * A second call with the same name and lease finds its own key and waits on. Gives its place up
- * when the call ends first.
+ * Resolves when the caller holds the lock, which lasts as long as the returned key exists. A second
+ * call with the same name and lease reuses its place in the queue. Leaves the queue if the call
+ * ends first.
  */
 export async function lock(request: LockRequest, client: LocalClient): Promise<LockResponseInit> {
   const lease = await sessionLease(client, request.lease);
@@ -33,7 +33,7 @@ export async function lock(request: LockRequest, client: LocalClient): Promise<L
     const held = await client.range({ key });
     if (held.kvs.length > 0) return { header: held.header, key };
   } catch (error) {
-    // The first failure is the one to tell; if this one fails too, the lease frees the place.
+    // The first error is reported. If deleting fails too, the key expires with its lease.
     await client
       .detached()
       .deleteKey(key)

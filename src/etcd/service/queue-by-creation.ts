@@ -19,7 +19,7 @@ import type { LocalClient } from './local-client.ts';
  * whose owner died frees its place.
  */
 
-/** etcd's time to live of a lease that is made for a caller without one, seconds. */
+/** etcd's TTL for the lease that is granted to a caller without one. */
 const SESSION_TTL_SECONDS = 60;
 
 export function prefixOf(name: Uint8Array): Uint8Array {
@@ -31,13 +31,13 @@ export function keyOfSession(name: Uint8Array, lease: bigint): Uint8Array {
   return concatBytes([prefixOf(name), utf8Bytes(lease.toString(16))]);
 }
 
-/** The caller's lease or, for 0, a new one that nobody keeps alive. */
+/** Returns the caller's lease or, for 0, a new one that is never renewed. */
 export async function sessionLease(client: LocalClient, lease: bigint): Promise<bigint> {
   if (lease !== 0n) return lease;
   return (await client.grantLease(SESSION_TTL_SECONDS)).ID;
 }
 
-/** Holds as long as the key was made at this revision; 0: as long as it is not there. */
+/** A comparison that holds if the key was created at this revision or, for 0, does not exist. */
 export function createdAt(key: Uint8Array, createRevision: number) {
   return {
     key,
@@ -58,7 +58,7 @@ export function oldestUnder(prefix: Uint8Array) {
   };
 }
 
-/** Resolves when no key under the prefix is as old as `maxCreateRevision` any more. */
+/** Resolves when every key under the prefix created up to `maxCreateRevision` is gone. */
 export async function waitUntilOldest(
   client: LocalClient,
   prefix: Uint8Array,

@@ -1,7 +1,7 @@
 import { EtcdError } from '../errors.ts';
 import type { Member } from '../membership/member.ts';
 
-/** etcd wants a connection to stand this long before it counts. */
+/** etcd counts a peer as active only after it has been connected for this long. */
 const ACTIVE_MS_MIN = 5_000;
 
 export type ReconfigView = {
@@ -11,9 +11,9 @@ export type ReconfigView = {
   readonly connectedForMs: (id: bigint) => number | undefined;
 };
 
-/*
- * `--strict-reconfig-check`: a change of members is refused when the cluster that it makes could
- * not commit anything, judged by who has ever started and who is reachable now.
+/**
+ * `--strict-reconfig-check` refuses a membership change that would leave the cluster without a
+ * quorum, judging by which members have ever started and which are reachable now.
  */
 
 /** The new member counts for the quorum but not as started, nor as reachable. */
@@ -22,7 +22,7 @@ export function checkAdd(view: ReconfigView, isLearner: boolean): void {
   const votersAfter = voters.length + (isLearner ? 0 : 1);
   if (!isLearner) {
     const started = voters.filter(hasStarted).length;
-    // One started member that adds a second one: how a lone member grows, and the only exception.
+    // The only exception is a single member adding a second, since it could not grow otherwise.
     const grows = started === 1 && votersAfter === 2;
     if (!grows && started < quorum(votersAfter)) throw new EtcdError('MemberNotEnoughStarted');
     if (grows) return checkConnected(view, voters, voters.length);
@@ -30,7 +30,7 @@ export function checkAdd(view: ReconfigView, isLearner: boolean): void {
   checkConnected(view, voters, votersAfter);
 }
 
-/** A learner, or a member that is down anyway, is no part of the quorum that works now. */
+/** Removing a learner or a member that is already down does not weaken the current quorum. */
 export function checkRemove(view: ReconfigView, id: bigint): void {
   if (view.members.find((member) => member.id === id)?.isLearner === true) return;
   const voters = view.members.filter((member) => !member.isLearner);
@@ -43,7 +43,7 @@ export function checkRemove(view: ReconfigView, id: bigint): void {
     throw new EtcdError('Unhealthy');
 }
 
-/** The promoted learner counts as started: its leader has just seen it in step. */
+/** The promoted learner counts as started, because the leader has just seen it caught up. */
 export function checkPromote(view: ReconfigView): void {
   const voters = view.members.filter((member) => !member.isLearner);
   const started = voters.filter(hasStarted).length + 1;

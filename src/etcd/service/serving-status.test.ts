@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ServingStatus } from './serving-status.ts';
 
-test('a member serves again when the last reason not to has gone', () => {
+test('a member serves again when the last suspension ends', () => {
   const status = new ServingStatus();
   const heard: boolean[] = [];
   const stop = status.onChange((isServing) => void heard.push(isServing));

@@ -1,14 +1,14 @@
-/** Whether this member wants to be asked by clients that look at gRPC's health service. */
+/** The status that gRPC's health service reports for this member. */
 export class ServingStatus {
   readonly #listeners = new Set<(isServing: boolean) => void>();
-  /** Reasons not to serve that hold now. */
+  /** The number of active suspensions. */
   #reasons = 0;
 
   get isServing(): boolean {
     return this.#reasons === 0;
   }
 
-  /** Not serving until what is returned is called, once. */
+  /** Reports NOT_SERVING until the returned function is called, which must happen exactly once. */
   suspend(): () => void {
     this.#reasons += 1;
     if (this.#reasons === 1) this.#tell();
@@ -18,7 +18,7 @@ export class ServingStatus {
     };
   }
 
-  /** Returns the way to stop. */
+  /** Returns a function that unsubscribes. */
   onChange(listener: (isServing: boolean) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);

@@ -18,7 +18,7 @@ function fullStore() {
   return { guard: new SpaceGuard(options), attempts };
 }
 
-test('requests that wait for the alarm are bounded as those that wait for the log', async () => {
+test('requests that wait for the alarm are bounded like pending proposals', async () => {
   const { guard, attempts } = fullStore();
   const ensure = (): Promise<never> => guard.ensureSpace(1) as Promise<never>;
   for (const _ of [1, 2]) {
@@ -26,14 +26,14 @@ test('requests that wait for the alarm are bounded as those that wait for the lo
     const refused = assert.rejects(Promise.all(waiting), noSpace);
     assert.throws(ensure, tooMany);
     assert.throws(ensure, tooMany);
-    // There is no leader: the attempt ends with its time, and the next one has all the room again.
+    // Without a leader the attempt times out, which frees the whole bound for the next one.
     attempts.at(-1)?.fail(new EtcdError('Timeout'));
     await refused;
   }
   assert.equal(attempts.length, 2, 'one attempt for all');
 });
 
-test('so is the sum of what they are about, though one alone always waits', async () => {
+test('the total size of waiting requests is bounded, but a single one may always wait', async () => {
   const { guard, attempts } = fullStore();
   const first = guard.ensureSpace(2 * limits.pendingProposalBytesMax) as Promise<never>;
   assert.throws(() => guard.ensureSpace(1), tooMany);

@@ -5,7 +5,7 @@ import { assertMayWait, type PendingBound } from '../consensus/pending-bound.ts'
 import { EtcdError } from '../errors.ts';
 import { AlarmRequest_AlarmAction as Action, AlarmType } from '../proto/generated/etcdserverpb.ts';
 
-/** As for who waits for the log. */
+/** The same bound as for pending proposals. */
 const bound: PendingBound = {
   pendingMax: limits.pendingProposalsMax,
   pendingBytesMax: limits.pendingProposalBytesMax,
@@ -21,14 +21,14 @@ export type SpaceGuardOptions = {
 };
 
 /**
- * Refuses what would grow the database beyond its quota before it reaches the log, and raises the
- * alarm that stops all members. The applier checks again: requests race with each other.
+ * Refuses a request that would exceed the quota before it reaches the log, and raises the alarm
+ * that stops writes on all members. The applier checks again, because requests race.
  */
 export class SpaceGuard {
   readonly #options: SpaceGuardOptions;
-  /** The attempt under way; never rejects. */
+  /** The pending attempt to raise the alarm; never rejects. */
   #raising: Promise<void> | undefined;
-  /** Requests that wait for its end: without a leader that takes as long as any request may. */
+  /** The requests waiting for that attempt, which lasts a full timeout if there is no leader. */
   #waiting = 0;
   #waitingCost = 0;
 
@@ -37,9 +37,9 @@ export class SpaceGuard {
   }
 
   /**
-   * Undefined: there is room. Throws NoSpace; or rejects with it, as etcd does, when the alarm has
-   * been raised, so that whoever hears of it finds the alarm and all members refuse. Throws
-   * RequestTooManyRequests when as many wait for that as may wait for the log.
+   * Returns undefined if there is room, and throws NoSpace if the alarm is already set. Otherwise
+   * it raises the alarm and only then rejects with NoSpace, as etcd does, so that the client finds
+   * the alarm set. Throws RequestTooManyRequests if too many requests are waiting for that.
    */
   ensureSpace(cost: number): Promise<never> | undefined {
     const { quotaBytes, sizeBytes, hasAlarm } = this.#options;
@@ -52,7 +52,7 @@ export class SpaceGuard {
     });
   }
 
-  /** What a request costs is about what it holds in memory. */
+  /** A request's quota cost approximates the memory that it holds. */
   #enter(cost: number): void {
     assertMayWait(bound, this.#waiting, this.#waitingCost, cost);
     this.#waiting += 1;

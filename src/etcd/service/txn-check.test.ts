@@ -25,7 +25,7 @@ const duplicate = 'etcdserver: duplicate key given in txn request';
 const tooMany = 'etcdserver: too many operations in txn request';
 const emptyKey = 'etcdserver: key is not provided';
 
-/** Every row was asked of etcd 3.7.3. */
+/** Every row was verified against etcd 3.7.3. */
 const rows: readonly (readonly [claim: string, request: TxnRequestInit, refusal: string])[] = [
   ['nothing at all', {}, ''],
   ['an operation without content', { success: [{}] }, 'etcdserver: key not found'],
@@ -97,7 +97,7 @@ for (const [claim, request, refusal] of rows) {
   });
 }
 
-test('what is accepted at any --max-txn-ops can be read from the log, by every member', () => {
+test('every member can decode a transaction that is accepted at any --max-txn-ops', () => {
   const nested = (depth: number): RequestOpInit =>
     depth === 0
       ? put('a')

@@ -14,9 +14,9 @@ import { RangeTree } from '../watch/range-tree.ts';
 const SORT_ORDER_MAX = 2;
 const SORT_TARGET_MAX = 4;
 
-/*
- * Shape checks of KV requests, in etcd's order: a client that sends several mistakes at once gets
- * the same error from both.
+/**
+ * Validates KV requests in etcd's order, so that a request with several mistakes gets the same
+ * error from both servers.
  */
 
 export function checkRange(request: RangeRequest): void {
@@ -35,14 +35,14 @@ export function checkDeleteRange(request: DeleteRangeRequest): void {
   if (request.key.length === 0) throw new EtcdError('EmptyKey');
 }
 
-/** First the shape of the whole tree, then overlaps within the success and the failure branch. */
+/** Checks the shape of the whole tree first, then overlaps within each of the two branches. */
 export function checkTxn(request: TxnRequest, opsMax: number): void {
   checkTxnShape(request, opsMax, 0);
   if (mayOverlap(request.success)) checkOverlaps(request.success);
   if (mayOverlap(request.failure)) checkOverlaps(request.failure);
 }
 
-/** One operation alone, as in most transactions of Kubernetes, meets no other. */
+/** A single operation, as in most Kubernetes transactions, cannot overlap with another. */
 function mayOverlap(ops: readonly RequestOp[]): boolean {
   return ops.length > 1 || ops[0]?.requestTxn !== undefined;
 }
@@ -70,9 +70,9 @@ type Deleted = { readonly from: Uint8Array; readonly to: Uint8Array };
 type Touched = { readonly puts: Set<string>; readonly deletes: readonly Deleted[] };
 
 /**
- * No key may be put twice, or put and deleted, by one branch with everything nested in it. The two
- * branches of one nested transaction exclude each other, so they may put the same key. Deletes may
- * overlap. Deletes of nested transactions count for what stands behind them, as in etcd.
+ * A branch, including its nested transactions, may not put a key twice or both put and delete it.
+ * The two branches of a nested transaction are exclusive, so they may put the same key. Deletes may
+ * overlap. As in etcd, the deletes of a nested transaction count against the operations after it.
  */
 function checkOverlaps(ops: readonly RequestOp[]): Touched {
   const deletes: Deleted[] = [];

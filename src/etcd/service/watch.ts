@@ -8,7 +8,7 @@ export type { WatchCreate, WatchStream };
 
 const smallestKey = Uint8Array.of(0);
 
-/** Watches of clients. Thin: the hub decides everything but who may watch what. */
+/** Checks permissions for watches and leaves everything else to the hub. */
 export class WatchService {
   readonly #hub: WatchHub;
   readonly #access: Access;
@@ -18,15 +18,15 @@ export class WatchService {
     this.#access = access;
   }
 
-  /** With auth on, each new watch has to be asked for. */
+  /** With authentication enabled, each new watch needs a permission check. */
   get needsPermission(): boolean {
     return this.#access.isEnabled;
   }
 
   /**
-   * The reason why the caller may not watch the range, as etcd words it; undefined: it may. The
-   * range as it was asked for: without end only to those who may read without end. A watch that was
-   * let in goes on, whatever becomes of the user.
+   * Returns etcd's message if the caller may not watch the range, otherwise undefined. An
+   * open-ended range needs an open-ended permission. An accepted watch continues even if its user
+   * later loses the permission.
    */
   async refusalOf(
     range: { readonly key: Uint8Array; readonly rangeEnd: Uint8Array },

@@ -7,6 +7,6 @@ test('durations are written as Go writes them', () => {
   assert.deepEqual(texts, ['0s', '1ns', '17.5µs', '102.3ms', '1.5s', '1m0s', '2m3.5s', '1h2m3s']);
 });
 
-test('moments have microseconds', () => {
+test('timestamps have microseconds', () => {
   assert.equal(timeText(1_000.25), '1970-01-01T00:00:01.000250Z');
 });

@@ -7,9 +7,9 @@ import type {
   TxnRequest,
 } from '../proto/generated/etcdserverpb.ts';
 
-/*
- * Requests as etcd's log lines show them: protobuf's text form on one line, without values and
- * passwords. For slow requests only: nothing here is fast.
+/**
+ * Formats requests as etcd's log does: one line of protobuf text, without values or passwords. This
+ * is not optimised, because it runs only for slow requests.
  */
 
 /** Longer texts are cut: a transaction may hold megabytes of keys. */
@@ -70,7 +70,7 @@ function compareText(compare: Compare): string {
   ]);
 }
 
-/** What an entry of the log asks for. */
+/** Formats the request in a log entry. */
 export function entryText(request: InternalRaftRequest): string {
   const { header = {} } = request;
   const head = `header:<${messageText('etcdserverpb.RequestHeader', header)}>`;
@@ -84,7 +84,7 @@ export function entryText(request: InternalRaftRequest): string {
     return `${head} lease_revoke:<id:${leaseText(request.leaseRevoke.ID)}>`;
   }
   if (request.authenticate !== undefined) {
-    // etcd writes the token too, but who reads the log could use it.
+    // Unlike etcd we omit the token, because a reader of the log could use it.
     return `${head} authenticate:<name:${request.authenticate.name}>`;
   }
   if (request.authUserAdd !== undefined) {
@@ -128,7 +128,7 @@ const escapes: Readonly<Record<string, string>> = {
   '\\': '\\\\',
 };
 
-/** One character per byte; what cannot be printed in octal. */
+/** Quotes a string of one character per byte, with octal escapes for unprintable ones. */
 function quoted(bytes: string): string {
   const text = bytes.replaceAll(
     /[^ !#-[\]-~]/g,
@@ -152,7 +152,7 @@ export function durationText(ms: number): string {
   return hours === 0 ? `${whole}m${rest}` : `${hours}h${whole - hours * 60}m${rest}`;
 }
 
-/** A moment as etcd's log writes it, with microseconds. */
+/** A timestamp as etcd's log writes it, with microseconds. */
 export function timeText(wallMs: number): string {
   const text = new Date(wallMs).toISOString();
   const micros = Math.floor((wallMs % 1) * 1_000);

@@ -55,7 +55,7 @@ function entry(request: InternalRaftRequestInit) {
 const range = decodeRangeRequest(encodeRangeRequest({ key: b('a\n'), rangeEnd: b('z'), limit: 3 }));
 const result = { pieces: [new Uint8Array(10)], length: 2, count: 9, more: true, revision: 7 };
 
-test('fast requests are counted and say nothing', async () => {
+test('fast requests are counted but not logged', async () => {
   const { timing, clock, lines, counted } = timed();
   timing.rangeEnded(range, timing.nowMs(), timing.nowMs(), result, undefined);
   timing.rangeEnded(range, timing.nowMs(), timing.nowMs(), undefined, new EtcdError('Compacted'));
@@ -71,7 +71,7 @@ test('fast requests are counted and say nothing', async () => {
   ]);
 });
 
-test('pages of a RangeStream are reads and no requests, and nothing is said of slow ones', async () => {
+test('pages of a RangeStream count as reads, not requests, and slow ones are not logged', async () => {
   const { timing, clock, lines, counted } = timed();
   const pages = pageTiming(timing);
   const startedMs = pages.nowMs();
@@ -87,7 +87,7 @@ test('pages of a RangeStream are reads and no requests, and nothing is said of s
   ]);
 });
 
-test('a slow read is warned about with etcd’s fields, and its steps are told', () => {
+test('a slow read logs a warning with etcd’s fields, and a trace', () => {
   const { timing, clock, lines } = timed();
   const startedMs = timing.nowMs();
   clock.advance(200);
@@ -116,7 +116,7 @@ test('a slow read is warned about with etcd’s fields, and its steps are told',
   );
 });
 
-test('a slow entry is warned about without its value, and only the slow one', async () => {
+test('only the slow entry logs a warning, without its value', async () => {
   const { timing, clock, lines, metrics } = timed();
   timing.applyBegins(clock.monotonicMs());
   timing.applied(entry({ put: { key: b('fast') } }), new Uint8Array(), undefined);
@@ -138,7 +138,7 @@ test('a slow entry is warned about without its value, and only the slow one', as
   assert.match(await metrics.text(), /^etcd_server_slow_apply_total 1$/m);
 });
 
-test('an entry that is refused is warned about, unless it was a compaction that is over', () => {
+test('a refused entry logs a warning, unless it is a compaction that was already done', () => {
   const { timing, clock, lines } = timed();
   timing.applyBegins(clock.monotonicMs());
   const compaction = entry({ compaction: { revision: 3 } });
@@ -149,7 +149,7 @@ test('an entry that is refused is warned about, unless it was a compaction that 
   assert.equal(lines[0]?.['request'], 'header:<> lease_revoke:<id:000000000000001f>');
 });
 
-test('a login is told without the token it made', () => {
+test('a login is logged without its token', () => {
   const { timing, clock, lines } = timed();
   timing.applyBegins(clock.monotonicMs());
   clock.advance(150);
@@ -158,7 +158,7 @@ test('a login is told without the token it made', () => {
   assert.equal(lines[0]?.['request'], 'header:<> authenticate:<name:app>');
 });
 
-test('a slow call is told with what it asked and who asked, passwords and values apart', () => {
+test('a slow call is logged with its request and client, without passwords or values', () => {
   const { timing, clock, lines } = timed();
   const request = encodePutRequest({ key: b('k'), value: b('secret') });
   const call = { path: '/etcdserverpb.KV/Put', remote: '1.2.3.4:5', request, startedMs: 1_000 };
@@ -181,7 +181,7 @@ test('a slow call is told with what it asked and who asked, passwords and values
   assert.equal(start, '1970-01-01T00:00:01.000000Z');
 });
 
-test('at log level debug every call is told', () => {
+test('at log level debug every call is logged', () => {
   const { timing, lines } = timed({ logsEachCall: true });
   assert.ok(timing.isSlowCall(0));
   const call = { path: '/etcdserverpb.Auth/UserAdd', remote: undefined, startedMs: 0 };
@@ -191,7 +191,7 @@ test('at log level debug every call is told', () => {
   assert.equal(lines[0]?.['request size'], -1);
 });
 
-test('of one message the first hundred in a second are logged, then every hundredth', () => {
+test('each message is logged a hundred times per second, then every hundredth time', () => {
   const { timing, clock, lines } = timed();
   const revoke = entry({ leaseRevoke: { ID: 1n } });
   const refuse = (times: number): number => {

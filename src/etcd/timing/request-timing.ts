@@ -24,7 +24,7 @@ export type TimingOptions = {
   readonly warnApplyMs: number;
   /** `--warning-unary-request-duration` */
   readonly warnCallMs: number;
-  /** At log level debug every call has a line. */
+  /** At log level debug, every call is logged. */
   readonly logsEachCall: boolean;
 };
 
@@ -81,7 +81,7 @@ export class MemberTiming implements RequestTiming {
     const tookMs = nowMs - startedMs;
     const isOk = result !== undefined;
     this.#rangeRequests.observe(isOk, tookMs);
-    // Infinity: it failed before anything was read.
+    // `readMs` is Infinity if the request failed before reading.
     if (readMs <= nowMs) this.#rangeReads.observe(isOk, nowMs - readMs);
     if (tookMs > this.#options.warnApplyMs) {
       this.#options.metrics.slowApplies.inc();
@@ -152,7 +152,7 @@ export class MemberTiming implements RequestTiming {
   }
 }
 
-/** One histogram's series of one kind of request, by success. Only what happened is written. */
+/** The success and failure series of one request kind. A series appears once it has a sample. */
 class Outcomes {
   readonly #find: (success: 'true' | 'false') => Distribution;
   #ok: Distribution | undefined;

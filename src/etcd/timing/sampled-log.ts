@@ -3,8 +3,8 @@ import type { Log, LogFields } from '../../base/log.ts';
 import { limits } from '../config/limits.ts';
 
 /**
- * As etcd's log: of one message the first hundred in a second, then every hundredth. A disk that is
- * slow makes every request slow, and a line for each would make the rest of them slower.
+ * Samples as etcd's log does: for each message, the first hundred per second and then every
+ * hundredth. A slow disk makes every request slow, and logging each would slow them further.
  */
 export class SampledLog {
   readonly #log: Log;
@@ -24,7 +24,7 @@ export class SampledLog {
     if (this.#isDue(message)) this.#log.info(message, fields());
   }
 
-  /** Not sampled: whoever asks for that level wants all of it. */
+  /** Debug lines are never sampled. */
   debug(message: string, fields: LogFields): void {
     this.#log.debug(message, fields);
   }

@@ -31,7 +31,7 @@ import type { SampledLog } from './sampled-log.ts';
 import type { TimedAnswer, TimedCall, TimedRange } from './timing.ts';
 
 const tookTooLong = 'apply request took too long';
-/** A response header with its revision alone: what etcd has counted by then. */
+/** The size of a header with only a revision, which is what etcd counts at this point. */
 const headerBytes = 4;
 
 /** etcd's lines about slow requests: the same messages and fields. */
@@ -132,7 +132,7 @@ export class SlowRequests {
     ]);
   }
 
-  /** etcd follows puts, transactions and compactions. */
+  /** etcd traces puts, transactions and compactions. */
   traceProposal(
     kind: RequestKind,
     bytes: Uint8Array,
@@ -152,7 +152,7 @@ export class SlowRequests {
             req_size: bytes.length,
             response_revision: revision,
           };
-    // The batch may have begun before the request came: then nothing of it was waiting.
+    // The batch may have started before the request arrived; the waiting time is then zero.
     this.#trace(operation, fields, startedMs, nowMs, [
       ['process raft request', Math.max(startedMs, applyMs)],
       ['apply to the store', nowMs],
@@ -188,7 +188,7 @@ export class SlowRequests {
     }));
   }
 
-  /** Steps by when they ended; short ones are left out. */
+  /** Logs a trace from the end times of its steps, omitting short steps. */
   #trace(
     operation: string,
     about: Readonly<Record<string, unknown>>,
@@ -258,7 +258,10 @@ const unknownCall: CallContent = {
   content: '',
 };
 
-/** Of KV's calls; of others etcd says -1. What is too long to be decoded twice has no count. */
+/**
+ * Counts and sizes of a KV call; etcd logs -1 for other calls. A message too large to decode a
+ * second time gets no count.
+ */
 function contentOf({ path, request }: TimedCall, response: readonly Uint8Array[]): CallContent {
   const responseBytes = sizeOf(response);
   const counted = (count: (bytes: Uint8Array) => number): number =>

@@ -5,10 +5,10 @@ import type {
 } from '../proto/generated/etcdserverpb.ts';
 import type { RequestKind } from '../proto/request-kind.ts';
 
-/** A list of keys as it was read. */
+/** The result of a range read. */
 export type TimedRange = {
   readonly pieces: readonly Uint8Array[];
-  /** Keys in it. */
+  /** The number of keys returned. */
   readonly length: number;
   readonly count: number;
   readonly more: boolean;
@@ -23,10 +23,10 @@ export type TimedAnswer = {
 
 /** A request that went through the log. */
 export type TimedProposal = {
-  /** undefined: of a kind that is not timed. */
+  /** Undefined for a kind of request that is not timed. */
   readonly kind: RequestKind | undefined;
   readonly startedMs: number;
-  /** The entry. */
+  /** The encoded entry. */
   readonly bytes: Uint8Array;
 };
 
@@ -39,14 +39,14 @@ export type TimedCall = {
 };
 
 /**
- * Told how long requests took, by each module through which they pass. All of it is called with
- * every request: fast ones must cost next to nothing.
+ * Receives request durations from each module on a request's path. It is called for every request,
+ * so it must cost almost nothing for fast ones.
  */
 export interface RequestTiming {
-  /** Monotonic, and as old as some work of this callback of the event loop. */
+  /** A cheap monotonic time, which may be cached from earlier in this event-loop callback. */
   nowMs(): number;
   exactMs(): number;
-  /** A Range: since when, when its read barrier was passed, and one of answer and error. */
+  /** Records a Range: its start, when its barrier was passed, and its result or error. */
   rangeEnded(
     request: RangeRequest,
     startedMs: number,
@@ -54,9 +54,9 @@ export interface RequestTiming {
     result: TimedRange | undefined,
     error: unknown,
   ): void;
-  /** A piece of a RangeStream: since when it was read; Infinity: it was refused before. */
+  /** Records one page of a RangeStream. `readMs` is Infinity if it was refused before reading. */
   pageEnded(readMs: number, isOk: boolean): void;
-  /** A transaction that only reads, from the moment its read barrier was passed. */
+  /** Records a read-only transaction, timed from when its barrier was passed. */
   readTxnEnded(
     request: TxnRequest,
     startedMs: number,
@@ -64,18 +64,21 @@ export interface RequestTiming {
     answer: TimedAnswer | undefined,
     error: unknown,
   ): void;
-  /** `isProposed`: false when raft never took it. No answer: refused, given up or timed out. */
+  /**
+   * Records a proposal. `isProposed` is false if raft never accepted it. The answer is missing if
+   * it was refused, canceled or timed out.
+   */
   proposalEnded(
     proposal: TimedProposal,
     isProposed: boolean,
     answer: TimedAnswer | undefined,
   ): void;
   applyBegins(nowMs: number): void;
-  /** One entry after the other: each begins where the one before it ended. */
+  /** Records an applied entry, timed from the end of the previous one. */
   applied(request: InternalRaftRequest, body: Uint8Array | undefined, error: unknown): void;
-  /** Whether a unary call of a client that took so long gets a line of its own. */
+  /** Whether a unary call of this duration is logged. */
   isSlowCall(tookMs: number): boolean;
-  /** `response` has its parts, which may change afterwards; undefined: it failed. */
+  /** Logs a slow call. `response` is undefined on failure and is valid only during this call. */
   slowCall(call: TimedCall, response: readonly Uint8Array[] | undefined): void;
 }
 
@@ -93,8 +96,8 @@ export const untimed: RequestTiming = {
 };
 
 /**
- * For the pieces of a RangeStream: as in etcd each is a read of the store and none is a request,
- * so only the reading is timed, and nothing is said about slow ones.
+ * The timing for the pages of a RangeStream. As in etcd, a page counts as a store read but not as a
+ * request, and slow pages are not logged.
  */
 export function pageTiming(timing: RequestTiming): RequestTiming {
   return {

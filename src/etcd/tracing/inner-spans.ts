@@ -13,10 +13,10 @@ import {
 import type { InnerSpan } from './otel.ts';
 
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
-/** Identities are signed in etcd's spans. */
+/** etcd's spans show ids as signed numbers. */
 const id = (value: bigint): number => Number(BigInt.asIntN(64, value));
 
-/** What etcd calls the work of a method and says about it, by the method's path. */
+/** The name and attributes of etcd's inner span for each method path. */
 export const innerSpans: ReadonlyMap<string, (request: Uint8Array) => InnerSpan | undefined> =
   new Map([
     ['/etcdserverpb.KV/Range', (request) => rangeSpan('range', request)],
@@ -85,7 +85,7 @@ function watchSpan(request: Uint8Array): InnerSpan | undefined {
   const { key, rangeEnd, startRevision, progressNotify, prevKv, fragment } = createRequest;
   const attributes = {
     key: text(key),
-    // A single zero byte stands for "no end", which etcd shows as none.
+    // A single zero byte means an open end, which etcd shows as empty.
     range_end: rangeEnd.length === 1 && rangeEnd[0] === 0 ? '' : text(rangeEnd),
     start_rev: startRevision,
     progress_notify: progressNotify,
@@ -111,7 +111,7 @@ function txnSpan(request: Uint8Array): InnerSpan {
   return { name: 'txn', attributes };
 }
 
-/** The first that says something. */
+/** Returns the first non-empty text. */
 function first(texts: readonly string[]): string {
   return texts.find((said) => said !== '') ?? '';
 }

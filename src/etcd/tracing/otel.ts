@@ -26,7 +26,7 @@ import type { Log } from '../../base/log.ts';
 import { limits } from '../config/limits.ts';
 import type { TracingSettings } from '../config/tracing-settings.ts';
 
-/** The names under which etcd's spans come: of the RPC and of what it does. */
+/** The instrumentation scopes of etcd's RPC spans and inner spans. */
 const rpcScope = 'go.opentelemetry.io/contrib/instrumentation/google.golang.org/grpc/otelgrpc';
 const etcdScope = 'go.etcd.io/etcd';
 
@@ -39,9 +39,9 @@ const metadataOf: TextMapGetter<Carrier> = {
 };
 
 /**
- * OpenTelemetry as etcd sets it up: spans go in batches to a collector by OTLP over gRPC, in plain
- * text. What waits for the collector is bounded by the library: 2,048 spans, then some are lost.
- * Loaded only when tracing is on.
+ * OpenTelemetry as etcd configures it: spans are sent to a collector in batches, by OTLP over
+ * plaintext gRPC. The library queues up to 2,048 spans and drops the rest. This module is loaded
+ * only when tracing is enabled.
  */
 export class OpenTelemetry {
   readonly #provider: TracerProvider;
@@ -73,14 +73,14 @@ export class OpenTelemetry {
     this.#clock = clock;
   }
 
-  /** The span of a call; its parent is what the client sent. Undefined: it is not recorded. */
+  /** Starts a call's span under the client's parent span. Returns undefined if not sampled. */
   startCall(name: string, carrier: Carrier, attributes: SpanAttributes): CallSpan | undefined {
     const parent = this.#propagator.extract(ROOT_CONTEXT, carrier, metadataOf);
     const span = this.#rpcs.startSpan(name, { kind: SpanKind.SERVER, attributes }, parent);
     return span.isRecording() ? new CallSpan(span, this.#inner, this.#clock) : undefined;
   }
 
-  /** Sends what is left, as long as that does not take too long. */
+  /** Flushes the remaining spans, within a time limit. */
   async stop(): Promise<void> {
     const late = new AbortController();
     const patience = this.#clock.after(limits.tracingStopMs, late.signal).catch(() => {});
@@ -91,7 +91,7 @@ export class OpenTelemetry {
 
 export type SpanAttributes = Readonly<Record<string, string | number | boolean>>;
 
-/** What a call does, as a span below the call's. Ends exactly once. */
+/** A child span that describes the work of a call. It ends exactly once. */
 export type InnerSpan = {
   readonly name: string;
   readonly attributes: SpanAttributes;
@@ -116,7 +116,7 @@ export class CallSpan {
     return this.#clock.wallMs();
   }
 
-  /** What was done since `startMs`, with what happened in between. */
+  /** Records a child span from `startMs` until now, with its events. */
   did({ name, attributes }: InnerSpan, startMs: number, events: readonly SpanEvent[] = []): void {
     const options = { kind: SpanKind.INTERNAL, attributes, startTime: startMs };
     const span = this.#inner.startSpan(name, options, this.#below);

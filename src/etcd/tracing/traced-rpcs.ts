@@ -5,7 +5,7 @@ import { statusOf } from '../transport/status.ts';
 import { innerSpans } from './inner-spans.ts';
 import type { CallSpan, InnerSpan, OpenTelemetry, SpanAttributes } from './otel.ts';
 
-/** Refused before etcd would begin its own span: by the checks in front of its services. */
+/** Errors from validation that runs before etcd would start its inner span. */
 const refusedInFront: ReadonlySet<string> = new Set<EtcdErrorName>([
   'EmptyKey',
   'ValueProvided',
@@ -17,7 +17,7 @@ const refusedInFront: ReadonlySet<string> = new Set<EtcdErrorName>([
   'NotSupportedForLearner',
 ]);
 
-/** Given up on the way to the log, or with nobody knowing what became of it. */
+/** Errors of a proposal that never reached the log, or whose outcome is unknown. */
 const unanswered: ReadonlySet<string> = new Set<EtcdErrorName>([
   'RequestTooLarge',
   'RequestTooManyRequests',
@@ -39,7 +39,7 @@ const proposing = new Set([
   ].map((name) => `/etcdserverpb.Auth/${name}`),
 ]);
 
-/** The same methods with etcd's spans around them. Only for a member that traces. */
+/** Wraps every method in etcd's spans. Used only when tracing is enabled. */
 export function tracedRpcs(table: RpcTable, telemetry: OpenTelemetry): RpcTable {
   const traced = new Map<string, Rpc>();
   for (const [path, rpc] of table) {
@@ -127,7 +127,7 @@ class TracedReply implements Reply {
     this.#reply.fail(error);
   }
 
-  /** etcd's own span is made when it ends: only then is known whether there would be one. */
+  /** The inner span is created at the end, when it is known whether etcd would have one. */
   ended(error: unknown): void {
     const name = error instanceof EtcdError ? error.name : '';
     const isServed =
@@ -149,7 +149,7 @@ class TracedReply implements Reply {
   }
 }
 
-/** Bytes that are no message get no span of their own. */
+/** An undecodable request gets no inner span. */
 function innerOf(path: string, request: Uint8Array): InnerSpan | undefined {
   try {
     return innerSpans.get(path)?.(request);
@@ -173,12 +173,12 @@ function traceStream(rpc: StreamRpc, telemetry: OpenTelemetry): StreamRpc {
   return { kind, path, open };
 }
 
-/** A request of a stream that was taken up, and when. */
+/** A stream request in progress, with its start time. */
 type Begun = { readonly inner: InnerSpan; readonly startMs: number };
 
 /**
- * A watch is a span while it is created, a renewal until its answer, which come in the order of
- * their requests, and a streamed range until its end.
+ * Traces the requests of a stream. A watch's span covers its creation, a renewal's lasts until its
+ * response (responses come in request order), and a streamed range's lasts until the end.
  */
 class TracedStream extends ForwardedStream {
   readonly #path: string;

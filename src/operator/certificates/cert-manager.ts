@@ -7,7 +7,10 @@ import { ownerReference } from '../resources/owner.ts';
 import { issuedSecretName } from '../resources/tls-names.ts';
 import type { TlsProblem } from './judge-secret.ts';
 
-/** What asks cert-manager for one certificate. Both usages: members and the operator dial, too. */
+/**
+ * Builds a cert-manager Certificate. It has server and client usage, because members and the
+ * operator also dial with it.
+ */
 export function managedCertificate(
   cluster: EtcdCluster,
   mounted: string,
@@ -17,7 +20,7 @@ export function managedCertificate(
 ): KubernetesObject & { readonly spec: object } {
   const isForMembers = hosts.length > 0;
   const ipAddresses = hosts.filter((host) => isIP(host) !== 0);
-  // Cert-manager wants a name of some kind.
+  // cert-manager requires at least one name.
   const name = commonName ?? (isForMembers ? undefined : mounted);
   return {
     apiVersion: 'cert-manager.io/v1',
@@ -44,7 +47,7 @@ export function managedCertificate(
   };
 }
 
-/** Why there is no certificate yet, in cert-manager's words. */
+/** Returns cert-manager's explanation of why the certificate has not been issued yet. */
 export function waitingFor(
   managed: readonly KubernetesObject[],
   { metadata }: KubernetesObject,

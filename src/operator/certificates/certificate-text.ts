@@ -3,7 +3,7 @@ import type { Pair } from '../api/secret-plan.ts';
 
 const block = /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g;
 
-/** Empty when there is none, or when one of them cannot be read: half a text is no text. */
+/** Parses all certificates in a PEM text. Returns an empty list if any of them is malformed. */
 export function readCertificates(pem: string): readonly X509Certificate[] {
   try {
     return (pem.match(block) ?? []).map((text) => new X509Certificate(text));
@@ -27,14 +27,14 @@ export function without(
   return certificates.filter((one) => !others.some((other) => isSame(one, other)));
 }
 
-/** Each once, in the order of their first appearance. */
+/** Merges certificates without duplicates, in order of first appearance. */
 export function union(
   ...lists: readonly (readonly X509Certificate[])[]
 ): readonly X509Certificate[] {
   return lists.reduce((found, list) => [...found, ...without(list, found)], []);
 }
 
-/** The first of the chain is vouched for by one of the authorities, perhaps through the others. */
+/** Whether the first certificate chains to one of the authorities, directly or via the others. */
 export function isTrusted(
   chain: readonly X509Certificate[],
   authorities: readonly X509Certificate[],

@@ -70,7 +70,7 @@ for (const [what, reason, files] of rows) {
   });
 }
 
-test('a renewed certificate of the user’s goes on at once, another authority in steps', () => {
+test('a user’s renewed certificate applies immediately, a new authority in steps', () => {
   const tls = { peer: { provider: 'secret', secret: { name: 'mine' } } };
   const world = new CertificateWorld(clusterOf({ tls }));
   world.put('mine', good);
@@ -101,7 +101,7 @@ test('a renewed certificate of the user’s goes on at once, another authority i
   assert.equal(world.text('main-peer-tls', 'authorities'), other.certPem);
 });
 
-test('an authority of the user’s signs, and one without its key is named', () => {
+test('a user’s authority signs, and one without a key is reported', () => {
   const tls = { peer: { auto: { authoritySecret: 'root' } } };
   const world = new CertificateWorld(clusterOf({ tls }));
   world.put('root', { 'tls.crt': authority.certPem });
@@ -113,14 +113,14 @@ test('an authority of the user’s signs, and one without its key is named', () 
   assert.equal(world.certificate('main-peer-tls').issuer, 'CN=users');
 });
 
-test('a Secret of somebody else’s in the way is left alone', () => {
+test('a foreign Secret with a conflicting name is left alone', () => {
   const world = new CertificateWorld(clusterOf({ tls: { peer: {} } }));
   world.put('main-peer-tls', good);
   assert.equal(world.plan().problem?.reason, 'NameTaken');
   assert.equal(world.pass(), '');
 });
 
-test('a Secret that cannot be read is not taken for a stranger’s, nor written over', () => {
+test('an unreadable Secret is neither treated as foreign nor overwritten', () => {
   for (const reason of ['NotPermitted', 'SecretUnreadable'] as const) {
     const world = new CertificateWorld(clusterOf({ tls: { peer: {}, client: {} } }));
     while (world.pass() !== '');

@@ -7,12 +7,12 @@ import { pairOf } from './surface-secrets.ts';
 const usages = { server: '1.3.6.1.5.5.7.3.1', client: '1.3.6.1.5.5.7.3.2' };
 
 export type LeafNeeds = {
-  /** Each must be among the certificate's names; the second is how a person writes it. */
+  /** The hosts that the certificate must cover: a name to test, and its form for messages. */
   readonly hosts: readonly (readonly [probe: string, name: string])[];
   readonly usages: readonly (keyof typeof usages)[];
 };
 
-/** What keeps a certificate that others made from being used; undefined when nothing does. */
+/** Returns why an externally issued certificate is unusable, or undefined if it is usable. */
 export function leafProblem(
   name: string,
   secret: ObservedSecret | undefined,
@@ -46,7 +46,7 @@ export function leafProblem(
 
 const onlyNames = { subject: 'never' } as const;
 
-/** An authority that is to sign: its certificate says that it may, and its key is there. */
+/** Checks that an authority can sign: it must be a CA certificate and its key must be present. */
 export function authorityProblem(
   name: string,
   secret: ObservedSecret | undefined,
@@ -105,7 +105,7 @@ function teller(name: string): (reason: TlsProblemReason, what: string) => TlsPr
   return (reason, what) => ({ reason, message: `Secret ${name}: ${what}` });
 }
 
-/** Why certificates cannot be used, in the words of the condition TLSReady. */
+/** Why certificates cannot be used, as reported in the TLSReady condition. */
 export type TlsProblem = { readonly reason: TlsProblemReason; readonly message: string };
 
 export type TlsProblemReason =

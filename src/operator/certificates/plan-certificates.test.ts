@@ -27,7 +27,7 @@ test('the authorities come first, then what they sign, and then nothing is left 
   assert.equal(world.plan().problem, undefined);
 });
 
-test('openssl accepts what is made, strictly, for every name that clients dial', (t) => {
+test('openssl strictly verifies the certificates for every name that clients dial', (t) => {
   const world = settledWorld({
     peer: {},
     client: { commonName: 'app', extraNames: ['etcd.example.com', '10.9.8.7'] },
@@ -78,14 +78,14 @@ test('a certificate is renewed when a third of its time is left, by the same aut
   assert.equal(world.pass(), '');
 });
 
-test('other names are in the certificate at once', () => {
+test('new names are added to the certificate immediately', () => {
   const world = settledWorld();
   world.cluster = clusterOf({ tls: { ...both, peer: { extraNames: ['more.example.com'] } } });
   assert.equal(world.pass(), 'main-peer-tls');
   assert.match(world.certificate('main-peer-tls').subjectAltName ?? '', /more\.example\.com/);
 });
 
-test('a new authority is believed by all, then signs, then the old one is forgotten', () => {
+test('a new authority is first trusted, then signs, and then the old one is removed', () => {
   const world = settledWorld();
   const before = world.certificate('main-peer-tls').issuer;
   const authorities = (): number =>
@@ -109,7 +109,7 @@ test('a new authority is believed by all, then signs, then the old one is forgot
   assert.deepEqual(world.plan().changes, []);
 });
 
-test('whatever happens to Secrets and authorities, nobody refuses anybody at any moment', () => {
+test('all parties trust each other at all times, however Secrets and authorities change', () => {
   for (let seed = 1; seed <= rounds(6); seed += 1) {
     const random = seededRandom(seed);
     const tls = {

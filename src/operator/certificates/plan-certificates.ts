@@ -20,13 +20,13 @@ import { pairOf, planSurface, type SurfacePlan, type WantedLeaf } from './surfac
 
 export type CertificateInput = {
   readonly cluster: EtcdCluster;
-  /** All that secret-names.ts names, as far as they exist. */
+  /** The existing Secrets among those that secret-names.ts lists. */
   readonly secrets: readonly ObservedSecret[];
-  /** The cluster's Certificates; undefined: cert-manager is not installed. */
+  /** The cluster's Certificates, or undefined if cert-manager is not installed. */
   readonly managed: readonly KubernetesObject[] | undefined;
-  /** Why, by name, those cannot be written that were tried a moment ago. */
+  /** The errors of recently failed writes, by object name. */
   readonly unwritten?: ReadonlyMap<string, string>;
-  /** Where the services of this Kubernetes are. */
+  /** The DNS domain of this Kubernetes cluster's services. */
   readonly clusterDomain: string;
   readonly nowMs: number;
 };
@@ -35,20 +35,20 @@ export type CertificatePlan = {
   readonly writes: readonly SecretPlan[];
   /** Certificate objects for cert-manager. */
   readonly requests: readonly KubernetesObject[];
-  /** The first one; what was made before stays in use. */
+  /** The first problem found. Existing certificates stay in use. */
   readonly problem: TlsProblem | undefined;
   readonly changes: readonly (SurfacePlan['change'] & object)[];
 };
 
-/** Clocks differ a little. */
+/** Certificates are backdated to allow for clock skew. */
 const backdatedMs = 300_000;
 const authorityMsMin = 10 * 365 * 86_400_000;
-/** How long those who hold a Secret get to read it: kubelet brings it within two minutes. */
+/** The time that pods get to pick up a changed Secret; the kubelet needs up to two minutes. */
 const settleMs = { min: 120_000, max: 3_600_000 };
 
 /**
- * From what the Secrets hold, the resource and the time to what they should hold next. Where a
- * source has a problem, nothing is planned for its surface: what members have stays as it is.
+ * Computes the next content of the Secrets from their current content, the resource and the time.
+ * If a source has a problem, nothing is planned for its surface and members keep what they have.
  */
 export function planCertificates(input: CertificateInput): CertificatePlan {
   const plans = securedSurfaces(input.cluster).map(([surface, spec]) =>
@@ -101,7 +101,7 @@ function planOf(input: CertificateInput, surface: TlsSurface, spec: SurfaceSpec)
 
 type Sources = {
   readonly requests?: readonly KubernetesObject[];
-  /** In the order of the mounted Secrets. */
+  /** The certificates, in the order of the mounted Secrets. */
   readonly leaves: readonly WantedLeaf[];
   /** PEM texts. */
   readonly authorities: readonly string[];
@@ -125,7 +125,7 @@ function sourcesOf(
   return managedSources(input, surface, { ...spec, source }, mounted);
 }
 
-/** What cert-manager has issued, once it has. */
+/** Uses the certificates from cert-manager once they are issued. */
 function managedSources(
   input: CertificateInput,
   surface: TlsSurface,
@@ -158,7 +158,10 @@ function managedSources(
 
 const clientNeeds: LeafNeeds = { hosts: [], usages: ['client'] };
 
-/** By an authority whose key the operator has: its own, made and renewed here, or the user's. */
+/**
+ * Signs with an authority whose key the operator holds: the user's, or its own, which is created
+ * and renewed here.
+ */
 function signedHere(
   input: CertificateInput,
   surface: TlsSurface,
@@ -175,7 +178,7 @@ function signedHere(
   const expiresMs = own?.validToDate.getTime() ?? 0;
   if (given === undefined) {
     if (secret?.isOurs === false) return strangers(name);
-    // Whatever it signs must not outlive it.
+    // The authority is renewed early so that no certificate outlives it.
     if (problem !== undefined || nowMs > expiresMs - 2 * spec.durationMs) {
       return { writes: [newAuthority(cluster, surface, name, spec, nowMs)] };
     }
@@ -199,7 +202,7 @@ function signedHere(
   return { leaves, authorities: [above] };
 }
 
-/** Named after its time: who looks for an authority by name must not find two of one name. */
+/** The name includes the creation time, because clients look authorities up by name. */
 function newAuthority(
   { metadata }: EtcdCluster,
   surface: TlsSurface,
@@ -227,7 +230,7 @@ function hostsOf(
   return [...new Set([...certifiedHosts(cluster, surface, domain), ...extraNames])];
 }
 
-/** The operator shows the server's certificate, too, when it calls a member. */
+/** The operator also presents the server certificate when it calls a member. */
 function needsOf({ cluster }: CertificateInput, surface: TlsSurface): LeafNeeds {
   const { namespace, name } = cluster.metadata;
   const members = `*.${peerServiceName(cluster)}.${namespace}.svc`;

@@ -10,7 +10,7 @@ import {
 
 export type MountedSecret = { readonly name: string; readonly isForMembers: boolean };
 
-/** The Secrets whose holders speak with each other over one surface. */
+/** The Secrets of the parties that connect to each other over one surface. */
 export function mountedSecrets(
   cluster: EtcdCluster,
   surface: TlsSurface,
@@ -32,8 +32,8 @@ export function securedSurfaces({
 }
 
 /**
- * Every Secret that must be looked at; none for a cluster without TLS. While members are still
- * secured the operator needs the server's to reach them, whatever the resource says by now.
+ * The Secrets to observe, which is empty for a cluster without TLS. While any member still uses
+ * TLS, the operator needs the server Secret to reach it, whatever the resource says now.
  */
 export function secretNames(cluster: EtcdCluster, hasSecuredMembers: boolean): readonly string[] {
   const names = securedSurfaces(cluster).flatMap(([surface, { source }]) => {

@@ -32,17 +32,16 @@ export type WantedSecret = {
 
 export type SurfacePlan = {
   readonly writes: readonly SecretPlan[];
-  /** An authority is being changed: what is waited for, and until when. */
+  /** During the rotation of an authority: the next step and when it is due. */
   readonly change: { readonly next: string; readonly atMs: number } | undefined;
 };
 
 /**
- * The Secrets whose holders speak with each other over one surface, on their way to the
- * certificates and authorities that are wanted. Who signs is never exchanged in one step: first
- * everybody believes the new authority, too, then certificates are signed by it, then the old one
- * is forgotten; between two of these every holder has time to read its files (`settleMs`). Each
- * step follows from what the Secrets say, so an operator that ends anywhere, or an authority that
- * changes again half way, needs no memory.
+ * Moves the Secrets of one surface towards the wanted certificates and authorities. An authority is
+ * rotated in three steps: all parties trust the new one too, then it signs the certificates, then
+ * the old one is removed. Between steps every party has `settleMs` to reload its files. Each step
+ * is derived from the Secrets alone, so an operator crash or a second rotation midway needs no
+ * extra state.
  */
 export function planSurface(
   wanted: readonly WantedSecret[],
@@ -54,7 +53,7 @@ export function planSurface(
   const known = union(authorities, ...states.map(({ bundle }) => bundle));
   const act = (writes: readonly SecretPlan[]): SurfacePlan => ({ writes, change: undefined });
 
-  // Nothing is lost by replacing what nobody can use.
+  // An unusable Secret can be replaced immediately without breaking anything.
   const useless = states.filter(({ isUseless }) => isUseless);
   if (useless.length > 0) return act(useless.map((one) => withLeaf(one, known, nowMs)));
 
@@ -88,7 +87,7 @@ type State = WantedSecret & {
   readonly bundle: readonly X509Certificate[];
   readonly changedMs: number;
   readonly recipe: string;
-  /** There is nothing in it that its readers could go on with. */
+  /** Whether the Secret holds nothing that its readers can still use. */
   readonly isUseless: boolean;
 };
 
@@ -126,7 +125,7 @@ function isLeafDue({ leaf, pair, chain, recipe }: State, nowMs: number): boolean
   return !isTrusted(chain, readCertificates(leaf.authority.certificate).slice(0, 1));
 }
 
-/** Whoever believes the present certificate believes the next one as well. */
+/** Whether every party that trusts the current certificate will also trust the next one. */
 function keepsSigner({ leaf, chain }: State, authorities: readonly X509Certificate[]): boolean {
   if (leaf.kind === 'none') return true;
   const signers =

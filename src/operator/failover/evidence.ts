@@ -2,14 +2,13 @@ import type { FailoverReport, ObservedInstance, ObservedStream } from '../model/
 import { failoverBounds } from './bounds.ts';
 
 /**
- * What makes a leader dead. Two kinds of evidence:
+ * Evidence that a leader is dead comes in two kinds:
+ * - Its process is known to be gone: connections are refused, its container has ended, or its pod
+ *   or node no longer exists. This counts only against the instance that the stream was opened to.
+ * - Silence: its state is unknown (node cut off, process stopped), but a quorum of voters has not
+ *   heard from it for several heartbeats. One observer's broken connection never counts.
  *
- * - Its process is known to be gone: nobody listens at its address, its container has ended, its
- *   pod or node no longer exists. Counts only against the very instance the stream was opened to.
- * - Silence: nobody knows what became of it (node cut off, process stopped), but a quorum of
- *   voters has not heard it for several heartbeats. One observer's broken connection never counts.
- *
- * A leader that speaks is alive, whatever else is said about it.
+ * A leader that still reports is alive, regardless of other evidence.
  */
 export type Evidence =
   | { readonly isDead: true; readonly evidence: EvidenceKind }
@@ -27,7 +26,7 @@ export type Accused = {
   readonly memberId: bigint;
   readonly term: number;
   readonly instance: ObservedInstance | undefined;
-  /** undefined: never watched (the operator has just started); then only silence can tell. */
+  /** Undefined if it was never observed, as after an operator restart; only silence counts then. */
   readonly stream: ObservedStream | undefined;
 };
 
@@ -71,9 +70,9 @@ export function leaderSilenceMs(report: FailoverReport, nowMs: number): number {
 }
 
 /**
- * The survivor whose log is most up to date (raft paper section 5.4.1: last term first, then last
- * index): any other could be refused by it and the election would be lost time. Equal logs: the
- * lower member id, so that two operators would choose the same.
+ * Chooses the survivor with the most up-to-date log (raft paper section 5.4.1: last term, then last
+ * index), since it could refuse its vote to any other. Ties go to the lower member id, so that two
+ * operators would choose the same one.
  */
 export function chooseCandidate<T extends { readonly report: FailoverReport }>(
   survivors: readonly T[],

@@ -23,7 +23,7 @@ const cluster = clusterOf({ size: 3 });
 const refused: ObservedStream['state'] = { kind: 'broken', sinceMs: startMs - 5, isRefused: true };
 const broken: ObservedStream['state'] = { kind: 'broken', sinceMs: startMs - 5, isRefused: false };
 
-/** main-0 (1n) leads term 2; its process was killed a moment ago and nobody listens there. */
+/** main-0 (1n) leads term 2; its process was just killed and connections to it are refused. */
 function killed(more: Partial<Observed> = {}): Observed {
   return observedOf(
     cluster,
@@ -202,12 +202,12 @@ test('after three attempts a leader can be forgotten again a minute later', () =
   assert.equal(failoverDelayMs([record(900), record(600), record(300)], accused, startMs), 59_100);
 });
 
-test('switched off it does nothing', () => {
+test('failover does nothing when it is disabled', () => {
   const off = clusterOf({ size: 3, fastFailover: { enabled: false } });
   assert.deepEqual(decide(killed(), off), { then: 'continue' });
 });
 
-test('a learner is no survivor: it has no vote', () => {
+test('a learner does not count as a survivor because it has no vote', () => {
   const observed = observedOf(
     cluster,
     { 'main-0': {}, 'main-1': {}, 'main-2': { listed: { isLearner: true } } },
@@ -216,7 +216,7 @@ test('a learner is no survivor: it has no vote', () => {
   assert.deepEqual(decide(observed), { then: 'continue' });
 });
 
-test('a slower heartbeat makes silence count later', () => {
+test('a longer heartbeat interval requires a longer silence', () => {
   const slow = clusterOf({ etcdOptions: ['--heartbeat-interval=500', '--election-timeout=5000'] });
   const quiet = streams(
     streamOf('main-0', 1n, 1n, { ageMs: 2_000 }),

@@ -3,8 +3,8 @@ import type { FailoverRecord } from '../model/observed.ts';
 import { failoverBounds } from './bounds.ts';
 
 /**
- * Milliseconds until another attempt is allowed; 0 is now. Attempts of more than a window ago do
- * not count: a leader that was accused wrongly, or came back, is as well looked after as any other.
+ * Returns the milliseconds until another attempt is allowed. Attempts older than one window do not
+ * count, so a leader that was wrongly suspected, or came back, can be failed over again later.
  */
 export function failoverDelayMs(
   records: readonly FailoverRecord[],
@@ -39,8 +39,8 @@ function distinctFailovers(records: readonly FailoverRecord[]): readonly Failove
 }
 
 /**
- * The failovers that were tried, oldest first. One is added before its first call is made: the rate
- * limit counts attempts, and while one is under way another pass must not start a second.
+ * The attempted failovers, oldest first. A record is added before the first call is made, because
+ * the rate limit counts attempts and another pass must not start a second one meanwhile.
  */
 export class FailoverRecords {
   #all: readonly FailoverRecord[] = [];

@@ -19,7 +19,7 @@ type Seen = {
 };
 type Answer = (request: Seen, response: ServerResponse) => void;
 
-/** An API server that answers as the test says, and what it was asked. */
+/** Runs a scripted API server that records its requests. */
 async function withServer(
   answer: Answer,
   body: (client: KubernetesClient, seen: readonly Seen[]) => Promise<void>,
@@ -65,7 +65,7 @@ function json(status: number, value: object): Answer {
 
 const pod = { namespace: 'n', name: 'p' };
 
-test('a list has all pages, and its items say what they are', async () => {
+test('a list returns all pages and gives each item its kind', async () => {
   const answer: Answer = ({ line }, response) => {
     const isSecond = line.includes('continue=more');
     const page = isSecond
@@ -133,7 +133,7 @@ test('apply is server-side apply by one field manager', async () => {
   });
 });
 
-test('a delete names the UID it means', async () => {
+test('a delete sends the UID as a precondition', async () => {
   await withServer(json(200, { kind: 'Status' }), async (client, seen) => {
     assert.equal(await client.delete(resources.pod, pod, { uid: 'u' }), undefined);
     assert.deepEqual(JSON.parse(seen[0]?.body ?? ''), {
@@ -151,14 +151,14 @@ for (const status of [404, 409]) {
   });
 }
 
-test('a delete that takes its time answers with the object', async () => {
+test('a pending delete returns the object', async () => {
   const left = { kind: 'Pod', metadata: { name: 'p', deletionTimestamp: 'now' } };
   await withServer(json(200, left), async (client) => {
     assert.deepEqual(await client.delete(resources.pod, pod, { uid: 'u' }), left);
   });
 });
 
-test('what is missing is undefined, any other refusal is an error with its words', async () => {
+test('a missing object is undefined; any other refusal throws with its message', async () => {
   await withServer(json(404, { reason: 'NotFound' }), async (client) => {
     assert.equal(await client.get(resources.pod, pod), undefined);
   });
@@ -197,7 +197,7 @@ for (const [what, answer] of [
   });
 }
 
-test('of nodes only names are asked for and kept', async () => {
+test('only the names of nodes are fetched and kept', async () => {
   const metadata = { name: 'a', uid: 'u', resourceVersion: '3', labels: { zone: 'x' } };
   const answer: Answer = ({ line }, response) => {
     const item = { metadata, status: { images: ['large'] } };

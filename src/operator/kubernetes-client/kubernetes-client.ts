@@ -4,10 +4,10 @@ import type { KubeConfig, KubernetesObject } from '@kubernetes/client-node';
 import { fieldManager } from '../resources/names.ts';
 import { collectionPath, type ObjectName, objectPath, type Resource } from './resources.ts';
 
-/** What the API server refused, in its own words. */
+/** An error from the API server, with its original message. */
 export class KubernetesError extends Error {
   readonly status: number;
-  /** Kubernetes' machine-readable word, such as NotFound, AlreadyExists, Conflict, Expired. */
+  /** The machine-readable reason, such as NotFound, AlreadyExists, Conflict or Expired. */
   readonly reason: string;
 
   constructor(status: number, reason: string, message: string) {
@@ -29,7 +29,7 @@ export type WatchEvent<T> =
   | { readonly type: 'ERROR'; readonly object: { readonly code?: number; message?: string } };
 
 export type DeleteOptions = {
-  /** Only if the object is still this one. */
+  /** A precondition: the object must still have this UID. */
   readonly uid: string;
   readonly propagation?: 'Background' | 'Foreground';
 };
@@ -45,7 +45,7 @@ type Call = {
 };
 
 export type KubernetesTimes = {
-  /** A call that takes longer has failed; the API server's own limit for one is a minute. */
+  /** The timeout of a call; the API server's own limit is a minute. */
   readonly callMs: number;
   /** Bookmarks come about once a minute: a watch that is silent for longer is broken. */
   readonly watchSilenceMs: number;
@@ -54,14 +54,15 @@ export type KubernetesTimes = {
 };
 
 const usualTimes: KubernetesTimes = { callMs: 30_000, watchSilenceMs: 120_000, watchMs: 600_000 };
-/** A server that does not end a watch in time has forgotten it. */
+/** A watch that the server has not closed this long after its timeout is considered dead. */
 const WATCH_OVERTIME_MS = 60_000;
-/** A page of a list, so that no answer is unbounded. */
+/** The page size of a list, which bounds each response. */
 const PAGE_OBJECTS = 500;
 
 /**
- * The API server's verbs that the operator needs, over plain JSON: objects stay exactly as they
- * came. Address, trust and credentials are the client library's (kubeconfig, plugins, pod account).
+ * The API verbs that the operator needs, over plain JSON so that objects stay exactly as received.
+ * The client library supplies address, trust and credentials (kubeconfig, plugins, service
+ * account).
  */
 export class KubernetesClient {
   readonly #kubeConfig: KubeConfig;
@@ -87,7 +88,7 @@ export class KubernetesClient {
     }
   }
 
-  /** All pages; as of the returned version, which no write answered before the call is newer than. */
+  /** Lists all pages. The returned version includes every write acknowledged before the call. */
   async list<T extends KubernetesObject>(
     resource: Resource,
     namespace: string,
@@ -120,8 +121,9 @@ export class KubernetesClient {
   }
 
   /**
-   * Changes after `resourceVersion`, until the API server or the signal ends it. Throws when the
-   * API server does not answer, says nothing for too long, or does not end the watch in time.
+   * Yields changes after `resourceVersion` until the API server or the signal ends the watch.
+   * Throws if the server does not respond, is silent for too long, or does not end the watch in
+   * time.
    */
   async *watch<T extends KubernetesObject>(
     resource: Resource,
@@ -156,7 +158,7 @@ export class KubernetesClient {
     }
   }
 
-  /** Server-side apply: our fields become as written, other managers' stay. Creates when missing. */
+  /** Server-side apply: sets our fields, keeps other managers', and creates a missing object. */
   apply<T extends KubernetesObject>(resource: Resource, object: T): Promise<T> {
     return this.#json<T>({
       method: 'PATCH',
@@ -215,8 +217,8 @@ export class KubernetesClient {
   }
 
   /**
-   * The object as it is being deleted (it waits for a finalizer or for its pod to end), or
-   * undefined when it is gone, was gone before, or has been replaced by another of its name.
+   * Returns the object if its deletion is pending (on a finalizer or a terminating pod). Returns
+   * undefined if it is gone or has been replaced by another of the same name.
    */
   async delete<T extends KubernetesObject>(
     resource: Resource,
@@ -264,7 +266,7 @@ export class KubernetesClient {
     return JSON.parse(await textOf(response)) as T;
   }
 
-  /** The response of a call that succeeded, its body still to be read; its head comes in time. */
+  /** Returns a successful response with its body unread. Headers must arrive within `headMs`. */
   async #send(call: Call, headMs: number): Promise<IncomingMessage> {
     const cluster = this.#kubeConfig.getCurrentCluster();
     if (cluster === null) throw new Error('the kubeconfig has no current cluster');
@@ -272,7 +274,7 @@ export class KubernetesClient {
     for (const [key, value] of Object.entries(call.query ?? {})) url.searchParams.set(key, value);
     const body = call.body === undefined ? undefined : JSON.stringify(call.body);
     const options: RequestOptions = { method: call.method, signal: call.signal };
-    // Asks a plugin for credentials where the kubeconfig names one, and that may hang.
+    // This may run a credentials plugin from the kubeconfig, which can hang.
     await inTime(this.#kubeConfig.applyToHTTPSOptions(options), headMs);
     if (cluster.proxyUrl === undefined && url.protocol === 'https:') options.agent = this.#agent;
     options.headers = {
@@ -308,12 +310,12 @@ function inTime<T>(work: Promise<T>, ms: number): Promise<T> {
   });
 }
 
-/** Names are enough of some kinds: a node is 20 kB, and there can be thousands. */
+/** Requests only metadata for name-only kinds: a node is 20 kB, and there can be thousands. */
 function acceptOf({ isNameOnly }: Resource, as: string): string {
   return isNameOnly ? `application/json;as=${as};g=meta.k8s.io;v=v1` : 'application/json';
 }
 
-/** Items of a list do not say what they are, and of some only the name is of use. */
+/** Adds the kind, which list items lack, and reduces name-only kinds to their name. */
 function keptOf<T extends KubernetesObject>(resource: Resource, object: T): T {
   const { apiVersion, kind, isNameOnly } = resource;
   if (!isNameOnly) return { ...object, apiVersion, kind };

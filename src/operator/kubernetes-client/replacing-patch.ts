@@ -1,8 +1,8 @@
 import { isFields } from '../resources/content-drift.ts';
 
 /**
- * What a merge patch must say to make `next` of `before`: such a patch keeps what it does not name,
- * so whatever is to go stands in it as null. `before` is what the API server has now.
+ * Builds the merge patch that turns `before`, the API server's current value, into `next`. A merge
+ * patch keeps the fields it omits, so removed fields are set to null.
  */
 export function replacingPatch(before: unknown, next: object): object {
   const old = isFields(before) ? before : {};

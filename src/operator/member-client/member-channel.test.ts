@@ -41,7 +41,7 @@ async function serve(t: TestContext, certifiedFor: readonly string[]) {
 
 const met = /UNIMPLEMENTED/;
 
-test('a certificate must be for what is dialed; a common name does not count', async (t) => {
+test('a certificate must cover the dialed host; its common name does not count', async (t) => {
   const dialNamed = await serve(t, ['localhost']);
   assert.match(await dialNamed('localhost'), met);
   assert.match(await dialNamed('127.0.0.1'), /not for 127\.0\.0\.1/);
@@ -53,7 +53,7 @@ test('a certificate must be for what is dialed; a common name does not count', a
   assert.match(await dialAddressed('localhost'), /not for localhost/);
 });
 
-test('a name that is expected counts in the place of the address', async (t) => {
+test('an expected server name is verified instead of the address', async (t) => {
   const dial = await serve(t, ['main-0.example']);
   assert.match(await dial('127.0.0.1', 'main-0.example'), met);
   assert.match(await dial('127.0.0.1', 'main-1.example'), /not for main-1\.example/);

@@ -10,8 +10,8 @@ type Connection = {
 };
 
 /**
- * The way to one member. New certificates open a new connection, on which all later calls go; those
- * under way end on the old one, which closes with the last of them.
+ * The connection to one member. New certificates open a new connection for all later calls. Calls
+ * in flight finish on the old one, which then closes.
  */
 export class MemberChannel {
   readonly #endpoint: URL;
@@ -24,7 +24,7 @@ export class MemberChannel {
     this.#tls = tls;
   }
 
-  /** A client for one call; `done` must be called when that has ended. Throws for TLS texts that are none. */
+  /** Returns a client for one call; `done` must be called when it ends. Throws on invalid PEM. */
   forCall(): { readonly client: Client; readonly done: () => void } {
     const connection = this.#connection();
     connection.calls += 1;
@@ -65,11 +65,11 @@ function connect(endpoint: URL, tls: TlsCredentials | undefined): Client {
     `${endpoint.hostname}:${port}`,
     isSecured ? secured(name, tls) : credentials.createInsecure(),
     {
-      // A restarted member has a new life: meet it at once instead of after a long back-off.
+      // A short back-off reconnects quickly to a restarted member.
       'grpc.initial_reconnect_backoff_ms': 20,
       'grpc.min_reconnect_backoff_ms': 20,
       'grpc.max_reconnect_backoff_ms': 500,
-      // An address may not stand in a TLS greeting, where grpc-js would put it.
+      // TLS does not allow an IP address as the server name, which grpc-js would otherwise send.
       ...(isSecured ? { 'grpc.ssl_target_name_override': isIP(name) ? 'localhost' : name } : {}),
     },
   );

@@ -18,11 +18,11 @@ import type { ExpectedMember } from './member-identity.ts';
 
 type Etcd = {
   readonly clusterId: bigint;
-  /** undefined: a user is asked for before the member list is shown. */
+  /** Undefined if the member list requires authentication. */
   readonly peerUrl: string | undefined;
 };
 
-/** An etcd that answers what it is and writes down everything that would change it. */
+/** Starts a fake etcd that reports its identity and records every mutating call. */
 async function startEtcd(t: TestContext, { clusterId, peerUrl }: Etcd) {
   const changes: string[] = [];
   const header = { clusterId, memberId: 1n };
@@ -126,7 +126,7 @@ for (const [what, answers, expected, words] of strangers) {
   });
 }
 
-test('a member of ours carries changes out, also when it shows its list to users only', async (t) => {
+test('our own member is changed even if its member list requires a login', async (t) => {
   for (const peerUrl of [url, undefined]) {
     const { changes, connect } = await startEtcd(t, { clusterId: 0xc1n, peerUrl });
     const client = connect({ peerUrl: url, clusterId: 0xc1n });
@@ -135,7 +135,7 @@ test('a member of ours carries changes out, also when it shows its list to users
   }
 });
 
-test('what a stranger says of itself is no report of a member', async (t) => {
+test('reports from a foreign etcd are ignored', async (t) => {
   const { connect } = await startEtcd(t, { clusterId: 0xbadn, peerUrl: foreign });
   const client = connect({ peerUrl: url, clusterId: 0xc1n });
   const [view] = await observeMembers([{ memberName: 'm', client }]);

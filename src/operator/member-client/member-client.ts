@@ -53,20 +53,21 @@ type Decode<T> = (bytes: Uint8Array) => T;
 const CALL_TIMEOUT_MS = 2_000;
 /** Membership changes wait for a quorum's disks. */
 const CHANGE_TIMEOUT_MS = 10_000;
-/** Work on a whole store, on a slow disk. */
+/** The timeout for work on a whole store, which allows for a slow disk. */
 const STORE_TIMEOUT_MS = 600_000;
 /**
- * Logging in costs the member a slow hash and waits for a quorum's disks. Given up too early, it is
- * tried again and costs as much once more, on a machine that is busy already.
+ * A login costs the member a slow hash and waits for a quorum's disks. Too short a timeout would
+ * cause retries that add load to an already busy machine.
  */
 const LOGIN_TIMEOUT_MS = 5_000;
-/** For one call: a token that another client has got meanwhile can be refused too, or come late. */
+/**
+ * Logins per call. A token that another client just obtained may be refused too, or arrive late.
+ */
 const LOGINS_MAX = 8;
 
 /**
- * One member's client port: what an operator asks of etcd, and the failover extension. An address
- * can come to belong to somebody else, so every call that changes something first has the member
- * prove that it is ours.
+ * A client for one member: the etcd methods that the operator needs, and the failover extension. An
+ * address can be reassigned, so every mutating call first verifies the member's identity.
  */
 export class MemberClient {
   readonly endpoint: string;
@@ -79,7 +80,7 @@ export class MemberClient {
 
   /**
    * `endpoint` is a client URL such as `http://127.0.0.1:2379`. Without an expected member the
-   * client can only look. The credentials are asked for at every call: what they say now, counts.
+   * client is read-only. Credentials are fetched for every call, so changes apply immediately.
    * Clients of one cluster share its tokens.
    */
   constructor(
@@ -106,7 +107,7 @@ export class MemberClient {
     return this.#call(path, encodeStatusRequest, decodeStatusResponse, {});
   }
 
-  /** A linearizable list has a quorum behind it; a serializable one is as old as the member. */
+  /** A linearizable list is confirmed by a quorum; a serializable one may be stale. */
   async memberList(linearizable: boolean): Promise<readonly Member[]> {
     const path = '/etcdserverpb.Cluster/MemberList';
     const request = { linearizable };
@@ -150,7 +151,7 @@ export class MemberClient {
     await this.change(path, encodeMemberRemoveRequest, decodeMemberRemoveResponse, request);
   }
 
-  /** The URLs by which the other members reach this one. */
+  /** Sets the URLs at which the other members reach the given one. */
   async update(memberId: bigint, peerURLs: readonly string[]): Promise<void> {
     const path = '/etcdserverpb.Cluster/MemberUpdate';
     const request = { ID: memberId, peerURLs: [...peerURLs] };
@@ -163,7 +164,7 @@ export class MemberClient {
     await this.change(path, encodeMoveLeaderRequest, decodeMoveLeaderResponse, request);
   }
 
-  /** Answered when the old versions have left this member's store. */
+  /** Resolves when the old revisions have been removed from this member's store. */
   async compact(revision: number): Promise<void> {
     const request = { revision, physical: true };
     const path = '/etcdserverpb.KV/Compact';
@@ -178,7 +179,7 @@ export class MemberClient {
     await this.change(path, encodeAlarmRequest, decodeAlarmResponse, request);
   }
 
-  /** Answered when the member has written its store anew. */
+  /** Resolves when the member has rewritten its store. */
   async defragment(): Promise<void> {
     const path = '/etcdserverpb.Maintenance/Defragment';
     const [encode, decode] = [encodeDefragmentRequest, decodeDefragmentResponse];
@@ -196,7 +197,7 @@ export class MemberClient {
     return await this.#call(path, encodeForgetLeaderRequest, decodeForgetLeaderResponse, request);
   }
 
-  /** Whether etcd, whose authentication must be on, lets this user in. */
+  /** Checks whether etcd accepts this user's password. Authentication must be enabled. */
   async tryLogin(user: UserCredentials): Promise<'let in' | 'wrong password' | 'has no password'> {
     try {
       await this.#logIn(user);
@@ -207,7 +208,7 @@ export class MemberClient {
     }
   }
 
-  /** Why what answered cannot be the expected member; undefined when nothing speaks against it. */
+  /** Returns why the responder cannot be the expected member, or undefined if it can be. */
   strangerReason(shown: ShownIdentity): string | undefined {
     const expected = this.#expected();
     return expected === undefined ? undefined : strangerReason(expected, shown);
@@ -219,7 +220,7 @@ export class MemberClient {
     let isCancelled = false;
     const report = (one: ObserveResponse): void => {
       const clusterId = one.header?.clusterId ?? 0n;
-      // A stranger's leader says nothing about ours.
+      // Reports from another cluster say nothing about our leader.
       if (this.strangerReason({ clusterId, peerUrls: undefined }) === undefined) onReport(one);
     };
     const follow = async (): Promise<Error> => {
@@ -260,12 +261,12 @@ export class MemberClient {
     stream.on('data', onReport);
     stream.on('error', onEnd);
     stream.on('end', () => onEnd(new Error('the member ended the stream')));
-    // Comes once, whatever ended the stream.
+    // This event fires exactly once, however the stream ends.
     stream.on('status', done);
     return () => stream.cancel();
   }
 
-  /** A call that changes nothing. */
+  /** Makes a read-only call. */
   read<Q, R>(
     path: string,
     encode: Encode<Q>,
@@ -276,7 +277,7 @@ export class MemberClient {
     return this.#call(path, encode, decode, request, timeoutMs);
   }
 
-  /** A call that needs a quorum's disks; made only when the member proves to be ours. */
+  /** Makes a call that waits for a quorum's disks, after verifying the member's identity. */
   async change<Q, R>(
     path: string,
     encode: Encode<Q>,
@@ -288,11 +289,11 @@ export class MemberClient {
     return await this.#call(path, encode, decode, request, timeoutMs);
   }
 
-  /** Asked each time: the address may have changed hands since the last call. */
+  /** Verifies the identity every time, because the address may have been reassigned. */
   async #prove(): Promise<void> {
     const expected = this.#expected();
     if (expected === undefined) throw new StrangerError('it is not known who should answer here');
-    // A cluster with authentication on keeps its list from us; then its id has to do.
+    // Authentication may hide the member list; the cluster id must then suffice.
     const list = this.memberList(false).catch(() => undefined);
     const status = await this.status();
     const peerUrls = (await list)?.flatMap(({ peerURLs }) => peerURLs);
@@ -321,7 +322,7 @@ export class MemberClient {
     return this.#tokens.tokenOf(this.#credentials()?.user);
   }
 
-  /** Gets a token for what was refused with this one; throws when a login cannot help or is refused. */
+  /** Replaces a refused token. Throws if a login cannot help or is refused. */
   async #loginAfter(error: unknown, refused: string | undefined): Promise<void> {
     const user = this.#credentials()?.user;
     if (user === undefined || !wantsLogin(error, refused)) throw error;

@@ -1,16 +1,16 @@
-/** Whom a client of a member is: PEM texts for TLS, and a user of etcd's. */
+/** The credentials for calling a member: PEM texts for TLS, and an etcd user. */
 export type MemberCredentials = {
-  /** For `https://` endpoints. Without it a certificate must come from an authority that all know. */
+  /** Used for `https://` endpoints. Without it, the default authorities are trusted. */
   readonly tls?: TlsCredentials;
   readonly user?: UserCredentials;
 };
 
 export type TlsCredentials = {
-  /** Whose certificates are believed. */
+  /** The trusted authorities. */
   readonly authorities: string;
   readonly certificate?: string;
   readonly key?: string;
-  /** What the member's certificate is for; otherwise the endpoint's own name or address. */
+  /** The name to verify in the member's certificate; by default the endpoint's host. */
   readonly serverName?: string;
 };
 

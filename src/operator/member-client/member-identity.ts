@@ -1,26 +1,26 @@
 import type { EtcdCluster, RestoredStatus } from '../api/etcd-cluster.ts';
 import { formedId } from '../api/replaced-cluster.ts';
 
-/** What a member must show before it is taken for the one that this operator runs. */
+/** The identity that a member must show to be accepted as one that this operator runs. */
 export type ExpectedMember = {
   readonly peerUrl: string;
   /** undefined until the cluster has formed. */
   readonly clusterId: bigint | undefined;
 };
 
-/** What answers at a member's address says about itself. */
+/** The identity that the server at a member's address reports. */
 export type ShownIdentity = {
   readonly clusterId: bigint;
-  /** Of all members in its list; undefined when it shows none: a learner, or a user is asked for. */
+  /** The peer URLs of all its members; undefined if it is a learner or requires a login. */
   readonly peerUrls: readonly string[] | undefined;
 };
 
-/** An address of ours is answered by an etcd that is none of ours. */
+/** A foreign etcd is answering at one of our addresses. */
 export class StrangerError extends Error {
   override readonly name = 'StrangerError';
 }
 
-/** Why what answers cannot be the expected member; undefined when nothing speaks against it. */
+/** Returns why the responder cannot be the expected member, or undefined if it can be. */
 export function strangerReason(
   expected: ExpectedMember,
   { clusterId, peerUrls }: ShownIdentity,
@@ -35,14 +35,14 @@ export function strangerReason(
   return `${who} answers at its address; it has no member ${expected.peerUrl}`;
 }
 
-/** A member keeps its place while its cluster changes to TLS, or from it. */
+/** Ignores the scheme, which changes when a cluster switches TLS on or off. */
 function isSamePlace(one: string, other: string): boolean {
   return one.replace(/^https:/, 'http:') === other.replace(/^https:/, 'http:');
 }
 
 /**
- * Passes only what has proven to be ours: the cluster's id as far as it is known, and our own peer
- * URL in the member list as far as it is shown, but never neither.
+ * Throws unless the identity is proven. The cluster id must match if it is known, the member list
+ * must contain our peer URL if it is shown, and at least one of the two must be available.
  */
 export function requireProof(expected: ExpectedMember, shown: ShownIdentity): void {
   const reason = strangerReason(expected, shown);
@@ -53,8 +53,9 @@ export function requireProof(expected: ExpectedMember, shown: ShownIdentity): vo
 }
 
 /**
- * The id in a status, which has it in hexadecimal digits once the cluster has formed. Before that
- * what restored its first data has told it: such a cluster may ask for users at once.
+ * Returns the cluster id from the status, where it appears in hex once the cluster has formed.
+ * Until then a restored cluster uses the id that the restore reported, because it may require a
+ * login from the start.
  */
 export function expectedClusterId(
   cluster: EtcdCluster,

@@ -5,7 +5,7 @@ import { UserTokens } from './user-tokens.ts';
 
 const root = { name: 'root', password: 'right' };
 
-test('one login serves everybody whose token was refused', async () => {
+test('one login serves all clients whose token was refused', async () => {
   const clock = new ManualClock();
   const tokens = new UserTokens(clock);
   let logins = 0;
@@ -18,7 +18,7 @@ test('one login serves everybody whose token was refused', async () => {
   assert.deepEqual([logins, tokens.tokenOf(root)], [2, 'token-2']);
 });
 
-test('a member that does not know a new token yet is asked with it again', async () => {
+test('a new token is retried on a member that does not know it yet', async () => {
   const clock = new ManualClock();
   const tokens = new UserTokens(clock);
   let logins = 0;
@@ -57,7 +57,7 @@ test('a member that does not answer is asked again', async () => {
   assert.equal(tokens.tokenOf(root), 'token');
 });
 
-test('what a learner cannot give comes from another member, as long as that is one', async () => {
+test('a login refused by a learner falls back to another registered member', async () => {
   const clock = new ManualClock();
   const tokens = new UserTokens(clock);
   const learner = async (): Promise<string> => {

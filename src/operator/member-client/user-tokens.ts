@@ -2,11 +2,11 @@ import { type Clock, systemClock } from '../../base/clock.ts';
 import { mentions } from '../../etcd/errors.ts';
 import type { UserCredentials } from './member-credentials.ts';
 
-/** Every refused login costs a member a slow hash: the next one comes after this time. */
+/** The back-off after a refused login, since each attempt costs a member a slow hash. */
 const REFUSED_LOGIN_MS = 5_000;
 /**
- * The member that gives a token knows it first, the others when they have applied the same entry:
- * for so long a refusal does not mean that it was forgotten.
+ * The time for a new token to reach all members, which learn it by applying its entry. During this
+ * time a refusal does not mean that the token has expired.
  */
 const SPREADING_MS = 500;
 const PAUSE_MS = 100;
@@ -18,18 +18,18 @@ type Login = {
   readonly password: string;
   token?: string;
   givenMs?: number;
-  /** On its way; everybody waits for the same one. */
+  /** The login in flight, which all callers share. */
   pending?: Promise<unknown> | undefined;
   refusal?: { readonly error: unknown; readonly untilMs: number };
 };
 
 /**
- * The tokens of a cluster's users. Logging in is slow by design, so one token serves the clients of
- * all members. A learner logs nobody in, and nor does a member without a quorum; they know the
- * token that another member gave.
+ * Caches the tokens of a cluster's users. Logging in is slow by design, so the clients of all
+ * members share one token. Learners and members without a quorum cannot issue tokens, but accept
+ * those of other members.
  */
 export class UserTokens {
-  /** By name. Only the newest password counts. */
+  /** Logins by user name. Only the newest password counts. */
   readonly #logins = new Map<string, Login>();
   readonly #members = new Set<LogIn>();
   readonly #clock: Clock;
@@ -38,31 +38,31 @@ export class UserTokens {
     this.#clock = clock;
   }
 
-  /** Another member that can be asked, until the returned function is called. */
+  /** Registers a member that can be asked for tokens, until the returned function is called. */
   join(member: LogIn): () => void {
     this.#members.add(member);
     return () => this.#members.delete(member);
   }
 
-  /** undefined until somebody is logged in with this name and password. */
+  /** Returns undefined until a login with this name and password has succeeded. */
   tokenOf(user: UserCredentials | undefined): string | undefined {
     return this.#known(user)?.token;
   }
 
-  /** Etcd has said that there is no such user, or not with this password, and nothing else since. */
+  /** Whether etcd's latest answer was that this user or password is invalid. */
   isRefused(user: UserCredentials): boolean {
     return this.#known(user)?.refusal !== undefined;
   }
 
-  /** Etcd has this user now, or another password for it. */
+  /** Drops the cached login after the user was created or its password changed. */
   forget(name: string): void {
     this.#logins.delete(name);
   }
 
   /**
-   * Gets a token other than the refused one: what another client has got meanwhile, or a new one.
-   * One that is quite new is worth another try, after a pause that is over when this returns.
-   * Throws what `member` throws, and for a while again without asking when the login was refused.
+   * Replaces a refused token with one that another client has obtained meanwhile, or with a new
+   * one. A very recent token is kept and may be retried, after a pause taken here. Throws the error
+   * of `member`; a refused login is rethrown for a while without asking again.
    */
   async renew(user: UserCredentials, refused: string | undefined, member: LogIn): Promise<void> {
     const known: Login = this.#known(user) ?? { password: user.password };
@@ -96,7 +96,7 @@ export class UserTokens {
     await login;
   }
 
-  /** A learner that got its data as a snapshot knows no token, and gives none: others do. */
+  /** Falls back to other members: a learner issues no tokens, and knows none after a snapshot. */
   async #logIn(user: UserCredentials, member: LogIn): Promise<string> {
     try {
       return await member(user);
@@ -129,8 +129,8 @@ function isLearners(error: unknown): boolean {
 }
 
 /**
- * Etcd wants to know who calls, or does not know the token any more; it has done nothing. To a
- * caller without a token it may also have taken a certificate's name for a user's.
+ * Whether the call was refused, without effect, for a missing or stale token. For a call without a
+ * token, etcd may also have treated the certificate's name as a user.
  */
 export function wantsLogin(error: unknown, token: string | undefined): boolean {
   if (mentions(error, 'UserEmpty', 'InvalidAuthToken', 'AuthOldRevision')) return true;

@@ -37,7 +37,7 @@ test('clusters in trouble come first', () => {
   );
 });
 
-test('of the conditions those are shown that are not as they should be, each cause once', () => {
+test('only conditions that need attention are shown, each cause once', () => {
   const conditions = [
     condition('Available', 'False', 'no quorum'),
     condition('Progressing', 'False', 'as specified'),
@@ -58,7 +58,7 @@ test('a thousand clusters are counted, a hundred are shown', () => {
   assert.deepEqual([picture.clusters.length, picture.moreClusters], [100, 900]);
 });
 
-test('only who asks for a page gets one, and the data are made once a second', async () => {
+test('only clients that ask for HTML get the page, and its data is built once a second', async () => {
   const clusters: EtcdCluster[] = [];
   const { '/': page, '/page.json': data } = operatorPage(sourceOf(clusters));
   assert.equal(await page?.({ accept: '*/*' }), undefined);
@@ -77,7 +77,7 @@ test('only who asks for a page gets one, and the data are made once a second', a
   assert.equal(await countNow(), 1);
 });
 
-test('the last twenty events are remembered, one that comes back once', async () => {
+test('the last twenty events are kept, a recurring one only once', async () => {
   const client = { create: async (_: unknown, made: object) => made, mergePatch: async () => ({}) };
   const events = new RememberingRecorder(client, 'test', clock, silentLog);
   const cluster = clusterOf({});

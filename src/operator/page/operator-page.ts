@@ -18,11 +18,11 @@ export type OperatorPageSource = {
   readonly events: () => readonly ShownEvent[];
 };
 
-/** However many look, the picture is put together no more often. */
+/** The page data is rebuilt at most this often, however many clients poll it. */
 const FRESH_MS = 1_000;
 const CLUSTERS_MAX = 100;
 
-/** The page of the operator's port, for who asks for a page, and its data. */
+/** The endpoints of the status page, for clients that ask for HTML, and of its data. */
 export function operatorPage(source: OperatorPageSource): EndpointTable {
   let json = '';
   let madeMs = Number.NEGATIVE_INFINITY;
@@ -84,10 +84,10 @@ function toneOf(phase: string): ShownCluster['tone'] {
   return phase === 'QuorumLost' ? 'broken' : 'look';
 }
 
-/** All others say with True that all is well. */
+/** The conditions for which True needs attention. For all others True means healthy. */
 const toldByTrue: readonly Condition['type'][] = ['Progressing', 'Degraded'];
 
-/** What is not as it should be; of conditions that say the same the first. */
+/** Returns the conditions that need attention, keeping the first of any duplicates. */
 function remarkable(conditions: readonly Condition[]): readonly ShownCondition[] {
   const found = conditions.filter(
     ({ type, status }) => status === (toldByTrue.includes(type) ? 'True' : 'False'),

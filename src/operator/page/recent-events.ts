@@ -5,7 +5,7 @@ import { type EventNote, EventRecorder } from '../execute/event-recorder.ts';
 
 const kept = 20;
 
-/** Writes events as ever, and remembers the last ones for the operator's page. */
+/** An event recorder that also keeps the latest events for the operator's page. */
 export class RememberingRecorder extends EventRecorder {
   readonly #clock: Clock;
   readonly #recent: ShownEvent[] = [];
@@ -15,7 +15,7 @@ export class RememberingRecorder extends EventRecorder {
     this.#clock = given[2];
   }
 
-  /** The newest first. */
+  /** The latest events, newest first. */
   get recent(): readonly ShownEvent[] {
     return this.#recent;
   }
@@ -30,7 +30,7 @@ export class RememberingRecorder extends EventRecorder {
     };
     const isSame = (one: ShownEvent): boolean =>
       one.cluster === event.cluster && one.message === event.message;
-    // An error that comes back every few seconds is one line here as well.
+    // A recurring error takes only one line.
     const before = this.#recent.findIndex(isSame);
     if (before >= 0) this.#recent.splice(before, 1);
     this.#recent.unshift(event);

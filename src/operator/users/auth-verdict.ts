@@ -11,8 +11,8 @@ export type AccessVerdict = {
 };
 
 /**
- * Whether authentication is as the cluster's manifest has it; undefined when that says nothing of
- * it. `isRefused`: members ask the operator for a user that they let in.
+ * Whether authentication matches the cluster's manifest; undefined if the manifest does not mention
+ * it. `isRefused` means that the members reject the operator's credentials.
  */
 export function authVerdict(
   cluster: EtcdCluster,
@@ -33,7 +33,7 @@ export function authVerdict(
     : { status: 'True', reason: 'Disabled', message: 'everybody may do everything' };
 }
 
-/** Why one thing is not as declared; undefined when it is. */
+/** Returns why one object differs from its declaration, or undefined if it matches. */
 export function gapVerdict(gap: Gap, access: ObservedAccess): AccessVerdict | undefined {
   if (gap.problem !== undefined) return { status: 'False', ...gap.problem };
   if (access.found === undefined) {

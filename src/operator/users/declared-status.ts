@@ -8,7 +8,7 @@ import type { AccessPlan, Gap } from './plan-access.ts';
 
 type Declared = EtcdRole | EtcdUser;
 
-/** The status of an EtcdRole or EtcdUser whose cluster is looked after. */
+/** The status of an EtcdRole or EtcdUser whose cluster is being managed. */
 export function declaredStatus(
   declared: Declared,
   access: ObservedAccess,
@@ -30,13 +30,13 @@ export function declaredStatus(
   };
 }
 
-/** Of an object whose cluster is not there: nothing is known of what it stands for. */
+/** The status of an object whose cluster does not exist, so that its state in etcd is unknown. */
 export function clusterlessStatus(declared: Declared, now: string): DeclaredStatus {
   const message = `EtcdCluster ${declared.clusterRef} is not there`;
   return statusWith(declared, { status: 'False', reason: 'ClusterMissing', message }, now);
 }
 
-/** It is being deleted, and etcd has nothing more that should go with it. */
+/** Whether the object is being deleted and nothing of it remains to be removed from etcd. */
 export function isReleased(declared: Declared, access: ObservedAccess, plan: AccessPlan): boolean {
   if (!declared.metadata.isBeingDeleted) return false;
   if (declared.reclaimPolicy === 'Retain') return true;
@@ -61,7 +61,7 @@ function statusWith(
   return { observedGeneration: metadata.generation, conditions: [condition] };
 }
 
-/** It was as declared, and nobody has declared anything else since. */
+/** Drift is a mismatch in an object that matched before and whose spec has not changed since. */
 function driftOf(
   { metadata, status }: Declared,
   { changes }: Gap,
@@ -73,7 +73,7 @@ function driftOf(
   return { time: now, message: changes.slice(0, 8).map(describeChange).join('; ') };
 }
 
-/** As it was made; a change of it means a new user (plan-access.ts). */
+/** The login method that the user was created with. Changing it recreates the user. */
 function loginOf(user: EtcdUser, { found }: ObservedAccess): DeclaredStatus['login'] {
   if (found === undefined) return user.status?.login;
   if (!found.users.has(user.userName)) return undefined;

@@ -1,7 +1,7 @@
 import type { AccessChange } from '../model/observed-access.ts';
 import { describePermission } from './permissions.ts';
 
-/** What is done, for a status or an event. */
+/** Describes a change for a status or an event. */
 export function describeChange(change: AccessChange): string {
   switch (change.do) {
     case 'make-secret':

@@ -4,13 +4,13 @@ export type PasswordText =
   | { readonly kind: 'text'; readonly text: string }
   | { readonly kind: 'unusable'; readonly reason: SecretProblem; readonly message: string };
 
-/** bcrypt, with which etcd keeps passwords, looks no further. */
+/** etcd hashes passwords with bcrypt, which reads no more than this many bytes. */
 const bytesMax = 72;
 
 /**
- * The password in a Secret, in base64 as the API server gives it. Any text is one, spaces and all
- * scripts included, but a line end is refused and not cut off: programs that read the same Secret
- * would come with it and be turned away.
+ * Decodes the password in a Secret from base64. Any text is valid, including spaces and non-ASCII
+ * characters. A line ending is refused rather than trimmed, because other programs that read the
+ * Secret would send it and fail to log in.
  */
 export function passwordText(
   { name, key }: SecretSource,

@@ -4,7 +4,7 @@ import type { Permission } from '../model/observed-access.ts';
 
 const zero = '\0';
 
-/** As etcd keeps it. No key is empty, so the first possible one is a zero byte. */
+/** Converts a permission to etcd's form. Keys are never empty, so the smallest is a zero byte. */
 export function permissionOf(declared: DeclaredPermission): Permission {
   const { key, rangeEnd, prefix, access } = declared;
   if (prefix === undefined) {
@@ -16,7 +16,7 @@ export function permissionOf(declared: DeclaredPermission): Permission {
     : { key: start, rangeEnd: endOf(start), access };
 }
 
-/** For people: the bytes as the text that they are, control characters as escapes. */
+/** Describes a permission for people, with keys as text and control characters escaped. */
 export function describePermission({ key, rangeEnd, access }: Permission): string {
   const shown = (bytes: string): string =>
     JSON.stringify(Buffer.from(bytes, 'latin1').toString('utf8'));
@@ -28,7 +28,7 @@ export function describePermission({ key, rangeEnd, access }: Permission): strin
   return `${right} keys from ${shown(key)} up to ${shown(rangeEnd)}`;
 }
 
-/** The first key behind all that begin with the prefix. */
+/** The range end that covers all keys with the prefix. */
 function endOf(prefix: string): string {
   const kept = prefix.replace(/\u00ff+$/, '');
   if (kept === '') return zero;

@@ -278,7 +278,7 @@ for (const [sentence, cluster, access, next] of rows) {
   });
 }
 
-test('a change that etcd refuses holds up nothing but what needs it', () => {
+test('a change that etcd refuses blocks only the changes that depend on it', () => {
   const [first, second] = [user('a'), user('b')];
   const change: AccessChange = { do: 'add-user', user: 'a', secret: undefined };
   const refused = new Map([[changeId(change), 'etcdserver: no']]);
@@ -317,7 +317,7 @@ for (const [state, reason, words] of secretProblems) {
   });
 }
 
-test('what was as declared and is no longer is called drift once', () => {
+test('an object that stops matching its declaration is reported as drift once', () => {
   const ready = {
     observedGeneration: 1,
     conditions: [{ type: 'Ready', status: 'True', observedGeneration: 1 }],
@@ -332,7 +332,7 @@ test('what was as declared and is no longer is called drift once', () => {
   assert.equal(next.lastDrift?.time, 'now');
 });
 
-test('an object is held back until etcd has forgotten what it stood for', () => {
+test('an object is not released until it has been removed from etcd', () => {
   const leaving = user('app', {}, { deletionTimestamp: 'now' });
   const held = accessOf({ users: [leaving], found: { users: { app: [] } } });
   const unknown = accessOf({ users: [leaving], found: false });

@@ -11,25 +11,26 @@ import {
 } from '../model/observed-access.ts';
 import { type WantedRole, type WantedUser, wantedAccess } from './wanted-access.ts';
 
-/** What stands between one declared thing and etcd. */
+/** The difference between one declared object and its state in etcd. */
 export type Gap = {
   readonly changes: readonly AccessChange[];
-  /** Only a person can help; what etcd has stays as it is. */
+  /** A problem that needs manual action; etcd is left unchanged. */
   readonly problem: { readonly reason: string; readonly message: string } | undefined;
 };
 
 export type AccessPlan = {
   /** The next mutation; undefined when nothing can or need be done. */
   readonly change: AccessChange | undefined;
-  /** Of the cluster's own users and its switch. */
+  /** The gap in the cluster's built-in users and in whether authentication is enabled. */
   readonly own: Gap;
-  /** Of each EtcdRole and EtcdUser, by UID. */
+  /** The gap of each EtcdRole and EtcdUser, by UID. */
   readonly declared: ReadonlyMap<string, Gap>;
 };
 
 /**
- * Authentication goes on last: by then the operator, root and everybody declared can log in, and an
- * operator that dies anywhere before has disturbed nobody. It goes off first, for the same reason.
+ * Plans the next change. Authentication is enabled last, once the operator, root and all declared
+ * users can log in, so an operator crash before then locks no client out. It is disabled first for
+ * the same reason.
  */
 export function planAccess(cluster: EtcdCluster, access: ObservedAccess): AccessPlan {
   const { found, refused } = access;
@@ -69,7 +70,10 @@ function switching(
   return { do: spec.auth.enabled ? 'enable' : 'disable' };
 }
 
-/** With this option etcd gives nobody a token, and authentication could not be put off again. */
+/**
+ * Detects the option with which etcd issues no tokens, so that authentication could never be
+ * disabled again.
+ */
 function lockoutOf({ spec }: EtcdCluster): Gap['problem'] {
   if (!spec.etcdOptions.includes('--auth-token=')) return undefined;
   const message = 'spec.etcdOptions has --auth-token= and nobody could log in: take it out first';
@@ -114,8 +118,8 @@ function gapOfUser(user: WantedUser, access: ObservedAccess, namespace: string):
 }
 
 /**
- * While etcd refuses the operator, root's Secret is the way in, and only a person knows the
- * password: one made up here would be in their way.
+ * Whether a password may be generated. While etcd refuses the operator, an administrator must
+ * supply root's password in its Secret, and a generated one would get in the way.
  */
 function mayMake({ name }: WantedUser, found: FoundAccess | undefined): boolean {
   return found !== undefined || name !== 'root';
@@ -141,7 +145,7 @@ function changesOfUser(
   if (present === undefined) {
     return isUsable ? [{ do: 'add-user', user: name, secret }] : [];
   }
-  // Etcd gives no password to a user that was made without, and takes none away: it is made anew.
+  // etcd cannot switch a user between password and no password, so the user is recreated.
   const login = secret === undefined ? 'Certificate' : 'Password';
   const isOtherwise = state?.kind === 'refused' || (by?.status?.login ?? login) !== login;
   if (isOtherwise && isUsable) return [{ do: 'delete-user', user: name }];

@@ -15,19 +15,19 @@ export type WantedUser = {
   readonly name: string;
   readonly roles: readonly string[];
   readonly secret: SecretSource | undefined;
-  /** undefined: one of the cluster's own, of which only what is needed is kept. */
+  /** Undefined for a built-in user, for which only the essentials are reconciled. */
   readonly by: EtcdUser | undefined;
 };
 
 export type WantedAccess = {
   readonly roles: readonly WantedRole[];
-  /** The cluster's own first: without them nothing else can be kept. */
+  /** The built-in users come first, because reconciling the others depends on them. */
   readonly users: readonly WantedUser[];
-  /** Why an object counts for nothing, by its UID. */
+  /** The reason why an object is ignored, by UID. */
   readonly idle: ReadonlyMap<string, { readonly reason: string; readonly message: string }>;
 };
 
-/** What etcd should have, each thing once: of two objects for the same the older one counts. */
+/** The users and roles that etcd should have. If two objects declare the same, the older wins. */
 export function wantedAccess(
   cluster: EtcdCluster,
   roles: readonly EtcdRole[],
@@ -65,7 +65,7 @@ export function wantedAccess(
   };
 }
 
-/** The operator's own user, and root for people. */
+/** The operator's own user, and root for administrators. */
 function ownUsers(cluster: EtcdCluster): readonly WantedUser[] {
   if (cluster.spec.auth?.enabled !== true) return [];
   const roles = [rootRole];

@@ -47,7 +47,7 @@ test('a write that was acknowledged and then not read is found', () => {
   assertFound([write(2, [0, 1]), read(4, undefined, [2, 3])], /misses write/);
 });
 
-test('a stale read is found, whether its header is old or tells the truth', () => {
+test('a stale read is found, whether its header is old or current', () => {
   const writes = [write(2, [0, 1]), write(3, [2, 3])];
   assertFound([...writes, read(2, 2, [4, 5])], /began after the end of write/);
   assertFound([...writes, read(3, 2, [4, 5])], /is stale/);
@@ -75,7 +75,7 @@ test('a write without an answer may be seen later or never, but not before it wa
   assertFound([unknown, read(3, 3, [3, 4]), read(5, 3, [5, 6])], /write .* began after the end/);
 });
 
-test('two writes at one revision, and a write that goes back behind an earlier one, are found', () => {
+test('two writes at one revision, and a write ordered before an earlier one, are found', () => {
   assertFound([write(2, [0, 1]), write(2, [2, 3], { value: 'x' })], /have one revision/);
   assertFound([write(3, [0, 1]), write(2, [2, 3])], /write .* began after the end of write/);
 });
@@ -86,12 +86,12 @@ test('a swap that succeeded against a value already replaced is found', () => {
   assert.deepEqual(linearizabilityComplaints([...writes, write(4, [0, 9], { replaces: 3 })]), []);
 });
 
-test('a value that nobody wrote, or at another revision than its answer named, is found', () => {
+test('a value that was never written, or is read at the wrong revision, is found', () => {
   assertFound([read(2, 2, [0, 1])], /nobody wrote/);
   assertFound([write(2, [0, 1], { value: 'v3' }), read(3, 3, [2, 3])], /at revision 3/);
 });
 
-/** A register whose reads come from a copy that lags so many writes behind: 0 is correct. */
+/** Simulates a register whose reads lag by the given number of writes; 0 is correct. */
 function simulate(random: Random, lag: number): Operation[] {
   const log: { value: string; revision: number }[] = [];
   const operations: Operation[] = [];
@@ -115,7 +115,7 @@ function simulate(random: Random, lag: number): Operation[] {
   return operations;
 }
 
-test('a correct register never brings a complaint, a lagging copy always does', (t) => {
+test('a correct register always passes and a lagging copy always fails', (t) => {
   const seed = testSeed();
   t.diagnostic(`SEED=${seed}`);
   for (let i = 0; i < 20; i += 1) {

@@ -1,11 +1,11 @@
 /**
- * Checks that what clients saw of some keys is linearizable. Answers of etcd name revisions, so the
- * order of all writes is known and nothing has to be searched: it is enough to compare that order
- * with real time, and every read with the writes up to its own revision.
+ * Checks that a client history is linearizable. etcd's responses carry revisions, so the order of
+ * writes is known and no search is needed: it is enough to compare that order with real time, and
+ * each read with the writes up to its revision.
  */
 
 type Times = {
-  /** Before the request left and after its answer came, on one clock. */
+  /** Times from one clock, taken before the request was sent and after its response arrived. */
   readonly startMs: number;
   readonly endMs: number;
 };
@@ -13,9 +13,11 @@ type Times = {
 export type Write = Times & {
   readonly kind: 'write';
   readonly key: string;
-  /** Never written twice, so that a read tells which write it saw. */
+  /** Values are unique, so a read identifies the write that it saw. */
   readonly value: string;
-  /** Of the answer; undefined when there was none: the write took place at any later time or never. */
+  /**
+   * The response's revision. Without a response the write may happen at any later time, or never.
+   */
   readonly revision: number | undefined;
   /** Set for a compare-and-swap: the mod revision (0: no key) that the write replaced. */
   readonly replaces?: number;
@@ -24,7 +26,7 @@ export type Write = Times & {
 export type Read = Times & {
   readonly kind: 'read';
   readonly key: string;
-  /** Of the answer's header: the state that was read. */
+  /** The revision in the response header, which identifies the state that was read. */
   readonly revision: number;
   readonly found: { readonly value: string; readonly modRevision: number } | undefined;
 };
@@ -33,7 +35,7 @@ export type Operation = Write | Read;
 
 type PlacedWrite = Write & { readonly revision: number };
 
-/** What contradicts linearizability, as sentences; empty when nothing does. */
+/** Returns one sentence for each violation of linearizability. */
 export function linearizabilityComplaints(operations: readonly Operation[]): string[] {
   const complaints: string[] = [];
   const writes = placeWrites(operations, complaints);
@@ -50,7 +52,7 @@ export function linearizabilityComplaints(operations: readonly Operation[]): str
   return complaints;
 }
 
-/** The writes whose revision is known, from their answer or because somebody read them, in order. */
+/** Orders the writes whose revision is known, from their response or from a read. */
 function placeWrites(operations: readonly Operation[], complaints: string[]): PlacedWrite[] {
   const seenAt = new Map<string, number>();
   for (const operation of operations) {
@@ -63,7 +65,7 @@ function placeWrites(operations: readonly Operation[], complaints: string[]): Pl
     if (operation.kind !== 'write') continue;
     const revision = operation.revision ?? seenAt.get(operation.value);
     if (revision === undefined) continue;
-    // Without an answer the write may have waited anywhere; it only cannot precede its own start.
+    // An unanswered write may take effect at any time after its start.
     const endMs = operation.revision === undefined ? Number.POSITIVE_INFINITY : operation.endMs;
     placed.push({ ...operation, revision, endMs });
   }
@@ -82,7 +84,7 @@ function checkSwaps(ofKey: readonly PlacedWrite[], complaints: string[]): void {
   ofKey.forEach((write, i) => {
     if (write.replaces === undefined) return;
     const before = ofKey[i - 1]?.revision ?? 0;
-    // A write without an answer that nobody read may stand in between: it cannot be older.
+    // An unanswered, unread write may lie in between, so only the bounds can be checked.
     if (write.replaces < before || write.replaces >= write.revision) {
       complaints.push(`${text(write)} replaced ${write.replaces}, but ${before} was there`);
     }
@@ -109,7 +111,7 @@ function checkRead(read: Read, ofKey: readonly PlacedWrite[], complaints: string
   }
 }
 
-/** What ended before an operation began comes before it in the order of revisions. */
+/** An operation that ended before another began must precede it in revision order. */
 function checkRealTime(operations: readonly (PlacedWrite | Read)[], complaints: string[]): void {
   const byStart = [...operations].sort((a, b) => a.startMs - b.startMs);
   const byEnd = [...operations].sort((a, b) => a.endMs - b.endMs);

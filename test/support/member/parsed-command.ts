@@ -1,4 +1,4 @@
-/** What the server makes of a command line, an environment and a configuration file. */
+/** Parses a command line, an environment and a configuration file as the server does. */
 import assert from 'node:assert/strict';
 import { decodeText } from '../../../src/base/decode-text.ts';
 import type { Config } from '../../../src/etcd/config/config.ts';

@@ -12,7 +12,7 @@ const call: Call = {
   viaGateway: false,
 };
 
-test('every declared method is in the table, and what nobody implements is Unimplemented', async () => {
+test('every declared method is in the table, and those not given are Unimplemented', async () => {
   const table = partialRpcs([]);
   assert.equal(table.size, services.flatMap((service) => service.methods).length);
   for (const [path, rpc] of table) {

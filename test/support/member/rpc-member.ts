@@ -1,6 +1,6 @@
 /**
- * A member without log, peers and sockets: the real services, applier, store and watch hub behind
- * the RPC table, and a consensus that applies at once and does what the test says.
+ * A member without log, peers or sockets. It runs the production RPC table, service wiring,
+ * applier, store and watch hub over a fake consensus that applies proposals immediately.
  */
 import { concatBytes, sizeOf, utf8Bytes } from '../../../src/base/bytes.ts';
 import { silentLog } from '../../../src/base/log.ts';
@@ -44,7 +44,7 @@ import { MemoryBackend } from '../storage/memory-backend.ts';
 import { configOf } from './parsed-command.ts';
 import { StateMachine, type StateMachineOptions, stateOptions } from './state-machine.ts';
 
-/** Answers at once; the test sets role, members and what the leader would say. */
+/** A consensus that answers immediately. The test sets its role, members and outcomes. */
 export class FakeConsensus implements Consensus {
   readonly memberId = 11n;
   readonly clusterId = 0xfedc_ba98_7654_3210n;
@@ -66,7 +66,7 @@ export class FakeConsensus implements Consensus {
   barriers = 0;
   canReadNow = false;
   leads = true;
-  /** Whether leading has to be confirmed by asking. */
+  /** Whether leadership must be confirmed by a quorum first. */
   isUncertain = false;
   members: readonly Member[] = [];
   forgotten: ForgetLeaderOutcome = { did: 'forgotten', campaigning: false };
@@ -92,7 +92,7 @@ export class FakeConsensus implements Consensus {
     return this.current.isLearner;
   }
 
-  /** A new status, told to listeners. */
+  /** Changes the status and notifies the listeners. */
   become(change: Partial<ConsensusStatus>): void {
     this.current = { ...this.current, ...change };
     for (const listener of this.listeners) listener();
@@ -103,7 +103,7 @@ export class FakeConsensus implements Consensus {
     return this.#apply(request);
   }
 
-  /** In a later turn, as the log does. */
+  /** Answers asynchronously, as the real log does. */
   proposeFor(request: InternalRaftRequestInit, caller: Caller<Answer>): void {
     this.propose(request).then(
       (answer) => caller.answered(answer),
@@ -198,7 +198,7 @@ export class RpcMember {
     this.rpcs = rpcTable(this.services, rpcOptions);
   }
 
-  /** The decoded answer, or `code words` of a refusal. */
+  /** Returns the decoded response, or the code and message of an error. */
   async call<T>(
     path: string,
     request: Uint8Array,
@@ -315,7 +315,7 @@ export class RpcMember {
   }
 }
 
-/** What every header of its answers says, besides the revision. */
+/** The header fields that all responses share. */
 export const headerIds = { clusterId: 0xfedc_ba98_7654_3210n, memberId: 11n, raftTerm: 7 };
 
 export function put(member: RpcMember, key: string, value: string): Promise<PutResponse | string> {
@@ -341,7 +341,7 @@ export class TestStream implements RpcStream {
   onHalfClose: () => void = () => {};
   readonly controller = new AbortController();
   readonly written: Uint8Array[] = [];
-  /** `ended`, or `code words` of the failure. */
+  /** `ended`, or the code and message of the failure. */
   ending: string | undefined;
   isPaused = false;
   hasRoom = true;

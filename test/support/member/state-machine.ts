@@ -31,7 +31,7 @@ export type StateMachineOptions = {
   readonly quotaBytes?: number;
   readonly memberId?: bigint;
   readonly listCache?: BlockCacheBounds;
-  /** Without it compactions do not rest. */
+  /** Without a clock, compactions do not pause between batches. */
   readonly clock?: Clock;
   readonly readBounds?: ReadBounds;
   readonly yieldToLoop?: () => Promise<void>;
@@ -54,7 +54,7 @@ export class StateMachine {
     this.applier = this.#newApplier();
   }
 
-  /** What a restart of the process does, without the files. */
+  /** Simulates a process restart over the same backend. */
   restart(): Promise<void> {
     this.state = this.#load(this.state.backend);
     this.applier = this.#newApplier();

@@ -7,7 +7,7 @@ import * as pb from '../../proto/generated/etcdserverpb.ts';
 const cluster = '/etcdserverpb.Cluster';
 const a = utf8Bytes('a');
 
-test('adding a member proposes it as etcd writes it, with the id of its URLs and second', async () => {
+test('adding a member proposes etcd’s JSON, with an id derived from its URLs and the time', async () => {
   const member = new RpcMember();
   member.consensus.members = [
     { id: 11n, name: 'one', peerUrls: ['http://127.0.0.1:1'], clientUrls: [], isLearner: false },
@@ -49,7 +49,7 @@ test('a learner is promoted with nine tenths of the log and not below', async ()
   assert.equal(utf8Text(change.context ?? a), context);
 });
 
-test('a follower has the leader promote', async () => {
+test('a follower forwards a promotion to the leader', async () => {
   const member = new RpcMember();
   member.consensus.become({ role: 'follower', leader: 12n });
   const promoted = { id: 12n, name: 'two', peerUrls: [], clientUrls: [], isLearner: false };

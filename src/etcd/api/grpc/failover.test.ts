@@ -37,7 +37,7 @@ test('an observer that reads slowly gets the newest state, not the missed ones',
   assert.deepEqual(terms, [7, 10]);
 });
 
-test('forgetting a leader answers what the member did and whom it follows now', async () => {
+test('ForgetLeader returns its outcome and the current leader', async () => {
   const member = new RpcMember();
   member.consensus.forgotten = { did: 'no-longer-so', campaigning: false };
   member.consensus.become({ leader: 12n, role: 'follower', term: 9 });

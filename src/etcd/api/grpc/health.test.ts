@@ -11,7 +11,7 @@ import {
 const health = '/grpc.health.v1.Health';
 const wholeServer = encodeHealthCheckRequest({});
 
-test('who watches the health hears when the member does not want to be asked, and when again', async () => {
+test('a health watcher is notified when serving is suspended and resumed', async () => {
   const member = new RpcMember();
   const stream = member.open(`${health}/Watch`);
   const unknown = member.open(`${health}/Watch`);
@@ -30,7 +30,7 @@ test('who watches the health hears when the member does not want to be asked, an
   assert.deepEqual(toldUnknown, [Status.SERVICE_UNKNOWN]);
 });
 
-test('who has gone away hears nothing more', () => {
+test('a health watcher that has disconnected gets no more updates', () => {
   const member = new RpcMember();
   const stream = member.open(`${health}/Watch`);
   stream.onMessage(wholeServer);

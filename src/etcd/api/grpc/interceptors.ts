@@ -72,7 +72,7 @@ export type InterceptorOptions = {
   readonly countRequest: (type: 'unary' | 'stream', clientApiVersion: string) => void;
 };
 
-/** Checks in a row, one per election timeout, after which streams that need a leader end. */
+/** Streams that require a leader end after this many election timeouts in a row without one. */
 const CHECKS_WITHOUT_LEADER_MAX = 3;
 
 /**
@@ -205,9 +205,8 @@ export class Interceptors {
   }
 
   /**
-   * The same stream and call, ended with NoLeader when no leader is known for too long.
-   * Reconnecting a stream costs much more than refusing a request, so it is given several election
-   * timeouts.
+   * Wraps a stream and its call so that they end with NoLeader when no leader is known for too
+   * long. The wait is several election timeouts because reconnecting a stream is expensive.
    */
   #bindToLeader(stream: RpcStream, call: Call): { stream: RpcStream; call: Call } {
     const controller = new AbortController();
@@ -244,7 +243,7 @@ export class Interceptors {
   }
 }
 
-/** A stream that tells when it is over, and that can be ended from outside its handler. */
+/** A stream that reports its end and can be ended from outside its handler. */
 class LeaderBoundStream extends ForwardedStream {
   readonly #onOver: () => void;
   readonly #controller: AbortController;
@@ -255,7 +254,7 @@ class LeaderBoundStream extends ForwardedStream {
     this.#controller = controller;
   }
 
-  /** The handler hears of it through the call's signal and frees what it holds. */
+  /** Fails the stream and aborts the call, so that the handler releases its resources. */
   leaderIsMissing(): void {
     const error = new EtcdError('NoLeader');
     this.fail(error);
@@ -273,7 +272,7 @@ class LeaderBoundStream extends ForwardedStream {
   }
 }
 
-/** Decodes a message of a stream; throws Internal with grpc's words when it is none. */
+/** Decodes a stream message; a malformed one throws Internal with gRPC-Go's message. */
 export function decodeMessage<T>(decode: (bytes: Uint8Array) => T, bytes: Uint8Array): T {
   try {
     return decode(bytes);

@@ -45,7 +45,7 @@ export async function serveRangeStream(
   stream.end();
 }
 
-/** Replies with a list of keys. A short one is laid out behind its header: nothing is allocated. */
+/** Sends the reply to a Range. A short one is written after the header without allocating. */
 export class RangeCaller implements Caller<RangeResult> {
   readonly #header: ResponseHeader;
   readonly #call: Call;

@@ -20,7 +20,7 @@ async function keepAlive(member: RpcMember): Promise<number | undefined> {
   return answer?.TTL;
 }
 
-test('a lease of which the others know what was left is renewed after they know that it starts anew', async () => {
+test('renewing a checkpointed lease first clears the checkpoint through the log', async () => {
   const leaseCheckpoints = { intervalMs: 60_000, areStored: true };
   const member = new RpcMember({ leaseCheckpoints });
   await grant(member, 100);

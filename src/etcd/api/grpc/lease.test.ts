@@ -15,7 +15,7 @@ async function grant(member: RpcMember, TTL: number, ID = 0n): Promise<pb.LeaseG
   return answer;
 }
 
-test('leases without id get positive ones that ascend', async () => {
+test('leases without an id get positive, ascending ids', async () => {
   const member = new RpcMember();
   const ids: bigint[] = [];
   for (let i = 0; i < 300; i += 1) {
@@ -70,7 +70,7 @@ test('a leader that cannot confirm its leadership renews nothing', async () => {
   assert.equal(stream.ending, '2 not a primary lessor');
 });
 
-test('a leader that stood still asks a quorum before it renews', async () => {
+test('a leader that was paused asks a quorum before it renews', async () => {
   const member = new RpcMember();
   await grant(member, 60, 5n);
   member.machine.state.lessor.promote(0, member.clock.monotonicMs());
@@ -86,7 +86,7 @@ test('a leader that stood still asks a quorum before it renews', async () => {
   assert.deepEqual([last.ID, last.TTL, last.header?.raftTerm], [5n, 60, 7]);
 });
 
-test('keep-alives that are not read are renewed no further, and answered in order later', async () => {
+test('renewals pause while the client is not reading, and resume in order', async () => {
   const member = new RpcMember();
   for (const id of [5n, 6n, 7n]) await grant(member, 60, id);
   member.machine.state.lessor.promote(0, member.clock.monotonicMs());
@@ -105,7 +105,7 @@ test('keep-alives that are not read are renewed no further, and answered in orde
   assert.equal(stream.ending, 'ended');
 });
 
-test('a follower has the leader renew, and tries again when it is not reached', async () => {
+test('a follower forwards a renewal to the leader and retries if it is unreachable', async () => {
   const member = new RpcMember();
   member.consensus.become({ role: 'follower', leader: 12n });
   let attempts = 0;

@@ -10,10 +10,10 @@ import { FIELD_BYTES_MAX, writeField, writeField64 } from './write-field.ts';
 /** LeaseKeepAliveResponse.ID and .TTL */
 const ID_TAG = 0x10;
 const TTL_TAG = 0x18;
-/** The answer that is being written: header, ID and TTL. */
+/** Holds the header, ID and TTL of a response for the duration of one synchronous write. */
 const scratch = new Uint8Array(HEADER_BYTES_MAX + 2 * FIELD_BYTES_MAX);
 
-/** Renewals of one stream, answered one after the other in the order they came. */
+/** Answers the renewals of one stream one at a time, in order of arrival. */
 export class KeepAliveStream {
   readonly #stream: RpcStream;
   readonly #call: Call;
@@ -54,7 +54,10 @@ export class KeepAliveStream {
     if (!this.#isWorking) void this.#work(undefined);
   }
 
-  /** False: it takes a question to others. Without room the next ones wait in the queue. */
+  /**
+   * The fast path; returns false if the renewal needs asynchronous work. When the stream is full,
+   * later renewals wait in the queue.
+   */
   #answerAtOnce(id: bigint): boolean {
     const ttlSeconds = this.#lease.keepAliveAtOnce(id);
     if (ttlSeconds === undefined) return false;

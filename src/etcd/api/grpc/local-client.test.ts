@@ -16,7 +16,7 @@ test('a streamed range counts as one request, however many pages it has', async 
   assert.deepEqual(member.counted, ['unknown']);
 });
 
-test('what goes on for an inner call ends with the caller', () => {
+test('an inner call is canceled with its outer call', () => {
   const caller = new AbortController();
   const outer: Call = {
     metadata: (name) => `value of ${name}`,

@@ -55,7 +55,7 @@ export class InProcessClient implements LocalClient {
     return decodeLeaseGrantResponse(await this.#ask(methods.Lease.LeaseGrant, request));
   }
 
-  /** etcd's own client turns an error into its words: their code does not reach the caller. */
+  /** Errors keep their message but lose their code, as they do in etcd's in-process client. */
   async #ask({ path }: MethodDescriptor, request: Uint8Array): Promise<Uint8Array> {
     try {
       return await callUnary(this.#table.get(path) as UnaryRpc, request, this.#call);
@@ -99,7 +99,7 @@ function headerOf({ header }: { readonly header: ResponseHeader | undefined }): 
   return header;
 }
 
-/** A stream whose reader is this process. While responses are not read, the watch waits. */
+/** A stream that is read in this process. Unread responses apply backpressure to the watch. */
 class GatheredResponses implements RpcStream {
   onMessage: (message: Uint8Array) => void = () => {};
   onHalfClose: () => void = () => {};
@@ -159,9 +159,9 @@ class GatheredResponses implements RpcStream {
   }
 }
 
-/** What a method asks of other methods in its caller's name: the same rights, not counted again. */
+/** A call that one method makes to another. It has the client's rights and is not counted again. */
 export function innerCall(call: Call): Call {
-  // The names are the call's own: a method of a class is not copied by a spread.
+  // Fields are copied by name because a spread would miss the methods and getters of a class.
   const { viaGateway, deadlineMs, certificateSubject, signal } = call;
   const metadata = (name: string): string | undefined => call.metadata(name);
   const inner: Call = {

@@ -9,7 +9,7 @@ import * as pb from '../../proto/generated/etcdserverpb.ts';
 const maintenance = '/etcdserverpb.Maintenance';
 const a = utf8Bytes('a');
 
-test('a snapshot comes in blobs of 32 KiB with what remains, then its SHA-256', async () => {
+test('a snapshot is sent in 32 KiB blobs with the remaining size, then its SHA-256', async () => {
   const member = new RpcMember();
   member.snapshotChunks = [70_000, 1, 0, 30_000].map((size, fill) =>
     new Uint8Array(size).fill(fill),
@@ -42,7 +42,7 @@ test('a snapshot comes in blobs of 32 KiB with what remains, then its SHA-256', 
   assert.equal(member.snapshotCloses, 1);
 });
 
-test('a snapshot that nobody reads any more releases its source', async () => {
+test('an abandoned snapshot releases its source', async () => {
   const member = new RpcMember();
   member.snapshotChunks = [new Uint8Array(100_000)];
   const stream = member.open(`${maintenance}/Snapshot`);
@@ -68,7 +68,7 @@ test('status reports what is known without a leader, and the alarms', async () =
   assert.deepEqual(answer.errors, ['etcdserver: no leader', 'memberID:11 alarm:NOSPACE']);
 });
 
-test('defragmenting answers without a header, and failures with their own words', async () => {
+test('Defragment responds without a header and passes on the message of a failure', async () => {
   const member = new RpcMember();
   const path = `${maintenance}/Defragment`;
   const answer = await member.call(path, new Uint8Array(0), pb.decodeDefragmentResponse);

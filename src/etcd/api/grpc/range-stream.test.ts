@@ -11,7 +11,7 @@ import {
 
 type Streamed = { readonly pages: readonly (readonly string[])[]; readonly count: number };
 
-/** The keys of each page, and what the last one says of the range. */
+/** Returns the keys of each page and the count from the last one. */
 async function streamed(member: RpcMember, limit: number): Promise<Streamed> {
   const stream = member.open('/etcdserverpb.KV/RangeStream');
   const request = { key: utf8Bytes('k'), rangeEnd: utf8Bytes('l'), limit };
@@ -27,7 +27,7 @@ async function streamed(member: RpcMember, limit: number): Promise<Streamed> {
 
 async function memberWith(keys: readonly string[]): Promise<RpcMember> {
   const member = new RpcMember();
-  // The first key has the last value.
+  // Values sort in the reverse order of the keys.
   for (const [i, key] of keys.entries()) await put(member, key, `${99 - i}`);
   return member;
 }
@@ -46,7 +46,7 @@ test('as in a Range, one key more than the limit is sorted', async () => {
   assert.deepEqual(await streamed(member, 5), { pages, count: 25 });
 });
 
-test('of several pages with a sort target no key is lost, and they are in order', async () => {
+test('several pages with a sort target return every key, in key order', async () => {
   const member = await memberWith(keys);
   for (const limit of [0, 11, 12]) {
     const { pages, count } = await streamed(member, limit);

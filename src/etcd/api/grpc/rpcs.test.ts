@@ -199,7 +199,7 @@ test('a learner serves status, serializable ranges, snapshots and failover only'
   assert.equal(linearizable, '9 etcdserver: rpc not supported for learner');
 });
 
-test('every method of the contract is there', () => {
+test('the table has every method in proto/', () => {
   const member = new RpcMember();
   const declared = services.flatMap(({ methods }) => methods.map(({ path, kind }) => [path, kind]));
   assert.deepEqual(
@@ -249,7 +249,7 @@ test('moving leadership is answered without a header', async () => {
   assert.equal(answer, 0);
 });
 
-test('only a full header is added to what was stored: the largest one fits', async () => {
+test('a header with the largest term fits its buffer', async () => {
   const member = new RpcMember();
   member.consensus.become({ term: Number.MAX_SAFE_INTEGER });
   const answer = await put(member, 'a', '1');

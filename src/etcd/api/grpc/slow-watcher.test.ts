@@ -47,7 +47,7 @@ class Watching {
   }
 }
 
-test('one watcher that does not read holds up none of twenty others, and misses nothing', async () => {
+test('a watcher that does not read misses nothing and does not delay twenty others', async () => {
   const member = new RpcMember();
   const server = new Http2GrpcServer({
     rpcs: [...member.rpcs.values()],
@@ -71,7 +71,7 @@ test('one watcher that does not read holds up none of twenty others, and misses 
     slow?.pause();
     for (let i = 0; i < puts; i += 1) {
       await member.consensus.propose({ put: { key, value } });
-      // As between entries of a real member: sockets get their turn.
+      // Sockets are served between entries, as in a real member.
       await turns(1);
     }
     const wanted = Array.from({ length: puts }, (_, i) => 2 + i);
@@ -80,7 +80,7 @@ test('one watcher that does not read holds up none of twenty others, and misses 
     );
     for (const { revisions } of fast) assert.deepEqual(revisions, wanted);
     assert.ok((slow?.revisions.length ?? puts) < puts, 'it does not read');
-    // It waits outside both groups: nothing is kept for it beyond what its stream had room for.
+    // The slow watcher is in neither group, and nothing is buffered beyond its stream's capacity.
     assert.deepEqual(member.hub.counts, { streams: 21, synced: 20, catchingUp: 0 });
     slow?.resume();
     await until('it has read all', () => (slow?.revisions.length ?? 0) >= puts);

@@ -12,7 +12,7 @@ function txn(member: RpcMember, success: readonly pb.RequestOpInit[]): Promise<u
   return member.call('/etcdserverpb.KV/Txn', request, pb.decodeTxnResponse);
 }
 
-test('a full store takes transactions that read and delete, also while the alarm is raised', async () => {
+test('a full store accepts transactions that read and delete, even with the alarm raised', async () => {
   const member = new RpcMember();
   await txn(member, [{ requestPut: { key } }]);
   member.sizeBytes = 2_000_000;
@@ -25,7 +25,7 @@ test('a full store takes transactions that read and delete, also while the alarm
   }
 });
 
-test('who is told that there is no room finds the alarm raised', async () => {
+test('the alarm is raised before a client gets NoSpace', async () => {
   const member = new RpcMember();
   member.sizeBytes = 2_000_000;
   const put = pb.encodePutRequest({ key });

@@ -7,7 +7,7 @@ import * as pb from '../../proto/generated/etcdserverpb.ts';
 
 const a = utf8Bytes('a');
 
-test('a watch stream delivers history and news, and lives on after a half-close', async () => {
+test('a watch stream delivers past and new events, and survives a half-close', async () => {
   const member = await withHistory();
   const stream = member.open('/etcdserverpb.Watch/Watch');
   const createRequest = { key: a, startRevision: 3, prevKv: true };
@@ -54,7 +54,7 @@ test('a watch client that does not read is not read from either', async () => {
   assert.equal(stream.written.length, 3);
 });
 
-test('bytes that are no watch request end the stream', () => {
+test('a malformed watch request ends the stream', () => {
   const stream = new RpcMember().open('/etcdserverpb.Watch/Watch');
   stream.onMessage(Uint8Array.of(0x0a, 5, 1));
   assert.match(stream.ending ?? '', /^13 grpc: failed to unmarshal the received message: /);

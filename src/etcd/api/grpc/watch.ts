@@ -12,12 +12,12 @@ import { decodeMessage } from './interceptors.ts';
 import { HEADER_BYTES_MAX, type ResponseHeader } from './response-header.ts';
 import { FIELD_BYTES_MAX } from './write-field.ts';
 
-/** The response that is being written: its header, watch id and fragment mark. */
+/** Holds the header, watch id and fragment flag of a response during one synchronous write. */
 const scratch = new Uint8Array(HEADER_BYTES_MAX + 2 * FIELD_BYTES_MAX);
 
 /**
- * Many watches share one stream; requests are handled in order, responses written by the hub. While
- * the client does not read, its requests wait too.
+ * Serves the many watches of one stream: requests are handled in order and the hub writes the
+ * responses. Requests are paused while the client is not reading.
  */
 export function serveWatch(
   stream: RpcStream,
@@ -47,13 +47,13 @@ export function serveWatch(
       watches.fail(error as Error);
     }
   };
-  // A client that sends no more requests still gets its events; the JSON gateway lives by that.
+  // A half-closed stream still receives its events; the JSON gateway depends on that.
   stream.onHalfClose = () => {};
 }
 
 /**
- * The requests of one stream, answered in the order they came: those behind a watch whose
- * permission is being looked up wait for it.
+ * Handles the requests of one stream in order of arrival. Later requests wait while the permission
+ * for a new watch is being checked.
  */
 class WatchRequests {
   readonly #watches: WatchStream;

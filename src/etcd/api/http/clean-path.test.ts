@@ -30,11 +30,11 @@ const redirected: readonly (readonly [url: string, location: string])[] = [
   ['http://other/v3//x', '/v3/x'],
 ];
 
-test('a path that is not clean leads to the clean one, escaped once more as Go does', () => {
+test('an unclean path redirects to the clean one, escaped again as Go does', () => {
   for (const [url, location] of redirected) assert.equal(cleanTarget(url, ['/v3/']), location, url);
 });
 
-test('clean paths, and what is no path, are left alone', () => {
+test('clean and unparsable paths are not redirected', () => {
   const urls = ['/', '/v3/', '/v3/kv/range', '/v3/kv/range/', '/v3/%2e%2e/version', '/x?a=//..'];
   for (const url of [...urls, '*', '', '//%zz', '/%4']) {
     assert.equal(cleanTarget(url, ['/v3/']), undefined, url);
@@ -42,7 +42,7 @@ test('clean paths, and what is no path, are left alone', () => {
   assert.equal(cleanTarget('/v3', []), undefined);
 });
 
-test('the page of a redirection shows the location without making HTML of it', () => {
+test('the body of a redirect escapes the location', () => {
   assert.equal(
     redirectPage(`/a?"'<&>`),
     '<a href="/a?&#34;&#39;&lt;&amp;&gt;">Temporary Redirect</a>.\n\n',

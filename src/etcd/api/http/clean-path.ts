@@ -1,9 +1,9 @@
-/*
- * Go's ServeMux sends a request whose path is not clean (`//v3/kv/range`, `/v3/../version`) to the
- * clean one. It cleans the path as it is escaped in the request and escapes the result once more.
+/**
+ * Go's ServeMux redirects an unclean path (`//v3/kv/range`, `/v3/../version`) to the clean one. It
+ * cleans the path in its escaped form and then escapes the result again.
  */
 
-/** Where the request is sent instead; undefined: its path is clean, or none that can be read. */
+/** Returns the redirect target, or undefined if the path is already clean or cannot be parsed. */
 export function cleanTarget(url: string, trees: readonly string[]): string | undefined {
   const at = url.indexOf('?');
   const written = (at < 0 ? url : url.slice(0, at)).replace(/^https?:\/\/[^/]*/i, '');
@@ -11,7 +11,7 @@ export function cleanTarget(url: string, trees: readonly string[]): string | und
   const path = mayLead ? escapedPath(written) : undefined;
   if (path === undefined) return undefined;
   const clean = cleanPath(path);
-  // `/v3` is no path of its own: everything below `/v3/` is one handler's.
+  // `/v3` redirects to `/v3/`, because one handler serves that whole subtree.
   const target = trees.includes(`${clean}/`) ? `${clean}/` : clean;
   if (target === path) return undefined;
   const query = at < 0 ? '' : url.slice(at + 1);
@@ -19,7 +19,7 @@ export function cleanTarget(url: string, trees: readonly string[]): string | und
   return query === '' ? location : `${location}?${withoutBytes(query)}`;
 }
 
-/** As it stands in the request, or escaped anew when it has what may not stand there. */
+/** Returns the path as it was sent, or re-escaped if it contains illegal characters. */
 function escapedPath(path: string): string | undefined {
   const bytes = unescaped(path);
   if (bytes === undefined || !path.startsWith('/')) return undefined;
@@ -36,7 +36,7 @@ function cleanPath(path: string): string {
   return `/${parts.join('/')}${isTree ? '/' : ''}`;
 }
 
-/** Undefined when a `%` is followed by something else than two digits. */
+/** Returns undefined if a `%` is not followed by two hex digits. */
 function unescaped(path: string): Buffer | undefined {
   if (/%(?![0-9a-fA-F]{2})/.test(path)) return undefined;
   const text = path.replaceAll(/%(..)/g, (_, digits: string) =>
@@ -54,7 +54,7 @@ function escaped(bytes: Uint8Array): string {
   return text;
 }
 
-/** A header has no bytes beyond ASCII. */
+/** Escapes non-ASCII bytes, which a header must not contain. */
 function withoutBytes(query: string): string {
   return query.replaceAll(/[\x80-\xff]/g, (character) => `%${hex(character.charCodeAt(0))}`);
 }
@@ -71,7 +71,7 @@ const entities: Readonly<Record<string, string>> = {
   "'": '&#39;',
 };
 
-/** The page of a redirection, for who reads it. */
+/** The HTML body of a redirect. */
 export function redirectPage(location: string): string {
   const href = location.replaceAll(/[&<>"']/g, (character) => entities[character] as string);
   return `<a href="${href}">Temporary Redirect</a>.\n\n`;

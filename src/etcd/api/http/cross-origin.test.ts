@@ -7,7 +7,7 @@ const shared = {
   'access-control-allow-methods': 'POST, GET, OPTIONS, PUT, DELETE',
 };
 
-test('every origin is welcome where all are allowed, and the answer does not name it', () => {
+test('a wildcard allows every origin without echoing it', () => {
   for (const origin of [undefined, 'http://a.example:80']) {
     assert.deepEqual(crossOriginHeaders(['*'], origin), {
       ...shared,
@@ -16,7 +16,7 @@ test('every origin is welcome where all are allowed, and the answer does not nam
   }
 });
 
-test('an origin of the list is named, another gets no headers at all', () => {
+test('a listed origin is echoed, and any other gets no CORS headers', () => {
   const allowed = ['http://a.example:80', 'http://b.example:81'];
   assert.deepEqual(crossOriginHeaders(allowed, 'http://b.example:81'), {
     ...shared,
@@ -26,7 +26,7 @@ test('an origin of the list is named, another gets no headers at all', () => {
   assert.deepEqual(crossOriginHeaders(allowed, undefined), {});
 });
 
-test('hosts count without their port, and in the case they were given', () => {
+test('host matching ignores the port and is case-sensitive', () => {
   const refused = (host: string | undefined): boolean =>
     unknownHostAnswer(['good.example', '::1'], { host }) !== undefined;
   assert.equal(refused('good.example'), false);

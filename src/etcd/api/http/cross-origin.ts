@@ -1,15 +1,15 @@
 import type { IncomingHttpHeaders } from 'node:http';
 
-/*
- * Which pages in a browser may talk to this member (`--cors`, `--host-whitelist`): the headers of
- * cross-origin resource sharing, and the check that keeps a page from reaching a member on its
- * visitor's own machine under a name that the page's owner chose (CVE-2018-5702).
+/**
+ * Decides which web pages may call this member (`--cors`, `--host-whitelist`): the CORS headers,
+ * and the Host check that prevents DNS rebinding to a member on the visitor's machine
+ * (CVE-2018-5702).
  */
 
 const allowedHeaders = 'accept, content-type, authorization';
 const allowedMethods = 'POST, GET, OPTIONS, PUT, DELETE';
 
-/** The headers for an answer; none for an origin that is not allowed. */
+/** Returns the CORS headers of a response; an origin that is not allowed gets no headers. */
 export function crossOriginHeaders(
   allowedOrigins: readonly string[],
   origin: string | undefined,
@@ -24,9 +24,8 @@ export function crossOriginHeaders(
 }
 
 /**
- * The text of the refusal when the Host header names none of the hosts; undefined when it does, or
- * when all are welcome. A port, and the case of letters, are as etcd takes them: the port does not
- * count, the case does.
+ * Returns the refusal text if the Host header is not on the list, otherwise undefined. As in etcd,
+ * the comparison ignores the port and is case-sensitive.
  */
 export function unknownHostAnswer(
   allowedHosts: readonly string[],

@@ -9,8 +9,8 @@ export type DebugSource = {
 };
 
 /**
- * `/debug/vars`, as Go's expvar writes it: what the process was started with, where raft stands,
- * and memory under the names of Go's MemStats that mean the same in V8.
+ * Serves `/debug/vars` in the format of Go's expvar: the command line, the raft status, and V8's
+ * memory figures under the equivalent names of Go's MemStats.
  */
 export function registerDebugVars(app: FastifyInstance, source: DebugSource): void {
   app.all('/debug/vars', (request, reply) => {

@@ -14,7 +14,7 @@ function app() {
   return made;
 }
 
-test('the debug variables say how the process was started and where raft stands', async () => {
+test('the debug variables show the command line and the raft status', async () => {
   const { statusCode, payload } = await app().inject('/debug/vars');
   assert.equal(statusCode, 200);
   const vars = JSON.parse(payload) as Record<string, unknown>;

@@ -13,7 +13,7 @@ const timeoutUnitNanoseconds: Readonly<Record<string, bigint>> = {
   u: 1_000n,
   n: 1n,
 };
-/** A timer that would fire later than this is not set: the engine cannot count further. */
+/** The longest delay that Node's timers support; a later deadline gets no timer. */
 const timerMsMax = 2 ** 31 - 1;
 
 /** A call that came in as JSON. `close` must be called when it is answered. */
@@ -29,7 +29,7 @@ export class GatewayCall implements Call {
   readonly #controller = new AbortController();
   readonly #answered = new AbortController();
 
-  /** Throws InvalidArgument when the request's headers make no sense. */
+  /** Throws InvalidArgument if the request's headers are malformed. */
   constructor(request: IncomingMessage, response: ServerResponse, clock: Clock) {
     this.#clock = clock;
     this.#headers = request.headers;
@@ -52,8 +52,8 @@ export class GatewayCall implements Call {
   }
 
   /**
-   * The names a gRPC handler would see: `Authorization` under its own name, `Grpc-Metadata-X` as
-   * `x`, and what a browser sends anyway as `grpcgateway-…`.
+   * Maps HTTP headers to gRPC metadata: `Authorization` keeps its name, `Grpc-Metadata-X` becomes
+   * `x`, and standard headers become `grpcgateway-…`.
    */
   metadata(name: string): string | undefined {
     if (name === 'authorization') {
@@ -63,10 +63,7 @@ export class GatewayCall implements Call {
     return this.#header(`grpc-metadata-${name}`);
   }
 
-  /**
-   * Throws when the time is up before the call has begun: it is not begun any more, whether or not
-   * the timer has fired.
-   */
+  /** Throws if the deadline passed before the call began, even if its timer has not fired yet. */
   assertInTime(): void {
     if (this.#clock.monotonicMs() >= this.deadlineMs) throw callDeadlineExceeded;
   }
@@ -77,7 +74,7 @@ export class GatewayCall implements Call {
     this.underWay?.cancel();
   }
 
-  /** From here on an abort means nothing any more. */
+  /** Marks the call as answered; later aborts have no effect. */
   close(): void {
     this.#answered.abort();
     this.onClose();
@@ -89,7 +86,7 @@ export class GatewayCall implements Call {
   }
 }
 
-/** As Go reads it: a number of 64 bits with a sign; none at all or 0 is no timeout, and it may wrap. */
+/** Parses as Go does: a signed 64-bit number that may wrap. Absent or 0 means no timeout. */
 function parseTimeoutMs(text: string | undefined): number {
   if (text === undefined || text === '') return Number.POSITIVE_INFINITY;
   const match = /^([+-]?\d+)([HMSmun])$/.exec(text);

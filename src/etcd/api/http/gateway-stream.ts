@@ -11,9 +11,9 @@ export const streamHeaders = {
 };
 
 /**
- * A stream's answers as lines: `{"result":…}` for each message and, when it fails, a last
- * `{"error":…}`. The HTTP status is sent with the first line, so only an error that comes before
- * any message can be seen in it.
+ * Writes a stream as lines: `{"result":…}` for each message and a final `{"error":…}` on failure.
+ * The HTTP status is sent with the first line, so it reflects only an error that precedes all
+ * messages.
  */
 export class GatewayStream implements RpcStream {
   onMessage: (message: Uint8Array) => void = () => {};
@@ -76,7 +76,7 @@ export class GatewayStream implements RpcStream {
     this.#response.end(`{"error":${statusJson(status)}}\n`);
   }
 
-  /** The client is gone. */
+  /** Ends the stream without writing, after the client has disconnected. */
   abandon(): void {
     this.#finish(undefined);
   }

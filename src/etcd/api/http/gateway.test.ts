@@ -61,7 +61,7 @@ test('an empty body is the empty message, and what follows the first value is ig
   });
 });
 
-test('errors have the code and words of gRPC and the HTTP status that goes with them', async () => {
+test('errors carry the gRPC code and message, and the matching HTTP status', async () => {
   const cases: readonly (readonly [Error, number, string])[] = [
     [new EtcdError('EmptyKey'), 400, '{"code":3,"message":"etcdserver: key is not provided"}'],
     [new EtcdError('NoLeader'), 503, '{"code":14,"message":"etcdserver: no leader"}'],
@@ -186,7 +186,7 @@ test('Grpc-Timeout becomes the deadline of the call', async () => {
   });
 });
 
-test('a call whose time is up before it begins is not begun', async () => {
+test('a call whose deadline has already passed is not started', async () => {
   let begun = 0;
   const counting = put(async () => {
     begun += 1;

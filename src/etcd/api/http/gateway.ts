@@ -25,10 +25,10 @@ export type GatewayOptions = {
   readonly log: Log;
 };
 
-/** JSON is at most this much longer than the message: base64 plus names and punctuation. */
+/** The allowed ratio of JSON size to message size, which covers base64, names and punctuation. */
 const jsonGrowth = 2;
 
-/** Every method that has a route in proto/, as POST with the request as JSON body. */
+/** Registers a POST handler with a JSON body for every route in proto/. */
 export function registerGateway(app: FastifyInstance, options: GatewayOptions): void {
   const routes = new Set<string>();
   for (const method of services.flatMap((service) => service.methods)) {
@@ -99,7 +99,7 @@ function joined(parts: readonly Uint8Array[]): Uint8Array {
   return parts.length === 1 ? (parts[0] as Uint8Array) : concatBytes(parts);
 }
 
-/** From here on the answer is written chunk by chunk, past the framework. */
+/** Takes the response over from the framework, so that it can be written chunk by chunk. */
 function takeOver(reply: FastifyReply): ServerResponse {
   reply.hijack();
   for (const [name, value] of Object.entries(reply.getHeaders())) {
@@ -108,7 +108,7 @@ function takeOver(reply: FastifyReply): ServerResponse {
   return reply.raw;
 }
 
-/** What `run` answers, or the reason of the abort when that comes first. */
+/** Returns the result of `run`, or rejects with the abort reason if the call is aborted first. */
 async function untilAborted(
   call: GatewayCall,
   run: (call: GatewayCall) => Promise<readonly Uint8Array[]>,
@@ -178,7 +178,7 @@ function openStream(
   return stream;
 }
 
-/** The one message of a server stream, and that no more will follow. */
+/** Delivers the single request of a server stream, followed by the half-close. */
 function deliverOnly(message: Uint8Array, stream: GatewayStream, call: GatewayCall): void {
   try {
     if (!stream.isOver) stream.onMessage(message);
@@ -188,7 +188,7 @@ function deliverOnly(message: Uint8Array, stream: GatewayStream, call: GatewayCa
   }
 }
 
-/** Hands a caller's messages over as they arrive, and its half-close after the last one. */
+/** Delivers the client's messages as they arrive, and the half-close after the last one. */
 function pumpRequests(
   options: GatewayOptions,
   method: MethodDescriptor,
@@ -224,7 +224,7 @@ function pumpRequests(
   );
 }
 
-/** The one message of a request: the first JSON value of its body, or the empty message. */
+/** Reads a single request: the first JSON value of the body, or the empty message. */
 async function readOne(
   options: GatewayOptions,
   method: MethodDescriptor,
@@ -232,7 +232,7 @@ async function readOne(
 ): Promise<Uint8Array> {
   const splitter = new JsonSplitter(options.receiveBytesMax * jsonGrowth);
   let first: string | undefined;
-  // A refusal leaves the loop: the rest is then dropped, and the connection stays.
+  // An error leaves the loop; the rest of the body is then discarded and the connection is kept.
   for await (const chunk of body.iterator({ destroyOnReturn: false })) {
     // What follows the first value is read and ignored, so that the connection stays usable.
     if (first === undefined) first = firstOf(splitter.push(chunk as Buffer));
@@ -269,6 +269,6 @@ function sendStatus(reply: FastifyReply, status: Status): FastifyReply {
 }
 
 function sendJson(reply: FastifyReply, httpStatus: number, json: string): FastifyReply {
-  // As bytes: for text the framework would add a charset that etcd does not send.
+  // The body is sent as bytes, or the framework would add a charset that etcd does not send.
   return reply.code(httpStatus).header('content-type', 'application/json').send(Buffer.from(json));
 }

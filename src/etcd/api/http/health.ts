@@ -5,20 +5,20 @@ import type { Log } from '../../../base/log.ts';
 import { AlarmType } from '../../proto/generated/etcdserverpb.ts';
 import { type PlainAnswer, refuse, send } from './plain-answer.ts';
 
-/** What the health endpoints ask of the member. */
+/** The member as the health endpoints see it. */
 export interface HealthSource {
   readonly memberId: bigint;
-  /** A read of the local state with root's rights. Rejects when it is impossible. */
+  /** Reads the local state with root's rights; rejects if the read fails. */
   serializableRead(signal: AbortSignal): Promise<void>;
-  /** The same through the leader. */
+  /** Does the same after a read barrier, which needs the leader. */
   linearizableRead(signal: AbortSignal): Promise<void>;
   isLearner(): boolean;
   hasLeader(): boolean;
-  /** Of the whole cluster. */
+  /** The alarms of the whole cluster. */
   alarms(): readonly { readonly memberId: bigint; readonly alarm: number }[];
 }
 
-/** Where outcomes are counted; etcd's names in metrics/. */
+/** Counts the outcomes of health checks; metrics/ exports them under etcd's names. */
 export interface HealthObserver {
   health(ok: boolean): void;
   check(type: ProbeType, name: string, ok: boolean): void;
@@ -29,7 +29,7 @@ export type ProbeType = 'livez' | 'readyz';
 export type HealthOptions = {
   readonly source: HealthSource;
   readonly observer: HealthObserver;
-  /** Of /health only; the probes have none of their own, as in etcd. */
+  /** The timeout of /health. As in etcd, the probes have no timeout of their own. */
   readonly timeoutMs: number;
   readonly clock: Clock;
   readonly log: Log;
@@ -142,7 +142,7 @@ async function failureOf(
   }
 }
 
-/** Why the member is not healthy, undefined when it is; asked by `/health` and its page. */
+/** Returns why the member is unhealthy, or undefined. Used by `/health` and the status page. */
 export async function healthProblem(
   options: HealthOptions,
   query: URLSearchParams,
@@ -206,7 +206,7 @@ async function readReason(
   }
 }
 
-/** Ends the member's work on a probe when the prober has given up on it. */
+/** Aborts the work for a probe when its client disconnects. */
 async function withAbort(
   reply: FastifyReply,
   run: (signal: AbortSignal) => Promise<FastifyReply>,

@@ -20,7 +20,7 @@ import { notFound, refuse, send } from './plain-answer.ts';
 import { registerProfiles } from './profiles.ts';
 import { registerVersion } from './version.ts';
 
-/** The framework with all routes, and Node's server that hands it requests. */
+/** The Fastify app with all routes, and the Node server that feeds it requests. */
 export type HttpApp = { readonly app: FastifyInstance; readonly server: Server };
 
 const timeouts = {
@@ -65,8 +65,8 @@ export async function createHttpApp(
 }
 
 function registerRoutes(app: FastifyInstance, options: HttpServerOptions, calls: OpenCalls): void {
-  // Bodies are read where they are needed: the gateway wants them as they arrive, and like etcd's
-  // it does not care what content type they claim.
+  // Handlers read bodies themselves: the gateway streams them and, like etcd's, ignores their
+  // content type.
   app.removeAllContentTypeParsers();
   app.addContentTypeParser('*', (_request, _payload, done) => done(null));
   app.setNotFoundHandler((_request, reply) => notFound(reply));
@@ -96,7 +96,7 @@ function registerRoutes(app: FastifyInstance, options: HttpServerOptions, calls:
   registerGateway(app, { ...client, calls, clock, log });
 }
 
-/** Paths whose handler takes everything below them. */
+/** The paths whose handler serves a whole subtree. */
 function treesOf({ client }: HttpServerOptions): readonly string[] {
   if (client === undefined) return [];
   return [
@@ -112,16 +112,18 @@ function redirect(request: FastifyRequest, reply: FastifyReply, location: string
   reply.send(request.method === 'GET' ? redirectPage(location) : undefined);
 }
 
-/** TLS, or HTTP/2 inside TLS, which comes here over a pair of streams that is no socket. */
+/** True for TLS, including HTTP/2 over TLS, which arrives as a stream pair instead of a socket. */
 function isSecured(socket: Duplex): boolean {
   return socket instanceof TLSSocket || !(socket instanceof Socket);
 }
 
-/** Who shows a certificate would take what the gateway does for done in its user's name. */
+/**
+ * The gateway refuses client certificates, so that a client does not assume it acts as that user.
+ */
 const certificateIsIgnored =
   'CommonName of client sending a request against gateway will be ignored and not used as expected';
 
-/** False: the answer was given here. */
+/** Applies the host, certificate and CORS rules. Returns false if it has already responded. */
 function admit(
   { browsers: rules, client }: HttpServerOptions,
   isNamed: (socket: Duplex) => boolean,
@@ -129,14 +131,14 @@ function admit(
   reply: FastifyReply,
 ): boolean {
   const { socket, headers } = request.raw;
-  // Probes and Prometheus ask a metrics port by its address, which no list of host names has.
+  // Probes and Prometheus reach a metrics port by IP address, which is not on any host list.
   const isOpen = isSecured(socket) || client === undefined;
   const refusal = isOpen ? undefined : unknownHostAnswer(rules.allowedHosts, headers);
   if (refusal !== undefined) {
     send(reply, { status: 421, body: `${refusal}\n`, nosniff: true });
     return false;
   }
-  // The route, since a path may be written in many ways.
+  // The matched route is checked because a path can be spelled in many ways.
   const isGateway = request.routeOptions.url?.startsWith('/v3/') === true;
   if (isGateway && isNamed(socket) && client?.isAuthEnabled() === true) {
     send(reply, { status: 400, body: `${certificateIsIgnored}\n`, nosniff: true });
@@ -149,9 +151,9 @@ function admit(
 }
 
 /**
- * What a client still sends when it has its answer, such as the rest of a body that was refused for
- * its size, is read and dropped, so that clients that send everything before they read come to read
- * the answer, and the connection goes on. Who does not come to an end in time is cut off.
+ * Discards body data that arrives after the response, such as the rest of an oversized request.
+ * Clients that send everything before reading then get the response and keep their connection. A
+ * client that does not finish in time is disconnected.
  */
 function dropLateBody(request: IncomingMessage, response: ServerResponse, clock: Clock): void {
   const { headers, socket } = request;
@@ -170,7 +172,7 @@ function dropLateBody(request: IncomingMessage, response: ServerResponse, clock:
   });
 }
 
-/** Where etcd has nothing, so that no client of etcd's can miss it. */
+/** etcd does not use this path, so it cannot conflict with etcd's clients. */
 const openApiPath = '/openapi.json';
 
 function registerOpenApi(app: FastifyInstance): void {

@@ -6,7 +6,7 @@ import type { HealthObserver, HealthSource } from './health.ts';
 import type { PageOptions } from './page.ts';
 import type { VersionSource } from './version.ts';
 
-/** What a port that speaks HTTP/1 serves, and to whom. */
+/** The endpoints and access rules of an HTTP/1 port. */
 export type HttpServerOptions = {
   readonly health: HealthSource;
   readonly healthObserver: HealthObserver;
@@ -25,7 +25,7 @@ export interface MetricsSource {
   text(): Promise<string>;
 }
 
-/** Whose pages may ask, and under which names; see cross-origin.ts. */
+/** The allowed origins and host names; see cross-origin.ts. */
 export type BrowserRules = {
   readonly allowedOrigins: readonly string[];
   readonly allowedHosts: readonly string[];
@@ -39,6 +39,6 @@ export type ClientSide = {
   readonly isAuthEnabled: () => boolean;
   readonly servesProfiles: boolean;
   readonly debug: DebugSource;
-  /** Goes with the gateway. */
+  /** The status page, which is served only together with the gateway. */
   readonly page: PageOptions;
 };

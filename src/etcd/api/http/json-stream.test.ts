@@ -11,13 +11,13 @@ function split(chunks: readonly Uint8Array[], bytesMax = 1_000): string[] {
   return [...chunks.flatMap((chunk) => [...splitter.push(chunk)]), ...splitter.finish()];
 }
 
-test('values are cut apart whatever stands between them', () => {
+test('values are split with or without whitespace between them', () => {
   const body = Buffer.from('{"a":1}{"b":"}{\\"["}\n\t {"c":[{},[1]]}  ');
   const values = split([body]).map((text) => JSON.parse(text) as unknown);
   assert.deepEqual(values, [{ a: 1 }, { b: '}{"[' }, { c: [{}, [1]] }]);
 });
 
-/** As fast-check's unit `binary`, without its table of all that there are, which takes a second. */
+/** Equivalent to fast-check's `binary` unit, whose character table takes a second to build. */
 const anyCharacter = fc
   .nat(0x10ffff - 0x800)
   .map((at) => String.fromCodePoint(at < 0xd800 ? at : at + 0x800));

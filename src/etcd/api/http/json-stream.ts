@@ -2,14 +2,14 @@ import { Code, StatusError } from '../../errors.ts';
 import { messageTooLarge } from '../../transport/status.ts';
 
 /**
- * Cuts a request body into the JSON values it is made of, as they arrive: a watch may send its
- * requests one after the other, with or without white space between them. Only objects are values
- * here; what stands inside one is not checked.
+ * Splits a request body into JSON values as they arrive, because a watch may send several requests,
+ * with or without whitespace between them. Only objects are accepted; their content is not
+ * validated.
  */
 export class JsonSplitter {
   readonly #bytesMax: number;
   readonly #decoder = new TextDecoder();
-  /** The pieces of a value that is not complete: each is looked at once, however many there are. */
+  /** The chunks of an incomplete value. Each chunk is scanned only once. */
   #begun: string[] = [];
   #begunLength = 0;
   #depth = 0;
@@ -22,14 +22,14 @@ export class JsonSplitter {
   }
 
   /**
-   * The values that are complete after these bytes. Lazily: a value that is taken before a fault
-   * further on is found stays good. All must be taken before the next push.
+   * Yields the values that this chunk completes. It is lazy, so values ahead of a syntax error are
+   * still delivered. The caller must consume them all before the next push.
    */
   push(chunk: Uint8Array): Iterable<string> {
     return this.#take(this.#decoder.decode(chunk, { stream: true }));
   }
 
-  /** After the last byte. Throws when a value is incomplete. */
+  /** Ends the input. Throws if a value is incomplete. */
   *finish(): Iterable<string> {
     yield* this.#take(this.#decoder.decode());
     if (this.#begun.join('').trim() !== '')

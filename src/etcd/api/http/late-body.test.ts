@@ -17,7 +17,7 @@ async function statusLine(socket: Socket): Promise<string> {
   return answer.toString().split('\r\n', 1)[0] ?? '';
 }
 
-test('who sends all of a body that is too large comes to read the answer, and can go on', async () => {
+test('a client that sends a whole oversized body gets the response and keeps its connection', async () => {
   await withServer({ rpcs }, async ({ port }) => {
     const socket = connect(port, '127.0.0.1');
     const body = Buffer.alloc(400 * receiveBytesMax, '{');
@@ -31,7 +31,7 @@ test('who sends all of a body that is too large comes to read the answer, and ca
   });
 });
 
-test('who never ends a body that is refused is cut off', async () => {
+test('a client that never finishes a refused body is disconnected', async () => {
   const clock = new ManualClock();
   await withServer({ rpcs, clock }, async ({ port }) => {
     const socket = connect(port, '127.0.0.1');

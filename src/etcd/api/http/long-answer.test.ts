@@ -30,7 +30,7 @@ const header = fc.option(
   { nil: undefined },
 );
 
-test('the JSON of a list in chunks is that of the whole list', () => {
+test('the JSON chunks of a list add up to its whole JSON', () => {
   const list = fc.record({ header, kvs: fc.array(kv), more: fc.boolean(), count: fc.nat(99) });
   fc.assert(
     fc.property(list, fc.array(fc.nat(50)), ({ header: head, kvs, more, count }, cuts) => {
@@ -48,7 +48,7 @@ test('the JSON of a list in chunks is that of the whole list', () => {
   );
 });
 
-test('what is long comes in several chunks, what is short in one', () => {
+test('a long list takes several chunks, a short one only one', () => {
   const long = Array.from({ length: 40 }, (_, i) =>
     encodeRangeResponse({ kvs: [{ key: Uint8Array.of(i), value: new Uint8Array(50_000) }] }),
   );
@@ -59,7 +59,7 @@ test('what is long comes in several chunks, what is short in one', () => {
   assert.equal([...rangeJson(long.slice(0, 3))].length, 1);
 });
 
-test('the JSON of a transaction in chunks is that of the whole', () => {
+test('the JSON chunks of a transaction add up to its whole JSON', () => {
   const range = fc.record({ header, kvs: fc.array(kv), more: fc.boolean(), count: fc.nat(99) });
   const put = fc.record({ header, prevKv: fc.option(kv, { nil: undefined }) });
   const { txn } = fc.letrec<{ txn: TxnResponseInit; op: ResponseOpInit }>((tie) => ({
@@ -85,7 +85,7 @@ test('the JSON of a transaction in chunks is that of the whole', () => {
   );
 });
 
-test('a transaction that read much comes in several chunks', () => {
+test('a large transaction response takes several chunks', () => {
   const kvs = [{ key: Uint8Array.of(1), value: new Uint8Array(100_000) }];
   const made = { responses: Array.from({ length: 20 }, () => ({ responseRange: { kvs } })) };
   const whole = decodeTxnResponse(encodeTxnResponse(made));
@@ -111,7 +111,7 @@ class Client extends EventEmitter {
   }
 }
 
-test('a client that has left gets nothing more, and no end that looks like one', async () => {
+test('an aborted response stops and does not look complete', async () => {
   const client = new Client();
   const leaving = new AbortController();
   const chunks = function* (): Generator<string> {
@@ -124,7 +124,7 @@ test('a client that has left gets nothing more, and no end that looks like one',
   assert.deepEqual([client.written, client.ending], [3, 'cut off']);
 });
 
-test('each chunk leaves in a turn of its own, and waits for who reads slowly', async () => {
+test('one chunk is written per turn, and a slow reader is waited for', async () => {
   const client = new Client();
   client.reads = false;
   const { signal } = new AbortController();

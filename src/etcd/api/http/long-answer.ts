@@ -17,12 +17,12 @@ const KVS = 2;
 const MORE = 3;
 const COUNT = 4;
 
-/** A list so long that its JSON is not made in one turn of the event loop. */
+/** Whether a response is too long to convert to JSON in one turn of the event loop. */
 export function isLong(parts: readonly Uint8Array[]): boolean {
   return sizeOf(parts) > limits.jsonAnswerBytesAtOnce;
 }
 
-/** The JSON of a RangeResponse, chunk by chunk; together the same as `messageToJson` gives. */
+/** Yields the JSON of a RangeResponse in chunks that add up to the output of `messageToJson`. */
 export function* rangeJson(parts: readonly Uint8Array[]): Generator<string, void, undefined> {
   let text = '{';
   let kvs = 0;
@@ -47,8 +47,8 @@ export function* rangeJson(parts: readonly Uint8Array[]): Generator<string, void
 }
 
 /**
- * The JSON of any message, chunk by chunk: a transaction may read as much as many ranges. Unlike a
- * range's it is decoded as a whole, which is a small part of the work.
+ * Yields the JSON of any message in chunks, since a transaction may read many ranges. Unlike a
+ * range, the message is decoded all at once; decoding is the smaller part of the work.
  */
 export function* messageJson(type: string, message: object): Generator<string, void, undefined> {
   let text = '';
@@ -77,8 +77,8 @@ function scalarField(reader: Reader, field: number): string {
 }
 
 /**
- * One chunk per turn of the event loop, and none for a client that is gone or does not read. What
- * was begun and is given up is cut off, so that nobody takes it for whole.
+ * Writes one chunk per turn of the event loop, with backpressure. An aborted response is destroyed
+ * so that the client cannot mistake it for a complete one.
  */
 export async function sendLong(
   response: ServerResponse,

@@ -22,7 +22,7 @@ export class OpenCalls {
     };
   }
 
-  /** Ends the streams at once; calls with one answer get `graceMs` for it. Never rejects. */
+  /** Ends streams immediately and gives unary calls `graceMs` to finish. Never rejects. */
   async stop(graceMs: number): Promise<void> {
     for (const call of this.#streams) call.abort(new EtcdError('Stopped'));
     if (this.#unary.size !== 0) {

@@ -10,7 +10,7 @@ const document = openApiDocument() as {
   readonly components: { readonly schemas: Readonly<Record<string, object>> };
 };
 
-test('the document is valid OpenAPI, and its references lead somewhere', async () => {
+test('the document is valid OpenAPI and its references resolve', async () => {
   const validator = new Validator();
   const { valid, errors } = await validator.validate(structuredClone(document));
   assert.ok(valid, JSON.stringify(errors));
@@ -28,7 +28,7 @@ test('every route of the gateway is in it, and no other', () => {
   for (const path of described) assert.deepEqual(Object.keys(document.paths[path] ?? {}), ['post']);
 });
 
-test('operations have names of their own, those of etcd', () => {
+test('operation ids are unique and match etcd’s', () => {
   const names = Object.values(document.paths).flatMap((item) =>
     Object.values(item).map(({ operationId }) => operationId),
   );

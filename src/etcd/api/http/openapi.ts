@@ -69,7 +69,7 @@ export function openApiDocument(): Json {
   };
 }
 
-/** A method with two routes has one name for each. */
+/** A method with two routes gets a separate operation id for each. */
 function operation(service: string, method: MethodDescriptor, routeIndex: number): Json {
   const group = service.slice(service.lastIndexOf('.') + 1);
   const suffix = routeIndex === 0 ? '' : String(routeIndex + 1);
@@ -113,7 +113,7 @@ function addMessage(schemas: Map<string, Json>, type: string): void {
   const name = schemaName(type);
   if (schemas.has(name)) return;
   const properties: Record<string, Json> = {};
-  // Before its fields: messages may hold themselves.
+  // The schema is registered before its fields because messages can be recursive.
   schemas.set(name, { type: 'object', properties });
   for (const field of messages[type] ?? []) {
     const item = fieldSchema(schemas, field);
@@ -145,8 +145,8 @@ function schemaPath(name: string): string {
 }
 
 /**
- * etcdserverpb.PutRequest is etcdserverpbPutRequest, and what is declared inside of a message goes
- * without the package: AlarmRequestAlarmAction.
+ * etcdserverpb.PutRequest becomes etcdserverpbPutRequest. A nested type omits the package:
+ * AlarmRequestAlarmAction.
  */
 function schemaName(type: string): string {
   const parts = type.split('.');

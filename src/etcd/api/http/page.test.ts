@@ -6,12 +6,12 @@ import { EtcdError } from '../../errors.ts';
 import type { ServiceCall } from '../../service/access.ts';
 import type { PageOptions } from './page.ts';
 
-/** What browsers send. */
+/** The Accept header of a browser. */
 const browser = { accept: 'text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8' };
 
 const secret = '{"kind":"member","secret":true}';
 
-/** Authentication is on, and one token is good. */
+/** Authentication is enabled and one token is valid. */
 const guarded: PageOptions = {
   source: { json: () => secret },
   access: {
@@ -24,7 +24,7 @@ const guarded: PageOptions = {
   },
 };
 
-test('only who asks for a page gets one, all others get what etcd answers', async () => {
+test('only clients that ask for HTML get the page; others get etcd’s response', async () => {
   await withServer({}, async ({ url }) => {
     const page = await ask(`${url}/`, { headers: browser });
     assert.equal(page.status, 200);
@@ -47,7 +47,7 @@ test('only who asks for a page gets one, all others get what etcd answers', asyn
   });
 });
 
-test('the page runs its own script and nothing else, and names no other place', async () => {
+test('the page runs only its own script and refers to no other site', async () => {
   await withServer({}, async ({ url }) => {
     const { headers, body } = await ask(`${url}/`, { headers: browser });
     const policy = headers['content-security-policy'] ?? '';
@@ -64,7 +64,7 @@ test('the page runs its own script and nothing else, and names no other place', 
   });
 });
 
-test('with authentication on a stranger is told what /health tells', async () => {
+test('with authentication enabled, an anonymous client sees only what /health shows', async () => {
   await withServer({ page: guarded }, async ({ url }) => {
     const asked = async (authorization?: string): Promise<string> =>
       (await ask(`${url}/page.json`, { headers: authorization ? { authorization } : {} })).body;
@@ -81,7 +81,7 @@ test('with authentication on a stranger is told what /health tells', async () =>
   });
 });
 
-test('the data are read, never written to, and no cache keeps them', async () => {
+test('the page data is read-only and never cached', async () => {
   await withServer({}, async ({ url }) => {
     const { status, headers } = await ask(`${url}/page.json`);
     assert.deepEqual([status, headers['cache-control']], [200, 'no-store']);

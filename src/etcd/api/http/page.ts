@@ -8,7 +8,7 @@ import { type HealthOptions, healthProblem } from './health.ts';
 import { notFound, refuse } from './plain-answer.ts';
 
 export interface PageSource {
-  /** A MemberPicture. */
+  /** Returns a MemberPicture as JSON. */
   json(): string;
 }
 
@@ -17,12 +17,12 @@ export type PageOptions = {
   readonly access: Pick<Access, 'isEnabled' | 'requireUser'>;
 };
 
-/** Where etcd has nothing. */
+/** etcd does not use this path. */
 const dataPath = '/page.json';
 
 /**
- * One page for people. It is for clients that ask for a page: to every other one `/` is what it is
- * in etcd. It changes nothing and needs nothing but this member.
+ * Serves the status page at `/` to clients that ask for HTML; all others get etcd's response. The
+ * page is read-only and depends on this member alone.
  */
 export function registerPage(app: FastifyInstance, page: PageOptions, health: HealthOptions): void {
   app.get('/', async (request, reply) => {
@@ -41,13 +41,13 @@ export function registerPage(app: FastifyInstance, page: PageOptions, health: He
   });
 }
 
-/** Those of any user, as for the member list and the status, which tell the same. */
+/** Any authenticated user may see the page, since MemberList and Status reveal the same data. */
 async function hasRights(
   access: PageOptions['access'],
   sent: IncomingHttpHeaders,
 ): Promise<boolean> {
   if (!access.isEnabled) return true;
-  // As in the gateway a certificate names no user: a proxy would lend its own to everybody.
+  // Certificates are ignored, as in the gateway: all clients of a proxy would share its identity.
   const call: ServiceCall = {
     metadata: (name) => (name === 'authorization' ? sent.authorization : undefined),
     viaGateway: true,

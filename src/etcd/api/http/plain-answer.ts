@@ -16,7 +16,7 @@ export function send(reply: FastifyReply, answer: PlainAnswer): FastifyReply {
     .send(answer.body);
 }
 
-/** For everything but GET on a path that only knows GET. */
+/** Refuses a method other than GET on a GET-only path. */
 export function refuse(reply: FastifyReply): FastifyReply {
   reply.header('allow', 'GET');
   return send(reply, { status: 405, body: 'Method Not Allowed\n', nosniff: true });

@@ -2,7 +2,7 @@ import { Session } from 'node:inspector/promises';
 import type { FastifyInstance, FastifyReply } from 'fastify';
 import type { Clock } from '../../../base/clock.ts';
 
-/** As Go's: how long a CPU profile runs when the request does not say. */
+/** The default duration of a CPU profile, as in Go. */
 const SECONDS_DEFAULT = 30;
 const SECONDS_MAX = 600;
 /** Bytes allocated between two samples of the heap, V8's default. */
@@ -24,8 +24,8 @@ const index = `<html>
 type ProfilesParts = { readonly clock: Clock; readonly commandLine: readonly string[] };
 
 /**
- * The counterpart of Go’s pprof under its paths (`--enable-pprof`). The profiles are V8’s, made
- * on demand, one at a time; while none is made nothing is measured.
+ * Serves V8 profiles under the paths of Go's pprof (`--enable-pprof`). They are taken on demand,
+ * one at a time, so there is no overhead in between.
  */
 export function registerProfiles(app: FastifyInstance, parts: ProfilesParts): void {
   let isBusy = false;

@@ -45,13 +45,13 @@ test('a message that is there but empty is {}, and a oneof member that is set is
   );
 });
 
-test('enums go out by name, unknown ones by number, the first one not at all', () => {
+test('enums are written by name, unknown values by number, and the default is omitted', () => {
   const show = (alarm: number) =>
     messageToJson('etcdserverpb.AlarmMember', { memberID: 0n, alarm });
   assert.deepEqual([show(0), show(2), show(9)], ['{}', '{"alarm":"CORRUPT"}', '{"alarm":9}']);
 });
 
-test('a text is read as far as a number goes, as Go does', () => {
+test('text after a leading number is ignored, as in Go', () => {
   const limit = (text: string): unknown =>
     (read('RangeRequest', JSON.stringify({ limit: text })) as { limit: unknown }).limit;
   const texts = ['2[', '3 x', '-0', '1e15', '12.50e1', '100e-2', '0.05e2', '0e99', '-7'];
@@ -95,7 +95,7 @@ test('base64 is read in both alphabets, padded or not', () => {
   }
 });
 
-test('what does not fit is InvalidArgument and names the field', () => {
+test('an invalid value is InvalidArgument and names the field', () => {
   const cases: readonly (readonly [string, string, RegExp])[] = [
     ['RangeRequest', '{"key":1}', /invalid value for bytes field key: 1$/],
     ['RangeRequest', '{"key":"!!"}', /invalid value for bytes field key: "!!"$/],
@@ -156,7 +156,7 @@ test(`a message is read back from its own JSON (seed ${seed})`, () => {
   fc.assert(property, { seed });
 });
 
-test('JSON nested deeper than any parser goes is refused as such', () => {
+test('JSON that overflows the parser is refused as too deeply nested', () => {
   const levels = 100_000;
   assert.throws(() => parseJson(`${'{"a":'.repeat(levels)}1${'}'.repeat(levels)}`), {
     message: 'proto: exceeded max recursion depth',

@@ -27,7 +27,7 @@ export function messageToJson(type: string, message: object): string {
   return `{${parts.join(',')}}`;
 }
 
-/** The same text in many fragments, so that others get their turn while it is made. */
+/** Yields the same text in fragments, so that the caller can yield to the event loop. */
 export function* jsonFragments(type: string, message: object): Generator<string, void, undefined> {
   const fields = descriptorOf(type);
   if (!fields.some((field) => field.type === 'message')) return yield messageToJson(type, message);
@@ -107,26 +107,26 @@ function enumToJson(type: string, value: number): string {
   return String(value);
 }
 
-/** A parsed JSON value as something an encoder takes. Throws InvalidArgument with the path. */
+/** Converts parsed JSON to an encoder's input. Throws InvalidArgument with the field's path. */
 export function messageFromJson(type: string, json: unknown): object {
   return readMessage(type, json, 0);
 }
 
 /**
- * JSON as `messageFromJson` wants it: integers that a number cannot hold arrive as `bigint`.
- * Throws InvalidArgument.
+ * Parses JSON for `messageFromJson`; integers too large for a number become `bigint`. Throws
+ * InvalidArgument.
  */
 export function parseJson(text: string): unknown {
   const reviver = (_key: string, value: unknown, context?: { readonly source?: string }) => {
     if (typeof value !== 'number' || Number.isSafeInteger(value)) return value;
     const source = context?.source ?? '';
-    // More digits fit no field, and a million of them would take most of a second.
+    // No field holds more digits, and converting a million would take most of a second.
     return /^-?\d{1,20}$/.test(source) ? BigInt(source) : value;
   };
   try {
     return JSON.parse(text, reviver as (key: string, value: unknown) => unknown);
   } catch (error) {
-    // The parser's own stack, which holds several thousand levels; no message has as many.
+    // The parser's stack overflowed, which takes far deeper nesting than any valid message has.
     if (error instanceof RangeError) throw invalid('proto: exceeded max recursion depth');
     throw invalid(`proto: syntax error: ${(error as Error).message}`);
   }
@@ -184,7 +184,7 @@ function readValue(field: FieldDescriptor, json: unknown, depth: number): unknow
 
 function readBytes(field: FieldDescriptor, json: unknown): Uint8Array {
   const text = typeof json === 'string' ? json.replace(/[\r\n]/g, '') : undefined;
-  // Padding may be missing, but what is there must be right; one alphabet per value.
+  // Padding is optional but must be correct if present. A value must not mix the two alphabets.
   const isBase64 =
     text !== undefined &&
     /^(?:[\w-]*|[A-Za-z\d+/]*)={0,2}$/.test(text) &&
@@ -211,14 +211,14 @@ function readInteger(field: FieldDescriptor, json: unknown): number | bigint {
   const [min, max] = integerRange[field.type as keyof typeof integerRange];
   if (value === undefined || value < min || value > max) throw wrongValue(field, json);
   if (field.big === true) return value;
-  // As the wire decoder does with a revision beyond 2^53 that a client sends.
+  // Values beyond 2^53 are clamped, as they are by the wire decoder.
   const limit = BigInt(Number.MAX_SAFE_INTEGER);
   return Number(value > limit ? limit : value < -limit ? -limit : value);
 }
 
-/** A number at the start of a text: Go's protojson reads that far, whatever comes behind it. */
+/** Matches a leading number. Go's protojson reads that far and ignores what follows. */
 const leadingNumber = /^(-?)(0|[1-9]\d*)(?:\.(\d+))?(?:[eE]([+-]?\d{1,4}))?(?![-+.\w])/;
-/** Of the largest integer there is. */
+/** The number of digits in the largest 64-bit integer. */
 const digitsMax = 20;
 
 function toInteger(json: unknown): bigint | undefined {
@@ -259,7 +259,7 @@ function wrongValue(field: FieldDescriptor, json: unknown): StatusError {
   return invalid(`proto: invalid value for ${field.type} field ${field.jsonName}: ${show(json)}`);
 }
 
-/** Enough of a value for its sender to recognise it. */
+/** Abbreviates a value for an error message. */
 function show(json: unknown): string {
   if (typeof json === 'bigint') return String(json);
   if (Array.isArray(json)) return '[';

@@ -4,7 +4,7 @@ import { ask, post, put, watch, withServer } from '../../../../test/support/memb
 import { etcdTsVersion, servedEtcdVersion } from '../../../version.ts';
 import { encodePutResponse } from '../../proto/generated/etcdserverpb.ts';
 
-test('/version has the fields of etcd first and then who answers', async () => {
+test('/version lists etcd’s fields first, then the server’s name', async () => {
   await withServer({}, async ({ url }) => {
     const { headers, body } = await ask(`${url}/version`);
     const etcd = `"etcdserver":"${servedEtcdVersion}","etcdcluster":"3.7.0","storage":"unknown"`;
@@ -24,7 +24,7 @@ test('a metrics port serves metrics and health and nothing else', async () => {
   });
 });
 
-test('a list of host names is for clients; probes ask a metrics port by its address', async () => {
+test('the host list applies to client ports but not to metrics ports', async () => {
   const allowedHosts = ['etcd.example'];
   await withServer({ allowedHosts }, async ({ url }) => {
     assert.equal((await ask(`${url}/health`)).status, 421);
@@ -84,7 +84,7 @@ test('the API describes itself, and each path that it names answers', async () =
           method: method.toUpperCase(),
           body: method === 'post' ? '{}' : null,
         });
-        // Nothing is implemented here: Unimplemented comes from the method's own refusal.
+        // The test's methods answer Unimplemented, which still shows that the route reached them.
         const isServed = asked.status === 200 || asked.body.includes('not implemented');
         assert.ok(isServed, `${method} ${path}: ${asked.status} ${asked.body}`);
       }

@@ -4,14 +4,14 @@ import type { HttpServerOptions } from './http-options.ts';
 import { OpenCalls } from './open-calls.ts';
 
 /**
- * The HTTP/1 side of a port. It has no listener: whoever owns the port hands connections over. The
- * framework is loaded with the first connection, which waits for it: many members never get one,
- * and those that restart answer gRPC sooner.
+ * The HTTP/1 side of a port. It does not listen; the port's owner hands it connections. The
+ * framework is loaded on the first connection, because many members never get one and a restarting
+ * member then serves gRPC sooner.
  */
 export class HttpServer {
   readonly #options: HttpServerOptions;
   readonly #calls: OpenCalls;
-  /** Connections whose client's certificate names somebody. */
+  /** Connections whose client certificate has a CommonName. */
   readonly #named = new WeakSet<Duplex>();
   #loading: Promise<HttpApp> | undefined;
   #stopped = false;

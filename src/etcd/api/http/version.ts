@@ -8,7 +8,7 @@ export interface VersionSource {
   storageVersion(): string | undefined;
 }
 
-/** etcd's three fields in etcd's order, then who answers. Other members ask for it, too. */
+/** The body of /version, for clients and peers: etcd's three fields in order, then our own. */
 export function versionJson(source: VersionSource): string {
   return JSON.stringify({
     etcdserver: servedEtcdVersion,
@@ -21,7 +21,7 @@ export function versionJson(source: VersionSource): string {
 export function registerVersion(app: FastifyInstance, source: VersionSource): void {
   app.all('/version', (request, reply) => {
     if (request.method !== 'GET') return refuse(reply);
-    // As bytes: for text the framework would add a charset that etcd does not send.
+    // The body is sent as bytes, or the framework would add a charset that etcd does not send.
     const body = Buffer.from(versionJson(source));
     return reply.header('content-type', 'application/json').send(body);
   });
