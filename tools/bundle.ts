@@ -10,12 +10,12 @@ import { build, type Metafile } from 'esbuild';
 const folder = process.argv[2] ?? 'dist';
 
 /**
- * What stays a package, one of package.json's `dependencies`: native code, and the YAML parser,
- * which is loaded at once and not waited for. All else is bundled and a devDependency there.
+ * Packages left out of the bundle and listed in `dependencies`: native code, and the YAML parser,
+ * which is loaded synchronously on demand. Everything else is a bundled devDependency.
  */
 const external = ['@node-rs/bcrypt', '@node-rs/crc32', 'lmdb', 'yaml'];
 
-/** Much of what is bundled is CommonJS: what it requires of Node must be found from an ES module. */
+/** Bundled CommonJS code needs a `require` for Node's built-ins, which ES modules lack. */
 const banner =
   "import { createRequire as requireOfBundle } from 'node:module';\n" +
   'const require = requireOfBundle(import.meta.url);';
@@ -38,8 +38,8 @@ writeFileSync(join(folder, 'licenses.txt'), licensesOf(metafile));
 copyFileSync('src/embedded-api.ts', join(folder, 'embedded.d.ts'));
 
 /**
- * The licenses of the packages in the bundle, which ask to go with every copy of it; a text that
- * several have stands there once.
+ * Collects the licences of the bundled packages, which must ship with every copy. Identical texts
+ * appear once.
  */
 function licensesOf({ inputs }: Metafile): string {
   const packages = new Set<string>();

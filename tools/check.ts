@@ -1,9 +1,9 @@
-/** `npm run check`: everything a change must pass, each step with its time; output only of failures. */
+/** `npm run check`: runs and times every required check, showing output only for failures. */
 import { spawn } from 'node:child_process';
 
 type Step = { readonly name: string; readonly command: readonly string[] };
 
-/** The steps of a lane run one after the other, and the lanes beside each other. */
+/** Lanes run in parallel; the steps within a lane run in sequence. */
 const lanes: readonly (readonly Step[])[] = [
   [
     { name: 'format', command: ['biome', 'check'] },
@@ -56,7 +56,7 @@ function run(command: readonly string[]): Promise<{ code: number; output: string
   });
 }
 
-/** The counts go to the log also when all is well: continuous integration adds them up. */
+/** Prints the test counts even on success, because CI adds them up. */
 function printSummary(output: string): void {
   for (const line of output.split('\n')) {
     if (/^. (tests|pass|fail|skipped) \d+$/u.test(line)) console.log(line);

@@ -20,7 +20,7 @@ const crds = [
   etcdUserCrd(),
 ];
 const texts = crds.map((crd) => {
-  // Helm never deletes it, however it was applied: with the CRD every cluster would go.
+  // Helm must never delete a CRD, because that would delete every cluster too.
   const metadata = { ...crd.metadata, annotations: { 'helm.sh/resource-policy': 'keep' } };
   const text = stringify({ ...crd, metadata }, { lineWidth: 100, aliasDuplicateObjects: false });
   const [plural = ''] = (crd.metadata?.name ?? '').split('.');
@@ -29,7 +29,7 @@ const texts = crds.map((crd) => {
   return `{{- if ${owned} }}\n${text}---\n{{- end }}\n`;
 });
 
-// Helm would read `{{` in a schema text; there is none, and the test of the chart renders it.
+// Helm would interpret `{{` in a schema. The chart test renders the CRDs to catch that.
 writeFileSync(
   'charts/etcd-operator/templates/crd.yaml',
   `${notice}{{- if include "etcd-operator.ownsCrd" . }}\n${texts.join('')}{{- end }}\n`,

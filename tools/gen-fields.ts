@@ -57,7 +57,7 @@ function kindSection({ spec }: Crd): string {
   return lines.join('\n');
 }
 
-/** A part that looks like an earlier one is named, not repeated. */
+/** A schema identical to an earlier one is referenced instead of repeated. */
 function fieldLines(part: Schema): readonly string[] {
   const seen = new Map<string, string>();
   const lines: string[] = [];
@@ -101,7 +101,7 @@ function code(value: unknown): string {
   return `\`${value === '' ? '""' : String(value)}\``;
 }
 
-/** Filled to the width of prose; a list's further lines stand under its text. */
+/** Wraps text to the page width, with a hanging indent for list items. */
 function wrapped(text: string, mark: string): readonly string[] {
   const lines: string[] = [];
   let line = mark;

@@ -1,6 +1,6 @@
 /**
- * Writes docs/openapi.json, for who wants to make a client without a server at hand. A member with
- * the gateway serves the same document. `npm run gen`.
+ * Writes docs/openapi.json, so that clients can be generated without a running server. The JSON
+ * gateway serves the same document. Run by `npm run gen`.
  */
 import { writeFileSync } from 'node:fs';
 import { openApiDocument } from '../src/etcd/api/http/openapi.ts';

@@ -1,6 +1,6 @@
 /**
- * Writes the pages that are shown in a browser: markup, style and script of
- * src/base/page/browser in one text each, with the policy that lets nothing else run. `npm run gen`.
+ * Builds each web page in src/base/page/browser into one string of markup, style and script, with a
+ * content security policy that allows nothing else. Run by `npm run gen`.
  */
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -11,7 +11,7 @@ const source = 'src/base/page/browser';
 const target = 'src/base/page/generated';
 const pages = ['member', 'operator'];
 
-// The browser's names are no part of the programs, so these files have a compilation of their own.
+// These files are type-checked separately to keep DOM globals out of the server's code.
 execFileSync('node_modules/.bin/tsc', ['-p', source], { stdio: 'inherit' });
 const markup = readFileSync(`${source}/page.html`, 'utf8').replaceAll(/\n\s*/g, '');
 const style = bundled('style.css');

@@ -1,9 +1,9 @@
 /**
- * `npm run unit`: the tests beside the code, each file in a process of its own.
+ * `npm run unit`: runs the tests beside the code, one process per file.
  *
- * Most files are done in less time than Node needs to compile what they import, and they import
- * much the same: compiled code is kept between processes and runs. Node takes one file less at a
- * time than there are processors; we take one more, because some files wait for the disk.
+ * Most files spend longer compiling their imports than testing, so the compile cache is shared
+ * between processes and runs. Concurrency is higher than Node's default because some files wait for
+ * the disk.
  */
 import { spawn } from 'node:child_process';
 import { availableParallelism } from 'node:os';

@@ -1,12 +1,14 @@
 /**
- * Stops the program when an invariant is broken. Never use it for outside input: a broken invariant
- * means that continuing could lose data, so nobody catches the error below the supervisor.
+ * Stops the program when an invariant is broken. Never use it for outside input: continuing after a
+ * broken invariant could lose data, so only the supervisor catches the error.
  */
 export function assert(condition: unknown, message: string): asserts condition {
   if (!condition) throw new InvariantError(message);
 }
 
-/** For conditions that are checked too often to put their message together each time. */
+/**
+ * Builds the error for a broken invariant. Hot paths use it to format the message only on failure.
+ */
 export function broken(message: string): InvariantError {
   return new InvariantError(message);
 }

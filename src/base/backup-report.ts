@@ -1,18 +1,18 @@
 /**
- * What came of `etcd-ts backup save`, as JSON for the program that had it run. The operator reads
- * it from a container that has ended.
+ * The result of `etcd-ts backup save`, as JSON for the calling program. The operator reads it from
+ * the container's termination message.
  */
 
-/** What the save was at when it failed. */
+/** The stage at which the save failed. */
 export type BackupStage = 'settings' | 'cluster' | 'destination' | 'verify' | 'damaged' | 'prune';
 
 export type BackupReport = {
-  /** There from the moment that the backup is whole. */
+  /** Set as soon as the backup is complete. */
   readonly backup?: ReportedBackup;
   readonly failure?: { readonly at: BackupStage; readonly message: string };
 };
 
-/** Figures of the note beside the snapshot. */
+/** Values from the note stored beside the snapshot. */
 export type ReportedBackup = {
   readonly name: string;
   readonly savedAt: string;
@@ -26,7 +26,7 @@ export type ReportedBackup = {
   readonly verifiedAt?: string;
 };
 
-/** Kubernetes takes no more from a container that ends. */
+/** Kubernetes limits a termination message to this size. */
 const bytesMax = 4_096;
 const textMax = 2_000;
 
@@ -39,7 +39,7 @@ export function backupReportText(report: BackupReport): string {
   }
 }
 
-/** undefined: the text is none, as when the process ended before it could write one. */
+/** Returns undefined if the text is not a report, for example because the process died early. */
 export function maybeParseBackupReport(text: string): BackupReport | undefined {
   let report: BackupReport | null;
   try {

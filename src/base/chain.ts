@@ -1,12 +1,12 @@
-/** What can be in one chain at a time. */
+/** An item that can be in one chain at a time. */
 export interface Link<T> {
   next: T | undefined;
   previous: T | undefined;
 }
 
 /**
- * Items in the order in which they came, of which any may leave: for what comes and goes with every
- * request, so the items themselves are the links.
+ * An intrusive doubly linked list in insertion order. The items hold the links, so adding and
+ * removing one per request allocates nothing.
  */
 export class Chain<T extends Link<T>> {
   #first: T | undefined;
@@ -41,7 +41,7 @@ export class Chain<T extends Link<T>> {
     this.#size -= 1;
   }
 
-  /** Of this moment, oldest first. */
+  /** A copy of the current items, oldest first. */
   all(): T[] {
     const items: T[] = [];
     for (let item = this.#first; item !== undefined; item = item.next) items.push(item);

@@ -10,7 +10,7 @@ export interface Clock {
   every(ms: number, run: () => void): () => void;
 }
 
-/** Node's timers know no longer times, and fire at once when asked for one. */
+/** The longest delay Node's timers support; a longer one fires immediately. */
 const timerMsMax = 0x7fff_ffff;
 
 /** Waits of more than 24 days end after 24 days. */

@@ -1,20 +1,19 @@
 import type { Clock } from './clock.ts';
 
-/** Asks that one reading of the clock may answer. */
+/** The number of calls that one clock reading may serve. */
 const asksPerReading = 64;
 
 const now = Promise.resolve();
 
-/** A microtask is cheaper than an immediate, of which a single small request would notice. */
+/** Uses a microtask: an immediate would add noticeable cost to a single small request. */
 function afterThisCallback(work: () => void): void {
   void now.then(work);
 }
 
 /**
- * Monotonic time for who asks twice per request. Reading the clock costs as much as a good part of
- * a small request, so one reading serves several asks within one callback of the event loop, such
- * as that of what a socket has brought: what it says is at most that much work old. Longer work
- * asks for the exact time.
+ * A cheap monotonic clock: one reading serves up to 64 calls within one event-loop callback.
+ * Reading the real clock is a significant share of a small request's cost. The result can be as old
+ * as the work done since the reading, so long-running work should use the exact time.
  */
 export class CoarseClock {
   readonly #clock: Clock;

@@ -62,7 +62,7 @@ test('threads follow the cores within bounds', () => {
   assert.deepEqual([0.5, 2, 3.5, 64, undefined].map(threads), [3, 3, 4, 4, 4]);
 });
 
-/** What the launcher starts on such a system: the arguments, then the trim threshold. */
+/** Runs the launcher on a fake system. Returns Node's arguments, then the trim threshold. */
 function launched(t: TestContext, system: Record<string, string>, environment = {}): string {
   const root = mkdtempSync(join(tmpdir(), 'launcher-'));
   t.after(() => rmSync(root, { recursive: true }));

@@ -1,7 +1,7 @@
-/** What the container may use; undefined where nothing limits it. */
+/** The container's resource limits; undefined means unlimited. */
 export type ContainerLimits = {
   readonly memoryBytes: number | undefined;
-  /** Whole and broken cores, such as 0.5. */
+  /** The number of cores, possibly fractional, such as 0.5. */
   readonly cpus: number | undefined;
 };
 
@@ -13,8 +13,8 @@ const MEMORY_TIGHT_BYTES = 192 * MIB;
 /** Values at and above this in cgroup v1 mean "no limit". */
 const V1_UNLIMITED = 2 ** 62;
 /**
- * Whatever waits for the disk runs on these threads: the log, commits to the store and reads ahead,
- * each one thing at a time. More than a few only compete for the same disk.
+ * The size of the thread pool for disk I/O: log writes, store commits and read-ahead, each one
+ * operation at a time. More threads would only compete for the same disk.
  */
 const THREADS = { fewest: 3, most: 4 };
 
@@ -40,7 +40,7 @@ export function readContainerLimits(read: (path: string) => string | undefined):
 
 export type ContainerFit = {
   readonly threads: number;
-  /** A sentence for the log, with what to do; `refuse` when the program should not start. */
+  /** A log message with advice; `refuse` means that the program should not start. */
   readonly complaint: { readonly kind: 'refuse' | 'warn'; readonly message: string } | undefined;
 };
 
@@ -63,8 +63,8 @@ export function fitToContainer(limits: ContainerLimits): ContainerFit {
 }
 
 /**
- * Takes effect only before the first file operation on a thread. The heap has its limit already:
- * V8 takes one only at its start, from bin/etcd-ts.
+ * Must run before the thread pool's first file operation. It does not set the heap limit: V8
+ * accepts that only at startup, so bin/etcd-ts passes it.
  */
 export function applyContainerFit(fit: ContainerFit, environment: NodeJS.ProcessEnv): void {
   environment['UV_THREADPOOL_SIZE'] ??= String(fit.threads);

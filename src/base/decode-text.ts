@@ -1,16 +1,15 @@
 const utf8Mark = [0xef, 0xbb, 0xbf];
-/** What a decoder puts where bytes are no UTF-8; a file may have it, too. */
+/** The character that a decoder substitutes for invalid UTF-8. A valid file may contain it too. */
 const replacement = '\ufffd';
 const replacementBytes = Buffer.from(replacement);
 
-/** What a text file may have, as in YAML: everything that can be seen, tabs and ends of lines. */
+/** Matches what YAML forbids: anything but printable characters, tabs and line endings. */
 const unprintable = /[^\t\n\r -~\u0085\u00a0-\ufefe\uff00-\ufffd\u{10000}-\u{10ffff}]/u;
 
 /**
- * The text of a file as editors save it: UTF-8, with a byte order mark or without, or UTF-16 with
- * one; its lines end with a line feed, whatever they end with in the file. Anything else is refused
- * with the place: a path in which a letter was replaced would name another file. The error's
- * message is a clause to put after the file's name.
+ * Decodes a text file: UTF-8 with or without a byte order mark, or UTF-16 with one. Line endings
+ * become line feeds. Any other encoding is rejected with its position, because a path with a
+ * replaced letter would name a different file. The error message is meant to follow the file name.
  */
 export function decodeText(bytes: Uint8Array): string {
   const text = decode(bytes);
@@ -24,8 +23,8 @@ export function decodeText(bytes: Uint8Array): string {
 }
 
 /**
- * The file of a key or certificate without what an editor put around it. Only a byte order mark
- * tells, because comments between certificates may be in any encoding.
+ * Converts a PEM file saved with a byte order mark to plain bytes. Only the mark is used to detect
+ * the encoding, because comments between certificates may be in any encoding.
  */
 export function plainPem(bytes: Uint8Array): Buffer {
   if (utf16Of(bytes) !== undefined) return Buffer.from(decodeText(bytes));
@@ -55,7 +54,7 @@ function startsWith(bytes: Uint8Array, mark: readonly number[]): boolean {
   return mark.every((byte, at) => bytes[at] === byte);
 }
 
-/** `text` is what the decoder made of the bytes: it puts a replacement where they are no UTF-8. */
+/** Throws on invalid UTF-8. `text` is the decoded bytes, with replacement characters. */
 function checkUtf8(bytes: Uint8Array, text: string): void {
   let offset = startsWith(bytes, utf8Mark) ? utf8Mark.length : 0;
   let read = 0;
@@ -67,7 +66,7 @@ function checkUtf8(bytes: Uint8Array, text: string): void {
     if (!isInTheFile) {
       const column = offset - (bytes.subarray(0, offset).lastIndexOf(0x0a) + 1) + 1;
       const byte = (bytes[offset] ?? 0).toString(16).padStart(2, '0');
-      // Every second byte of plain letters in UTF-16; no text in Latin-1 has one.
+      // ASCII text in UTF-16 has a zero in every second byte; Latin-1 text has no zeros.
       const encoding = bytes.includes(0) ? 'UTF-16' : 'Latin-1';
       throw new Error(
         `line ${lineAt(text, at)}, byte ${column}: 0x${byte} is no UTF-8; ` +

@@ -1,30 +1,29 @@
-/*
- * A turn of the event loop reads all sockets that have something to say and then runs what was put
- * off until then. What that work puts off in its turn would wait for whatever the sockets bring
- * next.
+/**
+ * True while deferred work runs. An event-loop turn reads all ready sockets and then runs deferred
+ * work; anything deferred at that point would have to wait for the next round of socket reads.
  */
 let isEnding = false;
 
-/** Runs the work when all sockets of this turn were read; called at that time, in the next turn. */
+/** Runs the work after this turn's socket reads, or after the next turn's if those are done. */
 export function atEndOfTurn(work: () => void): void {
   setImmediate(end, work);
 }
 
-/** As `atEndOfTurn`; called by such work, right behind it. */
+/** Like `atEndOfTurn`, but when called from deferred work it runs right after that work. */
 export function beforeNextTurn(work: () => void): void {
   if (isEnding) process.nextTick(work);
   else setImmediate(work);
 }
 
 /**
- * Runs the work when all that has reached this process by now was read. This turn may have read its
- * sockets already, perhaps long ago: the process can have stood still since.
+ * Runs the work once all input that has arrived so far has been read. This turn's reads are not
+ * enough: the process may have been paused since.
  */
 export function whenAllIsRead(work: () => void): void {
   setImmediate(() => setImmediate(work));
 }
 
-/** Gives sockets and timers their turn in the middle of long work. */
+/** Lets sockets and timers run in the middle of long work. */
 export function yieldToLoop(): Promise<void> {
   return new Promise((resolve) => {
     setImmediate(resolve);

@@ -1,4 +1,4 @@
-/** As a shell takes it for one word. */
+/** Quotes the text, if necessary, so that a shell reads it as one word. */
 export function inShell(word: string): string {
   return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }

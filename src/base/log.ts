@@ -2,7 +2,7 @@ import { pino } from 'pino';
 import { messageWithCauses } from './error-text.ts';
 import { printable, printableJson } from './printable.ts';
 
-/** Takes whole lines, each with its end. */
+/** Receives complete lines, including the newline. */
 export type LogDestination = { write(line: string): void };
 export type LogFormat = 'json' | 'console';
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error' | 'fatal';
@@ -14,7 +14,7 @@ export interface Log {
   info(message: string, fields?: LogFields): void;
   warn(message: string, fields?: LogFields): void;
   error(message: string, fields?: LogFields): void;
-  /** A log whose lines carry `caller`, the module that speaks. */
+  /** Returns a log whose lines carry `caller`, the name of the logging module. */
   child(caller: string): Log;
 }
 
@@ -43,7 +43,7 @@ export function jsonLog(level: LogLevel, destination: LogDestination): Log {
 
 const levels: readonly LogLevel[] = ['debug', 'info', 'warn', 'error', 'fatal'];
 
-/** Lines for people, as etcd writes them: time, level, caller, sentence, then the fields as JSON. */
+/** Human-readable lines in etcd's layout: time, level, caller, message, then the fields as JSON. */
 export function consoleLog(level: LogLevel, destination: LogDestination, caller = 'etcd-ts'): Log {
   const least = levels.indexOf(level);
   const writer = (name: LogLevel): Log['info'] => {
@@ -84,8 +84,8 @@ function wrap(root: pino.Logger, caller: string): Log {
 }
 
 /**
- * Errors as one string, with all their causes: clients of the log search for the message, not for a
- * nested object, and the last cause is often the one that says what to do.
+ * Flattens an error and its causes into one string. Log searches match messages rather than nested
+ * objects, and the innermost cause is often the most useful.
  */
 function describeError(error: unknown): unknown {
   return error instanceof Error ? messageWithCauses(error) : error;

@@ -1,13 +1,13 @@
 import type { Agent as NodeAgent, OutgoingMessage } from 'node:http';
 
 /**
- * Node's HTTP without its detour: an `import` of `node:http` reads every export, one of which is
- * the global WebSocket, and that compiles Node's whole fetch: thirty milliseconds of every start.
+ * Loads `node:http` without `import`, which saves 30 ms at startup. An import reads every export,
+ * including WebSocket, and that compiles Node's whole fetch implementation.
  */
 export const { Agent, createServer, request } = process.getBuiltinModule('node:http');
 export type Agent = NodeAgent;
 
-/** Twenty milliseconds each: only who speaks TLS loads them. */
+/** These take 20 ms each to load, so they are loaded only when TLS is used. */
 export const nodeHttps = () => process.getBuiltinModule('node:https');
 export const nodeTls = () => process.getBuiltinModule('node:tls');
 

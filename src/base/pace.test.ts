@@ -17,7 +17,7 @@ function setUp(): { clock: ManualClock; pace: Pace; yields: () => number; write:
   return { clock, pace, yields: () => yields, write: () => void (writes += 1) };
 }
 
-/** Milliseconds until a step that took `workMs` may be followed by the next. */
+/** Measures the rest, in milliseconds, after a step that took `workMs`. */
 async function restAfter(clock: ManualClock, pace: Pace, workMs: number): Promise<number> {
   clock.advance(workMs);
   let isOver = false;

@@ -4,22 +4,22 @@ export type PaceParts = {
   readonly clock: Clock;
   /** Gives sockets and timers one turn. */
   readonly yieldToLoop: () => Promise<void>;
-  /** Grows with every write of a client. */
+  /** A counter of client writes. */
   readonly writes: () => number;
-  /** Rest for each millisecond that a step took, while clients write. */
+  /** Milliseconds of rest per millisecond of work while clients are writing. */
   readonly restPerWork: number;
   readonly restMsMax: number;
 };
 
-/** Clients that wrote within this time are still writing. */
+/** Clients count as active for this long after a write. */
 const writingMs = 100;
-/** A timer is not more exact. */
+/** The resolution of a timer. */
 const restMsMin = 1;
 
 /**
- * Background work in steps, between which it rests in proportion to what the last one took, its
- * waits for the disk included: they keep the log waiting, too. While nobody writes it only gives
- * others their turn.
+ * Throttles background work. After each step it rests in proportion to the step's duration,
+ * including disk waits, since those delay the log too. When no client is writing, it only yields to
+ * the event loop.
  */
 export class Pace {
   readonly #parts: PaceParts;
@@ -33,7 +33,7 @@ export class Pace {
     this.#stepMs = parts.clock.monotonicMs();
   }
 
-  /** A step begins only now: what came before was not work. */
+  /** Starts a step now, so that the time before does not count as work. */
   begin(): void {
     this.#stepMs = this.#parts.clock.monotonicMs();
   }

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 
 /**
- * A process, told apart from every later one that gets its id again: `startTime` is when it began,
- * in ticks since the machine did. Empty where the system does not tell.
+ * Identifies a process even if its pid is reused. `startTime` is in ticks since boot, or empty if
+ * the system does not provide it.
  */
 export type ProcessIdentity = { readonly pid: number; readonly startTime: string };
 
@@ -11,8 +11,8 @@ export function identityOf(pid: number): ProcessIdentity {
 }
 
 /**
- * Whether that very process still runs; undefined where the system does not tell start times and
- * the id is in use: it may be another's by now.
+ * Whether this exact process is still running. Returns undefined if the pid is in use but the
+ * system has no start times, since the pid may have been reused.
  */
 export function isRunning({ pid, startTime }: ProcessIdentity): boolean | undefined {
   if (!Number.isInteger(pid) || pid < 1) return false;
@@ -31,12 +31,12 @@ function isAlive(pid: number): boolean {
   }
 }
 
-/** Of a process that only waits for its parent to hear of its end. */
+/** Marks a zombie process. */
 const ended = 'ended';
 
 /**
- * Field 22 of /proc/PID/stat; undefined without such a process or such a file. The program's name
- * before it may hold spaces and brackets, so count from its end.
+ * Reads field 22 of /proc/PID/stat; undefined if the file is missing. Fields are counted from the
+ * end of the program name, which may contain spaces and brackets.
  */
 function maybeStartTime(pid: number): string | undefined {
   try {

@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { ManualClock } from '../../test/support/manual-clock.ts';
 import { type ErrorOutput, progressOn } from './progress-output.ts';
 
-/** What long work says there. */
+/** Returns the progress text that a long task writes to this output. */
 function saidOn(out: Omit<ErrorOutput, 'write'>): string {
   let text = '';
   const clock = new ManualClock();

@@ -2,7 +2,7 @@ import { fstatSync } from 'node:fs';
 import type { Clock } from './clock.ts';
 import { barView, linesView, noProgress, type Progress, shownProgress } from './progress.ts';
 
-/** Standard error, or what stands for it in a test. */
+/** Standard error, or a test double. */
 export type ErrorOutput = {
   write(text: string): unknown;
   readonly isTTY?: boolean;
@@ -10,7 +10,7 @@ export type ErrorOutput = {
   readonly fd?: number;
 };
 
-/** A bar on a terminal, a line now and then in a log, and nothing for the program behind a pipe. */
+/** Shows a bar on a terminal, periodic lines in a log, and nothing on a pipe. */
 export function progressOn(out: ErrorOutput, clock: Clock): Progress {
   if (out.isTTY === true) return shownProgress(clock, barView(out));
   return isLog(out.fd) ? shownProgress(clock, linesView(out)) : noProgress;

@@ -1,15 +1,15 @@
 import type { Clock } from './clock.ts';
 import { humanBytes } from './human-bytes.ts';
 
-/** Long work says how far it is; whoever does it need not know whether somebody looks. */
+/** Progress reporting for long tasks. A task need not know whether its progress is displayed. */
 export interface Progress {
-  /** false: nobody does, and what would only serve the figures can be left out. */
+  /** When false, the task can skip work that only computes progress figures. */
   readonly isShown: boolean;
-  /** A part of the work, which ends the one before. `total` is undefined when it is not known. */
+  /** Starts a phase and ends the previous one. `total` is undefined if unknown. */
   begin(what: string, total: number | undefined, unit: ProgressUnit): void;
-  /** So much more of it is done. Cheap enough for every record. */
+  /** Records completed work. Cheap enough to call for every record. */
   advance(amount: number): void;
-  /** Makes room for other text; what comes next is shown again. */
+  /** Clears the display for other output; the next update redraws it. */
   hide(): void;
 }
 
@@ -20,13 +20,13 @@ export type ProgressState = {
   readonly done: number;
   readonly total: number | undefined;
   readonly unit: ProgressUnit;
-  /** From the pace so far; undefined when that says nothing. */
+  /** An estimate from the rate so far; undefined if there is too little data. */
   readonly leftSeconds: number | undefined;
 };
 
-/** Where it is shown, and how often. */
+/** A progress display and its update rate. */
 export type ProgressView = {
-  /** Work that is done by then is not worth a word. */
+  /** Tasks that finish within this time show no progress. */
   readonly firstMs: number;
   readonly everyMs: number;
   show(state: ProgressState): void;
@@ -40,7 +40,7 @@ export const noProgress: Progress = {
   hide: () => {},
 };
 
-/** A pace is known when a part has been under way for so long. */
+/** A phase must run this long before its rate is used for an estimate. */
 const PACE_MS_MIN = 2_000;
 
 export function shownProgress(clock: Clock, view: ProgressView): Progress {
@@ -76,14 +76,14 @@ export function shownProgress(clock: Clock, view: ProgressView): Progress {
 
 type Output = { write(text: string): unknown };
 
-/** One line of a terminal, drawn again and again, and gone in the end. */
+/** A terminal line that is redrawn in place and erased at the end. */
 export function barView(out: Output & { readonly columns?: number | undefined }): ProgressView {
   let isDrawn = false;
   return {
     firstMs: 500,
     everyMs: 100,
     show: (state) => {
-      // A line that fills the last column may wrap, and could not be drawn over.
+      // A line that fills the last column may wrap and then could not be overwritten.
       const width = (out.columns || 80) - 1;
       out.write(`\r${barText(state, width)}\u001b[K`);
       isDrawn = true;
@@ -95,7 +95,7 @@ export function barView(out: Output & { readonly columns?: number | undefined })
   };
 }
 
-/** A line now and then, for a log. */
+/** Periodic progress lines for a log. */
 export function linesView(out: Output): ProgressView {
   return {
     firstMs: 5_000,
@@ -124,7 +124,7 @@ function figures({ done, total, unit, leftSeconds }: ProgressState): string {
   return `${percent}, ${part} of ${amountText(total, unit)}${left}`;
 }
 
-/** Damaged data may have more than it promised. */
+/** The completed fraction, capped because damaged data may exceed its declared total. */
 function shareOf(done: number, total: number | undefined): number {
   return total === undefined || total <= 0 ? 0 : Math.min(done / total, 1);
 }

@@ -12,7 +12,7 @@ test('it holds what a map would hold, whatever the ids', () => {
   for (let round = 0; round < 50; round += 1) {
     const table = new SlotTable<Item>();
     const map = new Map<number, Item>();
-    // Strides that meet in the same slots, as only a strange peer's would.
+    // Some strides cause collisions, as a misbehaving peer's ids would.
     const stride = 1 + random.below(139);
     let id = 1;
     for (let step = 0; step < 400; step += 1) {

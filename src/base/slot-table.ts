@@ -1,14 +1,13 @@
 const FIRST_SLOTS = 32;
 
 /**
- * What is open by its number, for what comes and goes with each request: a Map makes itself anew
- * after every few of those. An item stands in the slot of its number or, when that is taken, in one
- * behind it: numbers are given out in a row, so those of one time rarely meet.
+ * A hash table keyed by numeric id, for items added and removed with every request. A Map rehashes
+ * constantly under that load. This table uses linear probing; ids are sequential, so live ones
+ * rarely collide.
  *
- * No item stands behind one that is nearer to its own slot (Robin Hood hashing). So a search ends
- * at the first that is nearer than it is itself, and an item that leaves is followed only by those
- * that were pushed out of their slots. A peer that skips numbers to make thousands meet costs
- * microseconds with each of its requests.
+ * It uses Robin Hood hashing: a lookup stops at the first item closer to its home slot than the
+ * wanted one would be, and a removal shifts only displaced items. A peer that picks ids to make
+ * thousands collide costs microseconds per request.
  */
 export class SlotTable<T extends { readonly id: number }> {
   #slots: (T | undefined)[] = emptySlots(FIRST_SLOTS);
@@ -23,7 +22,7 @@ export class SlotTable<T extends { readonly id: number }> {
     return at < 0 ? undefined : this.#slots[at];
   }
 
-  /** No item with this id may be there. */
+  /** The id must not be in the table yet. */
   add(item: T): void {
     if (this.#size * 2 >= this.#slots.length) this.#grow();
     this.#place(item);
@@ -46,13 +45,13 @@ export class SlotTable<T extends { readonly id: number }> {
     slots[hole] = undefined;
   }
 
-  /** By id. */
+  /** All items, sorted by id. */
   all(): T[] {
     const items = this.#slots.filter((item) => item !== undefined);
     return items.sort((a, b) => a.id - b.id);
   }
 
-  /** Negative: it is not there. */
+  /** Returns the slot, or a negative number if the id is absent. */
   #find(id: number): number {
     const slots = this.#slots;
     const mask = slots.length - 1;
@@ -66,7 +65,7 @@ export class SlotTable<T extends { readonly id: number }> {
     }
   }
 
-  /** Whoever is nearer to its own slot makes room and goes on. */
+  /** Inserts an item, displacing any item that is closer to its home slot. */
   #place(placed: T): void {
     const slots = this.#slots;
     const mask = slots.length - 1;
@@ -93,7 +92,7 @@ export class SlotTable<T extends { readonly id: number }> {
   }
 }
 
-/** From its own slot. */
+/** The distance from an id's home slot. */
 function distance(id: number, at: number, mask: number): number {
   return (at - id) & mask;
 }

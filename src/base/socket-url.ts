@@ -7,7 +7,7 @@
  */
 export type SocketUrl = {
   readonly isSecured: boolean;
-  /** What stands where other URLs have host and port. */
+  /** The part that holds host and port in other URLs. */
   readonly authority: string;
   readonly path: string;
 };
@@ -26,8 +26,8 @@ export function clientSocketFile({ authority, path }: SocketUrl): string {
 }
 
 /**
- * The file that members connect to: etcd takes only what stands for host and port. Where that is
- * empty etcd's members cannot reach each other; ours take the path.
+ * The socket file that peers connect to. etcd uses only the authority, and its members cannot
+ * connect if that is empty; etcd-ts then falls back to the path.
  */
 export function peerSocketFile({ authority, path }: SocketUrl): string {
   return authority === '' ? path : authority;

@@ -1,4 +1,4 @@
-/** A frame of lines, headings centred, values to the right. */
+/** Formats a bordered table with centred headings and right-aligned values. */
 export function formatTable(
   headings: readonly string[],
   rows: readonly (readonly string[])[],

@@ -4,15 +4,15 @@ import { delimiter, dirname, join, relative } from 'node:path';
 const name = 'etcd-ts';
 const packagePrograms = 'node_modules/.bin';
 
-/** What the running program knows of its start; `process` is one. */
+/** How the program was started; `process` satisfies this type. */
 type Started = {
   readonly argv: readonly string[];
   readonly env: Readonly<Record<string, string | undefined>>;
 };
 
 /**
- * The words that start this very program from `folder`, for lines to copy: its bare name only
- * where a shell finds it by that. In a checkout it is a path, beside an installed package `npx`.
+ * The command that runs this program from `folder`, for hints that users copy. It is the bare name
+ * if that is on the PATH, a path in a checkout, and `npx` beside an installed package.
  */
 export function typedProgram({ argv, env }: Started, folder: string): readonly string[] {
   const [, script = ''] = argv;
@@ -20,7 +20,7 @@ export function typedProgram({ argv, env }: Started, folder: string): readonly s
   const own = join(dirname(realPath(script)), '..', 'bin', name);
   if (!existsSync(own)) return [name]; // Started in a way of its own.
   const isOwn = (path: string): boolean => realPath(path) === realPath(own);
-  // npx and npm put the package's programs on a path that ends with them.
+  // npx and npm add the package's programs to the PATH only while they run.
   const folders = (env['PATH'] ?? '').split(delimiter).filter((one) => !isOfPackages(one));
   const found = folders.map((one) => join(one, name)).find((path) => existsSync(path));
   if (found !== undefined && isOwn(found)) return [name];
@@ -34,7 +34,7 @@ function isOfPackages(path: string): boolean {
   return `${path}/`.endsWith(`/${packagePrograms}/`);
 }
 
-/** Where npx looks: in the nearest folder that has packages. */
+/** The nearest folder with installed packages, which is where npx looks. */
 function nearestPackages(folder: string): string | undefined {
   for (let at = folder; ; at = dirname(at)) {
     const programs = join(at, packagePrograms);

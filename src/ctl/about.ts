@@ -1,4 +1,4 @@
-/** Commands that talk about the program and to no server. */
+/** Commands that describe the program and need no server. */
 import { servedEtcdVersion } from '../version.ts';
 import type { CommandBody } from './command.ts';
 import { globalFlags } from './global-flags.ts';

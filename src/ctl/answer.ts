@@ -1,4 +1,7 @@
-/** An answer in the forms of `-w`. What has no form is refused after the work was done, as by etcdctl. */
+/**
+ * Prints a response in the format chosen with `-w`. As in etcdctl, an unsupported format is
+ * rejected only after the request has run.
+ */
 import { encodePutResponse, type ResponseHeader } from '../etcd/proto/generated/etcdserverpb.ts';
 import { formatId, stringifyBigJson } from '../etcd/proto/ids.ts';
 import { exitCodes, Failure } from './failure.ts';
@@ -15,7 +18,7 @@ export type Answer = {
   /** Exact values by name. */
   readonly fields?: () => Iterable<Line>;
   readonly table?: () => string;
-  /** The message's full name; its fields are those of Go's structure. Or a value of its own. */
+  /** A protobuf message and its full type name, printed like the Go struct, or a custom value. */
   readonly json: { readonly type: string; readonly message: object } | { readonly value: unknown };
   readonly protobuf?: () => Uint8Array;
 };
@@ -56,7 +59,7 @@ export function headerFields(header: ResponseHeader | undefined, isHex: boolean)
   ];
 }
 
-/** Of a change that has nothing to tell but that it was made: the message is a header and no more. */
+/** The output for a change whose response contains only a header. */
 export function doneAnswer(
   { header }: { readonly header: ResponseHeader | undefined },
   simple: readonly Line[],
@@ -74,7 +77,7 @@ export function unsigned(id: bigint): bigint {
   return BigInt.asUintN(64, id);
 }
 
-/** A lease, which Go has as a signed number; sixteen digits in hexadecimal. */
+/** Formats a lease id: signed as in Go, or as sixteen hexadecimal digits. */
 export function leaseText(id: bigint, isHex: boolean): string {
   return isHex ? leaseHex(id) : String(BigInt.asIntN(64, id));
 }

@@ -1,4 +1,4 @@
-/** All commands by name. What one does is loaded when it is called, because starting must be fast. */
+/** All commands by name. Implementations are loaded on demand to keep startup fast. */
 import type { Command, CommandBody } from './command.ts';
 
 export type CatalogEntry = Pick<Command, 'name' | 'about'> & {
@@ -153,7 +153,7 @@ export const catalog: readonly CatalogEntry[] = [
   },
 ];
 
-/** What etcdctl has besides, and what to do without it. */
+/** The etcdctl commands that are not implemented, each with an alternative. */
 export const missingCommands: Readonly<Record<string, string>> = {
   check: 'use the etcdctl of etcd for load tests',
   completion: 'there are no completions for shells',

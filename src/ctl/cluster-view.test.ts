@@ -46,7 +46,7 @@ function member(id: bigint, more: Partial<MemberView> = {}): MemberView {
 
 const away = { status: undefined, error: 'refused' };
 
-/** Three members, with what is different about them. */
+/** Three healthy members, with optional overrides for each. */
 function cluster(...changes: readonly Partial<MemberView>[]): ClusterView {
   const members = [1n, 2n, 3n].map((id, at) => member(id, changes[at]));
   return { clusterId: 9n, members };

@@ -1,4 +1,4 @@
-/** What `etcd-ts status` knows of a cluster, and what follows from it. No calls are made here. */
+/** The cluster state that `etcd-ts status` collects, and its diagnosis. This file does no I/O. */
 import type { StatusResponse } from '../etcd/proto/generated/etcdserverpb.ts';
 import { formatId } from '../etcd/proto/ids.ts';
 
@@ -7,9 +7,9 @@ export type MemberView = {
   /** Empty until it has started for the first time. */
   readonly name: string;
   readonly isLearner: boolean;
-  /** Where it was asked, or could have been. */
+  /** The endpoint that was queried, or would have been. */
   readonly endpoint: string;
-  /** undefined: it did not answer, and `error` says why. */
+  /** Undefined if the member did not respond; `error` gives the reason. */
   readonly status: StatusResponse | undefined;
   /** Why it does not serve; empty when it does. */
   readonly error: string;
@@ -24,7 +24,7 @@ export type ClusterView = {
   readonly members: readonly MemberView[];
 };
 
-/** Entries that a member may lack without being behind: they are on their way. */
+/** A lag up to this many entries is normal replication delay, not a problem. */
 const behindMax = 5_000;
 const nearlyFull = 0.8;
 const unusedBytesWorthwhile = 100 * 1024 * 1024;
@@ -35,7 +35,7 @@ export function leaderOf({ members }: ClusterView): MemberView | undefined {
 
 export type Behind = { readonly entries: number; readonly revisions: number };
 
-/** How much a member lacks of what the foremost has. */
+/** How far a member lags behind the most advanced one. */
 export function behindOf({ members }: ClusterView, member: MemberView): Behind | undefined {
   const { status } = member;
   if (status === undefined) return undefined;
@@ -48,7 +48,7 @@ export function behindOf({ members }: ClusterView, member: MemberView): Behind |
   };
 }
 
-/** What keeps the cluster from being healthy, the worst first. */
+/** The problems that make the cluster unhealthy, worst first. */
 export function problemsOf(view: ClusterView): Finding[] {
   const { members } = view;
   const alarms = new Set(members.flatMap((member) => member.alarms));
@@ -118,7 +118,7 @@ function memberProblem(view: ClusterView, member: MemberView): Finding[] {
   return [{ what: `${name} is ${entries} entries behind`, next }];
 }
 
-/** What is worth knowing and nothing to worry about. */
+/** Findings that are worth reporting but do not make the cluster unhealthy. */
 export function notesOf({ members }: ClusterView): Finding[] {
   const versions = new Set(members.flatMap(({ status }) => status?.version ?? []));
   const mixed = {

@@ -78,7 +78,7 @@ const understood: readonly (readonly [readonly string[], Read])[] = [
   [['get', 'a', '--'], line('get', { args: ['a'], behindDashes: [] })],
   [['get', ''], line('get', { args: [''] })],
   [['get', '-'], line('get', { args: ['-'] })],
-  // Cut short, as long as it is clear.
+  // An unambiguous prefix selects a command.
   [['g', 'a'], line('get', { args: ['a'] })],
   [['lea', 'li'], line('lease list')],
   [['lease', 'l', 'x'], line('lease list', { args: ['x'] })],

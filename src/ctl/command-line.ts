@@ -1,6 +1,6 @@
 /**
- * Command lines as cobra reads them: flags stand anywhere, a name may be cut short as long as it is
- * the only one that begins so, `--` ends the flags.
+ * Parses command lines as cobra does: flags may appear anywhere, a command may be shortened to a
+ * unique prefix, and `--` ends the flags.
  */
 import type { Command, Flag } from './command.ts';
 import { FlagValues } from './flag-values.ts';
@@ -15,18 +15,18 @@ export type CommandLine = {
   readonly wantsHelp: boolean;
 };
 
-/** What is wrong, and with which command. */
+/** A parse error and the command it belongs to. */
 export type Misread = {
   readonly kind: 'misread';
   readonly path: readonly Command[];
   readonly message: string;
-  /** Of a command that does not exist nothing can be shown. */
+  /** An unknown command has no usage text to show. */
   readonly isUnknownCommand: boolean;
 };
 
 const helpFlag: Flag = { name: 'help', short: 'h', type: 'bool', about: 'Shows this text' };
 
-/** The flags that may stand behind the last command of `path`. */
+/** The flags accepted by the last command of `path`. */
 export function flagsOf(path: readonly Command[]): readonly Flag[] {
   return path.flatMap((command) => command.flags ?? []);
 }
@@ -54,7 +54,7 @@ export function readCommandLine(root: Command, argv: readonly string[]): Command
 
 type Found = { readonly path: readonly Command[]; readonly rest: readonly string[] };
 
-/** Takes the names of commands out of the arguments and leaves the others as they stand. */
+/** Removes the command names from the arguments and leaves the rest unchanged. */
 function findCommand(root: Command, argv: readonly string[]): Found {
   const path = [root];
   const rest = [...argv];
@@ -118,7 +118,7 @@ function readFlags(flags: FlagValues, given: readonly string[]): ReadFlags {
   return { args, behindDashes: undefined, error: undefined };
 }
 
-/** Takes the value from `queue` where it stands apart. Returns what is wrong. */
+/** Reads a long flag, taking a separate value from `queue`. Returns an error message, if any. */
 function readLong(flags: FlagValues, argument: string, queue: string[]): string | undefined {
   const [, name = '', value] = /^--([^-=][^=]*)(?:=(.*))?$/s.exec(argument) ?? [];
   if (name === '') return `bad flag syntax: ${argument}`;
@@ -155,7 +155,7 @@ function setFlag(flags: FlagValues, flag: Flag, text: string): string | undefine
   return `invalid argument ${quoted(text)} for ${quoted(name)} flag: ${error}`;
 }
 
-/** Commands that may have been meant: two letters away, or begun so. */
+/** Suggests commands that start with the word or are within two edits of it. */
 function suggestions({ commands = [] }: Command, word: string): string {
   const near = commands
     .map(({ name }) => name)
@@ -163,7 +163,7 @@ function suggestions({ commands = [] }: Command, word: string): string {
   return near.length === 0 ? '' : `\n\nDid you mean this?\n${near.map((n) => `\t${n}\n`).join('')}`;
 }
 
-/** Letters to add, take away or change until `a` is `b`. */
+/** The edit distance between two words. */
 function distance(a: string, b: string): number {
   let row = Array.from({ length: b.length + 1 }, (_, i) => i);
   for (let i = 1; i <= a.length; i += 1) {

@@ -1,4 +1,4 @@
-/** What a command is: data, with one function that does the work. */
+/** A command is a description plus one function that does the work. */
 import type { FlagValues } from './flag-values.ts';
 import type { Session } from './session.ts';
 
@@ -8,15 +8,15 @@ export type Flag = {
   readonly name: string;
   readonly short?: string;
   readonly type: FlagType;
-  /** As it would be typed; false, empty or 0 without one. */
+  /** The default, as it would be typed. If omitted it is false, empty or 0. */
   readonly initial?: string;
   readonly about: string;
 };
 
-/** A command line as it was understood. */
+/** A parsed command line. */
 export type Call = {
   readonly args: readonly string[];
-  /** What stood behind `--`; undefined when that was not there. Part of `args` too. */
+  /** The arguments after `--`, which are also in `args`; undefined without `--`. */
   readonly behindDashes: readonly string[] | undefined;
   readonly flags: FlagValues;
   readonly session: Session;
@@ -26,7 +26,7 @@ export type Command = CommandBody & {
   readonly name: string;
   /** One line for lists of commands. */
   readonly about: string;
-  /** The title under which the list has it. */
+  /** The heading under which the command is listed. */
   readonly group?: string;
 };
 
@@ -35,7 +35,7 @@ export type CommandBody = {
   readonly usage?: string;
   readonly details?: string;
   readonly flags?: readonly Flag[];
-  /** A command has either these or `run`. Its flags are theirs too. */
+  /** Subcommands, which inherit this command's flags. A command has either these or `run`. */
   readonly commands?: readonly Command[];
   readonly run?: (call: Call) => Promise<void> | void;
 };

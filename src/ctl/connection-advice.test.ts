@@ -54,7 +54,7 @@ test('who speaks TLS to a member without is told so', async (t) => {
   const toDo = '; if the members have no TLS, say http:// and leave out --cacert';
   const hint = await hintFrom(t, 'https', ServerCredentials.createInsecure());
   assert.equal(hint, `wrong version number${toDo}`);
-  // Those that hang up without a word.
+  // Some servers close the connection without a TLS alert.
   const cause = 'Client network socket disconnected before secure TLS connection was established';
   assert.equal(withAdvice(cause), cause + toDo);
 });

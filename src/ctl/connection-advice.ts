@@ -1,4 +1,4 @@
-/** Where one side speaks TLS and the other does not, or not as it should, no cause says so. */
+/** Hints for TLS mismatches, whose raw errors do not explain the problem. */
 const advice: readonly (readonly [cause: RegExp, toDo: string])[] = [
   [/^Failed to connect$/, 'if the members have TLS, say https:// and --cacert'],
   [
@@ -11,12 +11,12 @@ const advice: readonly (readonly [cause: RegExp, toDo: string])[] = [
   ],
 ];
 
-/** Why there is no connection, in Node.js' words, with what to do where flags are the cause. */
+/** Tidies a Node.js connection error and adds a hint if flags are the likely cause. */
 export function withAdvice(cause: string): string {
   const plain = cause
-    // OpenSSL's, between numbers and places in its source.
+    // Strip OpenSSL's error codes and source locations.
     .replace(/^\w+:error:\w+:SSL routines:[^:]*:([^:]+):.*$/, '$1')
-    // Node.js has advice of its own, for programs.
+    // Strip Node's own advice, which is meant for programmers.
     .replace(/; if the root CA is installed locally.*$/, '');
   const toDo = advice.find(([words]) => words.test(plain))?.[1];
   return toDo === undefined ? plain : `${plain}; ${toDo}`;

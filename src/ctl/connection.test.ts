@@ -32,7 +32,7 @@ const refusal = { code: status.UNAVAILABLE, details: 'etcdserver: no leader' };
 
 type Stream = ServerDuplexStream<WatchRequest, WatchResponseInit>;
 
-/** An etcd that refuses its first call as one without a leader, and counts the calls. */
+/** A fake server that counts calls and fails the first with "no leader". */
 async function startEtcd(t: TestContext, onWatch: (stream: Stream) => void = () => {}) {
   const server = new Server();
   const same = (bytes: Buffer): Buffer => bytes;

@@ -22,7 +22,7 @@ export type Method<Q, R> = {
   readonly path: string;
   readonly encode: (request: Q) => Uint8Array;
   readonly decode: (bytes: Uint8Array) => R;
-  /** May be sent again when it is not known whether the server did it. */
+  /** Whether the request is safe to retry when its outcome is unknown. */
   readonly canRepeat: boolean;
 };
 
@@ -38,7 +38,7 @@ export function method<Q, R>(
 
 export type ConnectionSettings = {
   readonly endpoints: readonly string[];
-  /** undefined: only for endpoints that ask for it, with the system's authorities. */
+  /** If undefined, only endpoints with a TLS scheme use TLS, with the system's CAs. */
   readonly tls: TlsSettings | undefined;
   readonly login: { readonly user: string; readonly password: string } | undefined;
   readonly token: string | undefined;
@@ -49,15 +49,15 @@ export type ConnectionSettings = {
   readonly receiveBytesMax: number;
 };
 
-/** The moment after which nothing is waited for; Infinity for none. */
+/** An absolute time in Unix milliseconds; Infinity means no deadline. */
 export type Deadline = number;
 
 const clientApiVersion = '3.7';
 const attemptsMax = 100;
 const attemptPauseMs = 25;
-/** gRPC for Go does not ping more often, and etcd hangs up on who does. */
+/** gRPC-Go's minimum ping interval. etcd disconnects clients that ping too often. */
 const keepAliveMsMin = 10_000;
-/** How long an endpoint that just refused waits for another one to be there. */
+/** How long to wait for another endpoint before reusing one that just failed. */
 const otherEndpointMs = 100;
 const lastErrorMs = 50;
 const stepMs = 500;
@@ -68,7 +68,7 @@ const authenticate = method(
   decodeAuthenticateResponse,
 );
 
-/** One cluster through any of its endpoints: the first that answers is used until it fails. */
+/** A connection to a cluster. It uses the first endpoint that responds until that one fails. */
 export class Connection {
   readonly #settings: ConnectionSettings;
   readonly #clients: readonly Client[];
@@ -87,7 +87,7 @@ export class Connection {
     if (this.#clients.length === 1) this.#current = this.#clients[0];
   }
 
-  /** Gets a token where a user and a password are given. A cluster without users needs none. */
+  /** Gets a token if a user and password are set. Succeeds if authentication is disabled. */
   async login(): Promise<void> {
     const { login, token, dialTimeoutMs } = this.#settings;
     if (login === undefined || token !== undefined || login.password === '') return;
@@ -121,7 +121,7 @@ export class Connection {
     }
   }
 
-  /** Answers until the server ends the stream, which may be an error. */
+  /** Opens a server stream, which may end with an error. */
   async serverStream<Q, R>(
     method: Method<Q, R>,
     request: Q,
@@ -134,7 +134,7 @@ export class Connection {
     return client.makeServerStreamRequest(path, serialize, decode, request, this.#head(), options);
   }
 
-  /** `needsLeader`: the server ends the stream when it has lost its leader. */
+  /** Opens a bidirectional stream, which the server ends if it loses its leader. */
   async stream<Q, R>(method: Method<Q, R>, deadline: Deadline): Promise<ClientDuplexStream<Q, R>> {
     const client = await this.ready(deadline);
     const { path, encode, decode } = method;
@@ -144,7 +144,7 @@ export class Connection {
     return client.makeBidiStreamRequest(path, serialize, decode, head);
   }
 
-  /** The endpoint in use; of several the first that could be reached. */
+  /** Returns the current endpoint's client, or else the first one that connects. */
   async ready(deadline: Deadline): Promise<Client> {
     if (this.#current !== undefined) return this.#current;
     const failed = async (): Promise<never> => {
@@ -155,7 +155,7 @@ export class Connection {
     return this.#current;
   }
 
-  /** The next call looks for an endpoint anew, and takes this one only when there is no other. */
+  /** Switches to another endpoint. The current one is reused only if no other is reachable. */
   async leave(): Promise<void> {
     const left = this.#current;
     if (this.#clients.length < 2 || left === undefined) return;
@@ -188,7 +188,7 @@ export class Connection {
     return isRepeated;
   }
 
-  /** Once for every round through a quorum of the endpoints. */
+  /** Pauses each time a quorum of the endpoints has been tried. */
   async #pauseAfter(attempt: number, deadline: Deadline): Promise<void> {
     const quorum = Math.floor(this.#clients.length / 2) + 1;
     if (attempt % quorum !== 0) return;
@@ -233,11 +233,11 @@ function optionsOf(settings: ConnectionSettings): ChannelOptions {
   };
 }
 
-/** Rejects when none has a connection by then. */
+/** Rejects if no client connects before the deadline. */
 async function firstReached(clients: readonly Client[], deadline: Deadline): Promise<Client> {
   let isOver = false;
   const reach = async (client: Client): Promise<Client> => {
-    // In steps: waiting cannot be ended, and would keep the process from ending.
+    // Wait in short steps: a wait cannot be cancelled and would keep the process alive.
     while (!isOver && Date.now() < deadline) {
       const step = Math.min(deadline, Date.now() + stepMs);
       const error = await new Promise<Error | undefined>((resolve) => {
@@ -255,7 +255,7 @@ async function firstReached(clients: readonly Client[], deadline: Deadline): Pro
   }
 }
 
-/** Why there is no connection: a call that does not wait for one is told at once. */
+/** Gets the last connection error by making a fail-fast call. */
 async function lastErrorOf(client: Client): Promise<string | undefined> {
   const error = await new Promise<ServiceError | null>((resolve) => {
     const none = (): Buffer => Buffer.alloc(0);
@@ -266,7 +266,7 @@ async function lastErrorOf(client: Client): Promise<string | undefined> {
   const found = /No connection established\. Last error: (.*?)\.?(?: Resolution note: .*)?$/s;
   const reason = found.exec(error?.details ?? '')?.[1];
   if (reason === undefined) return undefined;
-  // Without the name of its class, and the moment that gRPC adds.
+  // Strip the error's class name and the timestamp that gRPC adds.
   const line = reason.trim().replace(/\s*\n\s*/g, ' ');
   const words = line.replace(/^(?:\w*Error(?: \[\w+\])?: )+| \(\d{4}-[^)]*\)$/g, '');
   return `${client.getChannel().getTarget().replace(/^dns:/, '')}: ${withAdvice(words)}`;

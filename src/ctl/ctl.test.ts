@@ -1,4 +1,4 @@
-/** What `etcd-ts ctl` does in other ways than etcdctl; test/against-etcd/etcdctl has what is the same. */
+/** Tests where `etcd-ts ctl` differs from etcdctl. test/against-etcd/etcdctl covers the rest. */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
@@ -73,7 +73,7 @@ test('what is missing says what to do instead', async () => {
   assert.match(stderr, /^Error: etcd-ts has no "check": use the etcdctl of etcd/);
 });
 
-/** A server that has nothing but a snapshot. */
+/** A fake server that implements only Snapshot. */
 async function serveSnapshot(t: TestContext, parts: readonly Uint8Array[]): Promise<string> {
   const server = new Server();
   const same = (bytes: Buffer): Buffer => bytes;
@@ -112,7 +112,7 @@ test('a snapshot has its name only when it is whole', async (t) => {
     else assert.match(stderr, words);
     assert.deepEqual(readdirSync(folder), []);
   }
-  // The checksum may come in pieces.
+  // The checksum may be split across chunks.
   const whole = [...data, checksum.subarray(0, 5), checksum.subarray(5)];
   assert.equal((await save(whole)).stdout, `Snapshot saved at ${path}\n`);
   assert.deepEqual(readFileSync(path), Buffer.concat(whole));

@@ -1,4 +1,4 @@
-/** `etcd-ts ctl`, which is also started as `etcdctl`: etcd's client with its words. */
+/** `etcd-ts ctl`, also run as `etcdctl`: a client with etcdctl's commands and output. */
 import { type CatalogEntry, catalog, missingCommands } from './catalog.ts';
 import type { Command } from './command.ts';
 import { type CommandLine, type Misread, readCommandLine } from './command-line.ts';
@@ -16,7 +16,7 @@ export async function runCtl(argv: readonly string[], environment: Environment):
   return await runCtlIn(surroundings, rawArguments(argv));
 }
 
-/** The same for whoever has an output of his own, such as a test. */
+/** Like `runCtl`, with input and output supplied by the caller. */
 export async function runCtlIn(
   surroundings: Surroundings,
   argv: readonly string[],
@@ -24,7 +24,7 @@ export async function runCtlIn(
   return await runCommand(() => understand(argv), surroundings);
 }
 
-/** Reads the command line twice: once for which command it is, then with what that command knows. */
+/** Parses the command line twice: first to find the command, then with that command's flags. */
 async function understand(argv: readonly string[]): Promise<CommandLine | Misread> {
   const name = 'etcdctl';
   const about = 'Talks to an etcd cluster';

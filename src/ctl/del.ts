@@ -54,7 +54,7 @@ export function deletedFields(answer: DeleteRangeResponse, isHex: boolean): stri
 
 const regretMs = 2_000;
 
-/** What the arguments of `del` ask for, on the command line or within a transaction. */
+/** Builds the request from `del`'s arguments, on the command line or within a transaction. */
 export async function deleteRequest(
   args: readonly string[],
   flags: FlagValues,

@@ -3,7 +3,7 @@ import { exitCodes, Failure } from './failure.ts';
 
 type Record = { readonly name: string; readonly port: number };
 
-/** Endpoints that the SRV records of a domain name, those with TLS first. */
+/** Looks up endpoints in a domain's SRV records, TLS endpoints first. */
 export async function discoverEndpoints(
   domain: string,
   serviceName: string,

@@ -59,7 +59,7 @@ async function campaign(
   await place.leave();
 }
 
-/** Prints the oldest key whenever it is another one, or has another value. */
+/** Prints the oldest key, which is the leader's, whenever the key or its value changes. */
 async function observe(connection: Connection, name: string, session: Session): Promise<void> {
   const prefix = prefixRange(`${name}/`);
   const first = { ...prefix, sortTarget: sortTarget.CREATE, sortOrder: order.ASCEND, limit: 1 };

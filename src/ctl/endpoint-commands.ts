@@ -58,7 +58,7 @@ raft term, raft index, applied index, errors, and the target of a downgrade.`,
   ],
 };
 
-/** The endpoints that a command is for, each by itself. */
+/** The endpoints that a command should query individually. */
 export async function wantedEndpoints(
   session: Session,
   flags: FlagValues,
@@ -106,7 +106,7 @@ async function runHealth({ flags, session }: Call): Promise<void> {
   if (unhealthy.length > 0) throw new Failure(exitCodes.error, 'unhealthy cluster');
 }
 
-/** A read that a quorum has to agree to, and no alarm. */
+/** An endpoint is healthy if a linearizable read succeeds and no alarm is active. */
 async function healthOf(name: string, session: Session): Promise<Health> {
   const failed = (error: unknown, took: string): Health => {
     return { endpoint: name, health: false, took, error: (error as Error).message };
@@ -121,7 +121,7 @@ async function healthOf(name: string, session: Session): Promise<Health> {
   try {
     const deadline = session.deadlineFromNow();
     await connection.call(range, { key: bytesOf('health') }, deadline).catch((error: unknown) => {
-      // Whoever may not read the key has been told so by the cluster.
+      // "Permission denied" still shows that the cluster is serving.
       if (!hasWords(error, 'PermissionDenied')) throw error;
     });
     const answered = tookSince(startedAt);
@@ -151,7 +151,7 @@ function healthCells({ endpoint: name, health, took, error }: Health): string[] 
 type Answered<R> = { readonly endpoint: string; readonly answer: R };
 type Asked<R> = { readonly answers: readonly Answered<R>[]; readonly lastError: Error | undefined };
 
-/** One endpoint after the other; those that fail are complained about. */
+/** Queries the endpoints in turn and prints an error for each one that fails. */
 async function askEach<R>(
   { flags, session }: Call,
   what: string,

@@ -1,8 +1,8 @@
-/** An endpoint as it may be written: `host:port`, an http or https URL, or a socket in a file. */
+/** A parsed endpoint: `host:port`, an http or https URL, or a Unix socket. */
 export type Endpoint = {
-  /** As gRPC names it. */
+  /** The address in gRPC's target syntax. */
   readonly target: string;
-  /** `given`: secured where there are settings for it. */
+  /** `given` uses TLS only if TLS settings were supplied. */
   readonly security: 'always' | 'never' | 'given';
 };
 

@@ -1,13 +1,13 @@
-/** What ends a command: the words behind `Error:` and etcdctl's exit codes. */
+/** Command failures: the message after `Error:` and etcdctl's exit codes. */
 import { status } from '@grpc/grpc-js';
 import { etcdMessage, statusText } from '../etcd/errors.ts';
 
 export const exitCodes = {
   error: 1,
   badConnection: 2,
-  /** Of a transaction or watch that was typed. */
+  /** Invalid interactive input to `txn` or `watch`. */
   invalidInput: 3,
-  /** A flag that exists, with a value that does not. */
+  /** A known flag with an unsupported value. */
   badFeature: 4,
   interrupted: 5,
   badArguments: 128,
@@ -17,10 +17,10 @@ export type ExitCode = (typeof exitCodes)[keyof typeof exitCodes];
 export class Failure extends Error {
   override readonly name = 'Failure';
   readonly exitCode: number;
-  /** False: all that is to be said has been said. */
+  /** False if the command has already printed the error. */
   readonly isShown: boolean;
 
-  /** `cause`: a call, whose hint is then shown. */
+  /** If `cause` is a CallError, its hint is printed too. */
   constructor(exitCode: number, message: string, isShown = true, cause?: unknown) {
     super(message, { cause });
     this.exitCode = exitCode;
@@ -37,7 +37,7 @@ export class CallError extends Error {
   override readonly name = 'CallError';
   readonly code: number;
   readonly details: string;
-  /** What is known about the connection when there was none. */
+  /** The connection error, if the server could not be reached. */
   readonly hint: string | undefined;
 
   constructor(code: number, details: string, hint?: string) {
@@ -47,13 +47,13 @@ export class CallError extends Error {
     this.hint = hint;
   }
 
-  /** The words where etcdctl does not look up etcd's errors. */
+  /** The raw gRPC message, for commands where etcdctl does not translate etcd's errors. */
   get plainWords(): string {
     return plainWords(this.code, this.details);
   }
 }
 
-/** etcd's client library has a table of etcd's errors, and these are not in it. */
+/** These errors are missing from the error table of etcd's client library. */
 const unlisted: ReadonlySet<string> = new Set([
   etcdMessage('InvalidClientAPIVersion'),
   etcdMessage('WatchCanceled'),

@@ -26,7 +26,7 @@ export class FlagValues {
     return this.#flags.values();
   }
 
-  /** Returns what is wrong with the text. Lists grow with every time that they are given. */
+  /** Sets a flag and returns an error message, if any. A repeated list flag appends. */
   set(flag: Flag, text: string): string | undefined {
     const read = readValue(flag, text);
     if ('error' in read) return read.error;
@@ -37,7 +37,7 @@ export class FlagValues {
     return undefined;
   }
 
-  /** In the place of the initial value: the flag does not count as given. */
+  /** Replaces the default without marking the flag as given. */
   assume(flag: Flag, text: string): void {
     const read = readValue(flag, text);
     if ('value' in read) this.#values.set(flag.name, read.value);
@@ -111,7 +111,7 @@ export function shownValue(flags: FlagValues, { name, type }: Flag): string {
   return type === 'duration' ? formatGoDuration(flags.number(name)) : flags.text(name);
 }
 
-/** For help texts; undefined where there is nothing to say. */
+/** The default as shown in help; undefined if it should be omitted. */
 export function shownInitial({ type, initial = '' }: Flag): string | undefined {
   if (initial === '' || initial === 'false' || initial === '0') return undefined;
   if (type === 'text') return quoted(initial);

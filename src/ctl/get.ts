@@ -83,7 +83,7 @@ export function rangeFields({ header, kvs, more, count }: RangeResponse, isHex: 
   ];
 }
 
-/** What the arguments of `get` ask for, on the command line or within a transaction. */
+/** Builds the request from `get`'s arguments, on the command line or within a transaction. */
 export function getRequest(args: readonly string[], flags: FlagValues): RangeRequestInit {
   if (args.length === 0) {
     const words = 'needs one argument as key and an optional argument as range_end';
@@ -113,7 +113,7 @@ export function getRequest(args: readonly string[], flags: FlagValues): RangeReq
   return request;
 }
 
-/** For `get` and `del`. `check` has its turn between the checks of flags and of arguments. */
+/** The key range of `get` or `del`. `check` runs between the flag and argument checks. */
 export function rangeOf(
   args: readonly string[],
   flags: FlagValues,
@@ -163,7 +163,7 @@ function sorting(flags: FlagValues): Pick<RangeRequestInit, 'sortOrder' | 'sortT
   if (sortTarget === undefined) {
     throw new Failure(exitCodes.badFeature, `bad sort target ${flags.text('sort-by')}`);
   }
-  // The server has the keys in this order anyway, and need not read them all to sort them.
+  // Keys are already stored in this order; an explicit sort would make the server read them all.
   const isNatural = sortTarget === target.KEY && sortOrder === order.ASCEND;
   return { sortOrder: isNatural ? order.NONE : sortOrder, sortTarget };
 }
@@ -174,7 +174,7 @@ function checkBounds(name: string, min: number, max: number): void {
   throw new Failure(exitCodes.badFeature, words);
 }
 
-/** Its parts put together: lists grow, and the last word on everything else counts. */
+/** Merges a streamed response: lists are concatenated, and other fields take their last value. */
 async function streamed(
   connection: Connection,
   request: RangeRequestInit,

@@ -1,4 +1,4 @@
-/** The flags that every command takes, and the same as `ETCDCTL_` variables. */
+/** The flags that every command accepts, and their `ETCDCTL_` variables. */
 import type { Flag } from './command.ts';
 import { exitCodes, Failure } from './failure.ts';
 import type { FlagValues } from './flag-values.ts';
@@ -90,15 +90,15 @@ export const globalFlags: readonly Flag[] = [
   },
 ];
 
-/** `ETCDCTL_` variables that are no flags. */
+/** `ETCDCTL_` variables that have no matching flag. */
 const otherVariables: ReadonlySet<string> = new Set([
   'ETCDCTL_WATCH_KEY',
   'ETCDCTL_WATCH_RANGE_END',
 ]);
 
 /**
- * Sets what the environment says. A setting that is given twice is refused, as by etcdctl: nobody
- * could tell which one is meant. Returns warnings.
+ * Applies environment variables and returns warnings. As in etcdctl, a setting given both as a flag
+ * and as a variable is rejected as ambiguous.
  */
 export function takeEnvironment(
   flags: FlagValues,
@@ -111,7 +111,7 @@ export function takeEnvironment(
     if (!variable.startsWith('ETCDCTL_') || otherVariables.has(variable)) continue;
     const flag = variables.get(variable);
     if (flag === undefined) {
-      // Every runbook of the last ten years sets it, and there is no other API.
+      // ETCDCTL_API=3 is common in runbooks and harmless, so it gets no warning.
       if (variable !== 'ETCDCTL_API' || text !== '3') warnings.push(`${variable}: no such option`);
     } else if (flags.isGiven(flag.name)) {
       const words = `--${flag.name} and ${variable} are both given: unset one of them`;

@@ -2,8 +2,8 @@ import type { FieldDescriptor } from '../etcd/proto/descriptor.ts';
 import { messages } from '../etcd/proto/generated/descriptors.ts';
 
 /**
- * A message as Go's own JSON encoder prints its structure, which is not protobuf's JSON: numbers
- * are numbers, enums too, fields have the names of the .proto file, and what is zero is left out.
+ * Converts a message as Go's encoding/json does, which differs from protobuf's JSON mapping:
+ * integers and enums are numbers, fields keep their .proto names, and zero values are omitted.
  */
 export function goJson(type: string, message: object): Readonly<Record<string, unknown>> {
   const fields = messages[type];

@@ -12,14 +12,14 @@ const escapes: Readonly<Record<string, string>> = {
   '\\': '\\\\',
 };
 const isPrintable = /^[\p{L}\p{M}\p{N}\p{P}\p{S} ]$/u;
-/** Bytes that are no UTF-8, each as the character that stands for it in `textOf`. */
+/** Matches the characters that `textOf` uses for invalid UTF-8 bytes. */
 const strayByte = /^[\udc80-\udcff]$/;
 
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 /**
- * Arguments and lines are strings here and bytes to etcd. A byte that is no UTF-8 becomes half of a
- * surrogate pair, as Python does it, so that nothing is lost on the way to `bytesOf`.
+ * Decodes bytes so that `bytesOf` can restore them exactly. Each invalid UTF-8 byte becomes a lone
+ * surrogate, as with Python's surrogateescape.
  */
 export function textOf(bytes: Uint8Array): string {
   try {
@@ -39,7 +39,7 @@ export function bytesOf(text: string): Uint8Array {
   );
 }
 
-/** `%q`: what cannot be printed as an escape. */
+/** Go's `%q`: quotes the value and escapes unprintable characters. */
 export function quoted(value: Uint8Array | string): string {
   const text = typeof value === 'string' ? value : textOf(value);
   return `"${Array.from(text, quotedCharacter).join('')}"`;
@@ -69,7 +69,7 @@ const simpleEscapes: Readonly<Record<string, string>> = {
 };
 const quotedText = /^"(?:[^"\\\n]|\\.)*"/;
 
-/** The quoted string at the start of a text, and how long it is there; undefined when it is none. */
+/** Parses a leading quoted string into its value and source length; undefined if invalid. */
 export function unquote(
   text: string,
 ): { readonly value: string; readonly length: number } | undefined {
@@ -97,7 +97,7 @@ function characterOf(point: number): string {
   return point > 0x10_ffff ? '\ufffd' : String.fromCodePoint(point).toWellFormed();
 }
 
-/** What lies between the matches as text, and the matches themselves, in order. */
+/** Splits text into matches and the strings between them, in order. */
 function splitAround(text: string, pattern: RegExp): (string | RegExpExecArray)[] {
   const parts: (string | RegExpExecArray)[] = [];
   let at = 0;
@@ -108,7 +108,7 @@ function splitAround(text: string, pattern: RegExp): (string | RegExpExecArray)[
   return [...parts, text.slice(at)];
 }
 
-/** `strconv.ParseInt` and `ParseUint`, with their words. */
+/** `strconv.ParseInt` and `ParseUint`, including their error messages. */
 export function parseInteger(
   text: string,
   base: 10 | 16,
@@ -142,7 +142,7 @@ function decodeInPieces(bytes: Uint8Array): string {
   return text;
 }
 
-/** Bytes of the UTF-8 character that begins here; 0 when none does. */
+/** The byte length of the UTF-8 character at this offset; 0 if it is invalid. */
 function characterLength(bytes: Uint8Array, at: number): number {
   const first = bytes[at] ?? 0;
   const length = first < 0x80 ? 1 : first < 0xc2 ? 0 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;

@@ -1,4 +1,4 @@
-/** Help texts: what a command is, how it is written, its commands and flags. */
+/** Help texts: a command's description, usage, subcommands and flags. */
 import type { Command, Flag } from './command.ts';
 import { flagsOf } from './command-line.ts';
 import { shownInitial } from './flag-values.ts';
@@ -13,10 +13,10 @@ export function helpText(path: readonly Command[]): string {
   return `${about}\n\n${usageText(path)}${hasOptions ? options : ''}`;
 }
 
-/** What follows the complaint about a wrong command line. */
+/** The text printed after a command-line error. */
 export function usageText(path: readonly Command[]): string {
   const command = path.at(-1);
-  // What every command takes is left out, unless there is only one.
+  // Global flags are omitted unless the program has no subcommands.
   const flags = flagsOf(path[0]?.commands === undefined ? path : path.slice(1));
   const name = path.map((one) => one.name).join(' ');
   const { commands = [], usage = '' } = command ?? {};

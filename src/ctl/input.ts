@@ -1,4 +1,4 @@
-/** Standard input: all of it, line by line, and what must not be seen while it is typed. */
+/** Reads standard input: whole, line by line, or without echo. */
 import { readSync } from 'node:fs';
 import { isatty, ReadStream } from 'node:tty';
 import { textOf } from './go-text.ts';
@@ -6,11 +6,11 @@ import { processOutput } from './output.ts';
 
 export type Input = {
   readonly all: () => Uint8Array;
-  /** The next line without its end; undefined behind the last line that has one. */
+  /** The next line without its newline; undefined after the last complete line. */
   readonly line: () => string | undefined;
-  /** The first word of the next line, whether that has an end or not. */
+  /** The first word of the next line, even if that line has no newline. */
   readonly word: () => string;
-  /** Asks on standard output. A terminal does not show the answer. */
+  /** Prompts on standard output and reads the reply without echo. */
   readonly secret: (prompt: string) => Promise<string>;
 };
 
@@ -42,7 +42,7 @@ function readAll(): Uint8Array {
 
 type Read = { readonly line: string | undefined; readonly text: string };
 
-/** One byte at a time: what is behind the line may be for a program that is started later. */
+/** Reads one byte at a time, because the remaining input may be meant for a child process. */
 function readLine(): Read {
   const bytes: number[] = [];
   const one = Buffer.alloc(1);
@@ -56,7 +56,7 @@ function readLine(): Read {
   }
 }
 
-/** Waits where standard input does not block; 0 at its end. */
+/** Blocks even if standard input is non-blocking. Returns 0 at end of input. */
 function readInto(into: Buffer): number {
   for (;;) {
     try {
@@ -74,10 +74,10 @@ const keys = { interrupt: '\x03', end: '\x04', backspace: '\x7f' };
 const interruptedExitCode = 130;
 
 let terminal: ReadStream | undefined;
-/** Typed before it was asked for. */
+/** Input that was typed ahead of its prompt. */
 let typedAhead = '';
 
-/** A terminal in raw mode shows nothing and leaves even Ctrl-C to us. */
+/** Reads in raw mode, where the terminal neither echoes nor handles Ctrl-C. */
 async function readUnseen(): Promise<string> {
   terminal ??= new ReadStream(0).setEncoding('utf8');
   terminal.setRawMode(true);

@@ -14,11 +14,11 @@ const keepAliveMethod = method(
   decodeLeaseKeepAliveResponse,
 );
 
-/** Without an answer for so long a lease that was never renewed is given up. */
+/** The timeout for a lease's first renewal. */
 const firstAnswerMs = 5_000;
 const retryMs = 500;
 
-/** Renews a lease once. Its time is 0 when there is no such lease. */
+/** Renews a lease once. The TTL is 0 if the lease does not exist. */
 export async function renewOnce(
   connection: Connection,
   id: bigint,
@@ -34,8 +34,8 @@ export async function renewOnce(
 }
 
 /**
- * Renews a lease whenever a third of its time is over, and reports each answer. Ends when the lease
- * is gone, or must be because no server has answered for as long as it lives.
+ * Renews a lease every third of its TTL and yields each response. Ends when the lease is gone, or
+ * when no server has responded for a whole TTL.
  */
 export async function* renewals(
   connection: Connection,
@@ -53,7 +53,7 @@ export async function* renewals(
       if (!(error instanceof CallError)) throw error;
       await pause(retryMs);
       await connection.leave();
-      // The old token may have run out.
+      // The token may have expired.
       await connection.login().catch(() => {});
     }
   }

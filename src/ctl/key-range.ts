@@ -1,15 +1,15 @@
-/** The keys that `get`, `del`, `watch` and permissions are about. */
+/** Key ranges for `get`, `del`, `watch` and permissions. */
 
 import { prefixEnd } from '../base/bytes.ts';
 import { bytesOf } from './go-text.ts';
 
 export type KeyRange = { readonly key: Uint8Array; readonly rangeEnd: Uint8Array };
 
-/** As the end of a range: everything from the key on. */
+/** The range end that selects every key from the start key on. */
 export const openEnd: Uint8Array = Buffer.of(0);
 const none: Uint8Array = Buffer.alloc(0);
 
-/** One key, or with `end` all from the first up to that one. */
+/** A single key, or the range up to but excluding `end`. */
 export function plainRange(key: string, end = ''): KeyRange {
   return { key: bytesOf(key), rangeEnd: end === '' ? none : bytesOf(end) };
 }

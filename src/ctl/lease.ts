@@ -176,7 +176,9 @@ function renewedAnswer({ header, ID, TTL }: LeaseKeepAliveResponse, isHex: boole
   };
 }
 
-/** etcdctl prints these with the header's fields among their own, and as bytes only those. */
+/**
+ * etcdctl inlines the header's fields in these responses, and prints only the header as protobuf.
+ */
 function headerAnswer(
   header: ResponseHeader | undefined,
   values: Readonly<Record<string, unknown>>,

@@ -1,4 +1,4 @@
-/** The cluster that `etcd-ts up` has in this folder, as its status.json tells of it. */
+/** Finds the cluster that `etcd-ts up` runs in this folder, using its status.json. */
 import { readFileSync } from 'node:fs';
 import { inShell } from '../base/in-shell.ts';
 import { isRunning, type ProcessIdentity } from '../base/process-identity.ts';
@@ -11,7 +11,7 @@ const localStatusFile = '.etcd-ts/status.json';
 type RunningCluster = {
   readonly kind: 'running';
   readonly endpoints: readonly string[];
-  /** Files that clients need, and the line that names them; undefined: everybody may come in. */
+  /** The credential files and a client command that uses them; undefined for an open cluster. */
   readonly client?: {
     readonly cacert?: string;
     readonly cert?: string;
@@ -22,7 +22,7 @@ type RunningCluster = {
   };
 };
 
-/** `start` is what brings it back, to be copied into a shell in this folder. */
+/** `start` is the shell command that restarts the cluster from this folder. */
 type StoppedCluster = {
   readonly kind: 'stopped';
   readonly name: string;
@@ -36,12 +36,12 @@ type Recorded = Partial<ProcessIdentity> & {
   readonly command?: string;
 } & Partial<Omit<RunningCluster, 'kind'>>;
 
-/** undefined when there is none, or one of a program that we do not know. */
+/** Returns undefined if there is no status file or its format is unknown. */
 export function maybeLocalCluster(): RunningCluster | StoppedCluster | undefined {
   const recorded = maybeRecorded();
   if (!Array.isArray(recorded?.endpoints)) return undefined;
   const { phase, endpoints, client, pid, startTime = '' } = recorded;
-  // One that was killed could not say so. Its members end soon after it.
+  // A killed `up` cannot update the file. Its members exit soon after it.
   const isKilled = typeof pid === 'number' && isRunning({ pid, startTime }) === false;
   if (phase === 'Stopped' || isKilled) {
     return { kind: 'stopped', name: recorded.cluster ?? '', start: startOf(recorded) };
@@ -64,7 +64,7 @@ function startOf({ command, folder }: Recorded): string {
   return folder === undefined || folder === here ? command : `cd ${inShell(folder)} && ${command}`;
 }
 
-/** What is to be known before another cluster answers in the place of a stopped one. */
+/** The warning that the local cluster is stopped, so a different cluster may respond. */
 export function stoppedWords({ name, start }: StoppedCluster): string {
   return `the cluster ${name} of this folder is stopped; to start it: ${start}`;
 }
@@ -78,9 +78,9 @@ const securing = ['cacert', 'cert', 'key', 'insecure-skip-tls-verify'];
 const logins = ['user', 'password', 'auth-jwt-token'];
 
 /**
- * Who works in the folder of a cluster means that one, unless a flag says where to go; who comes as
- * somebody else stays that one. Returns a warning when it is stopped: the usual address is taken
- * then, where another cluster may answer.
+ * Defaults the flags to this folder's cluster. Explicit endpoints and credentials take precedence.
+ * Returns a warning if the cluster is stopped, because the default address may then reach a
+ * different cluster.
  */
 export function takeLocalCluster(flags: FlagValues): string | undefined {
   if (isPlaceGiven(flags)) return undefined;

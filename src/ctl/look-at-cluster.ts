@@ -10,7 +10,7 @@ import { bytesOf } from './go-text.ts';
 import { memberList } from './member.ts';
 import type { Session } from './session.ts';
 
-/** One endpoint's answer, or why there is none. */
+/** One endpoint's response or error. */
 type Look = {
   readonly endpoint: string;
   readonly status: StatusResponse | undefined;
@@ -20,12 +20,12 @@ type Look = {
   readonly members: readonly Member[] | undefined;
 };
 
-/** A member that answers at all does so within this time. */
+/** The timeout for one round of requests to a member. */
 const answerMs = 2_000;
 
 /**
- * Asks the given endpoints and, where they do not lead to all members, the URLs by which those are
- * known in the cluster. Throws when none of the given ones answers.
+ * Queries the given endpoints, then the client URLs of any remaining members. Throws if no given
+ * endpoint responds.
  */
 export async function lookAtCluster(
   session: Session,
@@ -65,7 +65,7 @@ async function lookAtMember(
     look = await lookAt(session, url);
     const id = look.status?.header?.memberId;
     if (id === ID) return look;
-    // Of another cluster, or another member's port was given to it.
+    // The address now belongs to a different member or cluster.
     if (id !== undefined) look = silent(url, 'somebody else answers there');
   }
   return look;
@@ -97,7 +97,7 @@ async function lookAt(session: Session, endpoint: string): Promise<Look> {
   }
 }
 
-/** A read that a quorum has to agree to. */
+/** Tries a linearizable read. Returns its error message, or '' if the member is serving. */
 async function servingError(connection: Connection, deadline: number): Promise<string> {
   try {
     await connection.call(range, { key: bytesOf('health') }, deadline);

@@ -131,7 +131,7 @@ class Mirror {
     }
   }
 
-  /** Copies every change from a revision on; what changed together there changes together here. */
+  /** Copies every change from a revision on, with one transaction per source revision. */
   async follow(startRevision: number): Promise<never> {
     const failed = Promise.withResolvers<never>();
     let copying: Promise<void> = Promise.resolve();

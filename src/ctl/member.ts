@@ -143,7 +143,7 @@ async function runAdd({ args, flags, session }: Call): Promise<void> {
   });
 }
 
-/** With what the new member is to be started with. */
+/** The output of `member add`, including the settings for starting the new member. */
 function addedLines(added: MemberAddResponse, name: string, peerURLs: readonly string[]): string[] {
   const { ID = 0n, isLearner = false } = added.member ?? {};
   const how = isLearner ? ' as learner ' : ' ';
@@ -216,7 +216,7 @@ type Members = {
   readonly members: readonly Member[];
 };
 
-/** With `--hex` the ids in JSON are text, and only here. */
+/** Only member commands print JSON ids as strings with `--hex`. */
 function membersAnswer(type: string, answer: Members, isHex: boolean): Pick<Answer, 'json'> {
   const full = `etcdserverpb.${type}`;
   if (!isHex) return { json: { type: full, message: answer } };
@@ -241,7 +241,7 @@ function membersAnswer(type: string, answer: Members, isHex: boolean): Pick<Answ
   };
 }
 
-/** Sixteen places with blanks before a shorter one. */
+/** Pads an id with leading spaces to sixteen characters. */
 function wideId(id = 0n): string {
   return formatId(id).padStart(16);
 }
@@ -259,7 +259,7 @@ function wantedUrls(text: string): readonly string[] {
   return text.split(',');
 }
 
-/** As etcd's client does, before anything is sent. */
+/** Validates URLs before sending the request, as etcd's client does. */
 function checkUrls(urls: readonly string[]): void {
   for (const url of urls.map((text) => text.trim())) {
     const [, scheme = '', rest = ''] = /^([a-z][a-z0-9+.-]*):\/\/(.*)$/i.exec(url) ?? [];

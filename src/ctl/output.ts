@@ -1,16 +1,16 @@
-/** Where a command writes. Written at once and in full, so that nothing is lost when it ends. */
+/** Command output. Writes are synchronous and complete, so nothing is lost on exit. */
 import { writeSync } from 'node:fs';
 
 export type Output = {
-  /** Lines for standard output, each with the line end behind it. */
+  /** Writes lines to standard output, each followed by a newline. */
   readonly lines: (lines: Iterable<string | Uint8Array>) => void;
-  /** Standard output without a line end. */
+  /** Writes to standard output without a newline. */
   readonly raw: (bytes: Uint8Array | string) => void;
-  /** Standard error, with a line end. */
+  /** Writes a line to standard error. */
   readonly complaint: (text: string) => void;
 };
 
-/** What a shell reports of a program that wrote to a reader who had gone, as in `| head`. */
+/** The exit code that a shell reports for SIGPIPE, as with `| head`. */
 const closedPipeExitCode = 141;
 const pieceBytes = 256 * 1024;
 const fullPipeWaitMs = 5;
@@ -50,7 +50,7 @@ function writeAll(file: 1 | 2, bytes: Uint8Array): void {
       const { code } = error as NodeJS.ErrnoException;
       if (code === 'EPIPE') process.exit(closedPipeExitCode);
       if (code !== 'EAGAIN') throw error;
-      // A pipe that does not block and is full: its reader is slower than we are.
+      // The non-blocking pipe is full; wait for its reader.
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, fullPipeWaitMs);
     }
   }

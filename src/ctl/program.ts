@@ -3,7 +3,7 @@ import { quoted } from './go-text.ts';
 
 export type ProgramEnd = { readonly code: number; readonly words: string };
 
-/** Runs a program that prints for itself. Its end in Go's words; undefined when it ended well. */
+/** Runs a program with inherited output. Returns Go's error message, or undefined on success. */
 export function runProgram(
   command: readonly string[],
   env: Readonly<Record<string, string | undefined>>,
@@ -23,7 +23,7 @@ export function runProgram(
   });
 }
 
-/** Resolves with the first SIGINT or SIGTERM, which then do not end the process by themselves. */
+/** Resolves on the first SIGINT or SIGTERM instead of letting it end the process. */
 export function stopAsked(): Promise<'stop'> {
   return new Promise((resolve) => {
     for (const signal of ['SIGINT', 'SIGTERM'] as const)

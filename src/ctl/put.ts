@@ -59,7 +59,7 @@ export function putFields({ header, prevKv }: PutResponse, isHex: boolean): stri
   return [...headerFields(header, isHex), ...before];
 }
 
-/** What the arguments of `put` ask for, on the command line or within a transaction. */
+/** Builds the request from `put`'s arguments, on the command line or within a transaction. */
 export function putRequest(
   args: readonly string[],
   flags: FlagValues,

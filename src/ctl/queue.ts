@@ -1,6 +1,6 @@
 /**
- * Locks and elections as etcd's client library has them: everybody puts a key below one prefix,
- * with a lease that is renewed while its owner lives, and it is the turn of the oldest key.
+ * Locks and elections, compatible with etcd's client library. Each contender puts a key under a
+ * common prefix and keeps its lease alive. The oldest key holds the lock.
  */
 import {
   RangeRequest_SortOrder as order,
@@ -43,7 +43,7 @@ export class QueuePlace {
     this.expired = this.#renew();
   }
 
-  /** Resolves with a revision at which nobody was before us. */
+  /** Resolves with a revision at which this key was the oldest. */
   async turn(): Promise<number> {
     for (;;) {
       const before = await this.#connection.call(
@@ -64,7 +64,7 @@ export class QueuePlace {
     }
   }
 
-  /** Only the very key that was put: the name may have been taken anew. */
+  /** Deletes the key only if it is the one created here; the name may have been reused. */
   async leave(): Promise<void> {
     const key = bytesOf(this.key);
     const compare = [

@@ -1,12 +1,12 @@
 import { readFileSync } from 'node:fs';
 import { textOf } from './go-text.ts';
 
-/** What Node.js makes of bytes that are no UTF-8. */
+/** The character that Node.js substitutes for invalid UTF-8. */
 const lost = '\ufffd';
 
 /**
- * The arguments with every byte that was typed: keys may have any. Where the system does not say
- * what they were, they stay as they are.
+ * Recovers the exact bytes of the arguments, since keys may contain any byte. Returns them
+ * unchanged if the system does not expose the raw command line.
  */
 export function rawArguments(argv: readonly string[]): readonly string[] {
   if (!argv.some((argument) => argument.includes(lost))) return argv;
@@ -17,7 +17,7 @@ export function rawArguments(argv: readonly string[]): readonly string[] {
   }
 }
 
-/** Each ends with a zero byte; the program and what is for Node.js come first. */
+/** Splits a NUL-terminated command line, skipping the program and Node's own options. */
 export function lastArguments(commandLine: Uint8Array, count: number): readonly string[] {
   const all: string[] = [];
   for (let at = 0; at < commandLine.length; ) {

@@ -1,7 +1,7 @@
 import type { ClientDuplexStream, ClientReadableStream, ServiceError } from '@grpc/grpc-js';
 import { callErrorOf } from './connection.ts';
 
-/** What a stream brings, one after the other; throws a CallError when it ends with one. */
+/** Yields a stream's messages. Throws a CallError if the stream fails. */
 export async function* received<R>(
   stream: ClientReadableStream<R> | ClientDuplexStream<never, R>,
 ): AsyncGenerator<R, void> {

@@ -1,4 +1,4 @@
-/** Runs what a command line says, and prints what went wrong as cobra and etcdctl do. */
+/** Runs a parsed command and prints errors as cobra and etcdctl do. */
 import { type CommandLine, flagsOf, type Misread } from './command-line.ts';
 import { CallError, exitCodes, Failure } from './failure.ts';
 import { type FlagValues, shownValue } from './flag-values.ts';
@@ -48,7 +48,7 @@ export async function runCommand(
   }
 }
 
-/** Passwords and tokens are for nobody's screen. */
+/** The values of these flags are never printed. */
 const secretFlags: readonly string[] = ['password', 'auth-jwt-token', 'user'];
 
 function settingLines(flags: FlagValues): string[] {

@@ -1,4 +1,4 @@
-/** What a command works with: its settings, its output, and connections to the cluster. */
+/** A command's context: its settings, its output and its connections to the cluster. */
 import { type Answer, type OutputForm, outputForms, showAnswer } from './answer.ts';
 import { Connection, type ConnectionSettings, type Deadline } from './connection.ts';
 import { exitCodes, Failure } from './failure.ts';
@@ -20,14 +20,14 @@ export class Session {
   readonly output: Output;
   readonly input: Input;
   readonly environment: Environment;
-  /** When the command has taken long enough. */
+  /** The deadline set by `--command-timeout`. */
   readonly deadline: Deadline;
   readonly #flags: FlagValues;
   #connections: readonly Connection[] = [];
   #settings: ConnectionSettings | undefined;
   #warning: string | undefined;
 
-  /** `warning` is for who goes to a cluster: it is given before the first connection. */
+  /** `warning` is printed before the first connection, so offline commands do not show it. */
   constructor(flags: FlagValues, { environment, output, input }: Surroundings, warning?: string) {
     this.#flags = flags;
     this.#warning = warning;
@@ -37,7 +37,7 @@ export class Session {
     this.deadline = this.deadlineFromNow();
   }
 
-  /** For what begins only after waiting for somebody who types. */
+  /** A fresh deadline, for requests that start after interactive input. */
   deadlineFromNow(): Deadline {
     return Date.now() + this.#flags.number('command-timeout');
   }
@@ -56,7 +56,7 @@ export class Session {
     return await this.#open({ ...settings, endpoints: endpoints ?? settings.endpoints });
   }
 
-  /** To another cluster, with the flags that begin with `prefix`. */
+  /** Connects to another cluster, using the flags that begin with `prefix`. */
   async connectToOther(endpoint: string, prefix: string): Promise<Connection> {
     return await this.#open({
       ...(await this.settings()),
@@ -71,7 +71,7 @@ export class Session {
     if (this.#warning !== undefined) this.output.complaint(`warning: ${this.#warning}`);
     this.#warning = undefined;
     const connection = new Connection(settings);
-    // A command that runs for months makes many.
+    // Drop closed connections, which would pile up in a long-running command.
     this.#connections = [...this.#connections.filter((one) => !one.isClosed), connection];
     try {
       await connection.login();

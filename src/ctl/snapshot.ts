@@ -45,7 +45,7 @@ async function runSave({ args, flags, session }: Call): Promise<void> {
     throw badArguments('snapshot save expects one argument <filename>');
   }
   const { endpoints } = await session.settings();
-  // Of the cluster in this folder any member will do.
+  // For this folder's cluster, any member will do.
   if (endpoints.length !== 1 && isPlaceGiven(flags)) {
     const words = 'snapshot must be requested to one selected node, not multiple';
     throw interrupted(`${words} [${endpoints.join(' ')}]`);
@@ -82,7 +82,7 @@ async function runSave({ args, flags, session }: Call): Promise<void> {
   }
 }
 
-/** Of everything but the last bytes, which must be equal to it. */
+/** Hashes a snapshot and compares the result with its trailing checksum. */
 export class Checksum {
   readonly #hash = createHash('sha256');
   #last = Buffer.alloc(0);

@@ -1,4 +1,4 @@
-/** `etcd-ts status`: how a cluster is, on one screen, and what to do when it is not well. */
+/** `etcd-ts status`: a one-screen summary of a cluster's health, with advice on any problems. */
 import { humanBytes } from '../base/human-bytes.ts';
 import { typedProgram } from '../base/typed-program.ts';
 import { mentions } from '../etcd/errors.ts';
@@ -70,14 +70,14 @@ async function runStatusCommand({ flags, session }: Call): Promise<void> {
   if (problems.length > 0) throw new Failure(exitCodes.error, 'not healthy', false);
 }
 
-/** Tells the only thing that is known; the failure has no more to say. */
+/** Prints why the cluster is unreachable and returns a failure that prints nothing more. */
 function unseen({ form, output }: Call['session'], problem: Finding): Failure {
   if (form === 'json') output.lines([stringifyBigJson({ healthy: false, problems: [problem] })]);
   else output.lines(findingLines(problem));
   return new Failure(exitCodes.error, problem.what, false);
 }
 
-/** With the program in its advice as it is typed here. */
+/** Replaces `etcd-ts` in the advice with the command that runs it from this folder. */
 function asTyped({ what, next }: Finding): Finding {
   const program = typedProgram(process, process.cwd()).join(' ');
   return { what, next: next.replaceAll('"etcd-ts ', `"${program} `) };
@@ -122,7 +122,7 @@ const columnsMax = 80;
 const titles = ['NAME', 'ROLE', 'VERSION', 'HEALTH', 'BEHIND', 'DB SIZE', 'IN USE'];
 
 function table(view: ClusterView): string[] {
-  // As people count: m-2 stands before m-10.
+  // Sort numerically, so that m-2 comes before m-10.
   const { compare } = new Intl.Collator('en', { numeric: true });
   const members = view.members.toSorted((a, b) => compare(nameOf(a), nameOf(b)));
   const rows = [titles, ...members.map((member) => cells(view, member))];
@@ -131,7 +131,7 @@ function table(view: ClusterView): string[] {
   const nameMax = columnsMax - others.reduce((sum, width) => sum + width + 2, 0);
   const nameWidth = Math.min(widths[0] ?? 0, nameMax);
   return rows.map(([name = '', ...rest]) => {
-    // Names of one cluster differ at their ends.
+    // Keep the end of a long name, which is where member names differ.
     const shown = name.length > nameWidth ? `…${name.slice(name.length - nameWidth + 1)}` : name;
     const line = rest.map((cell, at) => cell.padEnd(others[at] ?? 0)).join('  ');
     return `${shown.padEnd(nameWidth)}  ${line}`.trimEnd();

@@ -7,12 +7,12 @@ import { badArguments } from './failure.ts';
 import type { FlagValues } from './flag-values.ts';
 
 export type TlsSettings = {
-  /** null: those that the system trusts. */
+  /** The trusted CAs; null means the system's. */
   readonly authorities: Buffer | null;
   readonly key: Buffer | null;
   readonly certificate: Buffer | null;
   readonly isUnchecked: boolean;
-  /** The name that certificates must have; empty: that of the endpoint. */
+  /** The name expected in the server's certificate; empty means the endpoint's host. */
   readonly serverName: string;
 };
 
@@ -24,7 +24,7 @@ const plainTls: TlsSettings = {
   serverName: '',
 };
 
-/** undefined: nothing asks for TLS. A certificate or an authority does, whatever the endpoint says. */
+/** Returns undefined if no flag asks for TLS. A certificate or CA flag does. */
 export function readTls(flags: FlagValues): TlsSettings | undefined {
   for (const name of ['cert', 'key', 'cacert']) {
     if (flags.isGiven(name) && flags.text(name) === '') {
@@ -36,7 +36,7 @@ export function readTls(flags: FlagValues): TlsSettings | undefined {
   return tlsOf(flags, '', { isUnchecked, serverName });
 }
 
-/** For another cluster, whose flags begin with `prefix`. */
+/** Reads another cluster's TLS settings from the flags that begin with `prefix`. */
 export function readOtherTls(flags: FlagValues, prefix: string): TlsSettings | undefined {
   return tlsOf(flags, prefix, { isUnchecked: false, serverName: '' });
 }
@@ -83,7 +83,7 @@ export function securityOf(
   return secured(host, tls ?? plainTls);
 }
 
-/** A server may be asked for by name only, so for an address another name has to stand there. */
+/** SNI does not allow IP addresses, so this name is sent instead. */
 const nameForAddresses = 'localhost';
 
 function secured(host: string, tls: TlsSettings): ChannelSecurity {
@@ -121,7 +121,7 @@ const fileErrors: Readonly<Record<string, string>> = {
   EROFS: 'read-only file system',
 };
 
-/** What Go says of a file that cannot be used. */
+/** Formats a file error as Go does. */
 export function fileWords(what: string, path: string, error: unknown): string {
   const { code = '', message } = error as NodeJS.ErrnoException;
   return `${what} ${path}: ${fileErrors[code] ?? message}`;

@@ -1,6 +1,6 @@
 import { formatGoDuration } from '../etcd/config/go-values.ts';
 
-/** How long ago `startedAt` of `performance.now()` was, as etcdctl prints it. */
+/** The time since `startedAt`, a `performance.now()` reading, as etcdctl prints it. */
 export function tookSince(startedAt: number): string {
   return formatGoDuration(performance.now() - startedAt);
 }

@@ -55,7 +55,7 @@ async function runTxn({ args, flags, session }: Call): Promise<void> {
   const success = await operationsOf(session);
   say('failure requests (get, put, del):');
   const failure = await operationsOf(session);
-  // Typing may have taken longer than a call may.
+  // Time spent typing must not count against the timeout.
   const deadline = session.deadlineFromNow();
   const answer = await connection.call(txnMethod, { compare, success, failure }, deadline);
   session.show({
@@ -195,7 +195,7 @@ function txnFields({ header, succeeded, responses }: TxnResponse, isHex: boolean
   ];
 }
 
-/** Every answer stands in an object of its own, one deeper than protobuf has it. */
+/** Go wraps each response in an extra object for the oneof. */
 function txnJson(answer: TxnResponse): Readonly<Record<string, unknown>> {
   const shown = goJson('etcdserverpb.TxnResponse', { ...answer, responses: [] });
   if (answer.responses.length === 0) return shown;

@@ -40,7 +40,7 @@ ETCD_WATCH_EVENT_TYPE, ETCD_WATCH_KEY and ETCD_WATCH_VALUE in its environment.`,
   run: runWatch,
 };
 
-/** What is watched, and what is run for every change. */
+/** A watch request and the command to run for each event. */
 type Wanted = { readonly request: WatchCreateRequestInit; readonly command: readonly string[] };
 
 async function runWatch(call: Call): Promise<void> {
@@ -85,7 +85,7 @@ function wantedOf({ args, behindDashes, flags }: Typed, { environment }: Session
   return { request, command };
 }
 
-/** One watch after the other is typed; all are printed as they come. */
+/** Reads watch commands from standard input and prints the events of all of them. */
 async function runInteractive(session: Session, flags: FlagValues): Promise<void> {
   const watcher = new Watcher(await session.connect());
   const failed = Promise.withResolvers<never>();
@@ -127,7 +127,7 @@ async function obey(
   printInOrder(watcher, wanted, session, () => {}).catch(fail);
 }
 
-/** A command for a change ends before the next change is printed. Resolves once it watches. */
+/** Waits for each event's command before printing the next. Resolves once the watch exists. */
 async function printInOrder(
   watcher: Watcher,
   { request, command }: Wanted,

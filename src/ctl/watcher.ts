@@ -13,7 +13,7 @@ import { CallError } from './failure.ts';
 export const watchMethod = method('Watch/Watch', encodeWatchRequest, decodeWatchResponse);
 export type WatchStream = ClientDuplexStream<WatchRequestInit, WatchResponse>;
 
-/** What a watch is told: an answer of the server, or why there will be no more. */
+/** A server response for a watch, or the reason the watch ended. */
 export type WatchNews =
   | { readonly kind: 'response'; readonly response: WatchResponse }
   | { readonly kind: 'lost'; readonly reason: Error }
@@ -23,7 +23,7 @@ type Watch = {
   readonly request: WatchCreateRequestInit;
   readonly tell: (news: WatchNews) => void;
   id: bigint | undefined;
-  /** From where it goes on when the connection breaks; 0 before the server said where it begins. */
+  /** The revision to resume from after a disconnect; 0 until the server reports the start. */
   nextRevision: number;
 };
 
@@ -31,13 +31,13 @@ const pauseMsFirst = 10;
 const pauseMsMax = 500;
 
 /**
- * Watches over one stream. When it breaks, they go on with another endpoint, or the same, from the
- * revision after the last one that they were told of: nothing is lost and nothing comes twice.
+ * Multiplexes watches over one stream. If the stream breaks, each watch resumes on any endpoint
+ * after its last delivered revision, so no event is lost or repeated.
  */
 export class Watcher {
   readonly #connection: Connection;
   readonly #watches = new Set<Watch>();
-  /** Asked for and not yet answered; the server answers in order. */
+  /** Watches awaiting their create response; the server responds in order. */
   #creating: Watch[] = [];
   #stream: WatchStream | undefined;
   #opening: Promise<void> | undefined;
@@ -147,7 +147,7 @@ export class Watcher {
     if (this.#isClosed || this.#watches.size === 0) return;
     try {
       await this.#connection.leave();
-      // The old token may have run out long ago.
+      // The token may have expired.
       await this.#connection.login();
       await this.#open();
     } catch (error) {

@@ -3,7 +3,7 @@ import { unquote } from './go-text.ts';
 
 const word = /"(?:[^"\\]|\\.)*"|'[^']*'|[^'"\s]\S*[^'"\s]?/g;
 
-/** The words of a line that was typed at `txn` or `watch -i`; quotes hold blanks together. */
+/** Splits an input line of `txn` or `watch -i` into words; quoted words may contain spaces. */
 export function wordsOf(line: string): string[] {
   return (line.match(word) ?? []).map((found) => {
     if (found.startsWith("'")) return found.slice(1, -1);

@@ -54,7 +54,7 @@ function emitImports(context: Context, body: string): string {
   return `${lines.join('\n')}\n`;
 }
 
-/** In a fixed order, so that the output only depends on the input. */
+/** Imports are sorted so that the output is deterministic. */
 export function importLines(imports: ReadonlyMap<string, ReadonlySet<string>>): string[] {
   const byText = (a: string, b: string) => (a < b ? -1 : 1);
   return [...imports.keys()].sort(byText).map((module) => {
@@ -251,7 +251,7 @@ function readScalar(type: FieldType, exact: boolean): string {
 
 function emitWrite(context: Context, message: ProtoMessage): string {
   const { tsName, fields } = message;
-  // Backwards, so that the finished bytes have the fields in ascending order.
+  // The writer fills its buffer backwards, so reversing puts the fields in ascending order.
   const body = [...fields].reverse().map((field) => emitWriteField(context, field));
   const parameters =
     fields.length === 0 ? `_w: Writer, _m: ${tsName}Init` : `w: Writer, m: ${tsName}Init`;

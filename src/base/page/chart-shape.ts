@@ -1,15 +1,15 @@
-/** Where the points of a line chart are. Its box is `chartBox`, whatever the size on the screen. */
+/** The coordinate space of a line chart, independent of its size on screen. */
 export const chartBox = { width: 300, height: 100 };
 
-/** As much time as a chart shows: young members get a smaller piece, which is full sooner. */
+/** The time span of a chart. A recently started member gets a shorter span, which fills sooner. */
 export function minutesShown({ length }: readonly number[], stepMs: number): number {
   const minutes = ((length - 1) * stepMs) / 60_000;
   return [1, 3, 15].find((one) => one >= minutes) ?? Math.ceil(minutes);
 }
 
 /**
- * The newest value stands at the right edge, and a history that is shorter than `steps` leaves the
- * left one empty.
+ * Places the newest value at the right edge. A history shorter than `steps` leaves the left side
+ * empty.
  */
 export function chartPoints(
   values: readonly number[],
@@ -28,14 +28,14 @@ export function linePath(points: readonly (readonly [number, number])[]): string
   return points.map(([x, y], at) => `${at === 0 ? 'M' : 'L'}${x} ${y}`).join('');
 }
 
-/** The same down to the ground line. */
+/** The area between the line and the baseline. */
 export function areaPath(points: readonly (readonly [number, number])[]): string {
   const [first, last] = [points[0], points.at(-1)];
   if (first === undefined || last === undefined) return '';
   return `${linePath(points)}V${chartBox.height}H${first[0]}Z`;
 }
 
-/** 10, 20, 50, 100, 200 …: a scale that seldom moves. */
+/** Rounds the scale up to 10, 20, 50, 100, 200 and so on, so that it rarely changes. */
 export function roundTop(values: readonly number[]): number {
   const largest = Math.max(10, ...values);
   const power = 10 ** Math.floor(Math.log10(largest));

@@ -1,4 +1,4 @@
-/** Numbers and times as people read them, the same for every reader. */
+/** Human-readable numbers and times, independent of the reader's locale. */
 
 const whole = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });
 const oneDigit = new Intl.NumberFormat('en', { maximumFractionDigits: 1 });
@@ -7,7 +7,7 @@ export function countText(count: number): string {
   return whole.format(count);
 }
 
-/** Small rates with a digit after the point. */
+/** Small rates get one decimal place. */
 export function rateText(perSecond: number): string {
   return (perSecond < 10 ? oneDigit : whole).format(perSecond);
 }
@@ -18,7 +18,7 @@ const durations = [
   { seconds: 60, unit: 'minute' },
 ] as const;
 
-/** In the largest unit that is full: `3 minutes`. Empty below one minute. */
+/** Formats a duration in its largest whole unit: `3 minutes`. Empty below one minute. */
 export function durationText(ms: number): string {
   for (const { seconds, unit } of durations) {
     const count = Math.floor(ms / 1_000 / seconds);

@@ -1,9 +1,9 @@
-/** Browsers name the type; a bare `*` for everything, as programs send it, asks for no page. */
+/** Whether the client wants HTML. Browsers name the type; a wildcard alone does not count. */
 export function asksForPage(accept = ''): boolean {
   return accept.split(',').some((one) => /^\s*text\/html\s*(?:;|$)/i.test(one));
 }
 
-/** Nothing may keep what was true a second ago, or take it for something else than it says. */
+/** These headers forbid caching and content-type sniffing. */
 export const dataHeaders = {
   'cache-control': 'no-store',
   'x-content-type-options': 'nosniff',

@@ -1,10 +1,10 @@
 /**
- * What a member tells its page in a browser, as JSON. Times are Unix milliseconds; numbers may be
- * larger than JavaScript counts exactly, which is near enough for a picture.
+ * The JSON that a member serves to its web page. Times are Unix milliseconds. Numbers above 2^53
+ * lose precision, which is acceptable for display.
  */
 export type MemberAnswer = MemberPicture | HealthOnly;
 
-/** For whoever has no rights: what `/health` tells. */
+/** The response to unauthorized viewers: the same information as `/health`. */
 export type HealthOnly = {
   readonly kind: 'health';
   readonly isHealthy: boolean;
@@ -16,7 +16,7 @@ export type MemberPicture = {
   readonly kind: 'member';
   readonly nowMs: number;
   readonly id: string;
-  /** Of etcd-ts, and the version of etcd that it serves as. */
+  /** The version of etcd-ts and the etcd version it reports. */
   readonly version: string;
   readonly etcdVersion: string;
   readonly term: number;
@@ -27,10 +27,10 @@ export type MemberPicture = {
   readonly watchers: number;
   readonly databaseBytes: number;
   readonly databaseInUseBytes: number;
-  /** 0 or less: none. */
+  /** Zero or less means no quota. */
   readonly quotaBytes: number;
   readonly members: readonly ShownMember[];
-  /** An alarm is on. */
+  /** True while an alarm is active. */
   readonly refusesWrites: boolean;
   readonly troubles: readonly Trouble[];
   /** The newest first. */
@@ -38,7 +38,7 @@ export type MemberPicture = {
   readonly history: History;
 };
 
-/** Of another member only what this one knows. */
+/** A member as seen by the member that serves the page. */
 export type ShownMember = {
   readonly id: string;
   /** Empty before it has started for the first time. */
@@ -46,17 +46,17 @@ export type ShownMember = {
   readonly isSelf: boolean;
   readonly isLeader: boolean;
   readonly isLearner: boolean;
-  /** Since when it answers this member; undefined while it does not. */
+  /** When it last became reachable; undefined while it is unreachable. */
   readonly answersSinceMs?: number;
   readonly clientUrls: readonly string[];
   readonly peerUrls: readonly string[];
 };
 
 export type Trouble = {
-  /** `look`: it serves all the same. */
+  /** `look` means that the member is still serving. */
   readonly tone: 'look' | 'broken';
   readonly title: string;
-  /** What follows from it and what to do. */
+  /** The consequence and the suggested action. */
   readonly text: string;
   readonly commands: readonly string[];
 };

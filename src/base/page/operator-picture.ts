@@ -1,17 +1,17 @@
-/** What the operator tells its page in a browser, as JSON. Times are Unix milliseconds. */
+/** The JSON that the operator serves to its web page. Times are Unix milliseconds. */
 export type OperatorPicture = {
   readonly nowMs: number;
   readonly version: string;
   /**
-   * `waits`: another replica acts, and this one looks after nothing. `starts`: not everything has
-   * been read yet.
+   * `waits`: another replica is active and this one is on standby. `starts`: the caches are still
+   * loading.
    */
   readonly state: 'acts' | 'waits' | 'starts';
-  /** Empty: all of them. */
+  /** Empty means all namespaces. */
   readonly namespaces: readonly string[];
-  /** Those in trouble first. */
+  /** Unhealthy clusters come first. */
   readonly clusters: readonly ShownCluster[];
-  /** Clusters that there was no room for. */
+  /** The number of clusters omitted from the list. */
   readonly moreClusters: number;
   /** The newest first. */
   readonly events: readonly ShownEvent[];
@@ -24,7 +24,7 @@ export type ShownCluster = {
   readonly tone: 'well' | 'look' | 'broken';
   readonly readyMembers: number;
   readonly wantedMembers: number;
-  /** The lowest of its members; empty while none has said it. */
+  /** The lowest member version; empty until a member reports one. */
   readonly version: string;
   readonly members: readonly ShownClusterMember[];
   readonly conditions: readonly ShownCondition[];
@@ -39,7 +39,7 @@ export type ShownClusterMember = {
   readonly databaseBytes: number;
 };
 
-/** One that is not as it should be: its message has the cause, the members concerned and what to do. */
+/** An unhealthy condition. Its message gives the cause, the affected members and the remedy. */
 export type ShownCondition = {
   readonly type: string;
   readonly reason: string;

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { ShownMember } from './member-picture.ts';
 import { verdictOf } from './verdict.ts';
 
-/** `m1` is the one that tells; `!` does not answer, `*` leads, `+` learns. */
+/** `m1` serves the page; `!` marks an unreachable member, `*` the leader, `+` a learner. */
 function told(members: string, refusesWrites = false): string {
   const shown = members.split(' ').map((text): ShownMember => {
     const name = text.replaceAll(/\W/g, '');

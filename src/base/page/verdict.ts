@@ -1,12 +1,12 @@
 import { listText } from './format.ts';
 import type { MemberPicture, ShownMember } from './member-picture.ts';
 
-/** `well`: nothing to do. `look`: it serves, and something is wrong. `broken`: it does not. */
+/** `well`: healthy. `look`: serving, but needs attention. `broken`: not serving. */
 export type Tone = 'well' | 'look' | 'broken';
 
 export type Verdict = { readonly tone: Tone; readonly title: string; readonly detail: string };
 
-/** The cluster in a sentence, as far as one member can tell. */
+/** Summarizes the cluster in one sentence, from one member's point of view. */
 export function verdictOf({
   members,
   refusesWrites,

@@ -1,5 +1,5 @@
 /*
- * The few pieces of DER (X.690) that certificates and revocation lists need.
+ * The subset of DER (X.690) that certificates and revocation lists need.
  *
  *   value = tag, one byte | length | content
  *   length = below 0x80 one byte, else 0x80 + n and n bytes, big endian
@@ -24,7 +24,7 @@ export const derTag = {
   bmpString: 0x1e,
 } as const;
 
-/** Tag of a member that is chosen by its number, such as `[0] EXPLICIT`. */
+/** A context-specific tag, such as `[0] EXPLICIT`. */
 export function contextTag(number: number, isConstructed: boolean): number {
   return 0x80 | number | (isConstructed ? constructed : 0);
 }
@@ -37,7 +37,7 @@ export function der(tag: number, ...contents: readonly Uint8Array[]): Buffer {
   return Buffer.concat([Buffer.of(tag, 0x80 | length.length, ...length), content]);
 }
 
-/** `1.2.840.10045.4.3.2` and the like. */
+/** Encodes an object identifier such as `1.2.840.10045.4.3.2`. */
 export function derObjectId(text: string): Buffer {
   const [first = 0, second = 0, ...arcs] = text.split('.').map(Number);
   const bytes: number[] = [40 * first + second];
@@ -68,7 +68,7 @@ export function derTime(time: Date): Buffer {
 
 export type DerValue = { readonly tag: number; readonly content: Buffer };
 
-/** The values that follow each other in `bytes`. Throws when they are not whole. */
+/** Parses consecutive DER values. Throws if one is truncated. */
 export function readDer(bytes: Buffer): readonly DerValue[] {
   const values: DerValue[] = [];
   for (let at = 0; at < bytes.length; ) {

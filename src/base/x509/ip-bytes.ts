@@ -1,13 +1,13 @@
 import { isIP } from 'node:net';
 
-/** Not a name. */
+/** Whether the host is an IP address rather than a name. */
 export function isAddress(host: string): boolean {
   return isIP(host) !== 0;
 }
 
 const mappedPrefix = Buffer.from('00000000000000000000ffff', 'hex');
 
-/** An address as certificates hold it: four bytes, also of one that is mapped to IPv6, or 16. */
+/** Encodes an address for a certificate: 4 bytes for IPv4 (even if IPv6-mapped), otherwise 16. */
 export function ipBytes(address: string): Buffer {
   if (isIP(address) === 4) return Buffer.from(address.split('.').map(Number));
   const bytes = ipv6Bytes(address);

@@ -28,7 +28,7 @@ const derTrue = der(derTag.boolean, Buffer.of(0xff));
 const sanDnsName = 2;
 const sanIpAddress = 7;
 
-/** Whom a certificate names. */
+/** The subject of a certificate. */
 export type CertificateName = { readonly organization?: string; readonly commonName?: string };
 
 export type CertificateOptions = {
@@ -38,24 +38,24 @@ export type CertificateOptions = {
   readonly notBefore: Date;
   readonly notAfter: Date;
   readonly serial: Uint8Array;
-  /** Members show the certificate in both directions. */
+  /** Also allows client authentication; members use one certificate in both roles. */
   readonly forClients: boolean;
-  /** Others may be signed with it. */
+  /** Whether the certificate may sign others. */
   readonly isAuthority?: boolean;
-  /** Who signs; left out, the certificate signs itself. */
+  /** The signing CA. Without one the certificate is self-signed. */
   readonly issuer?: CertificatePair;
 };
 
 export type CertificatePair = { readonly certPem: string; readonly keyPem: string };
 
-/** How each kind of key signs: the algorithm's object id and what it digests with. */
+/** The signature algorithm's object id and digest for each key type. */
 const signatures: Readonly<Record<string, readonly [id: string, digest: string | null]>> = {
   ec: ['1.2.840.10045.4.3.2', 'sha256'],
   rsa: ['1.2.840.113549.1.1.11', 'sha256'],
   ed25519: ['1.3.101.112', null],
 };
 
-/** A certificate with a new ECDSA key. Throws when the issuer's key is of a kind that is not known. */
+/** Issues a certificate with a new ECDSA key. Throws if the issuer's key type is unsupported. */
 export function issueCertificate(options: CertificateOptions): CertificatePair {
   const { publicKey, privateKey } = generateKeyPairSync('ec', {
     namedCurve: 'P-256',
@@ -80,7 +80,7 @@ export function issueCertificate(options: CertificateOptions): CertificatePair {
   const certificate = der(derTag.sequence, toBeSigned, algorithm, bitString(signature));
   return { certPem: pem('CERTIFICATE', certificate), keyPem: privateKey };
 
-  /** By these a chain is found among authorities of one name; strict clients insist on them. */
+  /** Key identifiers distinguish CAs with the same name; strict clients require them. */
   function keyIds(): Buffer[] {
     const own = der(derTag.octetString, keyIdOf(publicKey));
     const found =

@@ -1,11 +1,11 @@
 import { createHash, X509Certificate } from 'node:crypto';
 import { contextTag, type DerValue, der, derObjectId, derTag, readDer } from './der.ts';
 
-/** What a certificate has to say of the one that signs it. */
+/** The details of its issuer that a certificate must contain. */
 export type Issuer = {
-  /** The name, byte by byte as the issuer's certificate has it. */
+  /** The issuer's subject, copied byte for byte from its certificate. */
   readonly subject: Buffer;
-  /** undefined: its certificate has none. */
+  /** Undefined if the issuer's certificate has no key identifier. */
   readonly keyId: Buffer | undefined;
 };
 
@@ -30,7 +30,7 @@ export function readIssuer(certPem: string): Issuer {
   return { subject, keyId: undefined };
 }
 
-/** The usual name of a key (RFC 5280, 4.2.1.2): a digest of its bits, without the algorithm's. */
+/** The standard key identifier (RFC 5280, 4.2.1.2): a digest of the public key's bits. */
 export function keyIdOf(publicKey: Buffer): Buffer {
   const bits = contentOf(readDer(contentOf(readDer(publicKey)[0]))[1]);
   return createHash('sha1').update(bits.subarray(1)).digest();

@@ -2,9 +2,8 @@ import { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 
 /**
- * Says what is wrong when a certificate is not for `expected`, the name or address that was dialed.
- * As for Go's programs only the names that it is for count, never the common name of its subject:
- * that one is for clients, and says which user they are.
+ * Returns a problem if the certificate is not valid for `expected`, the dialled name or address. As
+ * in Go, only subject alternative names count; the common name identifies a client's user.
  */
 export function identityProblem(expected: string, certificate: Buffer): Error | undefined {
   const shown = new X509Certificate(certificate);

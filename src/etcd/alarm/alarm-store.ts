@@ -7,7 +7,7 @@ import {
   encodeAlarmMember,
 } from '../proto/generated/etcdserverpb.ts';
 
-/** Which members raised which alarms. Replicated; an alarm stays until somebody takes it back. */
+/** The replicated set of alarms by member. An alarm stays active until it is disarmed. */
 export class AlarmStore {
   readonly #alarms = new Map<string, AlarmMember>();
 
@@ -20,7 +20,7 @@ export class AlarmStore {
     return store;
   }
 
-  /** By type, then by member; `type` NONE lists all. */
+  /** Lists alarms sorted by type, then by member; `type` NONE lists all. */
   list(type: AlarmType = AlarmType.NONE): readonly AlarmMember[] {
     return [...this.#alarms.values()]
       .filter(({ alarm }) => type === AlarmType.NONE || alarm === type)
@@ -32,7 +32,7 @@ export class AlarmStore {
     return false;
   }
 
-  /** Activating twice is the same as once. */
+  /** Activation is idempotent. */
   activate(txn: WriteTxn, memberID: bigint, alarm: AlarmType): AlarmMember {
     const raised: AlarmMember = { memberID, alarm };
     this.#alarms.set(nameOf(raised), raised);

@@ -1,7 +1,7 @@
 import { limits } from '../config/limits.ts';
 import type { PutRequest, RequestOp, TxnRequest } from '../proto/generated/etcdserverpb.ts';
 
-/** What etcd counts for a put besides key and value, and for a lease. */
+/** The fixed overheads that etcd charges for a put and for a lease. */
 const putOverheadBytes = 256;
 export const leaseGrantCost = 64;
 
@@ -9,7 +9,7 @@ export function putCost(request: PutRequest): number {
   return putOverheadBytes + request.key.length + request.value.length;
 }
 
-/** The dearer branch; ranges and deletes cost nothing. */
+/** The cost of the more expensive branch; ranges and deletes are free. */
 export function txnCost(request: TxnRequest): number {
   return Math.max(branchCost(request.success), branchCost(request.failure));
 }
@@ -24,8 +24,8 @@ function branchCost(ops: readonly RequestOp[]): number {
 }
 
 /**
- * Whether `cost` more bytes fit; `quotaBytes` undefined: no quota. What costs nothing always fits:
- * it may be what makes room.
+ * Whether `cost` more bytes fit; an undefined quota is unlimited. A free request always fits,
+ * because it may be the delete that frees space.
  */
 export function hasSpace(sizeBytes: number, cost: number, quotaBytes: number | undefined): boolean {
   return quotaBytes === undefined || cost === 0 || sizeBytes + cost < quotaBytes;
@@ -40,7 +40,7 @@ export type QuotaNotice = {
 /** etcd's largest recommended quota. */
 const quotaBytesRecommended = 8 * 1024 * 1024 * 1024;
 
-/** What etcd logs of `--quota-backend-bytes` at a start. */
+/** etcd's startup log messages about `--quota-backend-bytes`. */
 export function quotaNotices(setting: number): readonly QuotaNotice[] {
   const bytes = setting === 0 ? limits.quotaBytesDefault : setting;
   const fields = { 'quota-name': 'v3-applier', 'quota-size-bytes': bytes };
@@ -62,7 +62,7 @@ export function quotaNotices(setting: number): readonly QuotaNotice[] {
 
 const sizeUnits = ['B', 'kB', 'MB', 'GB', 'TB', 'PB', 'EB'];
 
-/** In powers of 1,000 with a digit after the point below 10, as etcd writes sizes: `2.1 GB`. */
+/** Formats a size as etcd does: powers of 1,000, with one decimal below 10 (`2.1 GB`). */
 export function decimalSize(bytes: number): string {
   if (bytes < 10) return `${bytes} B`;
   const power = Math.floor(Math.log10(bytes) / 3);

@@ -1,11 +1,11 @@
-/** Who asks, and the auth revision that this was established at. */
+/** The caller's identity and the auth revision at which it was established. */
 export type AuthInfo = {
   readonly username: string;
-  /** 0: nobody was named. */
+  /** 0 for an anonymous caller. */
   readonly revision: number;
 };
 
 export const anonymous: AuthInfo = { username: '', revision: 0 };
 
-/** What the server itself does (revoking expired leases, its health check) it does as root. */
+/** The server's own requests, such as lease expiry and health checks, run as root. */
 export const rootName = 'root';

@@ -16,16 +16,16 @@ import {
  *   authUsers  name          authpb.User
  *   authRoles  name          authpb.Role
  *
- * as in etcd, but for names that are too long for a backend key: those stand under their first
+ * This is the layout of etcd, except that a name too long for a key is stored under its first
  * bytes and a hash. The record itself has the name.
  */
 const enabledKey = utf8Bytes('authEnabled');
 const revisionKey = utf8Bytes('authRevision');
 
-/** Names up to this length are their own keys, longer ones never are: the two cannot meet. */
+/** Names up to this length are used as keys directly. Hashed keys are longer, so never collide. */
 const plainNameBytesMax = 1_900;
 
-/** bbolt's longest key: etcd itself breaks at a longer name. */
+/** bbolt's maximum key length; etcd fails on a longer name. */
 export const nameBytesMax = 32_768;
 
 export function readAuth(txn: ReadTxn): { enabled: boolean; revision: number } {
@@ -77,7 +77,7 @@ export function authRecordKey(name: Uint8Array): Uint8Array {
   return concatBytes([name.subarray(0, plainNameBytesMax), hash]);
 }
 
-/** The records of a bucket under their whole names, in order: as etcd has them. */
+/** A bucket's records as etcd stores them: keyed and sorted by full name. */
 export function authRecords(txn: ReadTxn, bucket: 'authUsers' | 'authRoles'): readonly Entry[] {
   const nameOf = (value: Uint8Array): Uint8Array =>
     bucket === 'authUsers' ? decodeUser(value).name : decodeRole(value).name;

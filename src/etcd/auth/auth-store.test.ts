@@ -209,7 +209,7 @@ test('records are byte for byte what etcd writes', () => {
     const revision = Buffer.from(txn.get('auth', b('authRevision')) ?? []);
     assert.equal(revision.toString('hex'), '0000000000000003');
     const root = txn.get('authUsers', b('root'));
-    // Name, one role, and options although they are empty.
+    // The record holds the name, one role and the options, even though those are empty.
     assert.deepEqual(Buffer.from(root ?? []).toString('latin1'), '\n\x04root\x1a\x04root"\0');
   });
 });

@@ -35,14 +35,13 @@ const rootPermission: Permission = {
 };
 
 /**
- * Users, roles and whether they matter: replicated, in memory entirely, written through. Each
- * change raises the auth revision, by which requests that were let in under older rules are told
- * apart.
+ * The replicated users, roles and auth switch, held in memory and written through. Each change
+ * increments the auth revision, which identifies requests admitted under older rules.
  */
 export class AuthStore {
   readonly #users = new Map<string, User>();
   readonly #roles = new Map<string, Role>();
-  /** Made when a user first asks, thrown away with every change. */
+  /** A cache, filled on a user's first request and cleared on every change. */
   readonly #permissions = new Map<string, UserPermissions>();
   readonly #tokens: SimpleTokens;
   #isEnabled: boolean;
@@ -58,7 +57,7 @@ export class AuthStore {
 
   private constructor(auth: { enabled: boolean; revision: number }, tokens: SimpleTokens) {
     this.#isEnabled = auth.enabled;
-    // A store in which nothing was ever changed is at 1.
+    // An untouched store is at revision 1.
     this.#revision = Math.max(auth.revision, 1);
     this.#tokens = tokens;
   }
@@ -124,7 +123,7 @@ export class AuthStore {
     this.#tokens.invalidateUser(request.name);
   }
 
-  /** Granting what is granted is no change. */
+  /** Granting a role that the user already has changes nothing. */
   grantRole(txn: WriteTxn, name: string, role: string): void {
     const user = this.#userOrThrow(name);
     if (role !== rootName) this.#roleOrThrow(role);
@@ -169,7 +168,7 @@ export class AuthStore {
     this.#changed(txn);
   }
 
-  /** Takes the role from everybody who has it. */
+  /** Deletes the role and revokes it from every user. */
   deleteRole(txn: WriteTxn, name: string): void {
     if (this.#isEnabled && name === rootName) throw new EtcdError('InvalidAuthMgmt');
     this.#roleOrThrow(name);
@@ -207,9 +206,7 @@ export class AuthStore {
     this.#changed(txn);
   }
 
-  /**
-   * What an applied Authenticate answers: the password was checked by the member that proposed it.
-   */
+  /** Applies an Authenticate entry. The proposing member has already checked the password. */
   authenticate(name: string, prefix: string, index: number, nowMs: number): string {
     if (!this.#isEnabled) throw new EtcdError('AuthNotEnabled');
     const user = this.#users.get(name);
@@ -218,7 +215,7 @@ export class AuthStore {
     return prefix === '' ? '' : this.#tokens.assign(name, prefix, index, nowMs);
   }
 
-  /** Nothing when auth is off; else throws UserEmpty, AuthOldRevision or PermissionDenied. */
+  /** Throws UserEmpty, AuthOldRevision or PermissionDenied. Does nothing if auth is off. */
   checkPermitted(
     info: AuthInfo,
     type: PermissionType,
@@ -235,7 +232,7 @@ export class AuthStore {
     if (!ranges.hasRange(key, rangeEnd)) throw new EtcdError('PermissionDenied');
   }
 
-  /** Nothing when auth is off; else throws UserEmpty, UserNotFound or PermissionDenied. */
+  /** Throws UserEmpty, UserNotFound or PermissionDenied. Does nothing if auth is off. */
   checkRoot(info: AuthInfo): void {
     if (!this.#isEnabled) return;
     if (info.username === '') throw new EtcdError('UserEmpty');
@@ -299,8 +296,8 @@ function withoutRole(user: User, role: string): User {
 }
 
 /**
- * In the order of their keys. Like etcd, only the first of several permissions that start at one
- * key is changed in place: of two with the same range the wider type counts.
+ * Adds a permission, keeping the list sorted by key. As in etcd, only the first permission with a
+ * given start key is updated in place; if two cover the same range, the wider type applies.
  */
 function withPermission(
   permissions: readonly Permission[],

@@ -15,7 +15,7 @@ class Node {
     this.parent = parent;
   }
 
-  /** The furthest end below and at this node. */
+  /** The largest range end in this subtree. */
   get max(): Uint8Array | undefined {
     let max = this.range.to;
     for (const child of [this.left, this.right]) {
@@ -28,19 +28,19 @@ class Node {
 
 /**
  * The red-black interval tree of "Introduction to Algorithms", chapters 13 and 14, searched as etcd
- * does. For a range that ends before it starts, and so has no keys, what etcd finds depends on the
- * shape of its tree. Members must agree on that too: a refused transaction changes nothing at all.
- * Nobody asks for such ranges, so it is not made to be fast.
+ * does. For an inverted range (end before start), etcd's result depends on the shape of its tree.
+ * Members must agree even then, because a denied transaction changes nothing. Such ranges are rare,
+ * so this code is not optimized.
  */
 export class IntervalTree {
   #root: Node | undefined;
 
-  /** In the order of their insertion, which decides the shape. */
+  /** Inserts the ranges in the given order, which determines the tree's shape. */
   constructor(ranges: readonly KeyRange[]) {
     for (const range of ranges) this.#insert(range);
   }
 
-  /** Whether what is found for the range covers it without a gap. */
+  /** Whether the overlapping intervals cover the range without a gap. */
   covers(asked: KeyRange): boolean {
     let first: KeyRange | undefined;
     let end: Uint8Array | undefined;
@@ -71,7 +71,7 @@ export class IntervalTree {
     this.#fixUp(node);
   }
 
-  /** Restores that no red node has a red child. */
+  /** Restores the invariant that no red node has a red child. */
   #fixUp(inserted: Node): void {
     let node = inserted;
     for (;;) {
@@ -121,7 +121,7 @@ function sideOf(range: KeyRange, at: KeyRange): Side {
   return order < 0 ? 'left' : 'right';
 }
 
-/** False: the visitor wants no more. */
+/** Returns false if the visitor stopped the traversal. */
 function visit(
   node: Node | undefined,
   asked: KeyRange,

@@ -33,7 +33,7 @@ function pem(method: string): { publicKey: string; privateKey: string } {
   return generateKeyPairSync('rsa', { modulusLength: 2_048, ...encoding });
 }
 
-/** A token that nobody but the test makes. */
+/** Builds a token with an arbitrary header and claims. */
 function madeByHand(header: object, claims: object): string {
   const encode = (part: object): string => Buffer.from(JSON.stringify(part)).toString('base64url');
   const text = `${encode(header)}.${encode(claims)}`;

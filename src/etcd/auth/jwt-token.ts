@@ -6,12 +6,12 @@ import type { AuthInfo } from './auth-info.ts';
 
 export type JwtOptions = {
   readonly signMethod: string;
-  /** PEM; a key or a certificate. Alone it can only verify. */
+  /** A PEM key or certificate. Without a private key, tokens can only be verified. */
   readonly publicKey: Uint8Array | undefined;
-  /** PEM, or for HS any bytes. */
+  /** A PEM key, or any bytes for the HS methods. */
   readonly privateKey: Uint8Array | undefined;
   readonly ttlMs: number;
-  /** Tokens whose signature was checked already are remembered until they expire. */
+  /** The size of the cache that holds verified tokens until they expire. */
   readonly verifiedMax: number;
   readonly verifiedBytesMax: number;
 };
@@ -20,9 +20,9 @@ type Keys = { readonly sign: KeyObject | undefined; readonly verify: KeyObject }
 type Verified = { readonly info: AuthInfo; readonly expiresMs: number };
 
 /**
- * JSON web tokens as etcd makes them: claims `username`, `revision` and `exp`. Any member that has
- * the key knows them. They end by themselves, or with the next change of users and roles: their
- * revision is then old.
+ * etcd-compatible JSON web tokens, with the claims `username`, `revision` and `exp`. Any member
+ * with the key can verify them. A token is valid until it expires or a change to users or roles
+ * makes its revision stale.
  */
 export class JwtTokens {
   readonly #options: JwtOptions;
@@ -30,7 +30,7 @@ export class JwtTokens {
   /** Oldest first. */
   readonly #verified = new Map<string, Verified>();
 
-  /** Throws, in etcd's words, when the keys do not fit the method or each other. */
+  /** Throws etcd's error if the keys do not match the method or each other. */
   constructor(options: JwtOptions) {
     this.#options = options;
     this.#keys = readKeys(options);
@@ -47,7 +47,7 @@ export class JwtTokens {
     const { signMethod, ttlMs } = this.#options;
     const { username, revision } = info;
     const exp = Math.floor((nowMs + ttlMs) / 1_000);
-    // In the order of Go's maps in JSON: the same login makes the same bytes on all members.
+    // Claims are sorted as Go sorts map keys, so every member encodes a login identically.
     return await new SignJWT({ exp, revision, username })
       .setProtectedHeader({ alg: signMethod, typ: 'JWT' })
       .sign(sign);
@@ -119,7 +119,7 @@ const curves: Readonly<Record<string, string>> = {
   ES512: 'secp521r1',
 };
 
-/** A key of another kind would be found out only when the first user logs in. */
+/** Rejects a key of the wrong type at startup rather than at the first login. */
 function assertFits(key: KeyObject, signMethod: string): void {
   const { asymmetricKeyType: type, asymmetricKeyDetails: details } = key;
   const fits =

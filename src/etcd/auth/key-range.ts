@@ -1,9 +1,9 @@
 import { afterKey } from '../../base/bytes.ts';
 
-/** Keys from `from` up to, and without, `to`; undefined: no end. */
+/** The half-open range [from, to); an undefined `to` is unbounded. */
 export type KeyRange = { readonly from: Uint8Array; readonly to: Uint8Array | undefined };
 
-/** etcd's words for ranges: no end means one key, an end of `\0` means all keys from there on. */
+/** Converts etcd's notation: an empty end means one key, and `\0` means no upper bound. */
 export function keyRange(key: Uint8Array, rangeEnd: Uint8Array): KeyRange {
   if (rangeEnd.length === 0) return { from: key, to: afterKey(key) };
   return { from: key, to: isOpenEnd(rangeEnd) ? undefined : rangeEnd };

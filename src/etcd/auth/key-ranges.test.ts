@@ -40,7 +40,7 @@ test('a range that ends before it starts asks for no more than its first key', (
   assert.equal(has(ranges(['a', 'd']), 'x', 'b'), false);
 });
 
-/** Keys of one or two bytes over a small alphabet, all of them. */
+/** Every key of one or two bytes over a small alphabet. */
 const universe = ['', 'a', 'b', 'c', 'd']
   .flatMap((a) => ['', 'a', 'b', 'c', 'd'].map((b) => a + b))
   .map(utf8Bytes)

@@ -2,7 +2,7 @@ import { compareBytes, isBefore } from '../../base/bytes.ts';
 import { IntervalTree } from './interval-tree.ts';
 import { isOpenEnd, type KeyRange } from './key-range.ts';
 
-/** A union of ranges, kept as the fewest disjoint ones: ranges that touch are one. */
+/** A union of key ranges, with overlapping and adjacent ranges merged. */
 export class KeyRanges {
   /** Ascending. */
   readonly #ranges: readonly KeyRange[];
@@ -20,8 +20,7 @@ export class KeyRanges {
   }
 
   /**
-   * Whether all keys of the range are in here; for a range that ends before it starts, what etcd
-   * says.
+   * Whether the union covers the whole range. An inverted range gets the same result as in etcd.
    */
   hasRange(key: Uint8Array, rangeEnd: Uint8Array): boolean {
     if (rangeEnd.length === 0) return this.hasKey(key);

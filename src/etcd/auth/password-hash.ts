@@ -3,9 +3,8 @@ import { EtcdError } from '../errors.ts';
 const base64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
 
 /**
- * The bcrypt hash as a replicated request carries it: base64 of its text, empty when no password
- * was given. A request with a password instead is from a member older than 3.5, which cannot be
- * here.
+ * Decodes the base64 bcrypt hash in a replicated request; empty if no password was given. Only
+ * members older than 3.5 replicate a plain password, and those cannot join this cluster.
  */
 export function decodeHash(request: {
   readonly password: string;

@@ -11,16 +11,16 @@ export type PasswordHasherOptions = {
 
 type Bcrypt = { readonly hash: typeof hash; readonly verify: typeof verify };
 
-/** bcrypt, and Go's, takes no more; checking a longer one looks at so many bytes of it. */
+/** bcrypt's input limit. As in Go, checking a longer password uses only this many bytes. */
 const passwordBytesMax = 72;
 
 /**
- * bcrypt on Node's threads, a few at a time: it is slow on purpose, and the same threads write to
- * the disk.
+ * Runs bcrypt on Node's thread pool with limited concurrency, because it is slow by design and the
+ * same threads do the disk writes.
  */
 export class PasswordHasher {
   readonly #options: PasswordHasherOptions;
-  /** Loaded when the first password comes: most members never see one. */
+  /** Loaded on first use, since most members never handle a password. */
   #bcrypt: Promise<Bcrypt> | undefined;
   #running = 0;
   readonly #queue: (() => void)[] = [];
@@ -51,7 +51,7 @@ export class PasswordHasher {
     const { hashesMax, queuedMax } = this.#options;
     if (this.#running >= hashesMax) {
       if (this.#queue.length >= queuedMax) throw new EtcdError('RequestTooManyRequests');
-      // Whoever ends hands its place over, so nobody overtakes.
+      // A finishing job hands its slot directly to the next waiter, which keeps the queue fair.
       await new Promise<void>((resolve) => {
         this.#queue.push(resolve);
       });

@@ -12,7 +12,9 @@ import type { AuthStore } from './auth-store.ts';
 /** Keys attached to a lease; none when there is no such lease. */
 export type AttachedKeys = (lease: bigint) => readonly Uint8Array[];
 
-/** Who asks, by which rules. All checks throw UserEmpty, AuthOldRevision or PermissionDenied. */
+/**
+ * The caller and the rules to check. Checks throw UserEmpty, AuthOldRevision or PermissionDenied.
+ */
 export type Asking = {
   readonly auth: AuthStore;
   readonly info: AuthInfo;
@@ -24,8 +26,8 @@ export function checkRangeAllowed({ auth, info }: Asking, request: RangeRequest)
 }
 
 /**
- * A lease deletes its keys when it ends, so attaching a key to it takes the right to write all the
- * keys that it has already.
+ * Attaching a key to a lease requires write permission for all of the lease's keys, because they
+ * are deleted together when it ends.
  */
 export function checkPutAllowed(asking: Asking, request: PutRequest): void {
   const { auth, info } = asking;
@@ -39,7 +41,7 @@ export function checkDeleteAllowed({ auth, info }: Asking, request: DeleteRangeR
   if (request.prevKv) auth.checkPermitted(info, 'read', request.key, request.rangeEnd);
 }
 
-/** Both branches and everything nested, whichever of it will run. */
+/** Checks both branches and all nested transactions, regardless of which will run. */
 export function checkTxnAllowed(asking: Asking, request: TxnRequest): void {
   for (const { key, rangeEnd } of request.compare) {
     asking.auth.checkPermitted(asking.info, 'read', key, rangeEnd);
@@ -55,12 +57,12 @@ function checkOpAllowed(asking: Asking, op: RequestOp): void {
   else if (op.requestTxn !== undefined) checkTxnAllowed(asking, op.requestTxn);
 }
 
-/** To revoke or renew a lease. */
+/** Checks permission to revoke or renew a lease. */
 export function checkLeaseWriteAllowed(asking: Asking, lease: bigint): void {
   checkAttachedKeys(asking, lease, 'write');
 }
 
-/** To learn the keys of a lease. */
+/** Checks permission to list a lease's keys. */
 export function checkLeaseReadAllowed(asking: Asking, lease: bigint): void {
   checkAttachedKeys(asking, lease, 'read');
 }

@@ -1,7 +1,7 @@
 import type { Random } from '../../base/random.ts';
 
 export type SimpleTokensOptions = {
-  /** `--auth-token-ttl`; each use starts it anew. */
+  /** `--auth-token-ttl`; each use of a token restarts it. */
   readonly ttlMs: number;
   readonly tokensMax: number;
 };
@@ -10,17 +10,17 @@ type Held = { readonly username: string; expiresMs: number };
 
 const letters = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ';
 const prefixLetters = 16;
-/** A token in use all the time is put at the end of the line only so often. */
+/** A busy token's expiry is refreshed at most this often. */
 const refreshStepMs = 1_000;
 
 /**
- * etcd's simple tokens: `<16 letters>.<log index>`. The letters come from the member that checked
- * the password, the index is that of the entry before the one that says so; every member that
- * applies it knows the token. Nothing is kept on disk: after a restart clients authenticate anew.
+ * etcd's simple tokens: `<16 letters>.<log index>`. The member that checked the password picks the
+ * letters, and the index is the one before the Authenticate entry. Every member learns the token by
+ * applying that entry. Tokens are not persisted, so clients log in again after a restart.
  */
 export class SimpleTokens {
   readonly #options: SimpleTokensOptions;
-  /** In the order of their expiry, because all have the same time to live. */
+  /** Insertion order is also expiry order, because all tokens have the same TTL. */
   readonly #tokens = new Map<string, Held>();
   #replayedTo = 0;
 
@@ -32,7 +32,7 @@ export class SimpleTokens {
     return this.#tokens.size;
   }
 
-  /** Entries up to this index are applied again after a restart: their tokens may be long over. */
+  /** Ignores entries up to this index: they are replayed at startup and may have expired. */
   ignoreUpTo(index: number): void {
     this.#replayedTo = index;
   }
@@ -47,7 +47,7 @@ export class SimpleTokens {
     return token;
   }
 
-  /** The user a token was given to; undefined when it is not known here, or not any more. */
+  /** The token's user; undefined if the token is unknown or has expired. */
   usernameOf(token: string, nowMs: number): string | undefined {
     const held = this.#tokens.get(token);
     if (held === undefined) return undefined;

@@ -9,15 +9,15 @@ import { rootName } from './auth-info.ts';
 import { isOpenEnd, type KeyRange, keyRange } from './key-range.ts';
 import { KeyRanges } from './key-ranges.ts';
 
-/** All that a user may do with keys: the union over its roles. */
+/** A user's key permissions: the union over its roles. */
 export type UserPermissions = {
-  /** May do everything. */
+  /** A root user has every permission. */
   readonly isRoot: boolean;
   readonly read: KeyRanges;
   readonly write: KeyRanges;
 };
 
-/** Roles that do not exist (the role `root` need not) grant nothing. */
+/** Roles that do not exist grant nothing, except `root`, which need not exist. */
 export function permissionsOf(
   user: User,
   roleOf: (name: string) => Role | undefined,
@@ -40,7 +40,7 @@ export function permissionsOf(
   };
 }
 
-/** One key, a range that ends after it starts, or one without end. */
+/** A valid range is a single key, ends after it starts, or is unbounded. */
 export function isValidPermissionRange({ key, rangeEnd }: Permission): boolean {
   if (key.length === 0) return false;
   if (rangeEnd.length === 0 || isOpenEnd(rangeEnd)) return true;

@@ -2,7 +2,7 @@ import { type Parsed, parsed, parseGoDurationMs, refused } from './go-values.ts'
 import { limits } from './limits.ts';
 import type { Settings } from './settings.ts';
 
-/** How users log in and how long that lasts. */
+/** The token type, token lifetime and password hashing cost. */
 export type AuthSettings = {
   readonly token: TokenSettings;
   /** How long an unused simple token lasts. */
@@ -20,7 +20,7 @@ export type TokenSettings =
       readonly privateKeyFile: string;
       readonly ttlMs: number;
     }
-  /** Nobody can log in; etcd allows that. */
+  /** No user can log in; etcd allows this setting. */
   | { readonly kind: 'none' };
 
 const signMethods: ReadonlySet<string> = new Set([
@@ -43,7 +43,7 @@ export function readAuthSettings(settings: Settings): Parsed<AuthSettings> {
   });
 }
 
-/** What etcd says about settings that it goes on with. */
+/** etcd's warnings for settings that it accepts anyway. */
 export function authAdvice(settings: Settings): readonly string[] {
   const advice: string[] = [];
   const cost = settings.number('bcrypt-cost');

@@ -43,7 +43,7 @@ function duplicateUrlProblem(config: InitialCluster): string | undefined {
   return `initial cluster ${formatInitialCluster(config.initialCluster)} has duplicate url`;
 }
 
-/** Equal as text is enough; otherwise both sides may still name the same addresses. */
+/** Compares the URLs as text first, then by the addresses they resolve to. */
 async function advertiseMismatch(
   config: InitialCluster,
   resolve: (url: string) => Promise<string>,
@@ -67,7 +67,7 @@ async function advertiseMismatch(
   return `--initial-advertise-peer-urls has ${names} but missing from --initial-cluster=${own}`;
 }
 
-/** Why the URLs are not of the same addresses, in etcd's words. */
+/** Returns etcd's error message if the URLs resolve to different addresses. */
 async function addressDifference(
   advertised: readonly string[],
   listed: readonly string[],
@@ -99,7 +99,7 @@ function sameTexts(a: readonly string[], b: readonly string[]): boolean {
   return a.length === b.length && a.every((text, at) => text === b[at]);
 }
 
-/** A URL with its host name looked up, except that etcd takes `localhost` as it is. */
+/** Resolves a URL's host name. As in etcd, `localhost` is left unchanged. */
 export async function resolveUrl(url: string): Promise<string> {
   if (parseSocketUrl(url) !== undefined) return url;
   const parsed = new URL(url);

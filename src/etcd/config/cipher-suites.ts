@@ -1,11 +1,11 @@
-/** Suites that cannot be switched off: TLS 1.3 has no choice, in Go neither. */
+/** The TLS 1.3 suites. As in Go, they cannot be disabled. */
 const ofTls13 = [
   'TLS_AES_128_GCM_SHA256',
   'TLS_AES_256_GCM_SHA384',
   'TLS_CHACHA20_POLY1305_SHA256',
 ];
 
-/** What Go offers when nothing is chosen: every connection has keys of its own. */
+/** Go's default suites, all with forward secrecy. */
 const ofChoice = [
   ['TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256', 'ECDHE-ECDSA-AES128-GCM-SHA256'],
   ['TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256', 'ECDHE-RSA-AES128-GCM-SHA256'],
@@ -19,7 +19,7 @@ const ofChoice = [
   ['TLS_ECDHE_RSA_WITH_AES_256_CBC_SHA', 'ECDHE-RSA-AES256-SHA'],
 ] as const;
 
-/** Go's names of the suites that both libraries have, and OpenSSL's. */
+/** Maps Go's suite names to OpenSSL's, for suites that both support. */
 const suites: ReadonlyMap<string, string> = new Map([
   ...ofChoice,
   ['TLS_RSA_WITH_AES_128_CBC_SHA', 'AES128-SHA'],
@@ -34,14 +34,14 @@ const suites: ReadonlyMap<string, string> = new Map([
   ...ofTls13.map((name) => [name, name] as const),
 ]);
 
-/** Go has them for those who name them; the OpenSSL of Node is built without. */
+/** Suites that Go enables on request but Node's OpenSSL does not include. */
 const broken: ReadonlySet<string> = new Set([
   ...['TLS_RSA_WITH_RC4_128_SHA', 'TLS_RSA_WITH_3DES_EDE_CBC_SHA'],
   ...['TLS_ECDHE_RSA_WITH_RC4_128_SHA', 'TLS_ECDHE_RSA_WITH_3DES_EDE_CBC_SHA'],
   'TLS_ECDHE_ECDSA_WITH_RC4_128_SHA',
 ]);
 
-/** OpenSSL's names of what `--cipher-suites` asks for. */
+/** Translates `--cipher-suites` to OpenSSL's names. */
 export function cipherSuites(chosen: readonly string[]): readonly string[] {
   const names =
     chosen.length === 0

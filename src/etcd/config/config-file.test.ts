@@ -120,7 +120,7 @@ feature-gates: CompactHashCheck=true`;
   assert.equal(refusalOf(['--config-file=f'], {}, 'experimental-initial-corrupt-check: 3')[0], 1);
 });
 
-/** As the real etcd 3.7 reads them. */
+/** The values that etcd 3.7 reads for these spellings. */
 const numbers: readonly (readonly [written: string, read: number])[] = [
   ...([
     ['1_000_000_000', 1e9],

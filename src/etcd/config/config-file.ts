@@ -31,7 +31,7 @@ export function applyConfigFile(
   reader.read(fileKeys, document.value, [], 'configYAML');
   const refusal = reader.refusal;
   if (refusal !== undefined) return refusal;
-  // etcd looks at types first, then at gates, then at one list of URLs after the other.
+  // etcd checks types first, then gates, then each URL list in turn.
   const gates = reader.given.filter(({ flag }) => flag.kind === 'gates');
   const problem = gates.map(({ value }) => gatesProblem(value as string)).find(Boolean);
   if (problem !== undefined) return fatal(problem);
@@ -47,7 +47,7 @@ export function applyConfigFile(
   return undefined;
 }
 
-/** Goes through the keys, of which it keeps the settings, and remembers the first thing wrong. */
+/** Walks the file's keys, collecting the settings and the first error. */
 class FileReader {
   readonly given: Given[] = [];
   refusal: FlagRefusal | undefined;
@@ -59,10 +59,10 @@ class FileReader {
     this.#warnings = warnings;
   }
 
-  /** `outer` are the keys around, `goType` the name of Go's type of what is read. */
+  /** `outer` is the path of enclosing keys; `goType` is the section's type name in Go. */
   read(keys: FileKeys, values: object, outer: readonly string[], goType: string): void {
     for (const [written, value] of inOrderOfNames(values)) {
-      // As Go's JSON: keys may be written in any case.
+      // Keys are case-insensitive, as in Go's JSON decoder.
       const key = keys.has(written) ? written : written.toLowerCase();
       const place = [...outer, key];
       const known = keys.get(key);
@@ -102,7 +102,7 @@ class FileReader {
     }
   }
 
-  /** Keys of 3.6, as on the command line; false for a key that never was one. */
+  /** Reads a key by its etcd 3.6 name. Returns false if it is not such a name. */
   #readOld(key: string, value: unknown, goType: string): boolean {
     const gate = experimentalGates.get(key);
     const name = gate === undefined ? currentName(key) : 'feature-gates';
@@ -122,13 +122,13 @@ class FileReader {
   }
 }
 
-/** As etcd's YAML becomes JSON; old names come first, so that a present one beside them wins. */
+/** Sorts keys as etcd's YAML-to-JSON step does, but old names first so that current ones win. */
 function inOrderOfNames(values: object): readonly (readonly [string, unknown])[] {
   const isPresent = (name: string): number => (name.startsWith(oldPrefix) ? 0 : 1);
   return Object.entries(values).sort(([a], [b]) => isPresent(a) - isPresent(b) || (a < b ? -1 : 1));
 }
 
-/** Only who has such a file waits for the parser's seventy modules. */
+/** Loads the parser's seventy modules only when there is a configuration file. */
 function loadYaml(): { readonly parse: typeof parse } {
   return createRequire(import.meta.url)('yaml') as { readonly parse: typeof parse };
 }
@@ -136,7 +136,7 @@ function loadYaml(): { readonly parse: typeof parse } {
 function parseDocument(text: string): Parsed<Readonly<Record<string, unknown>>> {
   let document: unknown;
   try {
-    // Its warnings would go to the console, beside the log.
+    // Silence the parser's warnings, which would bypass the log.
     const options = { logLevel: 'error', uniqueKeys: false, merge: true } as const;
     const customTags = (tags: Tags): Tags => [goWholeNumbers, ...tags];
     document = loadYaml().parse(text, { ...options, customTags });
@@ -208,14 +208,12 @@ function settingOf(flag: Flag, value: unknown, settings: Settings): Parsed<Setti
   }
 }
 
-/** etcd calls one of them by another name. */
+/** etcd's error message uses the wrong name for one flag. */
 function urlName({ name }: Flag): string {
   return name === 'advertise-client-urls' ? 'advertise-peer-urls' : name;
 }
 
-/**
- * Empty values of Go's types keep the default or switch something off that we do not have anyway.
- */
+/** False for Go's zero values, which keep the default or disable a feature this server lacks. */
 function asksForSomething(value: unknown): boolean {
   if (Array.isArray(value)) return value.length > 0;
   return value !== null && value !== false && value !== '' && value !== 0;

@@ -32,7 +32,7 @@ import {
 export type Config = {
   readonly name: string;
   readonly dataDir: string;
-  /** Empty when the WAL lies below `dataDir`. */
+  /** Empty when the WAL is inside `dataDir`. */
   readonly walDir: string;
   readonly listenPeerUrls: readonly MemberUrl[];
   readonly listenClientUrls: readonly MemberUrl[];
@@ -45,9 +45,9 @@ export type Config = {
   readonly initialClusterState: 'new' | 'existing';
   readonly initialClusterToken: string;
   readonly discovery: DiscoverySettings;
-  /** Makes a cluster of this member alone out of its data. */
+  /** Starts a one-member cluster from this member's data. */
   readonly forceNewCluster: boolean;
-  /** The same, once for each word; '' for never. */
+  /** Like `forceNewCluster`, but only once for each distinct value; '' disables it. */
   readonly forceNewClusterOnce: string;
   readonly heartbeatIntervalMs: number;
   readonly electionTimeoutMs: number;
@@ -64,18 +64,18 @@ export type Config = {
   readonly txnOpsMax: number;
   readonly concurrentStreamsMax: number;
   readonly keepalive: KeepaliveSettings;
-  /** How long a connection to a member may carry nothing, or take nothing. */
+  /** How long a read or write on a peer connection may stall. */
   readonly peerReadTimeoutMs: number;
   readonly peerWriteTimeoutMs: number;
   /** Undefined: no quota. */
   readonly quotaBytes: number | undefined;
-  /** As it was given, 0 for the default. */
+  /** The quota as given; 0 means the default. */
   readonly quotaSetting: number;
-  /** As etcd shows it: negative without a quota. */
+  /** The quota as etcd reports it; negative means no quota. */
   readonly quotaShownBytes: number;
-  /** Free space of the store's file at which a start makes it smaller. Zero: never. */
+  /** The store is defragmented at startup if it has this much free space; 0 disables that. */
   readonly defragmentAboveBytes: number;
-  /** False: nothing waits for the disk, and a power loss costs data. */
+  /** When false, writes are not synced and a power loss can lose data. */
   readonly isSynced: boolean;
   readonly autoCompaction: AutoCompaction;
   readonly compactionBatchLimit: number;
@@ -83,7 +83,7 @@ export type Config = {
   readonly watchProgressNotifyIntervalMs: number;
   readonly warningApplyDurationMs: number;
   readonly downgradeCheckMs: number;
-  /** 0: no comparison of whole stores. */
+  /** The interval between full corruption checks; 0 disables them. */
   readonly corruptCheckMs: number;
   readonly compactHashCheckMs: number;
   readonly gates: FeatureGates;
@@ -91,7 +91,7 @@ export type Config = {
   readonly metrics: 'basic' | 'extensive';
   /** Undefined: requests are not traced. */
   readonly tracing: TracingSettings | undefined;
-  /** How the server was started, for whoever asks the running one. */
+  /** The server's command line, kept for diagnostics. */
   readonly commandLine: readonly string[];
   readonly security: Security;
   readonly http: HttpSettings;
@@ -99,21 +99,21 @@ export type Config = {
   readonly log: LogSettings;
 };
 
-/** How clients' connections without a word are told from dead ones; milliseconds. */
+/** Keepalive settings, in milliseconds, which tell idle client connections from dead ones. */
 export type KeepaliveSettings = {
-  /** Between two pings of a client. */
+  /** The minimum interval between a client's pings. */
   readonly clientPingMsMin: number;
-  /** The silence after which the server asks, and its patience for the answer. */
+  /** The idle time before the server pings, and the timeout for the reply. */
   readonly intervalMs: number;
   readonly timeoutMs: number;
 };
 
-/** What is served over HTTP/1, and to whom. */
+/** The HTTP/1 endpoints and their access rules. */
 export type HttpSettings = {
-  /** HTTP alone; the client URLs then take gRPC alone. Empty: both on the client URLs. */
+  /** HTTP-only URLs. If set, the client URLs serve only gRPC; otherwise they serve both. */
   readonly listenUrls: readonly MemberUrl[];
   readonly allowedOrigins: readonly string[];
-  /** Names in the Host header, without TLS. */
+  /** The names allowed in the Host header of plaintext requests. */
   readonly allowedHosts: readonly string[];
   readonly servesGateway: boolean;
   readonly servesProfiles: boolean;
@@ -134,28 +134,26 @@ export type ConfigRead =
     }
   | { readonly kind: 'refused'; readonly exitCode: 1 | 2; readonly message: string };
 
-/** What shapes a member besides its settings. */
+/** The inputs to a configuration other than its settings. */
 export type Surroundings = {
   readonly argv: readonly string[];
-  /** Asked instead of the system's; for tests and odd networks. */
+  /** DNS servers to use instead of the system's, for tests and unusual networks. */
   readonly dnsServers: readonly string[];
   /** An address under which others reach this machine. */
   readonly hostOf: () => string | undefined;
 };
 
-/** etcd's time for a client request: queue and disk, plus two elections. */
+/** etcd's timeout for a client request: queue and disk time plus two elections. */
 export function requestTimeoutMs(config: Config): number {
   return 5_000 + 2 * config.electionTimeoutTicks * config.heartbeatIntervalMs;
 }
 
-/** etcd's time to open a connection to another member: a second, plus one election. */
+/** etcd's timeout for dialling a peer: one second plus one election. */
 export function peerDialTimeoutMs(config: Config): number {
   return 1_000 + config.electionTimeoutTicks * config.heartbeatIntervalMs;
 }
 
-/**
- * Checks the settings in etcd's order and with etcd's words, and fills in what follows from others.
- */
+/** Validates the settings, with etcd's order and messages, and computes derived values. */
 export function buildConfig(
   settings: Settings,
   source: 'flags' | 'file',
@@ -256,7 +254,7 @@ function otherProblem(settings: Settings, source: 'flags' | 'file'): string | un
   return undefined;
 }
 
-/** Of the comparisons between members, and of what the gates need from each other. */
+/** Validates the corruption-check intervals and the dependencies between feature gates. */
 function checksProblem(settings: Settings): string | undefined {
   const gates = readGates(settings.text('feature-gates'));
   if (gates.LeaseCheckpointPersist && !gates.LeaseCheckpoint) {
@@ -266,7 +264,7 @@ function checksProblem(settings: Settings): string | undefined {
   if (hashMs <= 0) {
     return `--compact-hash-check-time must be >0 (set to ${formatGoDuration(hashMs)})`;
   }
-  // etcd takes it and ends a moment later: there are no tickers with a negative interval.
+  // etcd accepts a negative interval but exits when it creates the ticker.
   const corruptMs = settings.number('corrupt-check-time');
   return corruptMs < 0
     ? `--corrupt-check-time must be >=0 (set to ${formatGoDuration(corruptMs)})`
@@ -370,7 +368,7 @@ function freeze(
     compactHashCheckMs: settings.number('compact-hash-check-time'),
     gates: readGates(settings.text('feature-gates')),
     warningUnaryRequestDurationMs: settings.number('warning-unary-request-duration'),
-    // As etcd: any other word is the basic ones.
+    // As in etcd, any other value means basic.
     metrics: settings.text('metrics') === 'extensive' ? 'extensive' : 'basic',
     tracing: readTracing(settings),
     commandLine: ['etcd-ts', 'server', ...argv],
@@ -381,7 +379,7 @@ function freeze(
   } satisfies Config);
 }
 
-/** As etcd: only both times of the server's pings together replace those of Go's gRPC. */
+/** As in etcd, gRPC-Go's defaults apply unless both the ping interval and timeout are set. */
 function readKeepalive(settings: Settings): KeepaliveSettings {
   const clientPingMs = settings.number('grpc-keepalive-min-time');
   const intervalMs = settings.number('grpc-keepalive-interval');
@@ -405,7 +403,7 @@ function readHttp(settings: Settings, logLevel: LogSettings['level']): HttpSetti
     allowedOrigins: settings.list('cors'),
     allowedHosts: hosts.length === 0 ? ['*'] : hosts,
     servesGateway: settings.flag('enable-grpc-gateway'),
-    // As etcd: who debugs gets profiles too.
+    // As in etcd, the debug log level also enables profiling.
     servesProfiles: settings.flag('enable-pprof') || logLevel === 'debug',
   };
 }
@@ -444,7 +442,7 @@ function advise(settings: Settings, config: Config): readonly string[] {
   return [...warnings, ...securityAdvice(settings), ...authAdvice(settings)];
 }
 
-/** As etcd reads them: 0 is the default, and below that there is no limit. */
+/** As in etcd, 0 means the default and a negative value means no limit. */
 function readCompactionBatch(
   settings: Settings,
 ): Pick<Config, 'compactionBatchLimit' | 'compactionSleepIntervalMs'> {

@@ -24,8 +24,9 @@ export function defaultInterface(routes: string): string | undefined {
 }
 
 /**
- * Who listens on every address and advertises the default is advertised under the machine's own
- * address, as etcd does: nobody else could use `localhost`. The host that was used, if any.
+ * Advertises the machine's address if the member listens on all addresses and its advertised URL is
+ * the default. etcd does the same, since other hosts cannot use `localhost`. Returns the
+ * substituted host, if any.
  */
 export function advertiseDefaultHost(
   settings: Settings,

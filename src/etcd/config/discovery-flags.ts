@@ -2,7 +2,7 @@ import { type Flag, flagsOf } from './flag.ts';
 
 const clustering = flagsOf('Clustering');
 
-/** How the first members of a cluster learn of each other without a list. */
+/** Flags for discovering the initial members without a static list. */
 export const discoveryFlags: readonly Flag[] = [
   clustering('discovery-token', 'string', '', 'Name of the new cluster at the discovery service.'),
   clustering(

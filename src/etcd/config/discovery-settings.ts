@@ -1,7 +1,7 @@
 import { defaultInitialCluster } from './flag-table.ts';
 import type { Settings } from './settings.ts';
 
-/** Where a cluster's first members learn of each other, if not from `--initial-cluster`. */
+/** How the initial members find each other when `--initial-cluster` is not used. */
 export type DiscoverySettings =
   | { readonly kind: 'none' }
   | ServiceDiscovery
@@ -9,14 +9,14 @@ export type DiscoverySettings =
       readonly kind: 'dns';
       readonly domain: string;
       readonly serviceName: string;
-      /** `address:port`; empty: the system's. */
+      /** DNS servers as `address:port`; empty means the system's. */
       readonly servers: readonly string[];
     };
 
-/** etcd's discovery of version 3: another etcd cluster keeps the list of members. */
+/** etcd's v3 discovery, in which another etcd cluster holds the member list. */
 export type ServiceDiscovery = {
   readonly kind: 'service';
-  /** Names the cluster there, and is its `--initial-cluster-token` too. */
+  /** The cluster's name in the discovery service, also used as `--initial-cluster-token`. */
   readonly token: string;
   readonly endpoints: readonly string[];
   readonly dialTimeoutMs: number;
@@ -33,7 +33,7 @@ export type ServiceDiscovery = {
   readonly password: string;
 };
 
-/** With discovery the default of `--initial-cluster` does not count. */
+/** Discovery overrides the default of `--initial-cluster`. */
 export function initialClusterOf(settings: Settings): string {
   const text = settings.text('initial-cluster');
   if (text !== defaultInitialCluster || settings.isExplicit('initial-cluster')) return text;
@@ -41,7 +41,7 @@ export function initialClusterOf(settings: Settings): string {
   return others || discoveryEndpoints(settings).length > 0 ? '' : text;
 }
 
-/** etcd's checks of these flags, in its order and with its words. */
+/** Validates the discovery flags, with etcd's order and messages. */
 export function discoveryProblem(settings: Settings): string | undefined {
   const endpoints = discoveryEndpoints(settings);
   const ways = [

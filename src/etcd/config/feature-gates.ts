@@ -1,6 +1,6 @@
 import { type Parsed, parsed, parseGoBool, refused } from './go-values.ts';
 
-/** etcd's feature gates, with what they are without a word and how far etcd trusts them. */
+/** etcd's feature gates, with their defaults and maturity stages. */
 const table = {
   AllAlpha: { byDefault: false, stage: 'ALPHA' },
   AllBeta: { byDefault: false, stage: 'BETA' },
@@ -19,10 +19,10 @@ export type GateName = keyof typeof table;
 export type FeatureGates = Readonly<Record<GateName, boolean>>;
 
 const gateNames = Object.keys(table) as GateName[];
-/** These stand for all gates of a stage that nobody named. */
+/** These set every gate of a stage that is not set explicitly. */
 const wholeStages: Partial<Record<GateName, string>> = { AllAlpha: 'ALPHA', AllBeta: 'BETA' };
 
-/** `A=true,B=false`; blanks around names and values do not count. */
+/** Parses `A=true,B=false`, ignoring spaces around names and values. */
 export function parseGates(text: string): Parsed<ReadonlyMap<GateName, boolean>> {
   const gates = new Map<GateName, boolean>();
   const unknown: string[] = [];
@@ -45,8 +45,8 @@ export function parseGates(text: string): Parsed<ReadonlyMap<GateName, boolean>>
 }
 
 /**
- * What is set after `text` was said on top of `before`, in the same notation. A stage as a whole
- * sets only those of its gates that were not named, here or before.
+ * Applies `text` on top of `before` and returns the result in the same notation. AllAlpha and
+ * AllBeta affect only gates that neither string names.
  */
 export function mergeGates(before: string, text: string): string {
   const set = new Map(gatesOf(before));
@@ -62,7 +62,7 @@ export function mergeGates(before: string, text: string): string {
   return [...set].map(([name, on]) => `${name}=${on}`).join(',');
 }
 
-/** Every gate, with its default where nobody set it. */
+/** Returns every gate, using defaults for those not set. */
 export function readGates(text: string): FeatureGates {
   const set = gatesOf(text);
   const gates = gateNames.map((name) => [name, set.get(name) ?? table[name].byDefault]);
@@ -73,7 +73,7 @@ export function gateStage(name: GateName): string {
   return table[name].stage;
 }
 
-/** As etcd's help lists them. */
+/** Lists the gates as etcd's help does. */
 export function gateUsage(): string {
   const lines = gateNames.map((name) => {
     const { byDefault, stage } = table[name];

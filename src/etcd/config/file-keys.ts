@@ -5,11 +5,11 @@ import { clientCommonNames, flagsByName } from './settings.ts';
 export type FileKey =
   /** The setting of that name. */
   | { readonly kind: 'setting'; readonly name: string }
-  /** Keys of their own, under the name of Go's type, which etcd's errors show. */
+  /** A nested section. `goType` is the type name that etcd's errors show. */
   | { readonly kind: 'section'; readonly goType: string; readonly keys: FileKeys }
-  /** A setting of etcd that this server does not have: anything but emptiness is refused. */
+  /** An unsupported etcd setting: any non-empty value is rejected. */
   | { readonly kind: 'missing' }
-  /** What this server does anyway. */
+  /** A setting for behaviour that this server always has. */
   | { readonly kind: 'always' };
 export type FileKeys = ReadonlyMap<string, FileKey>;
 
@@ -23,14 +23,14 @@ function section(goType: string, ...keys: readonly (readonly [string, FileKey])[
 
 const missing: FileKey = { kind: 'missing' };
 
-/** Keys that are strings, while Go's configuration holds something else under another name. */
+/** String keys that Go parses into differently named fields of its configuration. */
 const textKeys: ReadonlySet<string> = new Set([
   ...['listen-peer-urls', 'listen-client-urls', 'listen-client-http-urls'],
   ...['initial-advertise-peer-urls', 'advertise-client-urls', 'cors', 'host-whitelist'],
   ...['client-transport-security', 'peer-transport-security', 'feature-gates'],
 ]);
 
-/** Flags of etcd whose names its file does not know, or has in a section. */
+/** Flags that are not top-level keys in etcd's configuration file. */
 const commandLineOnly: ReadonlySet<string> = new Set([
   ...['socket-reuse-port', 'socket-reuse-address', 'raft-read-timeout', 'raft-write-timeout'],
   ...flagTable
@@ -43,7 +43,7 @@ const commandLineOnly: ReadonlySet<string> = new Set([
   'peer-skip-client-san-verification',
 ]);
 
-/** Where etcd's error says that a key is. */
+/** The Go struct that etcd's errors name for a key. */
 export function goPlace(key: string): 'Config' | 'configJSON' {
   return textKeys.has(key) ? 'configJSON' : 'Config';
 }
@@ -138,8 +138,8 @@ export const fileKeys: FileKeys = new Map<string, FileKey>([
 ]);
 
 /**
- * Where the file has the setting of that flag: `peer-client-cert-auth` in the section for peers, a
- * usual mistake, authenticates no member.
+ * Finds a flag's key in the file, for hints. A common mistake is `peer-client-cert-auth` in the
+ * peer section, where it is ignored and leaves peers unauthenticated.
  */
 export function placeOfSetting(flag: string, keys: FileKeys = fileKeys): string | undefined {
   for (const [key, known] of keys) {

@@ -2,7 +2,7 @@ import type { Flag } from './flag.ts';
 import { type IntegerRange, int64Range, uint32Range, uint64Range } from './go-values.ts';
 import { maybeGoNumber } from './yaml-numbers.ts';
 
-/** What is wrong with a value's type, in the words of Go's JSON decoder. */
+/** Returns the error of Go's JSON decoder if the value has the wrong type. */
 export function typeProblem(flag: Flag, value: unknown, goField: string): string | undefined {
   const goType = goTypeOf(flag);
   switch (goType) {
@@ -54,7 +54,7 @@ export function kindOf(value: unknown): string {
   return typeof value === 'boolean' ? 'bool' : typeof value;
 }
 
-/** YAML as Go reads it has more words for true and false. */
+/** Go's YAML parser also accepts YAML 1.1's spellings of true and false. */
 function isWordOfYaml(value: unknown): boolean {
   return typeof value === 'string' && /^(y|yes|on|n|no|off)$/i.test(value);
 }

@@ -14,7 +14,7 @@ export type FlagKind =
   | 'fallback'
   | 'v2-stage';
 
-/** The part of the usage text that names it. */
+/** The section of the usage text that lists a flag. */
 export type FlagGroup =
   | 'Member'
   | 'Clustering'

@@ -18,7 +18,7 @@ export type ArgumentsRead = {
   readonly configFile: string;
   /** The first thing that is neither a flag nor a flag's value. */
   readonly positional: string | undefined;
-  /** What each given flag said, in order; values are already known to parse. */
+  /** The given flags in order, with their values already validated. */
   readonly given: readonly GivenFlag[];
 };
 export type GivenFlag = { readonly name: string; readonly text: string };
@@ -68,7 +68,7 @@ export function readArguments(argv: readonly string[]): ArgumentsRead | FlagRefu
   return done(undefined);
 }
 
-/** Sets what the flags say; a later flag of the same name wins. */
+/** Applies the flags; a later flag of the same name wins. */
 export function applyFlags(
   settings: Settings,
   given: readonly GivenFlag[],
@@ -105,8 +105,8 @@ export function applyEnvironment(
   left.delete(versionVariable);
   if (version !== '') warnings.push(`cannot set special environment variable: ${versionVariable}`);
   let refusal: FlagRefusal | undefined;
-  // In the order of etcd, which goes on after a bad value and names the last one. Old names come
-  // first, so that a present one beside them wins, as a flag does.
+  // Follow etcd's order, which continues after a bad value and reports the last one. Old names come
+  // first so that current names win, as with flags.
   for (const name of variableNames()) {
     const variable = environmentName(name);
     const text = left.get(variable) ?? '';
@@ -125,7 +125,7 @@ export function applyEnvironment(
   return refusal;
 }
 
-/** The flags and variables that say something, as they were spelled. */
+/** Lists the given flags and non-empty variables, as the user spelled them. */
 export function settingsGiven(
   given: readonly GivenFlag[],
   env: Readonly<Record<string, string | undefined>>,
@@ -212,12 +212,12 @@ export const experimentalGates: ReadonlyMap<string, GateName> = new Map([
   ['experimental-txn-mode-write-with-shared-buffer', 'TxnModeWriteWithSharedBuffer'],
 ]);
 
-/** Gates add up, however many times they are given. */
+/** Repeated gate settings accumulate. */
 function setGates(settings: Settings, text: string): void {
   settings.set('feature-gates', mergeGates(settings.text('feature-gates'), text));
 }
 
-/** Whether the flag may stand without a value; undefined for a flag nobody knows. */
+/** Whether the flag may appear without a value; undefined for an unknown flag. */
 function takesNoValue(givenName: string): boolean | undefined {
   const name = currentName(givenName);
   if (booleanExtras.has(name) || legacyFlags.has(name) || experimentalGates.has(name)) return true;
@@ -247,7 +247,7 @@ function valueError(givenName: string, text: string): string | undefined {
   return bool.ok ? undefined : bool.error;
 }
 
-/** The names of flags that variables may have: all that the command line takes. */
+/** The flag names accepted as variables: all that the command line accepts. */
 function variableNames(): readonly string[] {
   const names = flagTable.map((flag) => flag.name);
   const old = names.map((name) => `${oldPrefix}${name}`);

@@ -30,7 +30,7 @@ export const int64Range: IntegerRange = {
   max: 0x7fff_ffff_ffff_ffffn,
 };
 
-/** Underscores may stand between digits, and behind the prefix. */
+/** Underscores may appear between digits and after the prefix. */
 const integerText =
   /^[+-]?(0[xX](_?[0-9a-fA-F])+|0[bB](_?[01])+|0[oO](_?[0-7])+|0(_?[0-7])*|[1-9](_?[0-9])*)$/;
 
@@ -102,7 +102,7 @@ export function formatGoDuration(ms: number): string {
     : `${sign}${hours}h${minutes % 60}m${seconds}`;
 }
 
-/** Nine digits after the point hold nanoseconds; what binary fractions add beyond goes. */
+/** Rounds to nine decimal places, which keeps nanoseconds and drops floating-point noise. */
 function trimmed(value: number): string {
   return String(Number(value.toFixed(9)));
 }

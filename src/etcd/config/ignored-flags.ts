@@ -12,7 +12,7 @@ export const ignoredFlags: readonly Flag[] = [
   clustering('v2-deprecation', 'v2-stage', 'write-only', 'How far the v2 store is gone.'),
 ].map((flag) => ({ ...flag, isIgnored: true }));
 
-/** What etcd says of those that it still reads, but ignores as well. */
+/** etcd's warnings for flags that it also accepts and ignores. */
 const deprecations: ReadonlyMap<string, string> = new Map([
   ['max-snapshots', '--max-snapshots is deprecated in 3.6 and will be decommissioned in 3.8.'],
   [

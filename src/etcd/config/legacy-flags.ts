@@ -1,4 +1,4 @@
-/** Names etcd still swallows from its first versions, as boolean flags of any value. */
+/** Flags from etcd's earliest versions, which it still accepts with any value and ignores. */
 export const legacyFlags: ReadonlySet<string> = new Set([
   'cluster-active-size',
   'cluster-remove-delay',

@@ -10,7 +10,7 @@ export type LogSettings = {
   readonly format: LogFormat;
   /** `stderr`, `stdout`, `systemd/journal` alone, or file paths. */
   readonly outputs: readonly string[];
-  /** Undefined: files grow. */
+  /** Undefined disables rotation. */
   readonly rotation: LogRotation | undefined;
 };
 
@@ -19,7 +19,7 @@ export type LogRotation = {
   readonly megabytesMax: number;
   readonly daysMax: number;
   readonly backupsMax: number;
-  /** Names of backups carry the computer's time instead of UTC. */
+  /** Rotated files are named in local time instead of UTC. */
   readonly usesLocalTime: boolean;
   readonly compresses: boolean;
 };
@@ -36,14 +36,14 @@ const levels: ReadonlyMap<string, LogLevel> = new Map([
   ['fatal', 'fatal'],
 ]);
 
-/** etcd panics on a level that there is not, whatever else is wrong: exit code 2. */
+/** An unknown level makes etcd panic with exit code 2, before any other check. */
 export function logLevelProblem(settings: Settings): string | undefined {
   const text = settings.text('log-level');
   if (levels.has(text.toLowerCase())) return undefined;
   return `unrecognized level: ${JSON.stringify(text)}`;
 }
 
-/** etcd's checks of the log flags, in its order and with its words. */
+/** Reads the log flags, validating them with etcd's order and messages. */
 export function readLogSettings(settings: Settings): Parsed<LogSettings> {
   const logger = settings.text('logger');
   if (logger === 'capnslog') return refused('--logger=capnslog is removed in v3.5');
@@ -75,7 +75,7 @@ export function readLogSettings(settings: Settings): Parsed<LogSettings> {
   });
 }
 
-/** As etcd: every output once, and `/dev/null` silences the others. */
+/** As in etcd, duplicates are dropped and `/dev/null` silences all other outputs. */
 function mergedOutputs(given: readonly string[]): readonly string[] {
   if (given.includes('/dev/null')) return ['/dev/null'];
   const named = given.map((output) => (output === 'default' ? 'stderr' : output));

@@ -14,9 +14,8 @@ const dnsServersVariable = 'ETCDTS_DNS_SERVERS';
 export type ServerCommand = ConfigRead | { readonly kind: 'help' } | { readonly kind: 'version' };
 
 /**
- * What the server was asked to do. Command line and environment count together; a configuration
- * file, named by either, counts alone, exactly as in etcd. `readFile` throws when the file cannot
- * be read or is no text.
+ * Parses the server's invocation. Flags and variables are combined, but a configuration file
+ * replaces both, as in etcd. `readFile` throws if the file is unreadable or not text.
  */
 export function parseServerCommand(
   argv: readonly string[],

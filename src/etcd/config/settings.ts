@@ -17,7 +17,7 @@ import { type MemberUrl, parseUrls, uniqueUrls } from './urls.ts';
 
 export type SettingValue = string | boolean | number | readonly string[] | readonly MemberUrl[];
 
-/** One value per flag: its default until somebody sets it. Durations are milliseconds. */
+/** One value per flag, initially its default. Durations are in milliseconds. */
 export class Settings {
   readonly #values = new Map<string, SettingValue>();
   readonly #explicit = new Set<string>();
@@ -35,12 +35,12 @@ export class Settings {
     this.#explicit.add(name);
   }
 
-  /** Given, but with nothing that would change the value. */
+  /** Marks a flag as given without changing its value. */
   touch(name: string): void {
     this.#explicit.add(name);
   }
 
-  /** Whether somebody gave the flag, even if with its default value. */
+  /** Whether the flag was given, even with its default value. */
   isExplicit(name: string): boolean {
     return this.#explicit.has(name);
   }
@@ -76,7 +76,7 @@ export const flagsByName: ReadonlyMap<string, Flag> = new Map(
   flagTable.map((flag) => [flag.name, flag]),
 );
 
-/** etcd has this one in its file alone. */
+/** etcd accepts this setting only in the configuration file. */
 export const clientCommonNames: Flag = {
   name: 'client-cert-allowed-cn',
   kind: 'list',
@@ -90,10 +90,7 @@ export const settingsByName: ReadonlyMap<string, Flag> = new Map([
   [clientCommonNames.name, clientCommonNames],
 ]);
 
-/**
- * A value as the command line and the environment write it. The error is the part after "invalid
- * value".
- */
+/** Parses the value of a flag or variable. The error is the text after "invalid value". */
 export function parseSetting(kind: FlagKind, text: string): Parsed<SettingValue> {
   switch (kind) {
     case 'string':
@@ -111,7 +108,7 @@ export function parseSetting(kind: FlagKind, text: string): Parsed<SettingValue>
       return ms.ok ? ms : refused('parse error');
     }
     case 'urls': {
-      // etcd takes an empty list for "leave it as it is"; the caller sees that from the text.
+      // etcd treats an empty list as "keep the current value"; the caller checks for that.
       if (text === '') return parsed([]);
       const urls = parseUrls(text);
       return urls.ok ? parsed(uniqueUrls(urls.value)) : urls;
@@ -142,7 +139,7 @@ const v2Stages: ReadonlySet<string> = new Set([
   ...['write-only', 'write-only-skip-check', 'write-only-drop-data', 'gone'],
 ]);
 
-/** etcd's own uint32 flag passes on the words of Go's number parser. */
+/** etcd's uint32 flag reports the error of Go's number parser unchanged. */
 function parseUint32(text: string): Parsed<number> {
   const value = parseGoInteger(text, uint32Range);
   if (value.ok) return value;

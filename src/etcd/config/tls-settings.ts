@@ -8,10 +8,10 @@ export type TlsVersion = 'TLSv1.2' | 'TLSv1.3';
 export type TlsSettings = {
   readonly certFile: string;
   readonly keyFile: string;
-  /** Shown to other servers; empty: the server's own pair is. */
+  /** The certificate for outgoing connections; empty means the server certificate. */
   readonly clientCertFile: string;
   readonly clientKeyFile: string;
-  /** Whoever connects must show a certificate that an authority in here signed. */
+  /** Clients must present a certificate signed by a CA in this file. */
   readonly trustedCaFile: string;
   readonly clientCertAuth: boolean;
   readonly crlFile: string;
@@ -19,7 +19,7 @@ export type TlsSettings = {
   readonly allowedHostnames: readonly string[];
   /** The address a peer connects from has to be in its certificate. */
   readonly verifiesClientAddress: boolean;
-  /** Certificates that sign themselves: nobody can verify them. */
+  /** Whether the certificates are self-signed and so cannot be verified. */
   readonly isSelfSigned: boolean;
   /** OpenSSL's names. */
   readonly cipherSuites: readonly string[];
@@ -40,7 +40,7 @@ const versions: ReadonlyMap<string, TlsVersion> = new Map([
   ['TLS1.3', 'TLSv1.3'],
 ]);
 
-/** etcd's checks of the security flags, in its order and with its words. */
+/** Validates the security flags, with etcd's order and messages. */
 export function securityProblem(settings: Settings): string | undefined {
   for (const name of ['tls-min-version', 'tls-max-version'] as const) {
     const text = settings.text(name);
@@ -58,7 +58,7 @@ export function securityProblem(settings: Settings): string | undefined {
   return undefined;
 }
 
-/** Problems that etcd meets only when it starts to listen. */
+/** Problems that etcd detects only when it starts to listen. */
 export function listenerProblem(settings: Settings): string | undefined {
   const suites = cipherSuitesProblem(filled(settings.list('cipher-suites')));
   if (suites !== undefined) return suites;
@@ -103,7 +103,7 @@ export function readSecurity(settings: Settings): Security {
   };
 }
 
-/** What is given and will not be used, in etcd's words. */
+/** etcd's warnings for security settings that will have no effect. */
 export function securityAdvice(settings: Settings): readonly string[] {
   const advice = [...cipherSuitesAdvice(filled(settings.list('cipher-suites')))];
   if (settings.flag('auto-tls') && hasPair(settings, '')) {
@@ -143,7 +143,7 @@ function commonSettings(settings: Settings, prefix: Prefix) {
   };
 }
 
-/** One address serves clients with everything, or with HTTP alone. */
+/** An address cannot be both a client URL and an HTTP-only URL. */
 function sharedHttpProblem(settings: Settings): string | undefined {
   const withGrpc = settings.urls('listen-client-urls').map(placeOf);
   const shared = settings

@@ -1,13 +1,13 @@
 import type { Settings } from './settings.ts';
 
-/** Spans for an OpenTelemetry collector. */
+/** Settings for exporting spans to an OpenTelemetry collector. */
 export type TracingSettings = {
-  /** `host:port`, spoken to in plain text. */
+  /** The collector's `host:port`; the connection is plaintext. */
   readonly address: string;
   readonly serviceName: string;
-  /** Empty: none. */
+  /** Empty if not set. */
   readonly instanceId: string;
-  /** Of requests whose client says nothing about it. */
+  /** The sampling rate for requests that carry no sampling decision. */
   readonly samplesPerMillion: number;
 };
 

@@ -17,7 +17,7 @@ export const usageHead = `Usage:
     Durations in the file are whole nanoseconds.
 `;
 
-/** The order of etcd. */
+/** The groups in etcd's order. */
 const groups: readonly FlagGroup[] = [
   'Member',
   'Clustering',

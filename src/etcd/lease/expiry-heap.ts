@@ -1,4 +1,4 @@
-/** When to look at a lease next. Entries are not removed: the lessor knows which are out of date. */
+/** When to check a lease next. Stale entries stay in the heap and the lessor skips them. */
 export type ExpiryEntry = { readonly id: bigint; readonly atMs: number };
 
 /** A binary heap, earliest first. */

@@ -201,7 +201,7 @@ void test('any grants, renewals, revocations and elections expire what a plain l
   const random = seededRandom(seed);
   const { lessor, write } = setUp([]);
   const retryMs = 700;
-  /** When the lease is to be named next. */
+  /** When each lease should next be reported. */
   const due = new Map<bigint, { ttl: number; expiryMs: number; atMs: number }>();
   const start = (id: bigint, ttl: number, atMs: number): unknown =>
     due.set(id, { ttl, expiryMs: atMs, atMs });

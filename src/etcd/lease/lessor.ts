@@ -17,23 +17,23 @@ export type LeaseStatus = {
 type Lease = {
   readonly id: bigint;
   readonly ttlSeconds: number;
-  /** From a checkpoint; 0 = none, then a new primary grants the whole TTL again. */
+  /** The checkpointed remaining TTL. If it is 0, a new primary grants the full TTL. */
   checkpointSeconds: number;
   /** Monotonic; Infinity while demoted. */
   expiryMs: number;
-  /** When `expired` names it next: its expiry, or later when it was named already. */
+  /** When `expired` next reports the lease: at its expiry, or later for a retry. */
   noticeMs: number;
-  /** The heap has an entry for this time: at or before `noticeMs`, which may have moved on. */
+  /** The time of the lease's heap entry. It is at or before `noticeMs`, which renewals advance. */
   heapMs: number;
-  /** When the time that is left is to be told to the other members; Infinity: not planned. */
+  /** When the next checkpoint is due; Infinity if not scheduled. */
   checkpointMs: number;
 };
 
-/** Telling the other members what is left of long leases, so that a new primary goes on from it. */
+/** Checkpoints replicate the remaining TTL of long leases so that a new primary resumes from it. */
 export type LeaseCheckpoints = {
-  /** What lives longer is told about in this interval; undefined: this member tells nothing. */
+  /** The checkpoint interval, for leases that outlive it; undefined disables sending. */
   readonly intervalMs: number | undefined;
-  /** Whether what was told is stored, also while the cluster's version is below 3.6. */
+  /** Whether checkpoints are persisted even while the cluster version is below 3.6. */
   readonly areStored: boolean;
 };
 
@@ -49,16 +49,16 @@ export class LeaseCounts {
   renewed = 0;
 }
 
-/** For metrics; the counts outlive a lessor that another one replaces. */
+/** Lease metrics. The counts survive when the lessor is replaced. */
 export type LeaseMeter = {
   readonly counts?: LeaseCounts;
-  /** A lease was granted for so long. */
+  /** Called with the TTL of each granted lease. */
   readonly granted?: (ttlSeconds: number) => void;
 };
 
-/** From so many leases on, a new primary spreads their expiries (etcd's revoke rate per second). */
+/** A new primary with this many leases spreads their expiries (etcd's revoke rate per second). */
 const spreadFromCount = 1000;
-/** Expiries in any one second after spreading: fewer than can be revoked, so none pile up. */
+/** The expiry rate after spreading. It is below the revoke rate, so no backlog builds up. */
 const expiriesPerSecond = 750;
 
 /**
@@ -92,7 +92,7 @@ export class Lessor {
     this.#granted = granted ?? (() => {});
   }
 
-  /** Demoted, with the leases of the backend. Shorter TTLs than `minTtlSeconds` are raised to it. */
+  /** Loads the backend's leases into a demoted lessor. TTLs are raised to `minTtlSeconds`. */
   static load(
     txn: ReadTxn,
     minTtlSeconds: number,
@@ -144,7 +144,7 @@ export class Lessor {
     return attachedKeys(txn, id);
   }
 
-  /** Starts every expiry anew: checkpointed or full TTL plus `extendMs`; many are spread. */
+  /** Resets each expiry to the checkpointed or full TTL plus `extendMs`, spreading large sets. */
   promote(extendMs: number, nowMs: number): void {
     this.#isPrimary = true;
     this.#heap.clear();
@@ -173,10 +173,9 @@ export class Lessor {
   }
 
   /**
-   * Restarts the lease's time and returns the granted TTL in seconds. 'expired': its time is over
-   * and its revocation is on the way, so it must not be promised to anyone any more.
-   * 'checkpointed': the others were told of less time than would be promised now, so they have to
-   * hear first that this is void.
+   * Renews the lease and returns its TTL in seconds. Returns 'expired' if it is already due for
+   * revocation. Returns 'checkpointed' if other members hold a shorter remaining TTL, which must be
+   * cleared through the log first.
    */
   renew(id: bigint, nowMs: number): RenewResult {
     if (!this.#isPrimary) return 'not-primary';
@@ -192,7 +191,7 @@ export class Lessor {
     return lease.ttlSeconds;
   }
 
-  /** Leases whose time is over, at most `limit`; they are named again only after `retryMs`. */
+  /** Returns up to `limit` expired leases. Each is reported again only after `retryMs`. */
   expired(nowMs: number, limit: number, retryMs: number): readonly bigint[] {
     const ids: bigint[] = [];
     while (ids.length < limit) {
@@ -213,9 +212,9 @@ export class Lessor {
   }
 
   /**
-   * What the other members are to be told now, at most `limit` leases. Each is named again an
-   * interval later, also when telling fails, unless by then a checkpoint was applied with less left
-   * than that. Less than a second is not left out: it is rounded up.
+   * Returns up to `limit` due checkpoints, rounded up to whole seconds. Each lease is due again one
+   * interval later, even if the proposal fails, unless an applied checkpoint shows that it expires
+   * before then.
    */
   dueCheckpoints(nowMs: number, limit: number): readonly DueCheckpoint[] {
     const due: DueCheckpoint[] = [];
@@ -234,7 +233,7 @@ export class Lessor {
     return due;
   }
 
-  // The applier's side.
+  // The methods below are called only by the applier.
 
   /** Throws LeaseNotFound (id 0), LeaseTTLTooLarge or LeaseExist; returns the effective TTL. */
   grant(txn: WriteTxn, id: bigint, ttlSeconds: number, nowMs: number): number {
@@ -261,8 +260,8 @@ export class Lessor {
   }
 
   /**
-   * Remembers how much time is left, for the next primary; 0: all of it. A lease that is gone by
-   * now is left out.
+   * Records the remaining TTL for the next primary; 0 means the full TTL. Unknown leases are
+   * ignored.
    */
   checkpoint(txn: WriteTxn, told: DueCheckpoint, isStored: boolean, nowMs: number): void {
     const lease = this.#leases.get(told.ID);
@@ -272,7 +271,7 @@ export class Lessor {
     if (this.#isPrimary) this.#planCheckpoint(lease, nowMs);
   }
 
-  /** One time per lease is planned at once, and only for what lives longer than the interval. */
+  /** Schedules at most one checkpoint per lease, and only if the lease outlives the interval. */
   #planCheckpoint(lease: Lease, nowMs: number): void {
     const { intervalMs } = this.#checkpoints;
     if (intervalMs === undefined) return;
@@ -316,12 +315,12 @@ export class Lessor {
     return { id: lease.id, ttlSeconds: lease.ttlSeconds, remainingSeconds };
   }
 
-  /** A later time costs nothing: the entry that is there leads to it when its own time comes. */
+  /** Postponing is free: the existing heap entry is rescheduled when it comes due. */
   #schedule(lease: Lease, atMs: number): void {
     lease.noticeMs = atMs;
     if (atMs >= lease.heapMs) return;
     this.#addToHeap(lease);
-    // Revoked leases and earlier times leave entries behind: half of all is the most that is kept.
+    // Revoked and rescheduled leases leave stale entries. Rebuild once they are half of the heap.
     if (this.#heap.size <= 2 * this.#leases.size + 64) return;
     this.#heap.clear();
     for (const each of this.#leases.values()) this.#addToHeap(each);
@@ -335,7 +334,7 @@ export class Lessor {
   }
 }
 
-/** What a new primary grants. */
+/** The TTL that a new primary grants. */
 function secondsLeft({ checkpointSeconds, ttlSeconds }: Lease): number {
   return checkpointSeconds > 0 ? checkpointSeconds : ttlSeconds;
 }

@@ -1,21 +1,21 @@
 /**
- * Versions as etcd compares them: servers tell theirs in three parts, clusters and stores have two
- * and write the third as 0. Who may be in a cluster with whom depends on the first two alone.
+ * A version as etcd compares it. Servers report three parts; cluster and storage versions always
+ * have patch 0. Compatibility between members depends only on major and minor.
  */
 export type EtcdVersion = { readonly major: number; readonly minor: number };
 
-/** The version of a cluster in which somebody could not be asked. */
+/** The cluster version used while some member's version is unknown. */
 export const oldestClusterVersion: EtcdVersion = { major: 3, minor: 0 };
 
 /**
- * Three numbers, then what a semantic version may have behind them. Like the library that etcd
- * uses, and unlike the specification, it takes leading zeros.
+ * Three numbers and an optional semver suffix. Leading zeros are accepted, as in etcd's library,
+ * although the specification forbids them.
  */
 const threeParts =
   /^([0-9]+)\.([0-9]+)\.([0-9]+)(?:-(?<preRelease>[^+]*))?(?:\+(?<metadata>.*))?$/s;
 const identifiers = /^(?:[0-9A-Za-z-]+(?:\.[0-9A-Za-z-]+)*)?$/;
 
-/** undefined for what etcd cannot read. */
+/** Returns undefined for text that etcd cannot parse. */
 export function maybeParseVersion(text: string): EtcdVersion | undefined {
   const parts = threeParts.exec(text);
   if (parts === null) return undefined;
@@ -26,7 +26,7 @@ export function maybeParseVersion(text: string): EtcdVersion | undefined {
   return isInRange ? { major, minor } : undefined;
 }
 
-/** The target of a downgrade may also be written without its last part. */
+/** A downgrade target may omit the patch number. */
 export function maybeParseTarget(text: string): EtcdVersion | undefined {
   return maybeParseVersion(text) ?? maybeParseVersion(`${text}.0`);
 }
@@ -36,7 +36,7 @@ export function versionText({ major, minor }: EtcdVersion): string {
   return `${major}.${minor}.0`;
 }
 
-/** `3.7`: how people are told. */
+/** `3.7`: the form used in messages. */
 export function shortVersion({ major, minor }: EtcdVersion): string {
   return `${major}.${minor}`;
 }
@@ -46,12 +46,12 @@ export function compareVersions(a: EtcdVersion, b: EtcdVersion): number {
   return a.major - b.major || a.minor - b.minor;
 }
 
-/** One step down, never two. */
+/** A downgrade goes back exactly one minor version. */
 export function isDowngrade(from: EtcdVersion, to: EtcdVersion): boolean {
   return from.major === to.major && to.minor === from.minor - 1;
 }
 
-/** The lowest of them; undefined when there is none or one of them is not known. */
+/** The lowest version; undefined if the list is empty or any version is unknown. */
 export function lowestVersion(
   versions: readonly (EtcdVersion | undefined)[],
 ): EtcdVersion | undefined {

@@ -10,7 +10,7 @@ import type { Member } from './member.ts';
 /** A member as a conf change carries it. */
 export type MemberContext = Member & { readonly isPromote: boolean };
 
-/** `isLearner` only when true; `name` and `clientURLs` only when there are any. */
+/** Omits `isLearner` when false, and `name` and `clientURLs` when empty. */
 export function memberJson(member: Member): string {
   const fields = [`"id":${member.id}`, `"peerURLs":${goJson(member.peerUrls)}`];
   if (member.isLearner) fields.push('"isLearner":true');
@@ -19,7 +19,7 @@ export function memberJson(member: Member): string {
   return `{${fields.join(',')}}`;
 }
 
-/** The context of a conf change that makes a voter out of a learner. */
+/** The context of a conf change that promotes a learner. */
 export function promotionJson(id: bigint): string {
   return `{"id":${id},"peerURLs":null,"isPromote":true}`;
 }

@@ -39,7 +39,7 @@ export function idHex(id: bigint): string {
   return id.toString(16);
 }
 
-/** By id, the order of every member list that etcd shows. */
+/** Sorts by id, the order of every member list in etcd. */
 export function sortMembers(members: Iterable<Member>): Member[] {
   return [...members].sort((a, b) => (a.id < b.id ? -1 : a.id > b.id ? 1 : 0));
 }

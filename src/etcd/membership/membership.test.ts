@@ -11,7 +11,7 @@ function memberOf(id: bigint, url = `http://m${id}:2380`): Uint8Array {
   return utf8Bytes(memberJson(member));
 }
 
-/** Applies a change and says what became of it. */
+/** Applies a change and returns its outcome. */
 function change(
   machine: StateMachine,
   type: number,

@@ -18,8 +18,8 @@ export const confStateKey = utf8Bytes('confState');
 const removedMark = utf8Bytes('removed');
 
 /**
- * Who belongs to the cluster, as the log says: members, ids that are gone for good, the cluster
- * version. Changes only through the applier, in its transaction.
+ * The replicated membership: members, removed ids and the cluster version. Only the applier changes
+ * it, within its transaction.
  */
 export class Membership {
   readonly #members = new Map<bigint, Member>();
@@ -53,7 +53,7 @@ export class Membership {
     return membership;
   }
 
-  /** By id. */
+  /** The members, sorted by id. */
   members(): readonly Member[] {
     return sortMembers(this.#members.values());
   }
@@ -97,8 +97,8 @@ export class Membership {
   }
 
   /**
-   * Validates against the members of this moment and applies. Throws an EtcdError when the change
-   * is refused, and then has changed nothing: every member decides the same.
+   * Validates a change against the current members and applies it. A rejected change throws an
+   * EtcdError and modifies nothing. Every member reaches the same decision.
    */
   apply(txn: WriteTxn, change: ConfChange): void {
     if (this.#removed.has(change.nodeId)) throw new EtcdError('MemberNotFound');
@@ -119,7 +119,7 @@ export class Membership {
     txn.put('meta', confStateKey, utf8Bytes(confStateJson(this.confState())));
   }
 
-  /** What a member tells about itself when it starts. Unknown and removed members are ignored. */
+  /** Stores the attributes a member publishes at startup. Ignores unknown and removed members. */
   setAttributes(
     txn: WriteTxn,
     id: bigint,
@@ -173,7 +173,7 @@ export class Membership {
     txn.put('members_removed', utf8Bytes(idHex(id)), removedMark);
   }
 
-  /** Only the peer URLs change: an update must not make a voter out of a learner. */
+  /** Only the peer URLs change: an update must not promote a learner. */
   #update(txn: WriteTxn, change: ConfChange): void {
     const context = contextOf(change);
     const known = this.#members.get(context.id);
@@ -196,7 +196,7 @@ export class Membership {
   }
 }
 
-/** A cluster that has grown beyond this server may hold what it cannot read: it must not go on. */
+/** Throws if the cluster is newer than this server, which might be unable to read its data. */
 function fittingVersion(clusterVersion: string): EtcdVersion {
   const version = maybeParseVersion(clusterVersion);
   const own = maybeParseVersion(servedEtcdVersion);

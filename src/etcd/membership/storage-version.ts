@@ -10,12 +10,12 @@ import {
 const storageVersionKey = utf8Bytes('storageVersion');
 const termKey = utf8Bytes('term');
 
-/** The first version that writes down which version its store has. */
+/** The first etcd version that records a storage version. */
 const firstWritten: EtcdVersion = { major: 3, minor: 6 };
-/** What a store has that says nothing, but was used. */
+/** The version assumed for a used store that has not recorded one. */
 const unwritten: EtcdVersion = { major: 3, minor: 5 };
 
-/** undefined while nothing was applied. */
+/** Returns undefined until an entry has been applied. */
 export function readStorageVersion(txn: ReadTxn): EtcdVersion | undefined {
   const text = txn.get('meta', storageVersionKey);
   if (text !== undefined) return maybeParseVersion(utf8Text(text));
@@ -24,10 +24,9 @@ export function readStorageVersion(txn: ReadTxn): EtcdVersion | undefined {
 }
 
 /**
- * Every member moves its own store along with the cluster's version, up and down, so that a
- * snapshot of it is one that servers of that version take. The same records serve all of them:
- * nothing that this server writes to store or log needs more than 3.5, so nothing keeps a store
- * from going down. A cluster below that leaves the store as it is.
+ * Sets the storage version to the cluster version, up or down, so that servers of that version
+ * accept this store's snapshots. No records need converting: everything this server writes is valid
+ * for 3.5. A cluster version below 3.5 leaves the store unchanged.
  */
 export function moveStorageVersion(txn: WriteTxn, cluster: EtcdVersion): void {
   if (compareVersions(cluster, firstWritten) >= 0) {
@@ -37,7 +36,7 @@ export function moveStorageVersion(txn: WriteTxn, cluster: EtcdVersion): void {
   }
 }
 
-/** Whether the store has another version than the cluster wants it to have. */
+/** Whether the storage version differs from the one that the cluster version requires. */
 export function isStorageBehind(txn: ReadTxn, cluster: EtcdVersion): boolean {
   if (compareVersions(cluster, unwritten) < 0) return false;
   const stored = readStorageVersion(txn);

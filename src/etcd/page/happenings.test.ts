@@ -19,7 +19,7 @@ const calm: Moment = {
   alarms: [],
 };
 
-/** What is told when the second moment follows the first. */
+/** The events reported for the change from the first state to the second. */
 function told(before: Partial<Moment>, now: Partial<Moment>): readonly string[] {
   const happenings = new Happenings();
   happenings.look({ ...calm, ...before });

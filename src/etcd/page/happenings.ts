@@ -3,19 +3,19 @@ import { limits } from '../config/limits.ts';
 import type { Member } from '../membership/member.ts';
 import { formatId } from '../proto/ids.ts';
 
-/** What is compared between two looks. */
+/** The state that is compared between samples. */
 export type Moment = {
   readonly atMs: number;
-  /** 0n while none is known. */
+  /** 0n while the leader is unknown. */
   readonly leader: bigint;
   readonly term: number;
   readonly members: readonly Member[];
   readonly silent: ReadonlySet<bigint>;
-  /** By a text that names the alarm and its member. */
+  /** Each string names an alarm and its member. */
   readonly alarms: readonly string[];
 };
 
-/** What changed lately, as one member saw it: sentences for its page, the newest first. */
+/** Recent cluster events seen by this member, as sentences for its page, newest first. */
 export class Happenings {
   readonly #list: Happening[] = [];
   #last: Moment | undefined;
@@ -33,7 +33,7 @@ export class Happenings {
   }
 }
 
-/** Empty, with a member's id in its place, until a member has started for the first time. */
+/** A member's name, or its id if it has never started and so has no name. */
 export function shownName({ id, name }: Pick<Member, 'id' | 'name'>): string {
   return name === '' ? formatId(id) : name;
 }

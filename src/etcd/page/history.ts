@@ -2,7 +2,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { History } from '../../base/page/member-picture.ts';
 import { limits } from '../config/limits.ts';
 
-/** Totals since the start, but for the size. */
+/** Running totals since startup, except for the size. */
 export type Counts = {
   readonly writes: number;
   readonly reads: number;
@@ -13,8 +13,8 @@ export type Counts = {
 const { stepMs, stepsMax } = limits.page;
 
 /**
- * The last minutes of one member in memory, for its page. It is kept whether or not anybody looks,
- * because people look when something has happened: a few numbers are read every five seconds.
+ * The last few minutes of a member's figures, sampled every five seconds for its page. Sampling
+ * runs even when the page is closed, because people open it after something has happened.
  */
 export class RecentHistory {
   readonly #clock: Clock;
@@ -55,11 +55,11 @@ export class RecentHistory {
   #step(): void {
     const nowMs = this.#clock.monotonicMs();
     const seconds = (nowMs - this.#lastMs) / 1_000;
-    // Behind a late step the next comes early: its rates would be those of a moment.
+    // A late tick is followed by an early one, too short to give meaningful rates.
     if (seconds * 1_000 < stepMs / 2) return;
     const now = this.#read();
     const rate = (total: number, before: number): number =>
-      // Rounded for a short answer; a state from the leader may begin to count anew.
+      // Round to keep the response short. Installing a snapshot may reset the counters.
       Math.max(0, Math.round(((total - before) / seconds) * 10) / 10);
     keep(this.#writes, rate(now.writes, this.#last.writes));
     keep(this.#reads, rate(now.reads, this.#last.reads));

@@ -7,7 +7,7 @@ import { MemberPage, type MemberPageParts } from './member-page.ts';
 
 const clock = new ManualClock();
 
-/** The second of two members, whose store counts how often it is asked. */
+/** The page of the second of two members, with a store that counts its reads. */
 function started(changes: Partial<MemberPageParts> = {}) {
   const asked = { times: 0 };
   const store = {

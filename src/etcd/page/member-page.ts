@@ -17,14 +17,14 @@ export type MemberPageParts = {
   readonly state: LiveState;
   readonly hub: WatchHub;
   readonly members: () => readonly Member[];
-  /** Undefined while the member does not answer this one. */
+  /** Returns undefined while that member is unreachable. */
   readonly connectedForMs: (id: bigint) => number | undefined;
   readonly storageWarnings: () => readonly { readonly name: string; readonly message: string }[];
   readonly quotaShownBytes: number;
   readonly clock: Clock;
 };
 
-/** What a member shows in a browser: its own figures, and of the others what it knows of them. */
+/** The data for a member's web page: its own figures and its view of the other members. */
 export class MemberPage implements PageSource {
   readonly #parts: MemberPageParts;
   readonly #history: RecentHistory;
@@ -49,7 +49,7 @@ export class MemberPage implements PageSource {
     });
   }
 
-  /** Begins to remember. `close` must come before the state is closed. */
+  /** Starts recording. Call `close` before closing the state. */
   open(): void {
     this.#history.open();
     this.#stopListening = this.#parts.consensus.onChange(() => this.#look());

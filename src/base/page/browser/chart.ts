@@ -9,13 +9,13 @@ export type Series = {
 
 export type ChartOptions = {
   readonly title: string;
-  /** After the number, such as `per second`. */
+  /** The text after the number, such as `per second`. */
   readonly unit: string;
   readonly textOf: (value: number) => string;
   readonly topOf: (values: readonly number[]) => number;
 };
 
-/** A figure with its last minutes. Pointing at a moment tells the value of then. */
+/** A value with a chart of its last few minutes. Hovering shows the value at that time. */
 export class Chart {
   readonly node: HTMLElement;
   readonly #options: ChartOptions;
@@ -29,9 +29,9 @@ export class Chart {
   readonly #drawing: SVGSVGElement;
   #series: Series = { values: [], stepMs: 1, nowMs: 0 };
   #scale = '';
-  /** From the left edge to the right one. */
+  /** The number of steps across the chart's width. */
   #steps = 1;
-  /** Steps before the newest that are pointed at. */
+  /** The hovered position, in steps before the newest value. */
   #pointedAt: number | undefined;
 
   constructor(options: ChartOptions) {
@@ -97,7 +97,7 @@ export class Chart {
     const value = values.at(-1 - (back ?? 0));
     setText(this.#value, value === undefined ? '–' : textOf(value));
     setText(this.#unit, unit);
-    // The time takes the place of the scale: nothing may move below the pointer.
+    // The time replaces the scale label so that the layout does not shift under the pointer.
     setText(this.#top, back === undefined ? this.#scale : clockText(nowMs - back * stepMs));
     const x = chartBox.width * (1 - (back ?? 0) / this.#steps);
     this.#mark.setAttribute('d', back === undefined ? '' : `M${x} 0V${chartBox.height}`);

@@ -1,7 +1,7 @@
 type Child = Node | string;
 type Attributes = Readonly<Record<string, string>>;
 
-/** Text becomes text, never markup, wherever it comes from. */
+/** Creates an element. Strings always become text nodes, never markup. */
 export function element<K extends keyof HTMLElementTagNameMap>(
   tag: K,
   attributes: Attributes = {},
@@ -24,14 +24,14 @@ function filled<E extends Element>(made: E, attributes: Attributes, children: re
   return made;
 }
 
-/** What stays the same is left alone, so that selected text stays selected and is not read twice. */
+/** Skips unchanged text, so a selection survives and screen readers do not repeat it. */
 export function setText(node: Element, text: string): void {
   if (node.textContent !== text) node.textContent = text;
 }
 
 const shown = new WeakMap<Element, string>();
 
-/** Fills a part of the page anew when what it says has changed. */
+/** Rebuilds a part of the page when its content has changed. */
 export function fill(part: Element, content: unknown, build: () => readonly Child[]): void {
   const key = JSON.stringify(content);
   if (shown.get(part) === key) return;
@@ -39,7 +39,7 @@ export function fill(part: Element, content: unknown, build: () => readonly Chil
   part.replaceChildren(...build());
 }
 
-/** A link only for what a browser may open: addresses come from whoever configured a member. */
+/** Links only to web URLs: the addresses come from member configuration and are untrusted. */
 export function maybeLink(url: string, text: string): Child {
   const isWeb = URL.canParse(url) && /^https?:$/.test(new URL(url).protocol);
   return isWeb ? element('a', { href: url, rel: 'noreferrer' }, text) : text;

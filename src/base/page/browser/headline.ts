@@ -1,7 +1,7 @@
 import type { Verdict } from '../verdict.ts';
 import { clockText, element, setText } from './elements.ts';
 
-/** The answer to «is all well?», which screen readers tell when it changes. */
+/** The overall health summary. Screen readers announce it when it changes. */
 export class Headline {
   readonly node: HTMLElement;
   readonly #title = element('h1', {}, 'Asking …');
@@ -21,7 +21,7 @@ export class Headline {
     document.title = `${title} · etcd`;
   }
 
-  /** What else is on the page stays, and is marked as old. */
+  /** Reports that the server is not responding, and marks the rest of the page as stale. */
   silent(name: string, sinceMs: number): void {
     this.show({
       tone: 'broken',

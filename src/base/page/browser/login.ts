@@ -1,8 +1,8 @@
 import { element, setText } from './elements.ts';
 
 /**
- * For members with authentication on. The token that a login gives is in this page's memory only:
- * who closes the page or loads it again is logged out.
+ * The login form for members with authentication enabled. The token is kept only in memory, so
+ * closing or reloading the page logs the user out.
  */
 export class Login {
   readonly node: HTMLFormElement;

@@ -17,7 +17,7 @@ import { Login } from './login.ts';
 import { poll } from './polling.ts';
 import { row, state, table } from './table.ts';
 
-/* The page of one member: what MemberPicture has, in the order in which people ask. */
+/** A member's page: renders a MemberPicture, with the most important information first. */
 
 const perSecond = { unit: 'per second', textOf: rateText, topOf: roundTop };
 const sizeTop = (values: readonly number[]): number => roundTop([1_000_000, ...values]);
@@ -120,7 +120,7 @@ function troubleNode({ tone, title, text, commands }: Trouble): HTMLElement {
 
 type Cells = {
   readonly name: string;
-  /** Of its own page; empty for this one. */
+  /** The URL of that member's page; empty for the current member. */
   readonly page: string;
   readonly role: string;
   readonly isWell: boolean;
@@ -137,7 +137,7 @@ function cellsOf(member: ShownMember, nowMs: number): Cells {
   return {
     name: nameOf(member),
     page: isSelf ? '' : (clientUrls[0] ?? ''),
-    // What a member that does not answer is now, nobody here knows.
+    // The current role of an unreachable member is unknown.
     role: isWell || isLearner ? role : '–',
     isWell,
     seen: isSelf ? 'This member' : isWell ? seen : 'Does not answer',

@@ -7,7 +7,7 @@ import { Headline } from './headline.ts';
 import { poll } from './polling.ts';
 import { row, state, table } from './table.ts';
 
-/* The operator's page: the clusters that it looks after, those in trouble first. */
+/** The operator's page: the clusters it manages, unhealthy ones first. */
 
 const columns = ['Member', 'Role', 'State', 'Database', 'Revision'];
 const headline = new Headline();
@@ -85,7 +85,7 @@ function titleOf({ namespace, name }: ShownCluster): string {
   return `${namespace}/${name}`;
 }
 
-/** 0 is what nobody has said yet. */
+/** A value of 0 means that it has not been reported yet. */
 function memberRow(member: ShownCluster['members'][number]): HTMLElement {
   const { name, role, isHealthy, phase, revision, databaseBytes } = member;
   const size = databaseBytes === 0 ? '–' : humanBytes(databaseBytes);

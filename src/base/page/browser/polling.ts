@@ -1,12 +1,12 @@
 export type Polled<T> =
   | { readonly kind: 'answer'; readonly value: T }
-  /** Since when nothing has answered. */
+  /** The server has not responded since `sinceMs`. */
   | { readonly kind: 'silence'; readonly sinceMs: number };
 
 const everyMs = 2_000;
 const patienceMs = 5_000;
 
-/** Asks for the page's data as long as it is looked at. Returns how to ask at once. */
+/** Polls for data while the page is visible. Returns a function that polls immediately. */
 export function poll<T>(
   path: string,
   show: (polled: Polled<T>) => void,

@@ -13,7 +13,7 @@ export function row(name: Cell, ...cells: readonly Cell[]): HTMLElement {
   return element('tr', {}, element('th', { scope: 'row' }, name), ...others);
 }
 
-/** A mark and words, so that nobody depends on the colour. */
+/** Shows a state as a symbol and text, so that it does not depend on colour alone. */
 export function state(isWell: boolean, text: string): HTMLElement {
   return element('span', { class: `state ${isWell ? 'well' : 'broken'}` }, text);
 }
