@@ -1,6 +1,6 @@
 import type { Clock } from './clock.ts';
 
-export type PaceParts = {
+type PaceParts = {
   readonly clock: Clock;
   /** Gives sockets and timers one turn. */
   readonly yieldToLoop: () => Promise<void>;

@@ -1,12 +1,12 @@
 import {
   type AlarmResponse,
+  AlarmType,
   AlarmRequest_AlarmAction as action,
   decodeAlarmResponse,
   encodeAlarmRequest,
   encodeAlarmResponse,
 } from '../etcd/proto/generated/etcdserverpb.ts';
 import { formatId } from '../etcd/proto/ids.ts';
-import { alarmName } from './alarm-name.ts';
 import { headerFields, unsigned } from './answer.ts';
 import type { Call, CommandBody } from './command.ts';
 import { method } from './connection.ts';
@@ -66,4 +66,8 @@ function show(session: Session, answer: AlarmResponse): void {
     json: { type: 'etcdserverpb.AlarmResponse', message: answer },
     protobuf: () => encodeAlarmResponse(answer),
   });
+}
+
+export function alarmName(alarm: number): string {
+  return Object.entries(AlarmType).find(([, value]) => value === alarm)?.[0] ?? 'UNKNOWN';
 }

@@ -4,9 +4,8 @@ import {
 } from '../etcd/proto/generated/etcdserverpb.ts';
 import type { CommandBody } from './command.ts';
 import { method } from './connection.ts';
-import { clusterFlag, wantedEndpoints } from './endpoint-commands.ts';
+import { clusterFlag, tookSince, wantedEndpoints } from './endpoint-commands.ts';
 import { exitCodes, Failure } from './failure.ts';
-import { tookSince } from './took.ts';
 
 const defragment = method(
   'Maintenance/Defragment',

@@ -1,5 +1,6 @@
 import { humanBytes } from '../base/human-bytes.ts';
 import { formatTable } from '../base/table.ts';
+import { formatGoDuration } from '../etcd/config/go-values.ts';
 import {
   decodeHashKVResponse,
   decodeStatusResponse,
@@ -9,8 +10,7 @@ import {
   type StatusResponse,
 } from '../etcd/proto/generated/etcdserverpb.ts';
 import { formatId } from '../etcd/proto/ids.ts';
-import { alarmMethod } from './alarm.ts';
-import { alarmName } from './alarm-name.ts';
+import { alarmMethod, alarmName } from './alarm.ts';
 import { headerFields, unsigned } from './answer.ts';
 import type { Call, CommandBody, Flag } from './command.ts';
 import { hasWords, method } from './connection.ts';
@@ -21,7 +21,6 @@ import { goJson } from './go-json.ts';
 import { bytesOf, quoted } from './go-text.ts';
 import { memberList } from './member.ts';
 import type { Session } from './session.ts';
-import { tookSince } from './took.ts';
 
 export const statusMethod = method(
   'Maintenance/Status',
@@ -267,4 +266,9 @@ async function runHashKv(call: Call): Promise<void> {
     json: { value: jsonOf(answers, 'HashKV', 'etcdserverpb.HashKVResponse') },
   });
   if (lastError !== undefined) throw new Failure(exitCodes.error, lastError.message);
+}
+
+/** The time since `startedAt`, a `performance.now()` reading, as etcdctl prints it. */
+export function tookSince(startedAt: number): string {
+  return formatGoDuration(performance.now() - startedAt);
 }

@@ -1,4 +1,5 @@
 /** Text as Go's fmt and strconv packages write and read it. */
+import { exitCodes, Failure } from './failure.ts';
 
 const escapes: Readonly<Record<string, string>> = {
   '\x07': '\\a',
@@ -153,4 +154,17 @@ function characterLength(bytes: Uint8Array, at: number): number {
   } catch {
     return 0;
   }
+}
+
+const word = /"(?:[^"\\]|\\.)*"|'[^']*'|[^'"\s]\S*[^'"\s]?/g;
+
+/** Splits an input line of `txn` or `watch -i` into words; quoted words may contain spaces. */
+export function wordsOf(line: string): string[] {
+  return (line.match(word) ?? []).map((found) => {
+    if (found.startsWith("'")) return found.slice(1, -1);
+    if (!found.startsWith('"')) return found;
+    const text = unquote(found);
+    if (text === undefined) throw new Failure(exitCodes.invalidInput, `bad quoted text: ${found}`);
+    return text.value;
+  });
 }

@@ -1,6 +1,5 @@
 import type { Member, StatusResponse } from '../etcd/proto/generated/etcdserverpb.ts';
-import { alarmMethod } from './alarm.ts';
-import { alarmName } from './alarm-name.ts';
+import { alarmMethod, alarmName } from './alarm.ts';
 import type { ClusterView, MemberView } from './cluster-view.ts';
 import { type Connection, hasWords } from './connection.ts';
 import { statusMethod } from './endpoint-commands.ts';
@@ -18,6 +17,8 @@ type Look = {
   readonly error: string;
   readonly alarms: readonly { readonly memberID: bigint; readonly alarm: number }[];
   readonly members: readonly Member[] | undefined;
+  /** Set if the endpoint responded. It stays open until all members have been queried. */
+  readonly connection?: Connection;
 };
 
 /** The timeout for one round of requests to a member. */
@@ -38,7 +39,10 @@ export async function lookAtCluster(
     throw new Error(reasons.join('\n'));
   }
   const list = given.find(({ members }) => members !== undefined)?.members ?? [];
-  const looks = await Promise.all(list.map((member) => lookAtMember(session, member, given)));
+  const found = await Promise.all(list.map((member) => lookAtMember(session, member, given)));
+  const { login } = await session.settings();
+  const looks = login === undefined ? found : await Promise.all(found.map(refreshed));
+  for (const { connection } of [...given, ...found]) connection?.close();
   const alarms = [...given, ...looks].find((look) => look.alarms.length > 0)?.alarms ?? [];
   const viewOf = ({ ID, name, isLearner }: Member, look: Look): MemberView => ({
     id: ID,
@@ -65,8 +69,9 @@ async function lookAtMember(
     look = await lookAt(session, url);
     const id = look.status?.header?.memberId;
     if (id === ID) return look;
+    look.connection?.close();
     // The address now belongs to a different member or cluster.
-    if (id !== undefined) look = silent(url, 'somebody else answers there');
+    if (id !== undefined) look = silent(url, 'a different member answers there');
   }
   return look;
 }
@@ -87,14 +92,26 @@ async function lookAt(session: Session, endpoint: string): Promise<Look> {
       connection.call(memberList, { linearizable: false }, deadline),
     ]);
     const { members: list } = members;
-    return { endpoint, status, error, alarms: alarms?.alarms ?? [], members: list };
+    return { endpoint, status, error, alarms: alarms?.alarms ?? [], members: list, connection };
   } catch (error) {
+    connection?.close();
     const call = error instanceof Failure ? error.cause : error;
     const hint = call instanceof CallError ? call.hint?.replace(/^.*?: /, '') : undefined;
     return silent(endpoint, hint ?? (error as Error).message);
-  } finally {
-    connection?.close();
   }
+}
+
+/**
+ * Reads a serving member's status again after all logins. Each login is a log entry, so a member
+ * queried earlier would appear to lag. The linearizable read waits until it has applied them.
+ */
+async function refreshed(look: Look): Promise<Look> {
+  const { connection } = look;
+  if (connection === undefined || look.error !== '') return look;
+  const deadline = Date.now() + answerMs;
+  const error = await servingError(connection, deadline);
+  const status = await connection.call(statusMethod, {}, deadline).catch(() => look.status);
+  return { ...look, error, status };
 }
 
 /** Tries a linearizable read. Returns its error message, or '' if the member is serving. */

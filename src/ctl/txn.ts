@@ -17,11 +17,10 @@ import { del, deletedFields, deletedLines, deleteRequest } from './del.ts';
 import { badArguments, exitCodes, Failure } from './failure.ts';
 import { get, getRequest, rangeFields } from './get.ts';
 import { goJson } from './go-json.ts';
-import { bytesOf, parseInteger, quoted, unquote } from './go-text.ts';
+import { bytesOf, parseInteger, quoted, unquote, wordsOf } from './go-text.ts';
 import { simpleLines } from './key-values.ts';
 import { put, putFields, putLines, putRequest } from './put.ts';
 import type { Session } from './session.ts';
-import { wordsOf } from './words.ts';
 
 export const txnMethod = method('KV/Txn', encodeTxnRequest, decodeTxnResponse);
 

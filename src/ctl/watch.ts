@@ -12,13 +12,12 @@ import { readCommandLine } from './command-line.ts';
 import { badArguments, exitCodes, Failure } from './failure.ts';
 import type { FlagValues } from './flag-values.ts';
 import { goJson } from './go-json.ts';
-import { quoted } from './go-text.ts';
+import { quoted, wordsOf } from './go-text.ts';
 import { plainRange, prefixRange } from './key-range.ts';
 import { fieldLines, simpleLines } from './key-values.ts';
 import { runProgram } from './program.ts';
 import type { Session } from './session.ts';
 import { Watcher, type WatchNews } from './watcher.ts';
-import { wordsOf } from './words.ts';
 
 export const watch: CommandBody = {
   usage: '[options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]',

@@ -21,7 +21,7 @@ import {
   writeRole,
   writeUser,
 } from './auth-record.ts';
-import { decodeHash } from './password-hash.ts';
+import { decodeHash } from './password-hasher.ts';
 import type { SimpleTokens } from './simple-token.ts';
 import { isValidPermissionRange, permissionsOf, type UserPermissions } from './user-permissions.ts';
 

@@ -2,8 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { compareBytes, utf8Bytes } from '../../base/bytes.ts';
-import { IntervalTree } from './interval-tree.ts';
-import { type KeyRange, keyRange } from './key-range.ts';
+import { IntervalTree, type KeyRange, keyRange } from './interval-tree.ts';
 import { KeyRanges } from './key-ranges.ts';
 
 const keys = [...'abcdefgh'].map(utf8Bytes);

@@ -1,5 +1,4 @@
-import { compareBytes } from '../../base/bytes.ts';
-import type { KeyRange } from './key-range.ts';
+import { afterKey, compareBytes } from '../../base/bytes.ts';
 
 type Side = 'left' | 'right';
 
@@ -148,4 +147,17 @@ function compareRanges(a: KeyRange, b: KeyRange): number {
 function compareEnds(a: Uint8Array | undefined, b: Uint8Array | undefined): number {
   if (a === undefined || b === undefined) return Number(a === undefined) - Number(b === undefined);
   return compareBytes(a, b);
+}
+
+/** The half-open range [from, to); an undefined `to` is unbounded. */
+export type KeyRange = { readonly from: Uint8Array; readonly to: Uint8Array | undefined };
+
+/** Converts etcd's notation: an empty end means one key, and `\0` means no upper bound. */
+export function keyRange(key: Uint8Array, rangeEnd: Uint8Array): KeyRange {
+  if (rangeEnd.length === 0) return { from: key, to: afterKey(key) };
+  return { from: key, to: isOpenEnd(rangeEnd) ? undefined : rangeEnd };
+}
+
+export function isOpenEnd(rangeEnd: Uint8Array): boolean {
+  return rangeEnd.length === 1 && rangeEnd[0] === 0;
 }

@@ -1,6 +1,5 @@
 import { compareBytes, isBefore } from '../../base/bytes.ts';
-import { IntervalTree } from './interval-tree.ts';
-import { isOpenEnd, type KeyRange } from './key-range.ts';
+import { IntervalTree, isOpenEnd, type KeyRange } from './interval-tree.ts';
 
 /** A union of key ranges, with overlapping and adjacent ranges merged. */
 export class KeyRanges {

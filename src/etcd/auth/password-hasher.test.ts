@@ -1,8 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { utf8Bytes } from '../../base/bytes.ts';
-import { decodeHash, encodeHash } from './password-hash.ts';
-import { PasswordHasher } from './password-hasher.ts';
+import { decodeHash, encodeHash, PasswordHasher } from './password-hasher.ts';
 
 const hasher = (queuedMax = 10): PasswordHasher =>
   new PasswordHasher({ cost: 4, hashesMax: 2, queuedMax });

@@ -6,7 +6,7 @@ import {
   type User,
 } from '../proto/generated/authpb.ts';
 import { rootName } from './auth-info.ts';
-import { isOpenEnd, type KeyRange, keyRange } from './key-range.ts';
+import { isOpenEnd, type KeyRange, keyRange } from './interval-tree.ts';
 import { KeyRanges } from './key-ranges.ts';
 
 /** A user's key permissions: the union over its roles. */

@@ -144,6 +144,14 @@ const numbers: readonly (readonly [written: string, read: number])[] = [
     ['08', 8],
     ['089', 89],
   ] as const),
+  ['!!float 5', 5],
+  ['!!float "5"', 5],
+  ['!!float 0x10', 16],
+  ['!!int "1_0"', 10],
+  ['+_1', 1],
+  ['0_x10', 16],
+  ['1e_3', 1_000],
+  ['.5_0e1', 5],
   ['9223372036854775807', Number.MAX_SAFE_INTEGER],
 ];
 for (const [written, read] of numbers) {
@@ -164,6 +172,10 @@ test('what is no number for etcd is none, and text that looks like one stays tex
     '1:30',
     '1 000',
     '"5"',
+    '"1_000"',
+    "'0b11'",
+    '!!str 1_0',
+    '._5e1',
     '"0x5"',
     '0x1p4',
   ]) {
@@ -175,4 +187,13 @@ test('what is no number for etcd is none, and text that looks like one stays tex
   const fraction = refusalOf(['--config-file=f'], {}, 'quota-backend-bytes: 1_0.5');
   assert.match(fraction[1], /cannot unmarshal number 10.5 into/);
   assert.equal(configOf(['--config-file=f'], {}, 'name: 2026_12').name, '2026_12');
+});
+
+test('a scalar such as 1_0 is a number or text depending on the setting that uses it', () => {
+  const file = 'name: &n 1_0\nsnapshot-count: *n\nlog-outputs: [*n, 2_0]\ndata-dir: !!float 5';
+  const { name, snapshotCount, log, dataDir } = configOf(['--config-file=f'], {}, file);
+  assert.deepEqual([name, snapshotCount, log.outputs, dataDir], ['1_0', 10, ['1_0', '2_0'], '5']);
+  for (const wrong of ['1_0', 'socket-options: 1_0', 'snapshot-count: !!int 1e3']) {
+    assert.match(refusalOf(['--config-file=f'], {}, wrong)[1], /cannot unmarshal/);
+  }
 });

@@ -1,15 +1,13 @@
-import { createRequire } from 'node:module';
-import type { parse, Tags } from 'yaml';
 import { mergeGates, parseGates } from './feature-gates.ts';
 import { type FileKey, type FileKeys, fileKeys, goPlace, placeOfSetting } from './file-keys.ts';
-import { asNumber, mismatch, typeProblem } from './file-types.ts';
+import { kindOf, mismatch, typeProblem, valueFor } from './file-types.ts';
 import type { Flag } from './flag.ts';
 import { currentName, experimentalGates, type FlagRefusal, notYet, oldPrefix } from './flags.ts';
 import { type Parsed, parsed, refused } from './go-values.ts';
+import { parseGoYaml } from './go-yaml.ts';
 import { ignoredWarning } from './ignored-flags.ts';
 import { parseSetting, type Settings, type SettingValue, settingsByName } from './settings.ts';
 import { parseUrls } from './urls.ts';
-import { goWholeNumbers } from './yaml-numbers.ts';
 
 type Given = { readonly flag: Flag; readonly value: unknown };
 
@@ -83,15 +81,15 @@ class FileReader {
       case 'setting': {
         const flag = settingsByName.get(known.name);
         if (flag === undefined) return;
-        const typed = asNumber(flag, value);
+        const typed = valueFor(flag, value);
         const problem = typeProblem(flag, typed, goField);
         if (problem === undefined) this.given.push({ flag, value: typed });
         else this.#refuse({ exitCode: 1, message: problem });
         return;
       }
       case 'section':
-        if (typeof value === 'object' && value !== null && !Array.isArray(value)) {
-          this.read(known.keys, value, place, known.goType);
+        if (kindOf(value) === 'object') {
+          this.read(known.keys, value as object, place, known.goType);
         } else this.#refuse({ exitCode: 1, message: mismatch(value, goField, known.goType) });
         return;
       case 'missing':
@@ -128,18 +126,10 @@ function inOrderOfNames(values: object): readonly (readonly [string, unknown])[]
   return Object.entries(values).sort(([a], [b]) => isPresent(a) - isPresent(b) || (a < b ? -1 : 1));
 }
 
-/** Loads the parser's seventy modules only when there is a configuration file. */
-function loadYaml(): { readonly parse: typeof parse } {
-  return createRequire(import.meta.url)('yaml') as { readonly parse: typeof parse };
-}
-
 function parseDocument(text: string): Parsed<Readonly<Record<string, unknown>>> {
   let document: unknown;
   try {
-    // Silence the parser's warnings, which would bypass the log.
-    const options = { logLevel: 'error', uniqueKeys: false, merge: true } as const;
-    const customTags = (tags: Tags): Tags => [goWholeNumbers, ...tags];
-    document = loadYaml().parse(text, { ...options, customTags });
+    document = parseGoYaml(text);
   } catch (error) {
     const reason = (error as Error).message.split('\n')[0] ?? '';
     return refused(`error converting YAML to JSON: yaml: ${reason}`);

@@ -1,6 +1,6 @@
 import type { Flag } from './flag.ts';
 import { type IntegerRange, int64Range, uint32Range, uint64Range } from './go-values.ts';
-import { maybeGoNumber } from './yaml-numbers.ts';
+import { NumberOrText } from './go-yaml.ts';
 
 /** Returns the error of Go's JSON decoder if the value has the wrong type. */
 export function typeProblem(flag: Flag, value: unknown, goField: string): string | undefined {
@@ -26,14 +26,14 @@ export function typeProblem(flag: Flag, value: unknown, goField: string): string
   return mismatch(value, goField, goType);
 }
 
-/** What a YAML 1.2 parser leaves as text although Go's takes it for a number: 1_000, 0b11, -0x1. */
-const onlyForGo = /_|^[-+]0[a-zA-Z]|^0[bBOX]/;
-
-/** Such a text as a number, where one is wanted: a name or a token may look like this, too. */
-export function asNumber(flag: Flag, value: unknown): unknown {
-  const isWanted = /int|Duration/.test(goTypeOf(flag));
-  if (!isWanted || typeof value !== 'string' || !onlyForGo.test(value)) return value;
-  return maybeGoNumber(value) ?? value;
+/** Resolves ambiguous scalars: to a number for a numeric setting, otherwise to text. */
+export function valueFor(flag: Flag, value: unknown): unknown {
+  const isNumeric = /int|Duration/.test(goTypeOf(flag));
+  const resolve = (one: unknown): unknown => {
+    if (!(one instanceof NumberOrText)) return one;
+    return isNumeric ? one.number : one.text;
+  };
+  return Array.isArray(value) ? value.map(resolve) : resolve(value);
 }
 
 export function mismatch(
@@ -51,6 +51,7 @@ export function mismatch(
 
 export function kindOf(value: unknown): string {
   if (Array.isArray(value)) return 'array';
+  if (value instanceof NumberOrText) return 'number';
   return typeof value === 'boolean' ? 'bool' : typeof value;
 }
 

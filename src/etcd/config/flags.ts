@@ -1,8 +1,7 @@
 import { type GateName, mergeGates } from './feature-gates.ts';
 import { flagTable } from './flag-table.ts';
 import { parseGoBool } from './go-values.ts';
-import { ignoredWarning } from './ignored-flags.ts';
-import { legacyFlags } from './legacy-flags.ts';
+import { ignoredWarning, legacyFlags } from './ignored-flags.ts';
 import { flagsByName, parseSetting, type Settings } from './settings.ts';
 import { usageHead } from './usage.ts';
 

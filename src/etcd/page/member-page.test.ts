@@ -3,9 +3,11 @@ import { test } from 'node:test';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
 import type { MemberPicture } from '../../base/page/member-picture.ts';
 import { AlarmType } from '../proto/generated/etcdserverpb.ts';
-import { MemberPage, type MemberPageParts } from './member-page.ts';
+import { MemberPage } from './member-page.ts';
 
 const clock = new ManualClock();
+
+type MemberPageParts = ConstructorParameters<typeof MemberPage>[0];
 
 /** The page of the second of two members, with a store that counts its reads. */
 function started(changes: Partial<MemberPageParts> = {}) {

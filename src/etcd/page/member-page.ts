@@ -12,7 +12,7 @@ import type { WatchHub } from '../watch/watch-hub.ts';
 import { Happenings, shownName } from './happenings.ts';
 import { RecentHistory } from './history.ts';
 
-export type MemberPageParts = {
+type MemberPageParts = {
   readonly consensus: Consensus;
   readonly state: LiveState;
   readonly hub: WatchHub;

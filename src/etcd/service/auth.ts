@@ -1,8 +1,8 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Random } from '../../base/random.ts';
 import type { AuthStore } from '../auth/auth-store.ts';
-import { encodeHash } from '../auth/password-hash.ts';
 import type { PasswordHasher } from '../auth/password-hasher.ts';
+import { encodeHash } from '../auth/password-hasher.ts';
 import { newTokenPrefix } from '../auth/simple-token.ts';
 import type { Answer, Consensus } from '../consensus/consensus.ts';
 import { EtcdError } from '../errors.ts';
