@@ -255,3 +255,28 @@ type Schema = { readonly properties: Readonly<Record<string, Schema>> };
 function fields(schema: Schema | undefined): readonly string[] {
   return Object.keys(schema?.properties ?? {}).sort();
 }
+
+test('metadata as kubectl prints it is accepted, and an unknown key only causes a warning', () => {
+  const printed = {
+    name: 'a',
+    namespace: 'db',
+    uid: '0b6f1c52-6f0e-4d0b-9a57-3f1f4a1d2c11',
+    generation: 2,
+    resourceVersion: '4711',
+    creationTimestamp: '2026-01-02T03:04:05Z',
+    labels: { 'app.kubernetes.io/managed-by': 'Helm' },
+    annotations: { 'kubectl.kubernetes.io/last-applied-configuration': '{}\n' },
+    finalizers: ['example.com/keep'],
+    ownerReferences: [{ apiVersion: 'v1', kind: 'ConfigMap', name: 'owner', uid: '1' }],
+    managedFields: [{ manager: 'kubectl', operation: 'Update', fieldsV1: { 'f:spec': {} } }],
+  };
+  const warningsOf = (metadata: object, origin: 'file' | 'stored'): readonly string[] => {
+    const parsed = parseEtcdCluster({ ...manifest({}), metadata }, origin);
+    assert.ok(parsed.kind === 'cluster');
+    return parsed.cluster.warnings;
+  };
+  assert.deepEqual(warningsOf(printed, 'file'), []);
+  const misspelt = { ...printed, lables: {} };
+  assert.deepEqual(warningsOf(misspelt, 'file'), ['metadata.lables is not a field: write labels']);
+  assert.deepEqual(warningsOf(misspelt, 'stored'), []);
+});

@@ -55,8 +55,9 @@ export function parseEtcdCluster(
     // Whatever else there is has rules of its own.
     if (root['kind'] !== clusterKind) return { kind: 'refused', problems };
   }
-  // A newer API server may have more in its own part.
-  doubts.push(...unknownFields(origin === 'file' ? root : { ...root, metadata: undefined }));
+  doubts.push(...unknownFields({ ...root, metadata: undefined }));
+  // Kubernetes owns `metadata` and may add fields. In a file, one may be a typo, so warn about it.
+  if (origin === 'file') notes.push(...unknownFields({ metadata: root['metadata'] }));
   const metadata = objectAt(root['metadata'], 'metadata', problems);
   const name = textAt(metadata['name'], 'metadata.name', problems) ?? '';
   if (!patterns.clusterName.test(name) || name.length > specBounds.nameLengthMax) {
