@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Progress } from '../base/progress.ts';
 import { nodeDisk } from '../etcd/io/node-disk.ts';
-import { writePieces } from '../etcd/snap/snapshot-file.ts';
+import { writeChunks } from '../etcd/snap/snapshot-file.ts';
 import type { Backup } from './backups.ts';
 import { DamagedBackup } from './damaged-backup.ts';
 import { snapshotSuffix } from './note.ts';
@@ -39,7 +39,7 @@ export async function fetchSnapshot(
   progress.begin('reading the backup', note.bytes, 'bytes');
   const kept = store.pathOf(file);
   const path = kept ?? join(scratchFolder(), file);
-  if (kept === undefined) await writePieces(nodeDisk, path, checked());
+  if (kept === undefined) await writeChunks(nodeDisk, path, checked());
   else for await (const _ of checked());
   if (bytes !== note.bytes) {
     throw new DamagedBackup(`it has ${bytes} bytes, and had ${note.bytes} when it was saved`);

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { utf8Bytes } from '../base/bytes.ts';
 import { replaceFile } from '../etcd/io/disk.ts';
 import { nodeDisk } from '../etcd/io/node-disk.ts';
-import { writePieces } from '../etcd/snap/snapshot-file.ts';
+import { writeChunks } from '../etcd/snap/snapshot-file.ts';
 import { FileExists, type Store, type StoredFile } from './store.ts';
 
 /** What files are called until they are whole. */
@@ -56,7 +56,7 @@ export class FolderStore implements Store {
     const path = this.pathOf(name);
     if (await nodeDisk.exists(path)) throw new FileExists(path);
     await nodeDisk.makeDir(this.#folder);
-    await writePieces(nodeDisk, path, pieces);
+    await writeChunks(nodeDisk, path, pieces);
   }
 
   read(name: string): AsyncIterable<Uint8Array> {

@@ -7,7 +7,7 @@ import { bytesOf } from '../../ctl/go-text.ts';
 import { nodeDisk } from '../../etcd/io/node-disk.ts';
 import type { RangeResponse } from '../../etcd/proto/generated/etcdserverpb.ts';
 import { formatId } from '../../etcd/proto/ids.ts';
-import { writePieces } from '../../etcd/snap/snapshot-file.ts';
+import { writeChunks } from '../../etcd/snap/snapshot-file.ts';
 import { runUntilStopped } from '../run-until-stopped.ts';
 import { endLine, headerLine, recordLine } from './keys-file.ts';
 
@@ -52,7 +52,7 @@ async function runExport({ args, flags, session }: Call): Promise<void> {
       }
       yield Buffer.from(endLine(keys));
     };
-    if (path !== '-') await writePieces(nodeDisk, path, lines());
+    if (path !== '-') await writeChunks(nodeDisk, path, lines());
     else for await (const piece of lines()) session.output.raw(piece);
     progress.hide();
     session.output.complaint(`exported ${keys} keys as they were at revision ${revision}`);

@@ -5,7 +5,7 @@ import type { Call, Command } from '../../ctl/command.ts';
 import { badArguments } from '../../ctl/failure.ts';
 import { bytesOf, quoted } from '../../ctl/go-text.ts';
 import { nodeDisk } from '../../etcd/io/node-disk.ts';
-import { writePieces } from '../../etcd/snap/snapshot-file.ts';
+import { writeChunks } from '../../etcd/snap/snapshot-file.ts';
 import { scratchFolder } from '../fetch-snapshot.ts';
 import { runUntilStopped } from '../run-until-stopped.ts';
 import { ImportedKeys } from './imported-keys.ts';
@@ -107,6 +107,6 @@ async function* keysOf(
 
 async function inputAsFile(): Promise<string> {
   const path = join(scratchFolder(), 'input');
-  await writePieces(nodeDisk, path, process.stdin as AsyncIterable<Uint8Array>);
+  await writeChunks(nodeDisk, path, process.stdin as AsyncIterable<Uint8Array>);
   return path;
 }

@@ -4,7 +4,7 @@ import type { Progress } from '../../base/progress.ts';
 import { DbRefusal } from '../../etcd/db/command.ts';
 import type { HistoryChange, LaterHistory } from '../../etcd/db/later-history.ts';
 import { nodeDisk } from '../../etcd/io/node-disk.ts';
-import { writePieces } from '../../etcd/snap/snapshot-file.ts';
+import { writeChunks } from '../../etcd/snap/snapshot-file.ts';
 import { scratchFolder } from '../fetch-snapshot.ts';
 import type { Store } from '../store.ts';
 import { decodeChangesNow } from './changes-file.ts';
@@ -28,7 +28,7 @@ export async function laterHistoryOf(
     if (path === undefined) {
       scratch ??= scratchFolder();
       path = join(scratch, file.name);
-      await writePieces(nodeDisk, path, store.read(file.name));
+      await writeChunks(nodeDisk, path, store.read(file.name));
     }
     progress.advance(file.bytes);
     paths.push(path);

@@ -1,13 +1,22 @@
 import { assert } from '../../base/assert.ts';
 import { emptyBytes } from '../../base/bytes.ts';
+import { type Cursor, IterableCursor } from '../../base/cursor.ts';
 import { authRecordKey, authRecords } from '../auth/auth-record.ts';
-import type { Backend, Bucket, Entry, ReadTxn, WriteTxn } from '../backend/backend.ts';
+import {
+  type Backend,
+  type Bucket,
+  cursorsOf,
+  type Entry,
+  type ReadTxn,
+  type WriteTxn,
+} from '../backend/backend.ts';
 import { attachKey, detachKey } from '../backend/lease-keys.ts';
 import { limits } from '../config/limits.ts';
 import {
   historyHeaderBytesMax,
   isTombstone,
   keyValueOf,
+  keyValueOffset,
   writeHistoryHeader,
 } from '../mvcc/history-record.ts';
 import { IndexUpdate } from '../mvcc/index-record.ts';
@@ -19,6 +28,7 @@ import {
   mainOf,
   parseEtcdRevisionKey,
   subOf,
+  writeEtcdRevisionKey,
 } from '../mvcc/revision.ts';
 
 /** etcd's buckets to be written as a bbolt file. */
@@ -26,7 +36,9 @@ export type BucketExport = {
   readonly buckets: readonly {
     readonly name: string;
     /** In ascending key order; may be called more than once. */
-    entries(): Iterable<readonly [Uint8Array, Uint8Array]>;
+    readonly entries: () => Iterable<readonly [Uint8Array, Uint8Array]>;
+    /** The same entries, faster. */
+    cursor?(): Cursor;
   }[];
 };
 
@@ -63,6 +75,55 @@ export function exportBuckets(txn: ReadTxn): BucketExport {
   }));
   buckets.push({ name: 'key', entries: () => exportHistory(txn) });
   return { buckets: buckets.sort((a, b) => (a.name < b.name ? -1 : 1)) };
+}
+
+/**
+ * `exportBuckets` with cursors; call it directly after `pin()`. A cursor can be abandoned halfway,
+ * whereas an unfinished range keeps lmdb's transaction open, and with it all old pages.
+ */
+export async function exportWithCursors(pin: ReadTxn): Promise<BucketExport> {
+  const open = await cursorsOf(pin);
+  const buckets = exportBuckets(pin).buckets.map(({ name, entries }) => {
+    const cursor = (): Cursor => {
+      if (name === 'key') return new KeyBucketCursor(open('history'));
+      // Users and roles are translated, and few: a member keeps them all in memory anyway.
+      return name.startsWith('auth') ? new IterableCursor([...entries()]) : open(name as Bucket);
+    };
+    return { name, entries, cursor };
+  });
+  return { buckets };
+}
+
+/** Presents `history` as etcd's bucket `key`. */
+class KeyBucketCursor implements Cursor {
+  readonly #history: Cursor;
+  readonly #putKey = etcdRevisionKey(0, 0, false);
+  readonly #tombstoneKey = etcdRevisionKey(0, 0, true);
+  /** The current record's header length and flags. */
+  readonly #head = Buffer.alloc(2);
+  key = this.#putKey;
+  valueBytes = 0;
+
+  constructor(history: Cursor) {
+    this.#history = history;
+  }
+
+  next(): boolean {
+    const history = this.#history;
+    if (!history.next()) return false;
+    history.copyValue(this.#head, 0, 0, this.#head.length);
+    const tombstone = isTombstone(this.#head);
+    this.key = tombstone ? this.#tombstoneKey : this.#putKey;
+    writeEtcdRevisionKey(this.key, 0, mainOf(history.key), subOf(history.key), tombstone);
+    this.valueBytes = history.valueBytes - keyValueOffset(this.#head, 0);
+    if (this.valueBytes < 0) throw new Error('a history record is shorter than its header');
+    return true;
+  }
+
+  copyValue(target: Uint8Array, at: number, start: number, end: number): void {
+    const offset = keyValueOffset(this.#head, 0);
+    this.#history.copyValue(target, at, offset + start, offset + end);
+  }
 }
 
 function entriesOf(txn: ReadTxn, bucket: Bucket): Iterable<Entry> {

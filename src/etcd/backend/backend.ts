@@ -1,3 +1,5 @@
+import { emptyBytes } from '../../base/bytes.ts';
+import { type Cursor, IterableCursor } from '../../base/cursor.ts';
 import type { ValuePlace } from './value-place.ts';
 
 /**
@@ -61,6 +63,16 @@ export interface ReadTxn {
   ): Iterable<Entry>;
   /** How many keys `range` would yield, without reading values. */
   count(bucket: Bucket, from: Uint8Array, to: Uint8Array | undefined): number;
+  /** A faster way to read whole buckets, where there is one: see `cursorsOf`. */
+  cursors?(): Promise<OpenCursor>;
+}
+
+export type OpenCursor = (bucket: Bucket) => Cursor;
+
+/** Cursors over whole buckets, valid while `pin` is open. Call it directly after `pin()`. */
+export async function cursorsOf(pin: ReadTxn): Promise<OpenCursor> {
+  if (pin.cursors !== undefined) return await pin.cursors();
+  return (bucket) => new IterableCursor(pin.range(bucket, emptyBytes, undefined));
 }
 
 export interface WriteTxn extends ReadTxn {

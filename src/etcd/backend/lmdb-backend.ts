@@ -14,11 +14,13 @@ import {
   buckets,
   type Changes,
   type CommittingBackend,
+  type OpenCursor,
   type PinnedRead,
   type ReadTxn,
   type WriteTxn,
 } from './backend.ts';
 import { pageCountOf, writeCheckpoint } from './checkpoint-file.ts';
+import { fileCursors } from './file-cursor.ts';
 import { FileGaps } from './file-gaps.ts';
 import { fileMode, keepToOwner } from './file-mode.ts';
 import { CommitInstructions, type WritingThread } from './lmdb-commit.ts';
@@ -90,6 +92,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
   readonly #gaps: FileGaps;
   /** Of transactions that wait for nothing. */
   #writeCount = 0;
+  #commitCount = 0;
   #checkpointPin: Pin;
   #sizeAtCheckpoint: number;
   /** Only a commit changes it, and every write asks for it. */
@@ -167,7 +170,23 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
   }
 
   pin(): PinnedRead {
-    return new LmdbTxn(this.#dbs, this.#pinLatest());
+    const begun = this.#writeCount + this.#commitCount;
+    let isOpen = true;
+    const fd = (): number => {
+      if (isOpen && !this.#isClosing) return this.#fd;
+      throw new Error('the state that was being read has been replaced or closed');
+    };
+    // The meta pages are stable only between commits, so cursors include a commit that is running.
+    // The pin itself may or may not; the write-behind layers above hide the difference.
+    const cursors = async (): Promise<OpenCursor> => {
+      if (this.#committing !== undefined) await this.#committing;
+      assert(begun === this.#writeCount + this.#commitCount, 'cursors directly follow their pin');
+      return fileCursors(fd, readMetaPages(fd()));
+    };
+    const pinned = closing(new LmdbTxn(this.#dbs, this.#pinLatest()), () => {
+      isOpen = false;
+    });
+    return Object.assign(pinned, { cursors });
   }
 
   write<T>(fn: (txn: WriteTxn) => T): T {
@@ -211,6 +230,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     const startMs = meter?.clock.monotonicMs() ?? 0;
     const running = this.#batch(changes);
     this.#committing = running;
+    this.#commitCount += 1;
     try {
       await running;
     } catch (error) {
@@ -458,7 +478,7 @@ function writingThread(root: RootDatabase<Uint8Array, Uint8Array>, dbs: Dbs): Wr
   };
 }
 
-function readMetaPages(fd: number): Uint8Array {
+function readMetaPages(fd: number): Buffer {
   const pages = Buffer.alloc(metaBytes);
   const count = readSync(fd, pages, 0, metaBytes, 0);
   assert(count === metaBytes, `lmdb file has only ${count} bytes of meta pages`);

@@ -1,4 +1,5 @@
-import { compareBytes } from '../../base/bytes.ts';
+import { compareBytes, emptyBytes } from '../../base/bytes.ts';
+import { type Cursor, copyBytes } from '../../base/cursor.ts';
 import type { Bucket, Entry, RangeOptions, ReadTxn } from './backend.ts';
 import type { PendingWrites } from './pending-writes.ts';
 
@@ -70,7 +71,58 @@ export function countMerged(
   return difference;
 }
 
-type Cursor = {
+/** `mergeRange` over a whole bucket, as a cursor. */
+export class MergedCursor implements Cursor {
+  key: Uint8Array = emptyBytes;
+  valueBytes = 0;
+  readonly #stored: Cursor;
+  readonly #pending: PendingWalk;
+  /** The state of the stored cursor's current entry. */
+  #storedEntry: 'consumed' | 'waiting' | 'end' = 'consumed';
+  /** Undefined when the current entry is the stored one. */
+  #pendingValue: Buffer | undefined;
+
+  constructor(stored: Cursor, pending: readonly PendingWrites[], bucket: Bucket) {
+    this.#stored = stored;
+    this.#pending = new PendingWalk(pending, bucket, emptyBytes, undefined, false);
+  }
+
+  next(): boolean {
+    const stored = this.#stored;
+    for (;;) {
+      const { key, value } = this.#pending;
+      const order = this.#storedOrder(key);
+      if (order <= 0) this.#storedEntry = 'consumed';
+      if (order < 0) return this.#moveTo(stored.key, stored.valueBytes, undefined);
+      if (key === undefined) return false;
+      this.#pending.advance();
+      if (value !== undefined) return this.#moveTo(key, value.length, value);
+    }
+  }
+
+  copyValue(target: Uint8Array, at: number, start: number, end: number): void {
+    if (this.#pendingValue === undefined) this.#stored.copyValue(target, at, start, end);
+    else copyBytes(this.#pendingValue, start, end, target, at);
+  }
+
+  /** Negative when the next stored entry comes before the pending key. */
+  #storedOrder(pendingKey: Buffer | undefined): number {
+    if (this.#storedEntry === 'consumed') {
+      this.#storedEntry = this.#stored.next() ? 'waiting' : 'end';
+    }
+    if (this.#storedEntry === 'end') return 1;
+    return pendingKey === undefined ? -1 : compareBytes(this.#stored.key, pendingKey);
+  }
+
+  #moveTo(key: Uint8Array, valueBytes: number, pendingValue: Buffer | undefined): true {
+    this.key = key;
+    this.valueBytes = valueBytes;
+    this.#pendingValue = pendingValue;
+    return true;
+  }
+}
+
+type LayerCursor = {
   readonly writes: PendingWrites;
   readonly ids: readonly number[];
   at: number;
@@ -79,7 +131,7 @@ type Cursor = {
 
 /** The keys of pending writes in order, each once with its newest value. */
 class PendingWalk {
-  readonly #cursors: Cursor[] = [];
+  readonly #cursors: LayerCursor[] = [];
   readonly #reverse: boolean;
   /** undefined at the end. A view, like `value`. */
   key: Buffer | undefined;
@@ -118,7 +170,7 @@ class PendingWalk {
   /** Of equal keys the first one found is the newest. */
   #find(): void {
     this.key = undefined;
-    let found: Cursor | undefined;
+    let found: LayerCursor | undefined;
     for (const cursor of this.#cursors) {
       const id = idAt(cursor, this.#reverse);
       if (id === undefined) continue;
@@ -131,7 +183,7 @@ class PendingWalk {
   }
 }
 
-function idAt({ ids, at, end }: Cursor, reverse: boolean): number | undefined {
+function idAt({ ids, at, end }: LayerCursor, reverse: boolean): number | undefined {
   if (at >= end) return undefined;
   return reverse ? ids[end - 1] : ids[at];
 }

@@ -1,7 +1,15 @@
 import type { Log } from '../../base/log.ts';
 import { limits } from '../config/limits.ts';
 import type { Disk } from '../io/disk.ts';
-import type { Backend, Bucket, PinnedRead, ReadTxn, WriteTxn } from './backend.ts';
+import {
+  type Backend,
+  type Bucket,
+  cursorsOf,
+  type OpenCursor,
+  type PinnedRead,
+  type ReadTxn,
+  type WriteTxn,
+} from './backend.ts';
 import { WriteJournal } from './write-journal.ts';
 
 /** A backend in a folder of its own that can write itself anew. */
@@ -311,6 +319,7 @@ class CountedPin implements PinnedRead {
   range: PinnedRead['range'] = (bucket, from, to, options) =>
     this.#pin.range(bucket, from, to, options);
   count: PinnedRead['count'] = (bucket, from, to) => this.#pin.count(bucket, from, to);
+  cursors = (): Promise<OpenCursor> => cursorsOf(this.#pin);
 
   close(): void {
     this.#pin.close();

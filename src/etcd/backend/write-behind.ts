@@ -2,16 +2,18 @@ import { assert } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
 import { limits } from '../config/limits.ts';
 import { EtcdError } from '../errors.ts';
-import type {
-  Bucket,
-  CommittingBackend,
-  Entry,
-  PinnedRead,
-  RangeOptions,
-  ReadTxn,
-  WriteTxn,
+import {
+  type Bucket,
+  type CommittingBackend,
+  cursorsOf,
+  type Entry,
+  type OpenCursor,
+  type PinnedRead,
+  type RangeOptions,
+  type ReadTxn,
+  type WriteTxn,
 } from './backend.ts';
-import { countMerged, mergeRange } from './merged-range.ts';
+import { countMerged, MergedCursor, mergeRange } from './merged-range.ts';
 import { ChunkPool, chunkBytes, hashKey, type PendingWrites } from './pending-writes.ts';
 import { Layer, ReadCache } from './read-cache.ts';
 import type { FileBackend } from './replaceable-backend.ts';
@@ -289,6 +291,12 @@ class LayeredTxn implements WriteTxn, PinnedRead {
     const below = this.#below.count(bucket, from, to);
     if (pending.length === 0) return below;
     return below + countMerged(this.#below, pending, bucket, from, to);
+  }
+
+  async cursors(): Promise<OpenCursor> {
+    const open = await cursorsOf(this.#below);
+    const pending = this.#layers.map(({ writes }) => writes);
+    return (bucket) => new MergedCursor(open(bucket), pending, bucket);
   }
 
   put(bucket: Bucket, key: Uint8Array, value: Uint8Array): void {

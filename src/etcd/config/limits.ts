@@ -278,8 +278,11 @@ export const limits = Object.freeze({
   bboltTurnMs: 5,
   /** Ends a turn early when entries are large. */
   bboltBytesPerTurn: 512 * 1024,
-  /** Leaves half the time to writing clients, and adds little delay for a slow receiver. */
-  snapshotPace: Object.freeze({ restPerWork: 1, restMsMax: 4 }),
+  /**
+   * A snapshot yields to clients after every chunk. While they write it also rests after each slice
+   * of time, which leaves a core to the threads that sync and commit.
+   */
+  snapshotPace: Object.freeze({ sliceMs: 4, restPerWork: 0.25, restMsMax: 4 }),
   // defragmentation
   /** Total size of the keys written while the store is copied; beyond it the copy is aborted. */
   defragmentJournalBytesMax: 64 * 1024 * 1024,

@@ -1,15 +1,15 @@
-import { compareBytes, emptyBytes, equalBytes } from '../../base/bytes.ts';
+import { compareBytes, concatBytes, emptyBytes, equalBytes } from '../../base/bytes.ts';
 import { messageOf } from '../../base/error-text.ts';
 import type { Progress } from '../../base/progress.ts';
+import type { Entry } from '../backend/backend.ts';
 import { attachedKeys, leaseIdBytes } from '../backend/lease-keys.ts';
 import { keyValueOf, readHistoryHeader } from '../mvcc/history-record.ts';
 import { decodeTrees, IndexUpdate, isTombstoneRecord } from '../mvcc/index-record.ts';
-import { KeyIndex } from '../mvcc/key-index.ts';
+import { KeyIndex, type LongEntry, parseLong, shortKeyBytesMax } from '../mvcc/key-index.ts';
 import { type KeyValueFields, keyOf, parseKeyValue } from '../mvcc/key-value.ts';
 import { historyKey, historyKeyBytes, mainOf, type Revision, subOf } from '../mvcc/revision.ts';
 import { type Findings, printable } from './findings.ts';
 import type { LmdbReads } from './lmdb-reads.ts';
-import { longKeys } from './long-keys.ts';
 
 export type KeysFigures = {
   readonly keys: number;
@@ -336,4 +336,38 @@ export function parseHistoryRecord(bytes: Uint8Array, main: number): HistoryReco
     return `created at ${createRevision}, version ${version}: that cannot be`;
   }
   return { tombstone, fields, previous, previousIsTombstone, jump };
+}
+
+/**
+ * The keys of `index_long` with their records, in order. An entry that cannot be read is told, and
+ * those behind it are read all the same: nothing leads from one to the next.
+ */
+function* longKeys(
+  reads: LmdbReads,
+  damaged: (prefix: Uint8Array, kind: string, message: string) => void,
+): Iterable<Entry> {
+  for (const [prefix, value] of reads.range('index_long', emptyBytes, undefined)) {
+    if (prefix.length !== shortKeyBytesMax) {
+      damaged(prefix, 'index-order', `its keys begin with ${prefix.length} bytes`);
+    }
+    for (const { rest, record } of listed(prefix, value, damaged)) {
+      if (rest.length === 0)
+        damaged(prefix, 'index-order', 'a key without more bytes is among them');
+      else yield [concatBytes([prefix, rest]), record];
+    }
+  }
+}
+
+function listed(
+  prefix: Uint8Array,
+  value: Uint8Array,
+  damaged: (prefix: Uint8Array, kind: string, message: string) => void,
+): readonly LongEntry[] {
+  try {
+    return parseLong(value);
+  } catch (error) {
+    const why = messageOf(error);
+    damaged(prefix, 'index-record', `its list of long keys cannot be read: ${why}`);
+    return [];
+  }
 }

@@ -12,11 +12,11 @@ import {
 } from '../../../test/support/storage/sample-state.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
 import type { Bucket, Entry, ReadTxn, WriteTxn } from '../backend/backend.ts';
+import { childAt, isLeaf, nodeAt } from '../backend/lmdb-page.ts';
 import { pageBytes } from '../backend/prepare-file.ts';
 import { historyKey } from '../mvcc/revision.ts';
 import { type CheckReport, checkDir } from './check.ts';
 import { LmdbFile } from './lmdb-file.ts';
-import { childAt, isLeaf, nodeAt } from './lmdb-page.ts';
 
 const seed = testSeed();
 const root = mkdtempSync(join(tmpdir(), 'db-check-'));

@@ -2,6 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { messageOf } from '../../base/error-text.ts';
 import { noProgress, type Progress } from '../../base/progress.ts';
+import type { Meta } from '../backend/lmdb-page.ts';
 import { nodeDisk } from '../io/node-disk.ts';
 import { openBbolt } from '../snap/bbolt-reader.ts';
 import { parseSnapFileBytes } from '../snap/snap-file.ts';
@@ -10,7 +11,7 @@ import { checkAppliedAgainstWal, checkWal, type WalFigures } from './check-wal.t
 import { type DbCommand, DbRefusal, ExitCode, operand } from './command.ts';
 import { walDirFlag } from './database.ts';
 import { type Finding, Findings, placeText } from './findings.ts';
-import type { LmdbFile, Meta } from './lmdb-file.ts';
+import type { LmdbFile } from './lmdb-file.ts';
 import { LmdbReads } from './lmdb-reads.ts';
 import { checkStructure, type StructureFigures } from './lmdb-structure.ts';
 import type { Result } from './output.ts';

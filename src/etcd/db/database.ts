@@ -6,9 +6,9 @@ import { type BboltSource, planBbolt } from '../snap/bbolt-writer.ts';
 import { type DbCall, DbRefusal, operand, textFlag } from './command.ts';
 import { isLockedByAnother } from './file-locks.ts';
 import { positionOf } from './file-position.ts';
-import { nearbyDataDir } from './nearby-data-dir.ts';
 import { readTail } from './replay-log.ts';
 import { withStoppedMember } from './stopped-member.ts';
+import { nearbyDataDir } from './store-dir.ts';
 
 /** etcd's buckets of something on disk, to be read and never changed. */
 export type OpenDatabase = {

@@ -3,7 +3,7 @@ import { humanBytes } from '../../base/human-bytes.ts';
 import type { Progress } from '../../base/progress.ts';
 import { nodeDisk } from '../io/node-disk.ts';
 import { type BboltSource, planBbolt, streamBbolt } from '../snap/bbolt-writer.ts';
-import { withTrailer, writePieces } from '../snap/snapshot-file.ts';
+import { withTrailer, writeChunks } from '../snap/snapshot-file.ts';
 import { type DbCommand, DbRefusal, operand } from './command.ts';
 import { type OpenDatabase, walDirFlag, withDatabase } from './database.ts';
 
@@ -22,8 +22,8 @@ export const exportCommand: DbCommand = {
       progress.begin('looking at the entries', undefined, 'entries');
       const plan = planBbolt(counted(source, progress));
       progress.begin('writing the snapshot', plan.sizeBytes, 'bytes');
-      const pieces = countedPieces(streamBbolt(source, plan), progress);
-      return await writePieces(nodeDisk, path, withTrailer(pieces));
+      const chunks = countedChunks(streamBbolt(source, plan), progress);
+      return await writeChunks(nodeDisk, path, withTrailer(chunks));
     };
     const totalSize = await withDatabase(call, write, { needsAll: true });
     call.printResult({
@@ -50,10 +50,10 @@ function counted({ buckets }: BboltSource, progress: Progress): BboltSource {
   return { buckets: buckets.map((one) => ({ name: one.name, entries: () => entries(one) })) };
 }
 
-function* countedPieces(pieces: Iterable<Uint8Array>, progress: Progress): Iterable<Uint8Array> {
-  for (const piece of pieces) {
-    yield piece;
-    progress.advance(piece.length);
+function* countedChunks(chunks: Iterable<Uint8Array>, progress: Progress): Iterable<Uint8Array> {
+  for (const chunk of chunks) {
+    yield chunk;
+    progress.advance(chunk.length);
   }
 }
 

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
+import { byteSourceOf } from '../../../test/support/storage/byte-source.ts';
 import { type ProgressState, shownProgress } from '../../base/progress.ts';
-import { byteSourceOf } from '../io/file-source.ts';
 import { BboltFile } from '../snap/bbolt-reader.ts';
 import { planBbolt, streamBbolt } from '../snap/bbolt-writer.ts';
 import { withProgress } from './import-progress.ts';

@@ -12,8 +12,8 @@ import {
 import { placeOf } from './database.ts';
 import { type Imported, importEtcd } from './import-etcd.ts';
 import { importSnapshot } from './import-snapshot.ts';
-import { memberResult } from './member-result.ts';
 import { NewDataDir } from './new-data-dir.ts';
+import { memberResult } from './output.ts';
 import { electionTimeoutMsDefault, leaseTtlSecondsMin } from './replay-log.ts';
 
 const flags: readonly DbFlag[] = [

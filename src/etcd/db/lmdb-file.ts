@@ -1,32 +1,6 @@
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
+import { type KeyBounds, type Meta, readMeta } from '../backend/lmdb-page.ts';
 import { metaBytes, pageBytes } from '../backend/prepare-file.ts';
-import {
-  flagsOf,
-  headerBytes,
-  type KeyBounds,
-  pageFlag,
-  readRoot,
-  type TreeRoot,
-  u64,
-} from './lmdb-page.ts';
-
-/*
- * A meta record, behind a page header, in pages 0 and 1; the one with the newer transaction counts:
- *
- *   magic u32 | version u32 | address u64 | map size u64 | root of the free list
- *   | root of the table of tables
- *   | last page u64 | transaction u64 | boot id u64
- */
-const magic = 0xbeefc0de;
-const version = 2;
-
-export type Meta = {
-  readonly slot: 0 | 1;
-  readonly transaction: number;
-  readonly lastPage: number;
-  readonly freeList: TreeRoot;
-  readonly tables: TreeRoot;
-};
 
 /** A page that is not what it is referred to as. */
 export class DamagedPage extends Error {
@@ -114,22 +88,4 @@ export class LmdbFile {
     if (got !== bytes.length) throw new DamagedPage(first, `only ${got} bytes of it can be read`);
     return bytes;
   }
-}
-
-function readMeta(pages: Buffer, slot: 0 | 1): Meta | string {
-  const page = pages.subarray(slot * pageBytes, (slot + 1) * pageBytes);
-  if ((flagsOf(page) & pageFlag.meta) === 0) return `meta page ${slot} is not marked as one`;
-  const at = headerBytes;
-  if (page.readUInt32LE(at) !== magic) return `meta page ${slot} does not begin as lmdb's do`;
-  const found = page.readUInt32LE(at + 4) & 0xffff;
-  if (found !== version) return `meta page ${slot} has format ${found}, not ${version}`;
-  const size = page.readUInt32LE(at + 24);
-  if (size !== pageBytes) return `meta page ${slot} says pages of ${size} bytes, not ${pageBytes}`;
-  return {
-    slot,
-    transaction: u64(page, at + 128),
-    lastPage: u64(page, at + 120),
-    freeList: readRoot(page, at + 24),
-    tables: readRoot(page, at + 72),
-  };
 }

@@ -1,7 +1,5 @@
 import { compareBytes } from '../../base/bytes.ts';
 import type { Bucket, Entry, RangeOptions, ReadTxn } from '../backend/backend.ts';
-import type { ValuePlace } from '../backend/value-place.ts';
-import { DamagedPage, type LmdbFile, type Meta } from './lmdb-file.ts';
 import {
   boundsBelow,
   childAt,
@@ -11,6 +9,7 @@ import {
   keyAt,
   keyCountOf,
   keyOrderProblem,
+  type Meta,
   nodeAt,
   nodeFlag,
   nodeFlagsAt,
@@ -23,7 +22,9 @@ import {
   tableNameAt,
   valueLengthAt,
   valueStartAt,
-} from './lmdb-page.ts';
+} from '../backend/lmdb-page.ts';
+import type { ValuePlace } from '../backend/value-place.ts';
+import { DamagedPage, type LmdbFile } from './lmdb-file.ts';
 
 /** lmdb's own bound for the depth of a tree. */
 export const depthMax = 32;

@@ -1,7 +1,5 @@
 import { compareBytes } from '../../base/bytes.ts';
 import { noProgress, type Progress } from '../../base/progress.ts';
-import { Findings, type Place } from './findings.ts';
-import { DamagedPage, type LmdbFile, type Meta } from './lmdb-file.ts';
 import {
   boundsBelow,
   childAt,
@@ -10,6 +8,7 @@ import {
   keyAt,
   keyCountOf,
   keyOrderProblem,
+  type Meta,
   nodeAt,
   nodeFlag,
   nodeFlagsAt,
@@ -24,7 +23,9 @@ import {
   u64,
   valueLengthAt,
   valueStartAt,
-} from './lmdb-page.ts';
+} from '../backend/lmdb-page.ts';
+import { Findings, type Place } from './findings.ts';
+import { DamagedPage, type LmdbFile } from './lmdb-file.ts';
 import { type Below, depthMax, readOverflow, tablesName } from './lmdb-reads.ts';
 
 const freeListName = 'free list';

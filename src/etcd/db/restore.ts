@@ -30,8 +30,8 @@ import { assertFile, withBbolt } from './database.ts';
 import { fillState, writePosition } from './fill-state.ts';
 import { withProgress } from './import-progress.ts';
 import { grantLeases, type LaterHistory, withLaterHistory } from './later-history.ts';
-import { memberResult } from './member-result.ts';
 import { NewDataDir } from './new-data-dir.ts';
+import { memberResult } from './output.ts';
 
 const flags: readonly DbFlag[] = [
   textFlag('data-dir', 'where the data directory is made (default: NAME.etcd)', ''),

@@ -2,13 +2,14 @@ import { messageOf } from '../../base/error-text.ts';
 import type { Progress } from '../../base/progress.ts';
 import { importBuckets } from '../apply/state-transfer.ts';
 import { type Backend, type Bucket, backendKeyBytesMax, buckets } from '../backend/backend.ts';
+import type { Meta } from '../backend/lmdb-page.ts';
 import { limits } from '../config/limits.ts';
 import { isTombstone, keyValueOf } from '../mvcc/history-record.ts';
 import { etcdRevisionKey, historyKeyBytes, mainOf, subOf } from '../mvcc/revision.ts';
 import { parseHistoryRecord } from './check-keys.ts';
 import { DbRefusal } from './command.ts';
 import { printable } from './findings.ts';
-import type { LmdbFile, Meta } from './lmdb-file.ts';
+import type { LmdbFile } from './lmdb-file.ts';
 import { type Cut, LmdbReads } from './lmdb-reads.ts';
 
 /** Something that a copy does not have. */

@@ -9,7 +9,6 @@ import { nodeDisk } from '../io/node-disk.ts';
 import { DbRefusal, textFlag } from './command.ts';
 import type { Findings } from './findings.ts';
 import { LmdbFile } from './lmdb-file.ts';
-import { nearbyDataDir } from './nearby-data-dir.ts';
 import { lockMember } from './stopped-member.ts';
 
 /** A data directory, or only its state, that nobody uses meanwhile. */
@@ -131,4 +130,14 @@ async function maybeStat(path: string): Promise<Stats | undefined> {
     if ((error as { code?: unknown }).code === 'ENOENT') return undefined;
     throw error;
   }
+}
+
+/**
+ * Words behind "PATH is no data directory": `etcd-ts up` and the operator keep a member's data one
+ * folder further down.
+ */
+export async function nearbyDataDir(path: string): Promise<string> {
+  const dir = join(path, 'data');
+  const member = await stat(join(dir, 'member')).catch(() => undefined);
+  return member?.isDirectory() === true ? `, but ${dir} is one` : '';
 }

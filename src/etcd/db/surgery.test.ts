@@ -23,12 +23,12 @@ import {
 } from '../../../test/support/storage/sample-state.ts';
 import { seededRandom } from '../../base/random.ts';
 import { exportBuckets } from '../apply/state-transfer.ts';
+import { childAt, isLeaf, keyCountOf, nodeAt } from '../backend/lmdb-page.ts';
 import { pageBytes } from '../backend/prepare-file.ts';
 import { nodeDisk } from '../io/node-disk.ts';
 import { checkDir } from './check.ts';
 import { runDb } from './db.ts';
 import { LmdbFile } from './lmdb-file.ts';
-import { childAt, isLeaf, keyCountOf, nodeAt } from './lmdb-page.ts';
 import { LmdbReads } from './lmdb-reads.ts';
 
 const seed = testSeed();

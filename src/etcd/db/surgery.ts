@@ -5,6 +5,7 @@ import { silentLog } from '../../base/log.ts';
 import { type Bucket, buckets } from '../backend/backend.ts';
 import { writeCheckpoint } from '../backend/checkpoint-file.ts';
 import { LmdbBackend } from '../backend/lmdb-backend.ts';
+import type { Meta } from '../backend/lmdb-page.ts';
 import { checkpointName, dataName, metaBytes, pageBytes } from '../backend/prepare-file.ts';
 import { stagingName } from '../bootstrap/data-dir.ts';
 import { copyFile } from '../io/copy-file.ts';
@@ -21,7 +22,7 @@ import {
   textFlag,
 } from './command.ts';
 import { Findings } from './findings.ts';
-import type { LmdbFile, Meta } from './lmdb-file.ts';
+import type { LmdbFile } from './lmdb-file.ts';
 import type { Cut } from './lmdb-reads.ts';
 import { type Salvaged, type SalvagePlan, salvage } from './salvage.ts';
 import {

@@ -23,11 +23,3 @@ export function openFileSource(path: string): ByteSource {
     close: () => fs.closeSync(fd),
   };
 }
-
-export function byteSourceOf(bytes: Uint8Array): ByteSource {
-  return {
-    sizeBytes: bytes.length,
-    read: (into, position) => into.set(bytes.subarray(position, position + into.length)),
-    close: () => {},
-  };
-}

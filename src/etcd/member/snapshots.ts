@@ -5,7 +5,7 @@ import { SnapshotExchange } from '../consensus/snapshot-exchange.ts';
 import type { AppliedPosition, SnapshotPolicy } from '../consensus/snapshot-policy.ts';
 import { nodeDisk } from '../io/node-disk.ts';
 import type { PeerTransport } from '../peer/transport.ts';
-import { writePieces } from '../snap/snapshot-file.ts';
+import { writeChunks } from '../snap/snapshot-file.ts';
 import type { LiveState } from '../state/live-state.ts';
 import type { StateMeter } from '../state/state-meter.ts';
 import type { WatchHub } from '../watch/watch-hub.ts';
@@ -33,7 +33,7 @@ export function createSnapshots(parts: MemberSnapshotsParts): SnapshotExchange {
     openDatabase: () => state.openDatabase(),
     storeReceived: async (index, pieces) => {
       const path = dir.receivedDatabase(index);
-      await meter.received((syncing) => writePieces(nodeDisk, path, pieces, syncing));
+      await meter.received((syncing) => writeChunks(nodeDisk, path, pieces, syncing));
     },
     replaceState: async (index) => {
       // Watchers that catch up read the store in every turn, so they move before it is closed.

@@ -159,22 +159,25 @@ export class MaintenanceService {
   }
 }
 
-/** Cuts chunks of any size into blobs of one size; the last one may be shorter. */
+/** Cuts chunks into equal blobs; the last may be shorter. Each is valid until the next. */
 async function* inBlobs(
   chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
   blobBytes: number,
 ): AsyncGenerator<Uint8Array, void, undefined> {
-  let blob = Buffer.allocUnsafe(blobBytes);
+  const blob = Buffer.allocUnsafe(blobBytes);
   let filled = 0;
   for await (const chunk of chunks) {
     for (let at = 0; at < chunk.length; ) {
       const part = chunk.subarray(at, at + blobBytes - filled);
+      at += part.length;
+      if (part.length === blobBytes) {
+        yield part;
+        continue;
+      }
       blob.set(part, filled);
       filled += part.length;
-      at += part.length;
       if (filled < blobBytes) continue;
       yield blob;
-      blob = Buffer.allocUnsafe(blobBytes);
       filled = 0;
     }
   }

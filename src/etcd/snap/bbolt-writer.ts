@@ -1,5 +1,6 @@
 import { assert } from '../../base/assert.ts';
 import { compareBytes, utf8Bytes } from '../../base/bytes.ts';
+import { type Cursor, copyBytes, IterableCursor } from '../../base/cursor.ts';
 import { limits } from '../config/limits.ts';
 import {
   BUCKET_ELEMENT,
@@ -24,6 +25,8 @@ export type BboltSource = {
   readonly buckets: readonly {
     readonly name: string;
     entries(): Iterable<readonly [Uint8Array, Uint8Array]>;
+    /** The same entries, faster; preferred where it exists. */
+    cursor?(): Cursor;
   }[];
 };
 
@@ -64,15 +67,15 @@ export async function planBboltInTurns(
 }
 
 /**
- * The file, in pieces of about `limits.bboltChunkBytes` (more only for a larger value) whose total
- * is exactly `plan.sizeBytes`. Each piece is a buffer of its own that the caller may keep.
+ * The file, in chunks of about `limits.bboltChunkBytes` (more only for a larger value) whose total
+ * is exactly `plan.sizeBytes`. Each chunk is a buffer of its own that the caller may keep.
  */
 export function* streamBbolt(source: BboltSource, plan: BboltPlan): Iterable<Uint8Array> {
   const writer = new PageWriter(plan);
   const packing = packDatabase(source, writer);
   for (;;) {
     const step = packing.next();
-    yield* writer.takeFull();
+    if (writer.hasFull) yield* writer.takeFull();
     if (step.done !== true) continue;
     const { sizeBytes, rootPage } = planOf(writer, step.value);
     assert(
@@ -92,79 +95,148 @@ function planOf(pages: { readonly nextPage: number }, rootPage: number): BboltPl
 function* packDatabase(source: BboltSource, sink: PageSink): Generator<void, number> {
   const buckets = source.buckets.map((bucket) => ({ bucket, name: utf8Bytes(bucket.name) }));
   buckets.sort((a, b) => compareBytes(a.name, b.name));
-  const root = new TreePacker(sink);
+  const roots: [Uint8Array, Uint8Array][] = [];
   for (const { bucket, name } of buckets) {
-    const tree = new TreePacker(sink);
-    for (const [key, value] of bucket.entries()) {
-      tree.add(key, value, 0);
+    const tree = new TreePacker(sink, 0);
+    const entry = bucket.cursor?.() ?? new IterableCursor(bucket.entries());
+    while (entry.next()) {
+      tree.add(entry);
       yield;
     }
-    root.add(name, tree.finishAsValue(), BUCKET_ELEMENT);
+    roots.push([name, tree.finishAsValue()]);
   }
+  const root = new TreePacker(sink, BUCKET_ELEMENT);
+  for (const entry = new IterableCursor(roots); entry.next(); ) root.add(entry);
   return root.finish();
 }
 
-/** Where pages go, in ascending order of their ids. */
+/** Receives pages in ascending order of their ids. */
 interface PageSink {
   readonly nextPage: number;
-  /** Places a page of that many bytes and returns its id. */
-  leaf(items: readonly LeafItem[], bytes: number): number;
+  /** False when only sizes matter, so that values need not be read. */
+  readonly needsValues: boolean;
+  /** Each of these places a page and returns its id. */
+  leaf(leaf: Leaf): number;
   branch(children: ChildList, from: number, to: number, bytes: number): number;
 }
 
-type LeafItem = { readonly key: Uint8Array; readonly value: Uint8Array; readonly flags: number };
+/** The leaf page being filled. Its data is staged, because it follows the last element. */
+class Leaf {
+  count = 0;
+  bytes = PAGE_HEADER_BYTES;
+  readonly #flags: number;
+  readonly #keyBytes: number[] = [];
+  readonly #valueBytes: number[] = [];
+  readonly #data = Buffer.alloc(PAGE_BYTES);
+  #used = 0;
+  /** An entry larger than a page is not staged: write the leaf before its cursor moves. */
+  #oversized: Cursor | undefined;
+
+  constructor(flags: number) {
+    this.#flags = flags;
+  }
+
+  get firstKey(): Uint8Array {
+    return this.#oversized?.key ?? this.#data.subarray(0, this.#keyBytes[0] ?? 0);
+  }
+
+  add(entry: Cursor, needsValue: boolean): void {
+    const { key, valueBytes } = entry;
+    this.#keyBytes[this.count] = key.length;
+    this.#valueBytes[this.count] = valueBytes;
+    this.count += 1;
+    this.bytes += ELEMENT_BYTES + key.length + valueBytes;
+    if (this.bytes > PAGE_BYTES) {
+      this.#oversized = entry;
+      return;
+    }
+    this.#data.set(key, this.#used);
+    if (needsValue) entry.copyValue(this.#data, this.#used + key.length, 0, valueBytes);
+    this.#used += key.length + valueBytes;
+  }
+
+  write(page: Buffer, id: number, overflow: number): void {
+    const { count } = this;
+    writePageHeader(page, { id, flags: PageFlag.leaf, count, overflow });
+    let at = PAGE_HEADER_BYTES + ELEMENT_BYTES * count;
+    if (this.#oversized === undefined) {
+      copyBytes(this.#data, 0, this.#used, page, at);
+    } else {
+      const { key, valueBytes } = this.#oversized;
+      page.set(key, at);
+      this.#oversized.copyValue(page, at + key.length, 0, valueBytes);
+    }
+    for (let i = 0; i < count; i += 1) {
+      const element = PAGE_HEADER_BYTES + ELEMENT_BYTES * i;
+      const keyBytes = this.#keyBytes[i] as number;
+      const valueBytes = this.#valueBytes[i] as number;
+      page.writeUInt32LE(this.#flags, element);
+      page.writeUInt32LE(at - element, element + 4);
+      page.writeUInt32LE(keyBytes, element + 8);
+      page.writeUInt32LE(valueBytes, element + 12);
+      at += keyBytes + valueBytes;
+    }
+  }
+
+  clear(): void {
+    this.count = 0;
+    this.bytes = PAGE_HEADER_BYTES;
+    this.#used = 0;
+    this.#oversized = undefined;
+  }
+}
 
 /**
  * Packs ascending entries into leaf pages as they come, then branch pages above them until one
- * page is left. An item larger than a page gets one of its own with overflow pages.
+ * page is left. An entry larger than a page gets a leaf of its own with overflow pages.
  */
 class TreePacker {
   readonly #sink: PageSink;
-  #items: LeafItem[] = [];
-  #bytes = PAGE_HEADER_BYTES;
-  #leaves = new ChildList();
-  #lastKey: Uint8Array | undefined;
+  readonly #leaf: Leaf;
+  readonly #leaves = new ChildList();
+  #lastKey = Buffer.alloc(0);
 
-  constructor(sink: PageSink) {
+  constructor(sink: PageSink, elementFlags: number) {
     this.#sink = sink;
+    this.#leaf = new Leaf(elementFlags);
   }
 
-  add(key: Uint8Array, value: Uint8Array, flags: number): void {
+  add(entry: Cursor): void {
+    const { key, valueBytes } = entry;
     assert(key.length > 0 && key.length <= KEY_BYTES_MAX, 'a bbolt key has 1 to 32768 bytes');
-    const ascends = this.#lastKey === undefined || compareBytes(this.#lastKey, key) < 0;
-    assert(ascends, 'the keys of a bbolt source ascend');
-    const bytes = ELEMENT_BYTES + key.length + value.length;
-    if (this.#items.length > 0 && this.#bytes + bytes > PAGE_BYTES) this.#endLeaf();
-    this.#items.push({ key, value, flags });
-    this.#bytes += bytes;
-    this.#lastKey = key;
+    assert(compareBytes(this.#lastKey, key) < 0, 'the keys of a bbolt source ascend');
+    if (this.#lastKey.length !== key.length) this.#lastKey = Buffer.allocUnsafe(key.length);
+    this.#lastKey.set(key);
+    const leaf = this.#leaf;
+    const bytes = ELEMENT_BYTES + key.length + valueBytes;
+    if (leaf.count > 0 && leaf.bytes + bytes > PAGE_BYTES) this.#endLeaf();
+    leaf.add(entry, this.#sink.needsValues);
+    if (leaf.bytes > PAGE_BYTES) this.#endLeaf();
   }
 
   /** The tree as a bucket's value in its parent: inline when small, else its root's page id. */
   finishAsValue(): Uint8Array {
-    if (this.#leaves.length > 0 || this.#bytes > INLINE_BYTES_MAX) {
+    if (this.#leaves.length > 0 || this.#leaf.bytes > INLINE_BYTES_MAX) {
       const value = Buffer.alloc(BUCKET_HEADER_BYTES);
       writeUint64(value, this.finish(), 0);
       return value;
     }
-    const value = Buffer.alloc(BUCKET_HEADER_BYTES + this.#bytes);
-    writeLeaf(value.subarray(BUCKET_HEADER_BYTES), 0, 0, this.#items);
+    const value = Buffer.alloc(BUCKET_HEADER_BYTES + this.#leaf.bytes);
+    this.#leaf.write(value.subarray(BUCKET_HEADER_BYTES), 0, 0);
     return value;
   }
 
   /** Places what is left and returns the page id of the root. */
   finish(): number {
-    if (this.#items.length > 0 || this.#leaves.length === 0) this.#endLeaf();
+    if (this.#leaf.count > 0 || this.#leaves.length === 0) this.#endLeaf();
     let level = this.#leaves;
     while (level.length > 1) level = this.#levelAbove(level);
     return level.pageOf(0);
   }
 
   #endLeaf(): void {
-    const first = this.#items[0]?.key ?? new Uint8Array(0);
-    this.#leaves.add(first, this.#sink.leaf(this.#items, this.#bytes));
-    this.#items = [];
-    this.#bytes = PAGE_HEADER_BYTES;
+    this.#leaves.add(this.#leaf.firstKey, this.#sink.leaf(this.#leaf));
+    this.#leaf.clear();
   }
 
   /** Every branch page gets at least two children: the last one never stays alone. */
@@ -226,9 +298,10 @@ class ChildList {
 
 /** The plan's sink: only counts. */
 class PageCounter implements PageSink {
+  readonly needsValues = false;
   nextPage = META_PAGES;
 
-  leaf(_items: readonly LeafItem[], bytes: number): number {
+  leaf({ bytes }: Leaf): number {
     return this.#place(bytes);
   }
 
@@ -243,11 +316,12 @@ class PageCounter implements PageSink {
   }
 }
 
-/** The stream's sink: pages in file order, gathered into pieces. */
+/** The stream's sink: pages in file order, gathered into chunks. */
 class PageWriter implements PageSink {
+  readonly needsValues = true;
   nextPage = 0;
   #full: Uint8Array[] = [];
-  #piece = Buffer.alloc(limits.bboltChunkBytes);
+  #chunk = Buffer.alloc(limits.bboltChunkBytes);
   #used = 0;
 
   constructor(plan: BboltPlan) {
@@ -261,10 +335,10 @@ class PageWriter implements PageSink {
     writeMetaPage(this.#place(PAGE_BYTES), 1, { ...meta, txid: 1n });
   }
 
-  leaf(items: readonly LeafItem[], bytes: number): number {
+  leaf(leaf: Leaf): number {
     const id = this.nextPage;
-    const page = this.#place(bytes);
-    writeLeaf(page, id, page.length / PAGE_BYTES - 1, items);
+    const page = this.#place(leaf.bytes);
+    leaf.write(page, id, page.length / PAGE_BYTES - 1);
     return id;
   }
 
@@ -287,43 +361,31 @@ class PageWriter implements PageSink {
     return id;
   }
 
+  get hasFull(): boolean {
+    return this.#full.length > 0;
+  }
+
   takeFull(): readonly Uint8Array[] {
     const full = this.#full;
-    if (full.length > 0) this.#full = [];
+    this.#full = [];
     return full;
   }
 
   takeRest(): Uint8Array {
-    return this.#piece.subarray(0, this.#used);
+    return this.#chunk.subarray(0, this.#used);
   }
 
   #place(bytes: number): Buffer {
     const pages = Math.ceil(bytes / PAGE_BYTES);
     const size = pages * PAGE_BYTES;
-    if (this.#used + size > this.#piece.length) {
-      if (this.#used > 0) this.#full.push(this.#piece.subarray(0, this.#used));
-      this.#piece = Buffer.alloc(Math.max(size, limits.bboltChunkBytes));
+    if (this.#used + size > this.#chunk.length) {
+      if (this.#used > 0) this.#full.push(this.#chunk.subarray(0, this.#used));
+      this.#chunk = Buffer.alloc(Math.max(size, limits.bboltChunkBytes));
       this.#used = 0;
     }
-    const page = this.#piece.subarray(this.#used, this.#used + size);
+    const page = this.#chunk.subarray(this.#used, this.#used + size);
     this.#used += size;
     this.nextPage += pages;
     return page;
-  }
-}
-
-function writeLeaf(page: Buffer, id: number, overflow: number, items: readonly LeafItem[]): void {
-  writePageHeader(page, { id, flags: PageFlag.leaf, count: items.length, overflow });
-  let element = PAGE_HEADER_BYTES;
-  let at = PAGE_HEADER_BYTES + ELEMENT_BYTES * items.length;
-  for (const { key, value, flags } of items) {
-    page.writeUInt32LE(flags, element);
-    page.writeUInt32LE(at - element, element + 4);
-    page.writeUInt32LE(key.length, element + 8);
-    page.writeUInt32LE(value.length, element + 12);
-    page.set(key, at);
-    page.set(value, at + key.length);
-    at += key.length + value.length;
-    element += ELEMENT_BYTES;
   }
 }

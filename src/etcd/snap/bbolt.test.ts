@@ -4,11 +4,13 @@ import { readFileSync } from 'node:fs';
 import test from 'node:test';
 import { gunzipSync } from 'node:zlib';
 import fc from 'fast-check';
-import { byteSourceOf } from '../io/file-source.ts';
+import { byteSourceOf } from '../../../test/support/storage/byte-source.ts';
+import { yieldToLoop } from '../../base/end-of-turn.ts';
+import { bucketFigures } from '../db/bucket-figures.ts';
 import { PAGE_BYTES, readPageHeader, writeMetaPage } from './bbolt-format.ts';
 import { BboltCorruptError, BboltFile } from './bbolt-reader.ts';
 import { type BboltSource, planBbolt, planBboltInTurns, streamBbolt } from './bbolt-writer.ts';
-import { hashBuckets } from './bucket-hash.ts';
+import { hashBucketsInTurns } from './bucket-hash.ts';
 
 type Contents = Readonly<Record<string, readonly (readonly [Uint8Array, Uint8Array])[]>>;
 
@@ -77,10 +79,11 @@ test('a file written by etcd is read as etcd reads it', () => {
   assert.deepEqual(plain(read(goldenDb)), expected);
 });
 
-test('both hashes of a file are those that etcd computes', () => {
+test('both hashes of a file are those that etcd computes', async () => {
   const source = asSource(new BboltFile(byteSourceOf(goldenDb)));
-  assert.equal(hashBuckets(source), golden.snapshotStatusHash);
-  assert.equal(hashBuckets(source, 'maintenance'), golden.maintenanceHash);
+  assert.equal(bucketFigures(source).hash, golden.snapshotStatusHash);
+  const hash = await hashBucketsInTurns(source, yieldToLoop, () => false);
+  assert.equal(hash, golden.maintenanceHash);
 });
 
 test('the trailer of a saved snapshot is the SHA-256 of the database', () => {

@@ -15,26 +15,26 @@ import type { Disk } from '../io/disk.ts';
 export const TRAILER_BYTES = 32;
 const SECTOR_BYTES = 512;
 
-export type Pieces = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
+export type Chunks = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 
-/** The pieces of a database, then the trailer. */
-export async function* withTrailer(pieces: Pieces): AsyncGenerator<Uint8Array> {
+/** The chunks of a database, then the trailer. */
+export async function* withTrailer(chunks: Chunks): AsyncGenerator<Uint8Array> {
   const hash = createHash('sha256');
-  for await (const piece of pieces) {
-    hash.update(piece);
-    yield piece;
+  for await (const chunk of chunks) {
+    hash.update(chunk);
+    yield chunk;
   }
   yield hash.digest();
 }
 
 /**
- * Writes pieces to a file that has its name only when it is whole and durable. A crash leaves at
+ * Writes chunks to a file that has its name only when it is whole and durable. A crash leaves at
  * most `<path>.part`. `syncing` is called before the sync; what it returns, after it.
  */
-export async function writePieces(
+export async function writeChunks(
   disk: Disk,
   path: string,
-  pieces: Pieces,
+  chunks: Chunks,
   syncing: () => () => void = () => () => {},
 ): Promise<number> {
   const temporary = `${path}.part`;
@@ -43,9 +43,9 @@ export async function writePieces(
   const file = await disk.open(temporary, 'create');
   let size = 0;
   try {
-    for await (const piece of pieces) {
-      await file.write(piece, size);
-      size += piece.length;
+    for await (const chunk of chunks) {
+      await file.write(chunk, size);
+      size += chunk.length;
     }
     const synced = syncing();
     await file.sync();

@@ -7,6 +7,7 @@ import { confChangeEntry, requestEntry } from '../../../test/support/member/stat
 import { utf8Bytes } from '../../base/bytes.ts';
 import { systemClock } from '../../base/clock.ts';
 import { silentLog } from '../../base/log.ts';
+import { exportBuckets } from '../apply/state-transfer.ts';
 import { SimpleTokens } from '../auth/simple-token.ts';
 import { DataDir } from '../bootstrap/data-dir.ts';
 import { noteFirstRevision, readFirstRevision } from '../bootstrap/first-revision.ts';
@@ -16,7 +17,8 @@ import { decodeRangeRequest, encodeRangeRequest } from '../proto/generated/etcds
 import { decodeKeyValue } from '../proto/generated/mvccpb.ts';
 import { ConfChangeType } from '../proto/generated/raftpb.ts';
 import { stringifyBigJson } from '../proto/ids.ts';
-import { writePieces } from '../snap/snapshot-file.ts';
+import { planBbolt, streamBbolt } from '../snap/bbolt-writer.ts';
+import { writeChunks } from '../snap/snapshot-file.ts';
 import { LiveState } from './live-state.ts';
 
 type Place = { readonly dir: DataDir; open(): Promise<LiveState> };
@@ -77,7 +79,7 @@ async function transfer(from: LiveState, to: DataDir): Promise<number> {
   const database = await from.openDatabase();
   try {
     const path = to.receivedDatabase(database.position.index);
-    await writePieces(nodeDisk, path, database.chunks);
+    await writeChunks(nodeDisk, path, database.chunks);
   } finally {
     database.close();
   }
@@ -153,7 +155,7 @@ test('an import that was cut off leaves the old state, and goes at the next star
   const place = newPlace(t);
   const state = await place.open();
   put(state, 'a', '1');
-  await writePieces(nodeDisk, place.dir.receivedDatabase(50), [new Uint8Array(8_192)]);
+  await writeChunks(nodeDisk, place.dir.receivedDatabase(50), [new Uint8Array(8_192)]);
   await assert.rejects(state.replace(50));
   assert.equal(get(state, 'a'), '1');
   await state.close();
@@ -173,7 +175,7 @@ test('a database that is being read shows one moment while writes go on', async 
   const place = newPlace(t);
   const path = place.dir.receivedDatabase(database.position.index);
   const copy = await place.open();
-  const size = await writePieces(nodeDisk, path, database.chunks);
+  const size = await writeChunks(nodeDisk, path, database.chunks);
   assert.equal(size, database.sizeBytes);
   database.close();
   database.close();
@@ -192,7 +194,7 @@ test('who reads a state that is replaced is told so and disturbs nobody', async 
   await follower.replace(await transfer(leader, place.dir));
   assert.equal(get(follower, 'a'), 'new');
   const read = async (): Promise<void> => {
-    for await (const piece of reading.chunks) assert.ok(piece.length > 0);
+    for await (const chunk of reading.chunks) assert.ok(chunk.length > 0);
   };
   await assert.rejects(read(), /has been replaced or closed/);
   reading.close();
@@ -223,4 +225,45 @@ test('a start gives free space back to the disk above the threshold only', async
   const after = backend.sizeBytes();
   await state.close();
   assert.ok(after < before / 2, `${before} bytes, then ${after}`);
+});
+
+test('a snapshot read with cursors equals one read through lmdb, byte for byte', async (t) => {
+  const state = await newPlace(t).open();
+  const { applier, backend } = state.current;
+  addMember(state, 1n);
+  for (let i = 0; i < 120; i++) {
+    put(state, `k${i % 7}`, `${i}.`.repeat(i * 20));
+    const removal = { deleteRange: { key: utf8Bytes(`k${i % 5}`) } };
+    applier.applyBatch([requestEntry(applier.appliedIndex + 1, 1n, removal)], () => false, 0);
+    if (i === 100) await backend.drain();
+  }
+  const expected = backend.read((txn) => {
+    const source = exportBuckets(txn);
+    return Buffer.concat([...streamBbolt(source, planBbolt(source))]);
+  });
+  const database = await state.openDatabase();
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of database.chunks) chunks.push(chunk);
+  await state.close();
+  assert.ok(Buffer.concat(chunks).equals(expected));
+});
+
+test('an abandoned snapshot or hash does not keep the store from reusing pages', async (t) => {
+  const state = await newPlace(t).open();
+  const { backend } = state.current;
+  for (let i = 0; i < 600; i++) put(state, `k${i}`, 'x'.repeat(1_000));
+  await backend.drain();
+  const database = await state.openDatabase();
+  for await (const _ of database.chunks) break;
+  database.close();
+  await assert.rejects(state.hash(AbortSignal.abort()), /canceled/);
+  const before = backend.sizeBytes();
+  const [rounds, value] = [20, Buffer.alloc(100_000)];
+  for (let i = 0; i < rounds; i++) {
+    backend.write((txn) => txn.put('local', utf8Bytes('overwritten'), value));
+    await backend.checkpoint();
+  }
+  const growth = backend.sizeBytes() - before;
+  await state.close();
+  assert.ok(growth < (rounds * value.length) / 2, `the file grew by ${growth} bytes`);
 });

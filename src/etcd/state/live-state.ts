@@ -4,7 +4,7 @@ import type { Log } from '../../base/log.ts';
 import { Pace } from '../../base/pace.ts';
 import { Applier } from '../apply/applier.ts';
 import { loadState, type State } from '../apply/state.ts';
-import { exportBuckets, importBuckets } from '../apply/state-transfer.ts';
+import { exportWithCursors, importBuckets } from '../apply/state-transfer.ts';
 import type { SimpleTokens } from '../auth/simple-token.ts';
 import { LmdbBackend } from '../backend/lmdb-backend.ts';
 import { ReplaceableBackend } from '../backend/replaceable-backend.ts';
@@ -118,9 +118,13 @@ export class LiveState {
       sent?.();
     });
     try {
-      const source = exportBuckets(pin);
+      const source = await exportWithCursors(pin);
+      assertOpen();
       const turns = reader === 'client' ? this.#turnsBetweenWrites() : yieldToLoop;
-      const { nextTurn, isLate } = shortTurns(this.#options.clock, turns);
+      const { nextTurn, isLate } = shortTurns(this.#options.clock, async () => {
+        await turns();
+        assertOpen();
+      });
       const plan = await planBboltInTurns(source, nextTurn, isLate);
       const chunks = inTurns(streamBbolt(source, plan), nextTurn, assertOpen);
       return { position, storeV2, sizeBytes: plan.sizeBytes, chunks, close };
@@ -130,12 +134,19 @@ export class LiveState {
     }
   }
 
+  /** Yields to the event loop after every step and, while clients write, rests after each slice. */
   #turnsBetweenWrites(): () => Promise<void> {
     const { clock } = this.#options;
     const { store } = this.#current;
     const writes = (): number => store.currentRevision;
-    const pace = new Pace({ clock, yieldToLoop, writes, ...limits.snapshotPace });
-    return () => pace.rest();
+    const { sliceMs, ...rests } = limits.snapshotPace;
+    const pace = new Pace({ clock, yieldToLoop, writes, ...rests });
+    let restedMs = clock.monotonicMs();
+    return async () => {
+      if (clock.monotonicMs() - restedMs < sliceMs) return await yieldToLoop();
+      await pace.rest();
+      restedMs = clock.monotonicMs();
+    };
   }
 
   /**
@@ -155,7 +166,9 @@ export class LiveState {
         assertOpen();
         if (signal?.aborted === true) throw new EtcdError('Canceled');
       });
-      const hash = await hashBucketsInTurns(exportBuckets(pin), nextTurn, isLate);
+      const source = await exportWithCursors(pin);
+      assertOpen();
+      const hash = await hashBucketsInTurns(source, nextTurn, isLate);
       meter?.hashedWhole((clock.monotonicMs() - startMs) / 1_000);
       return { hash, revision };
     } finally {
@@ -254,7 +267,7 @@ export class LiveState {
     return { close, assertOpen };
   }
 
-  /** Who reads a database of files that go away is told at the next piece. */
+  /** Who reads a database of files that go away is told at the next chunk. */
   #endReading(): void {
     for (const close of [...this.#reading]) close();
   }
@@ -332,13 +345,13 @@ function openBackend(options: LiveStateOptions, dir: string): Promise<LmdbBacken
 }
 
 async function* inTurns(
-  pieces: Iterable<Uint8Array>,
+  chunks: Iterable<Uint8Array>,
   nextTurn: () => Promise<void>,
   assertOpen: () => void,
 ): AsyncGenerator<Uint8Array> {
   assertOpen();
-  for (const piece of pieces) {
-    yield piece;
+  for (const chunk of chunks) {
+    yield chunk;
     await nextTurn();
     assertOpen();
   }

@@ -13,7 +13,7 @@ import { nodeDisk } from '../../../src/etcd/io/node-disk.ts';
 import { etcdRevisionKey } from '../../../src/etcd/mvcc/revision.ts';
 import { encodeKeyValue } from '../../../src/etcd/proto/generated/mvccpb.ts';
 import { type BboltSource, planBbolt, streamBbolt } from '../../../src/etcd/snap/bbolt-writer.ts';
-import { withTrailer, writePieces } from '../../../src/etcd/snap/snapshot-file.ts';
+import { withTrailer, writeChunks } from '../../../src/etcd/snap/snapshot-file.ts';
 import { freePort } from '../../support/network/ports.ts';
 import { MemberProcess, type ServerKind } from '../../support/processes/member-process.ts';
 import { type PeerProgram, peerProgram, repositoryRoot } from '../../support/processes/peers.ts';
@@ -104,7 +104,7 @@ async function writeStart(path: string): Promise<void> {
       { name: 'key', entries: records },
     ],
   };
-  await writePieces(nodeDisk, path, withTrailer(streamBbolt(source, planBbolt(source))));
+  await writeChunks(nodeDisk, path, withTrailer(streamBbolt(source, planBbolt(source))));
 }
 
 type Running = { readonly member: MemberProcess; readonly flags: readonly string[] };

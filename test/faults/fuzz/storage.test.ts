@@ -10,7 +10,6 @@ import { test } from 'node:test';
 import { gunzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { silentLog } from '../../../src/base/log.ts';
-import { byteSourceOf } from '../../../src/etcd/io/file-source.ts';
 import {
   AppendStreamDecoder,
   AppendStreamEncoder,
@@ -31,9 +30,10 @@ import {
 import { DecodeError } from '../../../src/etcd/proto/wire.ts';
 import { BboltCorruptError, BboltFile } from '../../../src/etcd/snap/bbolt-reader.ts';
 import { encodeSnapFileBytes, parseSnapFileBytes } from '../../../src/etcd/snap/snap-file.ts';
-import { checkTrailer, withTrailer, writePieces } from '../../../src/etcd/snap/snapshot-file.ts';
+import { checkTrailer, withTrailer, writeChunks } from '../../../src/etcd/snap/snapshot-file.ts';
 import { WalCorruptError } from '../../../src/etcd/wal/replay.ts';
 import { Wal } from '../../../src/etcd/wal/wal.ts';
+import { byteSourceOf } from '../../support/storage/byte-source.ts';
 import { MemoryDisk } from '../../support/storage/memory-disk.ts';
 import { damaged, hangAfter, type Mutation, mutate, mutations, parameters } from './mutation.ts';
 
@@ -153,7 +153,7 @@ test('bbolt files with damage end, and name the page', hangAfter, () => {
 test('a snapshot with any damage does not match its checksum', hangAfter, async () => {
   const disk = new MemoryDisk();
   await disk.makeDir('/d');
-  await writePieces(disk, '/d/right', withTrailer([bbolt]));
+  await writeChunks(disk, '/d/right', withTrailer([bbolt]));
   const right = Buffer.from(disk.contents('/d/right'));
   await fc.assert(
     fc.asyncProperty(mutations(2), async (all) => {

@@ -12,7 +12,7 @@ import { encodeKeyValue } from '../../../src/etcd/proto/generated/mvccpb.ts';
 import { encodeConfChange } from '../../../src/etcd/proto/generated/raftpb.ts';
 import { type BboltSource, planBbolt, streamBbolt } from '../../../src/etcd/snap/bbolt-writer.ts';
 import { writeSnapFile } from '../../../src/etcd/snap/snap-file.ts';
-import { writePieces } from '../../../src/etcd/snap/snapshot-file.ts';
+import { writeChunks } from '../../../src/etcd/snap/snapshot-file.ts';
 import { encodeStoreV2 } from '../../../src/etcd/snap/store-v2.ts';
 import { Wal } from '../../../src/etcd/wal/wal.ts';
 
@@ -75,8 +75,8 @@ export async function makeEtcdDataDir(options: EtcdDataDir): Promise<void> {
       },
     ],
   };
-  const pieces = streamBbolt(source, planBbolt(source));
-  await writePieces(nodeDisk, join(snap, 'db'), pieces);
+  const chunks = streamBbolt(source, planBbolt(source));
+  await writeChunks(nodeDisk, join(snap, 'db'), chunks);
 }
 
 async function makeLog(

@@ -1,4 +1,4 @@
-import { pageBytes } from '../backend/prepare-file.ts';
+import { pageBytes } from './prepare-file.ts';
 
 /*
  * A page of lmdb's data format 2 as the binding writes it (little endian, 64 bits):
@@ -25,7 +25,7 @@ import { pageBytes } from '../backend/prepare-file.ts';
  */
 export const headerBytes = 24;
 export const rootBytes = 48;
-const nodeHeadBytes = 8;
+export const nodeHeadBytes = 8;
 const bodyBytes = pageBytes - headerBytes;
 export const overflowRefBytes = 24;
 
@@ -239,4 +239,41 @@ export function overflowProblem(
 
 function hex(value: number): string {
   return `0x${value.toString(16)}`;
+}
+
+/*
+ * A meta record, behind a page header, in pages 0 and 1; the one with the newer transaction counts:
+ *
+ *   magic u32 | version u32 | address u64 | map size u64 | root of the free list
+ *   | root of the table of tables
+ *   | last page u64 | transaction u64 | boot id u64
+ */
+const magic = 0xbeefc0de;
+const version = 2;
+
+export type Meta = {
+  readonly slot: 0 | 1;
+  readonly transaction: number;
+  readonly lastPage: number;
+  readonly freeList: TreeRoot;
+  readonly tables: TreeRoot;
+};
+
+/** The meta record in a slot, or the reason why it is unreadable. */
+export function readMeta(pages: Buffer, slot: 0 | 1): Meta | string {
+  const page = pages.subarray(slot * pageBytes, (slot + 1) * pageBytes);
+  if ((flagsOf(page) & pageFlag.meta) === 0) return `meta page ${slot} is not marked as one`;
+  const at = headerBytes;
+  if (page.readUInt32LE(at) !== magic) return `meta page ${slot} does not begin as lmdb's do`;
+  const found = page.readUInt32LE(at + 4) & 0xffff;
+  if (found !== version) return `meta page ${slot} has format ${found}, not ${version}`;
+  const size = page.readUInt32LE(at + 24);
+  if (size !== pageBytes) return `meta page ${slot} says pages of ${size} bytes, not ${pageBytes}`;
+  return {
+    slot,
+    transaction: u64(page, at + 128),
+    lastPage: u64(page, at + 120),
+    freeList: readRoot(page, at + 24),
+    tables: readRoot(page, at + 72),
+  };
 }

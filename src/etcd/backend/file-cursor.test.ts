@@ -1,0 +1,89 @@
+import assert from 'node:assert/strict';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { type TestContext, test } from 'node:test';
+import { ManualClock } from '../../../test/support/manual-clock.ts';
+import { testSeed } from '../../../test/support/seed.ts';
+import { emptyBytes } from '../../base/bytes.ts';
+import { type Cursor, IterableCursor } from '../../base/cursor.ts';
+import { silentLog } from '../../base/log.ts';
+import { type Random, seededRandom } from '../../base/random.ts';
+import { nodeDisk } from '../io/node-disk.ts';
+import { type Backend, cursorsOf } from './backend.ts';
+import { LmdbBackend } from './lmdb-backend.ts';
+import { dataName, pageBytes } from './prepare-file.ts';
+import { WriteBehindBackend } from './write-behind.ts';
+
+async function openStore(t: TestContext): Promise<{ backend: Backend; path: string }> {
+  const dir = mkdtempSync(`${tmpdir()}/etcdts-cursor-`);
+  const below = await LmdbBackend.open({ dir, disk: nodeDisk, log: silentLog, isSynced: false });
+  const backend = new WriteBehindBackend(below, new ManualClock());
+  t.after(async () => {
+    await backend.close();
+    rmSync(dir, { recursive: true });
+  });
+  return { backend, path: `${dir}/${dataName}` };
+}
+
+function readAll(cursor: Cursor): Buffer[] {
+  const found: Buffer[] = [];
+  while (cursor.next()) {
+    const value = Buffer.alloc(cursor.valueBytes);
+    const middle = value.length >> 1;
+    cursor.copyValue(value, middle, middle, value.length);
+    cursor.copyValue(value, 0, 0, middle);
+    found.push(Buffer.from(cursor.key), value);
+  }
+  return found;
+}
+
+/** Long keys make the tree deep; long values need overflow pages. */
+function change(backend: Backend, random: Random): void {
+  backend.write((txn) => {
+    for (let i = 0; i < 60; i++) {
+      const number = random.below(400);
+      const key = Buffer.from(`${number}`.padEnd(number, '.'));
+      const bytes = random.below(random.below(4) === 0 ? 10_000 : 100);
+      if (random.below(4) === 0) txn.delete('history', key);
+      else txn.put('history', key, Buffer.alloc(bytes, `${random.below(1e9)}`));
+    }
+  });
+}
+
+test('a cursor shows the pinned moment, whatever is pending, committing or written later', async (t) => {
+  const seed = testSeed();
+  t.diagnostic(`SEED=${seed}`);
+  const random = seededRandom(seed);
+  const { backend } = await openStore(t);
+  for (let round = 0; round < 12; round++) {
+    change(backend, random);
+    const committing = round % 2 === 1 ? backend.drain() : undefined;
+    change(backend, random);
+    if (round % 3 === 2) await backend.drain();
+    const pin = backend.pin();
+    const opening = cursorsOf(pin);
+    const expected = readAll(new IterableCursor(pin.range('history', emptyBytes, undefined)));
+    for (let later = 0; later < 3; later++) {
+      change(backend, random);
+      await Promise.all([committing, backend.checkpoint()]);
+    }
+    const open = await opening;
+    assert.deepEqual(readAll(open('history')), expected);
+    assert.deepEqual(readAll(open('alarm')), []);
+    pin.close();
+  }
+});
+
+test('a cursor fails on a damaged page, and reads nothing once its pin is closed', async (t) => {
+  const { backend, path } = await openStore(t);
+  backend.write((txn) => txn.put('history', Buffer.from('key'), Buffer.from('a marker')));
+  await backend.drain();
+  const pin = backend.pin();
+  const open = await cursorsOf(pin);
+  const file = readFileSync(path);
+  const page = Math.floor(file.indexOf('a marker') / pageBytes);
+  writeFileSync(path, file.fill(0, page * pageBytes, (page + 1) * pageBytes), { flag: 'r+' });
+  assert.throws(() => readAll(open('history')), new RegExp(`damaged: page ${page}:`));
+  pin.close();
+  assert.throws(() => readAll(open('history')), /replaced or closed/);
+});

@@ -1,0 +1,139 @@
+import { readSync } from 'node:fs';
+import { assert } from '../../base/assert.ts';
+import { emptyBytes, utf8Text } from '../../base/bytes.ts';
+import { type Cursor, copyBytes } from '../../base/cursor.ts';
+import type { OpenCursor } from './backend.ts';
+import {
+  childAt,
+  headerBytes,
+  isLeaf,
+  keyCountOf,
+  nodeAt,
+  nodeFlag,
+  nodeFlagsAt,
+  nodeHeadBytes,
+  nodePageProblem,
+  overflowAt,
+  readMeta,
+  readRoot,
+  rootBytes,
+  type TreeRoot,
+  transactionOf,
+  valueLengthAt,
+  valueStartAt,
+} from './lmdb-page.ts';
+import { pageBytes } from './prepare-file.ts';
+
+/**
+ * Cursors over the commit that `metaPages` describe. They read lmdb's file with read(2) instead of
+ * through its map, so a pass over the whole store adds nothing to the process's resident memory.
+ *
+ * A read transaction no newer than that commit must stay open, so that lmdb reuses none of its
+ * pages. `fd` must throw once that transaction is closed.
+ */
+export function fileCursors(fd: () => number, metaPages: Buffer): OpenCursor {
+  const [first, second] = [readMeta(metaPages, 0), readMeta(metaPages, 1)];
+  if (typeof first === 'string') throw new Error(first);
+  if (typeof second === 'string') throw new Error(second);
+  const { transaction, tables } = second.transaction > first.transaction ? second : first;
+  const roots = new Map<string, TreeRoot>();
+  for (const table = new FileCursor(fd, transaction, tables); table.next(); ) {
+    const root = Buffer.alloc(rootBytes);
+    table.copyValue(root, 0, 0, rootBytes);
+    roots.set(utf8Text(table.key), readRoot(root, 0));
+  }
+  return (bucket) => {
+    // The binding ends a table's name with a zero byte.
+    const root = roots.get(`${bucket}\0`);
+    assert(root !== undefined, `the store has a table ${bucket}`);
+    return new FileCursor(fd, transaction, root);
+  };
+}
+
+/** A page on the path from the root to the current entry. */
+type Level = { readonly page: Buffer; count: number; next: number };
+
+class FileCursor implements Cursor {
+  key: Uint8Array = emptyBytes;
+  valueBytes = 0;
+  readonly #fd: () => number;
+  readonly #transaction: number;
+  /** The leaf first, the root last. */
+  readonly #path: readonly Level[];
+  #node = 0;
+  #entriesLeft: number;
+
+  constructor(fd: () => number, transaction: number, root: TreeRoot) {
+    this.#fd = fd;
+    this.#transaction = transaction;
+    this.#entriesLeft = root.entries;
+    const newLevel = (): Level => ({ page: Buffer.alloc(pageBytes), count: 0, next: 0 });
+    this.#path = Array.from({ length: root.depth }, newLevel);
+    if (root.page !== undefined) this.#load(root.depth - 1, root.page);
+  }
+
+  next(): boolean {
+    const node = this.#nextNode(0);
+    if (node < 0) {
+      if (this.#entriesLeft !== 0) throw damaged('a table does not match its count of entries');
+      return false;
+    }
+    const { page } = this.#path[0] as Level;
+    const start = node + nodeHeadBytes;
+    const end = valueStartAt(page, node);
+    if (this.key.length !== end - start) this.key = Buffer.allocUnsafe(end - start);
+    copyBytes(page, start, end, this.key, 0);
+    this.valueBytes = valueLengthAt(page, node);
+    this.#node = node;
+    this.#entriesLeft -= 1;
+    return true;
+  }
+
+  copyValue(target: Uint8Array, at: number, start: number, end: number): void {
+    const { page } = this.#path[0] as Level;
+    if (nodeFlagsAt(page, this.#node) === nodeFlag.bigData) {
+      const position = overflowAt(page, this.#node).page * pageBytes + headerBytes;
+      this.#read(target, at, end - start, position + start);
+    } else {
+      const value = valueStartAt(page, this.#node);
+      copyBytes(page, value + start, value + end, target, at);
+    }
+  }
+
+  /** The offset of the next node at this height, in its page; -1 after the last one. */
+  #nextNode(height: number): number {
+    const level = this.#path[height];
+    if (level === undefined) return -1;
+    if (level.next === level.count) {
+      const parent = this.#nextNode(height + 1);
+      if (parent < 0) return -1;
+      this.#load(height, childAt((this.#path[height + 1] as Level).page, parent));
+    }
+    return nodeAt(level.page, level.next++);
+  }
+
+  #load(height: number, number: number): void {
+    const level = this.#path[height] as Level;
+    const { page } = level;
+    this.#read(page, 0, pageBytes, number * pageBytes);
+    const problem = nodePageProblem(page, number);
+    if (problem !== undefined) throw damaged(`page ${number}: ${problem}`);
+    if (isLeaf(page) !== (height === 0) || transactionOf(page) > this.#transaction) {
+      throw damaged(`page ${number} does not belong to transaction ${this.#transaction}`);
+    }
+    level.count = keyCountOf(page);
+    level.next = 0;
+  }
+
+  #read(target: Uint8Array, at: number, length: number, position: number): void {
+    for (let done = 0; done < length; ) {
+      const count = readSync(this.#fd(), target, at + done, length - done, position + done);
+      if (count === 0) throw damaged(`the file ends before byte ${position + length}`);
+      done += count;
+    }
+  }
+}
+
+function damaged(reason: string): Error {
+  return new Error(`the store is damaged: ${reason}`);
+}
