@@ -2,13 +2,16 @@
 # The operator on a real Kubernetes, end to end: chart, quickstart, scaling, a rolling change, dead
 # leaders, lost volumes, a killed operator, with a writer outside that counts what was acknowledged.
 #
-#   test/e2e/run.sh [--quick]      about 8 minutes; quick (or E2E_QUICK=1) about 4
+#   test/e2e/run.sh [--quick]      every case; quick (or E2E_QUICK=1) skips the slowest ones
+#   test/e2e/run.sh [--quick] [--test-skip-pattern=…] FILE…      only these files
 #
 # Where it runs:
 #   nothing set       with docker and kind installed, a kind cluster named etcd-ts-e2e, which is made
 #                     and deleted again, or used and left where it exists. Else the single-node lab in
 #                     K8S_LAB (default ../shared/k8s): needs root, and Go for its first build. It is
 #                     brought up for this and always taken down.
+#   E2E_LAB=running   the lab that is already up, which is left running. The image is built from this
+#                     tree, unless E2E_IMAGE names one that an earlier run has loaded.
 #   E2E_KIND=NAME     the kind cluster of that name, made and deleted again if there is none.
 #   KUBECONFIG=FILE   any cluster, with E2E_IMAGE=an image its nodes can get. E2E_NODE_SHELL (a
 #                     command prefix such as `ssh node`) and E2E_CTR (default `ctr -n k8s.io`) say
@@ -20,9 +23,9 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 
 quick=${E2E_QUICK:-}
-[ "${1:-}" != --quick ] || quick=1
+[ "${1:-}" != --quick ] || { quick=1; shift; }
 export E2E_QUICK=$quick
-# Only a hang comes to it.
+# Only a hang reaches this limit.
 limit=$([ -n "$quick" ] && echo 1800 || echo 5400)
 logs=.cache/e2e
 rm -rf "$logs"
@@ -33,30 +36,52 @@ refuse() { echo "e2e: $*" >&2; exit 2; }
 lab=${K8S_LAB:-../shared/k8s}
 take_down=true
 
-use_lab() {
+find_lab() {
   [ -r "$lab/env.sh" ] || refuse "no Kubernetes: set KUBECONFIG or E2E_KIND, or K8S_LAB to a lab's folder"
   [ "$(id -u)" = 0 ] || refuse 'the lab needs root (network namespaces, containerd); use kind instead'
   # shellcheck disable=SC1091
   . "$lab/env.sh"
   [ -x "$BIN/kube" ] || command -v go >/dev/null || refuse 'the lab builds Kubernetes with Go: install Go'
   command -v buildah >/dev/null || refuse 'the image is built with buildah: install buildah'
-  [ ! -e "$STATE" ] || refuse "a lab is running already: $STATE"
+}
+
+use_lab() {
+  find_lab
+  [ ! -e "$STATE" ] || refuse "a lab is running already: $STATE (E2E_LAB=running uses it)"
   export E2E_IMAGE=localhost/etcd-ts:e2e
   tools/image.sh "$E2E_IMAGE" .cache/e2e-image.tar
   build_release
   take_down=$lab/down.sh
   trap finish EXIT
   "$lab/up.sh"
+  enter_lab
+  $E2E_LOAD_ARCHIVE .cache/e2e-image.tar >/dev/null
+  [ -z "${E2E_RELEASED_IMAGE:-}" ] || $E2E_LOAD_ARCHIVE .cache/released-image.tar >/dev/null
+}
+
+use_running_lab() {
+  find_lab
+  [ -e "$STATE/init" ] || refuse "no lab is running: start it with $lab/up.sh"
+  enter_lab
+  if [ -z "${E2E_IMAGE:-}" ]; then
+    # A new tag makes helm restart an operator that an earlier run installed.
+    E2E_IMAGE=localhost/etcd-ts:e2e-$(date +%s)
+    export E2E_IMAGE
+    tools/image.sh "$E2E_IMAGE" .cache/e2e-image.tar
+    $E2E_LOAD_ARCHIVE .cache/e2e-image.tar >/dev/null
+  fi
+  trap finish EXIT
+}
+
+enter_lab() {
   export E2E_CTR="$BIN/ctr -a $SOCKET -n k8s.io"
   export E2E_LOAD_ARCHIVE="$E2E_CTR images import"
   E2E_NODE_SHELL="nsenter -t $(cat "$STATE/init") -m -p --"
   export E2E_NODE_SHELL
   export CONTAINERD_SUPPRESS_DEPRECATION_WARNINGS=1
-  $E2E_CTR images import .cache/e2e-image.tar >/dev/null
-  [ -z "${E2E_RELEASED_IMAGE:-}" ] || $E2E_CTR images import .cache/released-image.tar >/dev/null
 }
 
-# The first released version, chart and image, from the history: what it runs is to be upgraded.
+# Exports the first release from git history, for the upgrade test.
 # Sets released_tree; without that commit it stays empty.
 released_tree=
 export_release() {
@@ -91,7 +116,7 @@ use_kind() { # NAME
   trap finish EXIT
   if ! kind get clusters 2>/dev/null | grep -qxF "$name"; then
     made_kind=$name
-    # An own file: the user's current context stays what it is.
+    # A separate file leaves the user's current context unchanged.
     kind create cluster --name "$name" --wait 5m --kubeconfig "$logs/kubeconfig"
   fi
   kind get kubeconfig --name "$name" >"$logs/kubeconfig"
@@ -122,7 +147,7 @@ leave_kind() {
   [ -z "${made_kind:-}" ] || kind delete cluster --name "$made_kind"
 }
 
-# Its controllers as one program, from their Go module; the first build takes ten minutes.
+# Builds cert-manager's controllers as one program; the first build takes ten minutes.
 build_cert_manager() {
   export E2E_CERT_MANAGER=$PWD/.cache/cert-manager
   (cd test/e2e/cert-manager && CGO_ENABLED=0 go build -o "$E2E_CERT_MANAGER" .)
@@ -131,7 +156,7 @@ build_cert_manager() {
   export E2E_CERT_MANAGER_CRDS
 }
 
-# Whatever happened: what can be known of it is kept, and the lab goes.
+# Saves diagnostics after a failure, then takes down what this run brought up.
 # shellcheck disable=SC2317 # Called by a trap.
 finish() {
   local status=$?
@@ -155,7 +180,9 @@ diagnose() {
   for pod in $(kubectl -n e2e get pods -o name); do kubectl -n e2e logs "$pod" --tail=30 --prefix; done
 }
 
-if [ -n "${E2E_KIND:-}" ]; then
+if [ "${E2E_LAB:-}" = running ]; then
+  use_running_lab
+elif [ -n "${E2E_KIND:-}" ]; then
   take_down=leave_kind
   use_kind "$E2E_KIND"
 elif [ -n "${KUBECONFIG:-}" ]; then
@@ -180,15 +207,20 @@ run() {
     --test-concurrency=1 --test-reporter=spec "$@" 2>&1 | tee -a "$logs/test.log"
 }
 
-# First of all the story: it begins with the released chart, which refuses a CRD that is there. The
-# chart's own tests come along, because they need helm, which is here for certain.
+if [ $# -gt 0 ]; then
+  run "$@"
+  exit
+fi
+
+# operator.test.ts runs first: it installs the released chart, which refuses an existing CRD. The
+# chart's own tests run here because they need helm.
 status=0
 run test/e2e/operator.test.ts || status=1
 run tools/chart.test.ts test/e2e/manifests.test.ts test/e2e/releases.test.ts \
   test/e2e/readme.test.ts || status=1
-# From here on one release stays, which those before would meet.
+# The files below leave their release installed, which would disturb the files above.
 run test/e2e/secured.test.ts || status=1
-# Quick leaves out what takes minutes and is no ground for the next step.
+# A quick run skips slow steps that no later step depends on.
 skipped=()
 [ -z "$quick" ] || skipped=(--test-skip-pattern='authorities are exchanged' --test-skip-pattern='it scales')
 run "${skipped[@]}" test/e2e/{storage,tls,cert-manager,auth,restore,losses}.test.ts || status=1
