@@ -25,7 +25,7 @@ export function leafProblem(
   const chain = readCertificates(pairOf(secret).certificate);
   const authorities = readCertificates(secret.data[tlsFiles.authorities] ?? '');
   if (authorities.length === 0) {
-    return tell('SecretIncomplete', `${tlsFiles.authorities} has no certificate of an authority`);
+    return tell('SecretIncomplete', `${tlsFiles.authorities} contains no CA certificate`);
   }
   if (!isTrusted(chain, authorities)) {
     return tell('UnknownAuthority', `no authority in ${tlsFiles.authorities} has signed it`);
@@ -84,7 +84,10 @@ function pairProblem(
   if (missing.length > 0) return tell('SecretIncomplete', `${missing.join(' and ')} missing`);
   const [own] = readCertificates(pair.certificate);
   if (own === undefined) {
-    return tell('SecretIncomplete', `${tlsFiles.certificate} is no PEM text of certificates`);
+    return tell(
+      'SecretIncomplete',
+      `${tlsFiles.certificate} does not contain valid PEM certificates`,
+    );
   }
   if (!isKeyFor(pair)) {
     return tell('KeyMismatch', `${tlsFiles.key} is not the key of ${tlsFiles.certificate}`);

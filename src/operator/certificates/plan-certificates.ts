@@ -134,7 +134,7 @@ function managedSources(
 ): OnePlan | Sources {
   const { cluster, managed, nowMs } = input;
   if (managed === undefined) {
-    const message = 'this Kubernetes does not know Certificates of cert-manager.io/v1';
+    const message = 'this Kubernetes cluster does not serve Certificates of cert-manager.io/v1';
     return { problem: { reason: 'CertManagerMissing', message } };
   }
   const found = mounted.map(({ name, isForMembers }) => {

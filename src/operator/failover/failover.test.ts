@@ -86,7 +86,7 @@ const record = (agoMs: number, more: Partial<FailoverRecord> = {}): FailoverReco
 });
 
 const dead: readonly [string, Partial<Observed>, string][] = [
-  ['nobody listens where it was', {}, 'ConnectionRefused'],
+  ['connections to it are refused', {}, 'ConnectionRefused'],
   [
     'its container has ended',
     {
@@ -112,7 +112,7 @@ const dead: readonly [string, Partial<Observed>, string][] = [
     'Silent',
   ],
   [
-    'it says itself that it does not lead, and nobody has heard it for long',
+    'it reports that it does not lead, and no survivor has heard it for long',
     streams(streamOf('main-0', 1n, 0n), ...silent(600, 'main-1', 'main-2')),
     'ProcessRestarted',
   ],
@@ -168,8 +168,8 @@ for (const [because, more] of alive) {
 
 const idle: readonly [string, Partial<Observed>][] = [
   ['no quorum survives', streams(streamOf('main-1', 2n, 1n, { state: broken }))],
-  ['a survivor’s word is old', streams(streamOf('main-1', 2n, 1n, { ageMs: 1_500 }))],
-  ['a survivor follows somebody else already', streams(streamOf('main-1', 2n, 3n))],
+  ['a survivor’s report is stale', streams(streamOf('main-1', 2n, 1n, { ageMs: 1_500 }))],
+  ['a survivor already follows another leader', streams(streamOf('main-1', 2n, 3n))],
   [
     'the survivors are in a newer term without a leader',
     streams(streamOf('main-1', 2n, 0n, { term: 3 }), streamOf('main-2', 3n, 0n, { term: 3 })),

@@ -149,7 +149,7 @@ export class KubernetesClient {
     };
     const response = await this.#send(call, callMs);
     response.setTimeout(watchSilenceMs, () => {
-      response.destroy(new Error(`watch of ${resource.plural}: nothing heard for too long`));
+      response.destroy(new Error(`watch of ${resource.plural}: no data received for too long`));
     });
     for await (const line of linesOf(response)) {
       const event = JSON.parse(line) as WatchEvent<T>;

@@ -108,13 +108,13 @@ const strangers: readonly Row[] = [
     'an etcd that shows nothing, before our cluster has an id',
     { clusterId: 0xbadn, peerUrl: undefined },
     { peerUrl: url, clusterId: undefined },
-    /does not prove to be ours/,
+    /cannot be verified as ours/,
   ],
   [
-    'whatever answers a client that expects no member',
+    'any etcd, if the client expects no member',
     { clusterId: 0xc1n, peerUrl: url },
     undefined,
-    /not known who should answer/,
+    /no member is expected/,
   ],
 ];
 

@@ -1,4 +1,5 @@
 import { type ClientReadableStream, Metadata } from '@grpc/grpc-js';
+import { mentions } from '../../etcd/errors.ts';
 import {
   AlarmRequest_AlarmAction,
   AlarmType,
@@ -204,7 +205,7 @@ export class MemberClient {
       return 'let in';
     } catch (error) {
       if (!isWrongPassword(error)) throw error;
-      return String(error).includes('no password user') ? 'has no password' : 'wrong password';
+      return mentions(error, 'NoPasswordUser') ? 'has no password' : 'wrong password';
     }
   }
 
@@ -292,7 +293,7 @@ export class MemberClient {
   /** Verifies the identity every time, because the address may have been reassigned. */
   async #prove(): Promise<void> {
     const expected = this.#expected();
-    if (expected === undefined) throw new StrangerError('it is not known who should answer here');
+    if (expected === undefined) throw new StrangerError('no member is expected at this address');
     // Authentication may hide the member list; the cluster id must then suffice.
     const list = this.memberList(false).catch(() => undefined);
     const status = await this.status();
@@ -363,7 +364,7 @@ export class MemberClient {
           done();
           if (error !== null) reject(error);
           else if (response === undefined)
-            reject(new Error(`${path}: an answer without a message`));
+            reject(new Error(`${path}: the response has no message`));
           else resolve(response);
         },
       );

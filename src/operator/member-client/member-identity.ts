@@ -48,7 +48,7 @@ export function requireProof(expected: ExpectedMember, shown: ShownIdentity): vo
   const reason = strangerReason(expected, shown);
   if (reason !== undefined) throw new StrangerError(reason);
   if (expected.clusterId === undefined && shown.peerUrls === undefined) {
-    throw new StrangerError('what answers at its address does not prove to be ours');
+    throw new StrangerError('the server at its address cannot be verified as ours');
   }
 }
 

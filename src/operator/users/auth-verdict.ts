@@ -23,21 +23,21 @@ export function authVerdict(
   if (isRefused) return refusedVerdict(cluster, access);
   if (auth === undefined) return undefined;
   if (access === undefined) {
-    const message = 'nobody has looked at the users yet';
+    const message = 'the users have not been checked yet';
     return { status: 'Unknown', reason: 'NotLookedAfter', message };
   }
   const verdict = gapVerdict(planAccess(cluster, access).own, access);
   if (verdict !== undefined) return verdict;
   return auth.enabled
-    ? { status: 'True', reason: 'Enabled', message: 'etcd asks who calls' }
-    : { status: 'True', reason: 'Disabled', message: 'everybody may do everything' };
+    ? { status: 'True', reason: 'Enabled', message: 'etcd requires authentication' }
+    : { status: 'True', reason: 'Disabled', message: 'every client has full access' };
 }
 
 /** Returns why one object differs from its declaration, or undefined if it matches. */
 export function gapVerdict(gap: Gap, access: ObservedAccess): AccessVerdict | undefined {
   if (gap.problem !== undefined) return { status: 'False', ...gap.problem };
   if (access.found === undefined) {
-    const message = 'no member has told which users there are';
+    const message = 'no member has reported its users yet';
     return { status: 'Unknown', reason: 'NotAsked', message };
   }
   const refusals = gap.changes.flatMap((change) => {

@@ -19,7 +19,7 @@ export function declaredStatus(
   const verdict = gapVerdict(gap, access) ?? {
     status: 'True',
     reason: 'AsDeclared',
-    message: 'etcd has it as declared',
+    message: 'etcd matches the declaration',
   };
   const lastDrift = driftOf(declared, gap, now) ?? declared.status?.lastDrift;
   const login = declared.kind === 'EtcdUser' ? loginOf(declared, access) : undefined;

@@ -19,7 +19,7 @@ const refused: readonly [string, ReturnType<typeof read>, RegExp][] = [
   ['a line end, which echo adds', read('secret\n'), /`echo` adds.*--from-literal=password=/],
   ['a line end of Windows', read('secret\r\n'), /line end/],
   ['more than bcrypt looks at', read('ж'.repeat(37)), /more than 72 bytes/],
-  ['bytes that are no text', read(Uint8Array.of(0xff, 0xfe)), /not UTF-8/],
+  ['invalid UTF-8', read(Uint8Array.of(0xff, 0xfe)), /not UTF-8/],
   ['a zero byte', read('a\0b'), /control characters/],
 ];
 

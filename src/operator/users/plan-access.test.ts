@@ -79,9 +79,9 @@ const secret = { passwordSecretRef: { name: 'app-login' } };
 const appId = 'app app-login/password';
 
 const rows: readonly [string, typeof on, ObservedAccess, next: string][] = [
-  ['a cluster that says nothing of it is left alone', untold, accessOf(), 'nothing'],
+  ['a cluster without spec.auth is left alone', untold, accessOf(), 'nothing'],
   [
-    'a cluster that says nothing of it keeps what is on',
+    'a cluster without spec.auth keeps what is on',
     untold,
     accessOf({ found: { isEnabled: true } }),
     'nothing',
@@ -106,13 +106,13 @@ const rows: readonly [string, typeof on, ObservedAccess, next: string][] = [
     'give user root role root',
   ],
   [
-    'authentication goes on last',
+    'authentication is enabled last',
     on,
     accessOf({ found: { users: both } }),
     'turn authentication on',
   ],
   [
-    'whoever is declared can log in before it goes on',
+    'declared users can log in before authentication is enabled',
     on,
     accessOf({ found: { users: both }, roles: [writer] }),
     'add role app',
@@ -156,15 +156,20 @@ const rows: readonly [string, typeof on, ObservedAccess, next: string][] = [
     accessOf({ found: { isEnabled: true, users: { ...both, root: ['root', 'more'] } } }),
     'nothing',
   ],
-  ['it goes off at once', off, accessOf({ found: { isEnabled: true } }), 'turn authentication off'],
   [
-    'it goes off before anything else',
+    'authentication is disabled immediately',
+    off,
+    accessOf({ found: { isEnabled: true } }),
+    'turn authentication off',
+  ],
+  [
+    'authentication is disabled before any other change',
     off,
     accessOf({ found: { isEnabled: true }, roles: [writer] }),
     'turn authentication off',
   ],
   [
-    'where nobody could log in it does not go on',
+    'authentication stays disabled if no user could log in',
     clusterOf({ auth: { enabled: true }, etcdOptions: ['--auth-token='] }),
     accessOf({ found: { users: both } }),
     'nothing',
@@ -182,7 +187,7 @@ const rows: readonly [string, typeof on, ObservedAccess, next: string][] = [
     'let role app read and write keys that begin with "/app/"',
   ],
   [
-    'a right that nobody declared is taken away',
+    'an undeclared permission is revoked',
     untold,
     accessOf({
       roles: [writer],
@@ -215,7 +220,7 @@ const rows: readonly [string, typeof on, ObservedAccess, next: string][] = [
     'nothing',
   ],
   [
-    'a user loses a role that somebody else gave it',
+    'a user loses a role that is not declared',
     untold,
     accessOf({ users: [user('app', { roles: ['a'] })], found: { users: { app: ['a', 'b'] } } }),
     'take role b from user app',
@@ -231,7 +236,7 @@ const rows: readonly [string, typeof on, ObservedAccess, next: string][] = [
     'delete user app',
   ],
   [
-    'a declaration that goes takes its user along',
+    'deleting a declaration deletes its user',
     untold,
     accessOf({
       users: [user('app', {}, { deletionTimestamp: 'now' })],
@@ -240,7 +245,7 @@ const rows: readonly [string, typeof on, ObservedAccess, next: string][] = [
     'delete user app',
   ],
   [
-    'or leaves it, if it says so',
+    'a declaration can ask to keep its user when it is deleted',
     untold,
     accessOf({
       users: [user('app', { reclaimPolicy: 'Retain' }, { deletionTimestamp: 'now' })],
@@ -249,7 +254,7 @@ const rows: readonly [string, typeof on, ObservedAccess, next: string][] = [
     'nothing',
   ],
   [
-    'the second declaration of a role counts for nothing, also when it goes',
+    'the second declaration of a role is ignored, even when it is deleted',
     untold,
     accessOf({
       roles: [
@@ -359,7 +364,7 @@ const verdicts: readonly [string, typeof on, ObservedAccess, isRefused: boolean,
     false,
     /^False SecretMissing Secret mine is not there: kubectl create secret generic -n db mine /,
   ],
-  ['no member tells', on, accessOf({ found: false }), false, /^Unknown NotAsked/],
+  ['no member reports', on, accessOf({ found: false }), false, /^Unknown NotAsked/],
   [
     'etcd refuses the operator',
     untold,

@@ -76,7 +76,7 @@ function switching(
  */
 function lockoutOf({ spec }: EtcdCluster): Gap['problem'] {
   if (!spec.etcdOptions.includes('--auth-token=')) return undefined;
-  const message = 'spec.etcdOptions has --auth-token= and nobody could log in: take it out first';
+  const message = 'spec.etcdOptions has --auth-token= and no user could log in: remove it first';
   return { reason: 'NoLogins', message };
 }
 

@@ -34,7 +34,7 @@ export function wantedAccess(
   users: readonly EtcdUser[],
 ): WantedAccess {
   const idle = new Map<string, { readonly reason: string; readonly message: string }>();
-  const reserved = (name: string, by: string) => `${name} belongs to ${by}: take another name`;
+  const reserved = (name: string, by: string) => `${name} belongs to ${by}: choose another name`;
   const countingRoles = chosen(roles, ({ roleName }) => roleName, idle).filter((role) => {
     if (role.roleName !== rootRole) return true;
     idle.set(role.metadata.uid, { reason: 'NameReserved', message: reserved(rootRole, 'etcd') });

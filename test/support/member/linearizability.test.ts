@@ -87,7 +87,7 @@ test('a swap that succeeded against a value already replaced is found', () => {
 });
 
 test('a value that was never written, or is read at the wrong revision, is found', () => {
-  assertFound([read(2, 2, [0, 1])], /nobody wrote/);
+  assertFound([read(2, 2, [0, 1])], /never written/);
   assertFound([write(2, [0, 1], { value: 'v3' }), read(3, 3, [2, 3])], /at revision 3/);
 });
 

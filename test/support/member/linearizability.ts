@@ -99,7 +99,7 @@ function checkRead(read: Read, ofKey: readonly PlacedWrite[], complaints: string
     return;
   }
   const seen = ofKey.find(({ value }) => value === found.value);
-  if (seen === undefined) complaints.push(`${text(read)} found a value that nobody wrote`);
+  if (seen === undefined) complaints.push(`${text(read)} found a value that was never written`);
   else if (seen.revision !== found.modRevision) {
     complaints.push(`${text(read)} found ${text(seen)} at revision ${found.modRevision}`);
   }

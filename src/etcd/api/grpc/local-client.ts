@@ -95,7 +95,7 @@ export class InProcessClient implements LocalClient {
 }
 
 function headerOf({ header }: { readonly header: ResponseHeader | undefined }): ResponseHeader {
-  if (header === undefined) throw new StatusError(Code.internal, 'an answer without header');
+  if (header === undefined) throw new StatusError(Code.internal, 'the response has no header');
   return header;
 }
 

@@ -45,7 +45,7 @@ const rows: readonly Row[] = [
     '11 etcdserver: mvcc: required revision has been compacted',
   ],
   [
-    'a revision to come',
+    'a future revision',
     `${kv}/Range`,
     range({ key: a, revision: 9 }),
     '11 etcdserver: mvcc: required revision is a future revision',
@@ -64,7 +64,7 @@ const rows: readonly Row[] = [
     '3 etcdserver: lease is provided',
   ],
   [
-    'a kept value of no key',
+    'ignore_value for a missing key',
     `${kv}/Put`,
     putOf({ key: b('none'), ignoreValue: true }),
     '3 etcdserver: key not found',
@@ -94,7 +94,7 @@ const rows: readonly Row[] = [
     '11 etcdserver: mvcc: required revision has been compacted',
   ],
   [
-    'a revision to come',
+    'a future revision',
     `${kv}/Compact`,
     pb.encodeCompactionRequest({ revision: 9 }),
     '11 etcdserver: mvcc: required revision is a future revision',
@@ -138,7 +138,7 @@ const rows: readonly Row[] = [
     '9 etcdserver: bad leader transferee',
   ],
   [
-    'a revision to come',
+    'a future revision',
     `${maintenance}/HashKV`,
     pb.encodeHashKVRequest({ revision: 9 }),
     '11 etcdserver: mvcc: required revision is a future revision',
@@ -156,7 +156,7 @@ const rows: readonly Row[] = [
     '9 etcdserver: authentication is not enabled',
   ],
   [
-    'bytes that are no message',
+    'a malformed message',
     `${kv}/Range`,
     Uint8Array.of(0x0a, 5, 1),
     '13 grpc: error unmarshalling request: field is longer than its message at offset 1',

@@ -23,7 +23,7 @@ const statusName = 'rpcStatus';
 const statusSchema: Json = {
   type: 'object',
   properties: {
-    code: { type: 'integer', format: 'int32', description: 'The code that gRPC has for it.' },
+    code: { type: 'integer', format: 'int32', description: 'The gRPC status code.' },
     message: { type: 'string' },
   },
 };
@@ -47,9 +47,9 @@ export function openApiDocument(): Json {
       title: 'etcd',
       version: servedEtcdVersion,
       description:
-        'The JSON gateway of etcd-ts, the same as that of etcd. Names come as they are written ' +
-        'here or in lowerCamelCase; 64-bit numbers are strings, or numbers in requests; what is ' +
-        'empty is left out.',
+        'The JSON gateway of etcd-ts, the same as that of etcd. Names are accepted as written ' +
+        'here or in lowerCamelCase; 64-bit numbers are strings, or numbers in requests; empty ' +
+        'fields are omitted.',
       license: { name: 'Apache-2.0', identifier: 'Apache-2.0' },
     },
     servers: [{ url: '/' }],
@@ -62,7 +62,7 @@ export function openApiDocument(): Json {
           type: 'apiKey',
           in: 'header',
           name: 'Authorization',
-          description: 'The token that /v3/auth/authenticate gives, while auth is on.',
+          description: 'The token from /v3/auth/authenticate, if authentication is enabled.',
         },
       },
     },
@@ -94,7 +94,7 @@ function operation(service: string, method: MethodDescriptor, routeIndex: number
         },
       },
       default: {
-        description: 'It was refused, or failed.',
+        description: 'The request was refused or failed.',
         content: { 'application/json': { schema: { $ref: schemaPath(statusName) } } },
       },
     },
