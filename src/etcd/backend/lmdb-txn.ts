@@ -1,12 +1,5 @@
-import { broken } from '../../base/assert.ts';
-import {
-  type Bucket,
-  backendKeyBytesMax,
-  type Entry,
-  type PinnedRead,
-  type RangeOptions,
-  type WriteTxn,
-} from './backend.ts';
+import type { Bucket, Entry, PinnedRead, RangeOptions, WriteTxn } from './backend.ts';
+import { assertKey } from './pending-writes.ts';
 import type { ValuePlace } from './value-place.ts';
 
 /** What a table of the binding has to offer here. */
@@ -104,9 +97,4 @@ export class LmdbTxn implements WriteTxn, PinnedRead {
     if (this.#pin !== undefined) limits.transaction = this.#pin;
     return limits;
   }
-}
-
-function assertKey(key: Uint8Array): void {
-  if (key.length > 0 && key.length <= backendKeyBytesMax) return;
-  throw broken(`a backend key has 1 to ${backendKeyBytesMax} bytes, not ${key.length}`);
 }

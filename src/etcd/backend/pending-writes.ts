@@ -94,7 +94,7 @@ export function hashKey(bucket: Bucket, key: Uint8Array): number {
   return hash ^ (hash >>> 13);
 }
 
-function assertKey(key: Uint8Array): void {
+export function assertKey(key: Uint8Array): void {
   if (key.length > 0 && key.length <= backendKeyBytesMax) return;
   throw broken(`a backend key has 1 to ${backendKeyBytesMax} bytes, not ${key.length}`);
 }

@@ -11,6 +11,7 @@ import {
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { after, test } from 'node:test';
+import { turns } from '../../../test/support/manual-clock.ts';
 import { testSeed } from '../../../test/support/seed.ts';
 import { backendContract } from '../../../test/support/storage/backend-contract.ts';
 import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
@@ -163,7 +164,7 @@ for (const [name, wrap] of [
       wrap,
       yieldToLoop: async () => {
         scribbler.scribble(random.below(40));
-        await yieldToLoop();
+        await turns(1);
       },
     });
     const scribbler = new Scribbler(backend, random);
@@ -174,7 +175,7 @@ for (const [name, wrap] of [
     const defragmented = backend.defragment().finally(() => (isRunning = false));
     while (isRunning) {
       scribbler.scribble(3);
-      await yieldToLoop();
+      await turns(1);
     }
     await defragmented;
     const expected = contents(backend);

@@ -1,3 +1,4 @@
+import { latin1Text } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
 import { limits } from '../config/limits.ts';
 import { EtcdError } from '../errors.ts';
@@ -93,7 +94,7 @@ export class ReadIndex {
 
   /** A quorum confirmed that `index` was committed when the question with this id was asked. */
   confirmed(requestId: Uint8Array, index: number): void {
-    const round = this.#byId.get(idText(requestId));
+    const round = this.#byId.get(latin1Text(requestId));
     if (round === undefined || round.index !== undefined) return;
     round.index = index;
   }
@@ -145,7 +146,7 @@ export class ReadIndex {
   #ask(round: Round): void {
     const id = new Uint8Array(8);
     new DataView(id.buffer).setBigUint64(0, this.#options.nextRequestId());
-    const text = idText(id);
+    const text = latin1Text(id);
     round.ids.push(text);
     round.lastAskedMs = this.#options.clock.monotonicMs();
     this.#byId.set(text, round);
@@ -174,8 +175,4 @@ export class ReadIndex {
     }
     this.#asked = kept;
   }
-}
-
-function idText(id: Uint8Array): string {
-  return Buffer.from(id.buffer, id.byteOffset, id.byteLength).toString('latin1');
 }

@@ -1,5 +1,6 @@
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { messageOf } from '../../base/error-text.ts';
 import { nodeDisk } from '../io/node-disk.ts';
 import { type BboltFile, openBbolt } from '../snap/bbolt-reader.ts';
 import { type BboltSource, planBbolt } from '../snap/bbolt-writer.ts';
@@ -75,7 +76,7 @@ async function missingFrom(
     if (entries.length === 0) return undefined;
     return `${database} ends ${entries.length} entries before the log in ${wal}`;
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     return `${database} may end before its log, which cannot be read (${reason})`;
   }
 }

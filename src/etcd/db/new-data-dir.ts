@@ -1,5 +1,6 @@
 import { dirname, join, resolve } from 'node:path';
 import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
+import { messageOf } from '../../base/error-text.ts';
 import { stagingName, stateFolderName } from '../bootstrap/data-dir.ts';
 import {
   type Disk,
@@ -168,7 +169,7 @@ async function refuseContents(
 ): Promise<void> {
   const refusal = `data-dir ${JSON.stringify(dataDir)} not empty or could not be read`;
   const names = await disk.list(root).catch((cause: unknown) => {
-    throw new DbRefusal(`${refusal}: ${cause instanceof Error ? cause.message : String(cause)}`);
+    throw new DbRefusal(`${refusal}: ${messageOf(cause)}`);
   });
   const isOurs = (name: string): boolean => name === stagingName || ours.includes(join(root, name));
   const others = names.filter((name) => name !== volumeFolder && !isOurs(name)).sort();

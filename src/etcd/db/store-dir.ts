@@ -1,6 +1,7 @@
 import type { Stats } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
+import { messageOf } from '../../base/error-text.ts';
 import { readCheckpoint } from '../backend/checkpoint-file.ts';
 import { checkpointName, dataName } from '../backend/prepare-file.ts';
 import { DataDir } from '../bootstrap/data-dir.ts';
@@ -103,7 +104,7 @@ export async function openStateFile(
     }
   } catch (error) {
     const cause = error instanceof Error ? (error.cause ?? error) : error;
-    const message = cause instanceof Error ? cause.message : String(cause);
+    const message = messageOf(cause);
     findings.damage('checkpoint', { file: checkpointPath }, message);
   }
   if (choice === 'checkpoint' && metaPages === undefined) {

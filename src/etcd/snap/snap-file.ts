@@ -1,4 +1,5 @@
 import { crc32c } from '@node-rs/crc32';
+import { messageOf } from '../../base/error-text.ts';
 import type { Log } from '../../base/log.ts';
 import { type Disk, readWholeFile, replaceFile } from '../io/disk.ts';
 import {
@@ -38,7 +39,7 @@ export function parseSnapFileBytes(
     if (crc32c(data) !== crc) return { reason: 'crc mismatch' };
     return { snapshot: decodeSnapshot(data) };
   } catch (error) {
-    return { reason: `unreadable: ${error instanceof Error ? error.message : String(error)}` };
+    return { reason: `unreadable: ${messageOf(error)}` };
   }
 }
 

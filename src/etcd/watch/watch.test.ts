@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { turns } from '../../../test/support/manual-clock.ts';
 import { rounds } from '../../../test/support/rounds.ts';
 import { testSeed } from '../../../test/support/seed.ts';
 import {
@@ -11,7 +12,6 @@ import {
 } from '../../../test/support/text/datadriven.ts';
 import { concatBytes, utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
-import { yieldToLoop } from '../../base/end-of-turn.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
 import { decodeWatchResponse, type WatchResponse } from '../proto/generated/etcdserverpb.ts';
 import { encodeKeyValue } from '../proto/generated/mvccpb.ts';
@@ -184,7 +184,7 @@ class ScenarioWorld {
 
   async run(command: Command): Promise<string> {
     this.#act(command);
-    await yieldToLoop();
+    await turns(1);
     if (!command.args.has('unsettled')) this.world.settle();
     return this.#show();
   }
@@ -406,7 +406,7 @@ async function runRandomWorld(seed: number): Promise<void> {
   }
   for (let round = 0; round < 3; round += 1) {
     for (const sink of sinks) sink.drain(Number.POSITIVE_INFINITY);
-    await yieldToLoop();
+    await turns(1);
     world.settle();
   }
   for (const expectation of expectations) {
@@ -438,7 +438,7 @@ test('a stream that is not read holds no events: at most one response beyond its
   assert.equal(slow.received.length, 1 + 3);
   assert.equal(fast.received.length, 1 + 1_000);
   slow.drain(Number.POSITIVE_INFINITY);
-  await yieldToLoop();
+  await turns(1);
   world.settle();
   const events = slow.received.flatMap(({ response }) => response.events);
   assert.deepEqual(

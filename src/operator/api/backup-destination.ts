@@ -166,6 +166,6 @@ function textAt(
   return undefined;
 }
 
-function isGiven(value: unknown): value is NonNullable<unknown> {
+export function isGiven(value: unknown): value is NonNullable<unknown> {
   return value !== undefined && value !== null;
 }

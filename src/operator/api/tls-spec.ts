@@ -1,4 +1,5 @@
 import { isAddress } from '../../base/x509/ip-bytes.ts';
+import { isGiven } from './backup-destination.ts';
 import { durationMs } from './duration.ts';
 
 /**
@@ -218,8 +219,4 @@ function requiredAt(fields: Fields, field: string, at: string, findings: Finding
   const text = textAt(fields, field, at, findings);
   if (text === undefined) findings.problems.push(`${at}.${field} is needed`);
   return text ?? '';
-}
-
-function isGiven(value: unknown): boolean {
-  return value !== undefined && value !== null;
 }
