@@ -37,7 +37,7 @@ import {
 } from '../proto/generated/etcdserverpb.ts';
 import { decodeKeyValue, type KeyValue } from '../proto/generated/mvccpb.ts';
 import type { Entry } from '../proto/generated/raftpb.ts';
-import { rangeAnswer } from './answer.ts';
+import { bytesOf, rangeResponse } from '../proto/kv-response.ts';
 import type { AppliedEntry, OwnRequest } from './applier.ts';
 import { exportBuckets, importBuckets } from './state-transfer.ts';
 
@@ -244,7 +244,10 @@ function checkRange(machine: StateMachine, model: KvModel, request: RangeRequest
   let found: ModelAnswer;
   try {
     const result = machine.state.store.range(decodeRangeRequest(encodeRangeRequest(request)));
-    found = { revision: result.revision, answer: readableOp({ range: rangeAnswer(result) }) };
+    found = {
+      revision: result.revision,
+      answer: readableOp({ range: bytesOf(rangeResponse(result)) }),
+    };
   } catch (error) {
     found = (error as Error).name;
   }

@@ -1,5 +1,6 @@
 import { broken } from '../../base/assert.ts';
 import { emptyBytes } from '../../base/bytes.ts';
+import { hasSpace, leaseGrantCost, putCost, txnCost } from '../alarm/quota.ts';
 import { limits } from '../config/limits.ts';
 import { EtcdError, StatusError } from '../errors.ts';
 import type { Member } from '../membership/member.ts';
@@ -24,7 +25,6 @@ import { type RequestTiming, untimed } from '../timing/timing.ts';
 import { type Applied, readApplied, writeApplied } from './applied-index.ts';
 import { checkProposer } from './auth.ts';
 import { ApplyContext } from './context.ts';
-import { checkAlarms, fitsQuota } from './guards.ts';
 import { KeysAhead } from './keys-ahead.ts';
 import { applyRequest, type RequestEffect } from './request.ts';
 import type { State } from './state.ts';
@@ -292,4 +292,33 @@ function noteEffects({ scheduled }: Batch, effect: RequestEffect, applied: Appli
   applied.membersChanged = effect.membersChanged === true;
   applied.clusterVersionChanged = effect.clusterVersionChanged === true;
   if (effect.compaction !== undefined) scheduled.push({ entry: applied, job: effect.compaction });
+}
+
+/** Requests that a cluster with a CORRUPT alarm refuses, and those that a full one refuses. */
+function checkAlarms({ alarms }: State, request: InternalRaftRequest): void {
+  const { put, txn, leaseGrant, range, deleteRange, compaction, leaseRevoke } = request;
+  if (alarms.has(AlarmType.CORRUPT)) {
+    const readsOrWrites = range ?? put ?? deleteRange ?? txn ?? compaction;
+    if ((readsOrWrites ?? leaseGrant ?? leaseRevoke) !== undefined) throw new EtcdError('Corrupt');
+  }
+  if (alarms.has(AlarmType.NOSPACE)) {
+    const grows = put !== undefined || leaseGrant !== undefined;
+    if (grows || (txn !== undefined && txnCost(txn) > 0)) throw new EtcdError('NoSpace');
+  }
+}
+
+/**
+ * Whether the request fits the quota, by the size before it. One that does not is applied all the
+ * same, since other members may have room; but its caller learns NoSpace and an alarm is due.
+ */
+function fitsQuota(
+  { put, txn, leaseGrant }: InternalRaftRequest,
+  sizeBytes: number,
+  quotaBytes: number | undefined,
+): boolean {
+  if (quotaBytes === undefined) return true;
+  if (put !== undefined) return hasSpace(sizeBytes, putCost(put), quotaBytes);
+  if (txn !== undefined) return hasSpace(sizeBytes, txnCost(txn), quotaBytes);
+  if (leaseGrant !== undefined) return hasSpace(sizeBytes, leaseGrantCost, quotaBytes);
+  return true;
 }

@@ -1,5 +1,5 @@
 import { answerTooLarge, StatusError } from '../errors.ts';
-import type { RangeQuery } from '../mvcc/range-query.ts';
+import type { RangeQuery } from '../mvcc/read-point.ts';
 import type { RangeResult } from '../mvcc/read-view.ts';
 import type { MvccWriteTxn } from '../mvcc/write-txn.ts';
 import type { State } from './state.ts';
@@ -42,7 +42,7 @@ export class ApplyContext {
   range(request: RangeQuery): RangeResult | undefined {
     try {
       const result = this.write.range(request, this.#answerBytesMax);
-      for (const piece of result.pieces) this.collect(piece.length);
+      for (const chunk of result.chunks) this.collect(chunk.length);
       return this.refusal === undefined ? result : undefined;
     } catch (error) {
       if (!(error instanceof StatusError)) throw error;

@@ -7,24 +7,26 @@ import type {
   PutRequest,
   RangeRequest,
 } from '../proto/generated/etcdserverpb.ts';
-import { deleteAnswer, type Part, putAnswer, rangePart } from './answer.ts';
+import { deleteResponse, type Encoded, putResponse, rangeResponse } from '../proto/kv-response.ts';
 import type { ApplyContext } from './context.ts';
 
 /** Nested operations carry a header of their own, with the revision as it is after them. */
 export type Nesting = 'alone' | 'in-txn';
 
-function headerOf(context: ApplyContext, nesting: Nesting): { revision: number } | undefined {
-  return nesting === 'alone' ? undefined : { revision: context.write.revision };
+function headerRevision(context: ApplyContext, nesting: Nesting): number | undefined {
+  return nesting === 'alone' ? undefined : context.write.revision;
 }
 
 export function applyRange(
   context: ApplyContext,
   request: RangeRequest,
   nesting: Nesting = 'alone',
-): Part {
+): Encoded {
   if (!context.wantsAnswer) return emptyBytes;
   const result = context.range(request);
-  return result === undefined ? emptyBytes : rangePart(result, headerOf(context, nesting));
+  return result === undefined
+    ? emptyBytes
+    : rangeResponse(result, headerRevision(context, nesting));
 }
 
 /** Throws LeaseNotFound or KeyNotFound before anything is changed. */
@@ -41,7 +43,7 @@ export function applyPut(
   context: ApplyContext,
   request: PutRequest,
   nesting: Nesting = 'alone',
-): Uint8Array {
+): Encoded {
   const { write, isAwaited } = context;
   const { key, ignoreValue, ignoreLease } = request;
   let { value, lease } = request;
@@ -56,9 +58,9 @@ export function applyPut(
   const { previous } = write.put(key, value, lease);
   if (!isAwaited) return emptyBytes;
   const wantsPrevious = request.prevKv && previous !== undefined;
-  return putAnswer(
+  return putResponse(
     wantsPrevious ? write.keyValue(previous) : undefined,
-    headerOf(context, nesting),
+    headerRevision(context, nesting),
   );
 }
 
@@ -66,7 +68,7 @@ export function applyDeleteRange(
   context: ApplyContext,
   request: DeleteRangeRequest,
   nesting: Nesting = 'alone',
-): Part {
+): Encoded {
   const { write } = context;
   if (request.prevKv) write.asked.ranges += 1;
   const deleted = write.deleteRange(request.key, request.rangeEnd);
@@ -81,5 +83,5 @@ export function applyDeleteRange(
       previous.push(keyValue);
     }
   }
-  return deleteAnswer(deleted.length, previous, headerOf(context, nesting));
+  return deleteResponse(deleted.length, previous, headerRevision(context, nesting));
 }

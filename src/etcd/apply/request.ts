@@ -3,8 +3,14 @@ import { emptyBytes } from '../../base/bytes.ts';
 import { moveStorageVersion } from '../membership/storage-version.ts';
 import type { CompactionJob } from '../mvcc/compaction.ts';
 import type { InternalRaftRequest } from '../proto/generated/etcdserverpb.ts';
-import { applyAlarm } from './alarm.ts';
-import { bytesOf } from './answer.ts';
+import {
+  AlarmRequest_AlarmAction as Action,
+  type AlarmMember,
+  type AlarmRequest,
+  AlarmType,
+  encodeAlarmResponse,
+} from '../proto/generated/etcdserverpb.ts';
+import { bytesOf } from '../proto/kv-response.ts';
 import { applyAuthRequest } from './auth.ts';
 import type { ApplyContext } from './context.ts';
 import { applyDeleteRange, applyPut, applyRange, checkPut } from './kv.ts';
@@ -24,7 +30,7 @@ export type RequestEffect = {
 export function applyRequest(context: ApplyContext, request: InternalRaftRequest): RequestEffect {
   if (request.put !== undefined) {
     checkPut(context, request.put);
-    return { body: applyPut(context, request.put) };
+    return { body: bytesOf(applyPut(context, request.put)) };
   }
   if (request.txn !== undefined) return { body: applyTxn(context, request.txn) };
   if (request.deleteRange !== undefined) {
@@ -47,10 +53,7 @@ export function applyRequest(context: ApplyContext, request: InternalRaftRequest
   if (request.leaseCheckpoint !== undefined) {
     return { body: applyLeaseCheckpoint(context, request.leaseCheckpoint) };
   }
-  if (request.alarm !== undefined) {
-    const { body, changed } = applyAlarm(context, request.alarm);
-    return { body, alarmsChanged: changed };
-  }
+  if (request.alarm !== undefined) return applyAlarm(context, request.alarm);
   return applyClusterRequest(context, request);
 }
 
@@ -77,4 +80,29 @@ function applyClusterRequest(context: ApplyContext, request: InternalRaftRequest
   const body = applyAuthRequest(context, request);
   assert(body !== undefined, 'an entry holds a request that this version knows');
   return { body };
+}
+
+/** GET lists; the others answer with the alarm they raised or lowered, if any. */
+function applyAlarm(context: ApplyContext, request: AlarmRequest): RequestEffect {
+  const { action, memberID, alarm } = request;
+  const { alarms } = context.state;
+  const { txn } = context.write;
+  let answer: readonly AlarmMember[] = [];
+  switch (action) {
+    case Action.GET:
+      answer = alarms.list(alarm);
+      break;
+    case Action.ACTIVATE:
+      if (alarm !== AlarmType.NONE) answer = [alarms.activate(txn, memberID, alarm)];
+      break;
+    case Action.DEACTIVATE: {
+      const lowered = alarms.deactivate(txn, memberID, alarm);
+      if (lowered !== undefined) answer = [lowered];
+      break;
+    }
+    default:
+      break;
+  }
+  const alarmsChanged = action !== Action.GET && answer.length > 0;
+  return { body: encodeAlarmResponse({ alarms: answer }), alarmsChanged };
 }

@@ -1,9 +1,22 @@
 import { assert } from '../../base/assert.ts';
 import { compareBytes, emptyBytes } from '../../base/bytes.ts';
 import { EtcdError } from '../errors.ts';
-import type { RangeRequest, RequestOp, TxnRequest } from '../proto/generated/etcdserverpb.ts';
-import { bytesOf, type Part, ResponseField, TxnMessage, type TxnResponse } from './answer.ts';
-import { compareHolds } from './compare.ts';
+import { compareHolds } from '../mvcc/compare.ts';
+import { parseKeyValue } from '../mvcc/key-value.ts';
+import type { MvccWriteTxn } from '../mvcc/write-txn.ts';
+import type {
+  Compare,
+  RangeRequest,
+  RequestOp,
+  TxnRequest,
+} from '../proto/generated/etcdserverpb.ts';
+import {
+  bytesOf,
+  type Encoded,
+  type OpResponse,
+  OpTag,
+  txnResponse,
+} from '../proto/kv-response.ts';
 import type { ApplyContext } from './context.ts';
 import { applyDeleteRange, applyPut, applyRange, checkPut } from './kv.ts';
 
@@ -27,6 +40,11 @@ export function applyTxn(context: ApplyContext, request: TxnRequest): Uint8Array
   return context.wantsAnswer ? bytesOf(answer) : emptyBytes;
 }
 
+function holds(write: MvccWriteTxn, compare: Compare): boolean {
+  const keys = write.liveRange(compare.key, compare.rangeEnd);
+  return compareHolds(compare, keys, (live) => parseKeyValue(write.keyValue(live)).value);
+}
+
 const noPaths: readonly Path[] = [];
 
 function choosePath(context: ApplyContext, request: TxnRequest): Path {
@@ -34,7 +52,7 @@ function choosePath(context: ApplyContext, request: TxnRequest): Path {
   for (const compare of request.compare) {
     if (!succeeded) break;
     context.state.store.counts.ranges += 1;
-    succeeded = compareHolds(context.write, compare);
+    succeeded = holds(context.write, compare);
   }
   const ops = succeeded ? request.success : request.failure;
   let nested: Path[] | undefined;
@@ -86,29 +104,29 @@ function checkRange({ state, write }: ApplyContext, { revision }: RangeRequest):
   if (revision !== 0 && revision < state.store.compactRevision) throw new EtcdError('Compacted');
 }
 
-function runPath(context: ApplyContext, path: Path, isNested: boolean): Part {
-  const responses: TxnResponse[] = [];
+function runPath(context: ApplyContext, path: Path, isNested: boolean): Encoded {
+  const responses: OpResponse[] = [];
   let nested = 0;
   for (const op of path.ops) {
     if (op.requestTxn !== undefined) {
       const body = runPath(context, path.nested[nested++] as Path, true);
-      responses.push({ field: ResponseField.txn, body });
+      responses.push({ tag: OpTag.txn, body });
     } else {
       responses.push(runOp(context, op));
     }
   }
   if (!context.wantsAnswer) return emptyBytes;
-  return new TxnMessage(path.succeeded, responses, isNested);
+  return txnResponse(path.succeeded, responses, isNested);
 }
 
-function runOp(context: ApplyContext, op: RequestOp): TxnResponse {
+function runOp(context: ApplyContext, op: RequestOp): OpResponse {
   if (op.requestRange !== undefined) {
-    return { field: ResponseField.range, body: applyRange(context, op.requestRange, 'in-txn') };
+    return { tag: OpTag.range, body: applyRange(context, op.requestRange, 'in-txn') };
   }
   if (op.requestPut !== undefined) {
-    return { field: ResponseField.put, body: applyPut(context, op.requestPut, 'in-txn') };
+    return { tag: OpTag.put, body: applyPut(context, op.requestPut, 'in-txn') };
   }
   assert(op.requestDeleteRange !== undefined, 'a proposed transaction has no empty operation');
   const body = applyDeleteRange(context, op.requestDeleteRange, 'in-txn');
-  return { field: ResponseField.deleteRange, body };
+  return { tag: OpTag.deleteRange, body };
 }

@@ -107,7 +107,7 @@ export const limits = Object.freeze({
    * One slice of a read: a few milliseconds of work before yielding to the event loop. The byte
    * limit matters for values of around a megabyte.
    */
-  readPiece: Object.freeze({ keysMax: 1_000, bytesMax: 1024 * 1024 }),
+  readSlice: Object.freeze({ keysMax: 1_000, bytesMax: 1024 * 1024 }),
   /** Keys prefetched and read at a time while pages have to be read from disk. */
   slowReadKeysMax: 16,
   /** The store counts as disk-bound for `keptMs` after a sample with `faultsMin` page faults. */

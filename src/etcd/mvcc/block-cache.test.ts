@@ -7,7 +7,8 @@ import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
 import { utf8Bytes } from '../../base/bytes.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
 import { decodeRangeRequest, encodeRangeRequest } from '../proto/generated/etcdserverpb.ts';
-import { keyValuesOf, type RangeQuery, type RangeResult } from './store.ts';
+import { keyValuesIn } from './entry-run.ts';
+import type { RangeQuery, RangeResult } from './store.ts';
 
 const b = utf8Bytes;
 const keyAt = (i: number): Uint8Array => b(`key-${String(i).padStart(4, '0')}`);
@@ -17,7 +18,10 @@ const query = (init: Parameters<typeof encodeRangeRequest>[0]): RangeQuery =>
   decodeRangeRequest(encodeRangeRequest(init));
 
 /** Where the pieces end says nothing. */
-const plain = (result: RangeResult): RangeResult => ({ ...result, pieces: keyValuesOf(result) });
+const plain = (result: RangeResult): RangeResult => ({
+  ...result,
+  chunks: keyValuesIn(result.chunks),
+});
 
 /** Tiny, so that blocks are split, emptied and pushed out all the time. */
 const tiny = { bytesMax: 24_000, blockBytes: 300, keysMin: 3, revisionsMax: 2 };
@@ -124,7 +128,7 @@ void test('lists from the cache equal lists from the store, whatever changes bet
   }
 });
 
-void test('lists in pieces equal lists of their moment, whatever changes while they are read', async () => {
+void test('lists in chunks equal lists of their moment, whatever changes while they are read', async () => {
   const seed = testSeed();
   const random = seededRandom(seed);
   const bounds = { ...tiny, bytesMax: 500_000 };
@@ -144,13 +148,13 @@ void test('lists in pieces equal lists of their moment, whatever changes while t
       const limit = random.below(3) === 0 ? random.below(2_500) : 0;
       const keysOnly = random.below(4) === 0;
       const everything = { key: b('\0'), rangeEnd: b('\0'), limit, keysOnly };
-      const list = await store.rangeInPieces(query({ ...everything, revision }));
+      const list = await store.rangeInSlices(query({ ...everything, revision }));
       const then = revision > 0 ? revision : list.revision;
-      const { pieces, count, more } = uncached(machine, query({ ...everything, revision: then }));
-      const { pieces: found, count: counted, more: goesOn } = plain(list);
+      const { chunks, count, more } = uncached(machine, query({ ...everything, revision: then }));
+      const { chunks: found, count: counted, more: goesOn } = plain(list);
       assert.deepEqual(
         { found, counted, goesOn },
-        { found: pieces, counted: count, goesOn: more },
+        { found: chunks, counted: count, goesOn: more },
         told,
       );
     });

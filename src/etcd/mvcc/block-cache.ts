@@ -1,8 +1,8 @@
+import { isBefore } from '../../base/bytes.ts';
 import type { Change } from './change.ts';
 import {
   BlockList,
   type EntryForm,
-  isBefore,
   isSameEnd,
   ListBlock,
   type Noted,

@@ -8,7 +8,7 @@ import { IndexHead } from './index-record.ts';
 import type { KeyIndex } from './key-index.ts';
 import { keyOf } from './key-value.ts';
 import type { ReadAhead } from './read-ahead.ts';
-import { etcdRevisionKey, historyKey, mainOf, subOf } from './revision.ts';
+import { etcdRevisionKey, historyKey, mainOf, parseEtcdRevisionKey, subOf } from './revision.ts';
 
 export const finishedCompactKey = Buffer.from('finishedCompactRev');
 export const scheduledCompactKey = Buffer.from('scheduledCompactRev');
@@ -33,7 +33,7 @@ export type CompactionBatch = {
   readonly rest: (signal: AbortSignal | undefined) => Promise<void>;
 };
 
-export type CompactionParts = {
+type CompactionContext = {
   readonly backend: Backend;
   readonly index: KeyIndex;
   readonly ahead: Pick<ReadAhead, 'records'>;
@@ -70,72 +70,72 @@ const stopped: CompactionEnd = { finished: false, hash: undefined };
  * record is deleted after its own predecessor.
  */
 export async function runCompaction(
-  parts: CompactionParts,
+  context: CompactionContext,
   job: CompactionJob,
 ): Promise<CompactionEnd> {
-  const { timed } = parts;
+  const { timed } = context;
   const startedMs = timed?.clock.monotonicMs() ?? 0;
   const deleted = { count: 0 };
   try {
-    return await compact(parts, job, deleted);
+    return await compact(context, job, deleted);
   } finally {
     timed?.meter.ended(timed.clock.monotonicMs() - startedMs, deleted.count);
   }
 }
 
 async function compact(
-  parts: CompactionParts,
+  context: CompactionContext,
   job: CompactionJob,
   deleted: { count: number },
 ): Promise<CompactionEnd> {
   const feed = job.wantsHash ? new HashFeed() : undefined;
   const boundary = historyKey(Math.max(job.from, 0), 0);
-  if (feed !== undefined && !(await hashBelow(parts, job, feed, boundary))) return stopped;
+  if (feed !== undefined && !(await hashBelow(context, job, feed, boundary))) return stopped;
   const end = historyKey(job.to + 1, 0);
   let from: Uint8Array | undefined = boundary;
-  const batchMax = parts.batch?.recordsMax ?? Number.POSITIVE_INFINITY;
+  const batchMax = context.batch?.recordsMax ?? Number.POSITIVE_INFINITY;
   let batched = 0;
   for (let step = 0; from !== undefined; step += 1) {
-    if (step % writeStepsPerCommit === 0) await parts.backend.drain();
-    if (!(await parts.nextStep())) return stopped;
+    if (step % writeStepsPerCommit === 0) await context.backend.drain();
+    if (!(await context.nextStep())) return stopped;
     const start: Uint8Array = from;
-    const loaded = await parts.ahead.records(start);
-    const beganMs = parts.timed?.clock.monotonicMs() ?? 0;
-    from = parts.backend.write((txn) => {
+    const loaded = await context.ahead.records(start);
+    const beganMs = context.timed?.clock.monotonicMs() ?? 0;
+    from = context.backend.write((txn) => {
       const stepMax = Math.min(recordsPerWriteStep, batchMax - batched, loaded);
       const { batch, next } = takeStep(txn, start, end, stepMax);
       batched += batch.length;
       for (const [key, record] of batch) {
-        if (feed !== undefined) feedRecord(txn, parts.index, job, feed, key, record);
-        deleted.count += deleteSuperseded(txn, parts.index, job, key, record);
+        if (feed !== undefined) feedRecord(txn, context.index, job, feed, key, record);
+        deleted.count += deleteSuperseded(txn, context.index, job, key, record);
       }
       if (next === undefined) {
         txn.put('meta', finishedCompactKey, etcdRevisionKey(job.to, 0, false));
       }
       return next;
     });
-    parts.timed?.meter.paused(parts.timed.clock.monotonicMs() - beganMs);
+    context.timed?.meter.paused(context.timed.clock.monotonicMs() - beganMs);
     if (batched < batchMax || from === undefined) continue;
     batched = 0;
-    await parts.batch?.rest(parts.signal).catch(() => {});
+    await context.batch?.rest(context.signal).catch(() => {});
   }
   return { finished: true, hash: feed?.sum() };
 }
 
 async function hashBelow(
-  parts: CompactionParts,
+  context: CompactionContext,
   job: CompactionJob,
   feed: HashFeed,
   end: Uint8Array,
 ): Promise<boolean> {
   let from: Uint8Array | undefined = historyKey(0, 0);
   while (from !== undefined) {
-    if (!(await parts.nextStep())) return false;
+    if (!(await context.nextStep())) return false;
     const start: Uint8Array = from;
-    const stepMax = Math.min(recordsPerReadStep, await parts.ahead.records(start));
-    from = parts.backend.read((txn) => {
+    const stepMax = Math.min(recordsPerReadStep, await context.ahead.records(start));
+    from = context.backend.read((txn) => {
       const { batch, next } = takeStep(txn, start, end, stepMax);
-      for (const [key, record] of batch) feedRecord(txn, parts.index, job, feed, key, record);
+      for (const [key, record] of batch) feedRecord(txn, context.index, job, feed, key, record);
       return next;
     });
   }
@@ -178,7 +178,7 @@ function feedRecord(
   feed.record(main, sub, tombstone, keyValue);
 }
 
-const head = new IndexHead();
+const scratchHead = new IndexHead();
 
 /** Returns how many versions it deleted. */
 function deleteSuperseded(
@@ -199,7 +199,24 @@ function deleteSuperseded(
   const key = keyOf(keyValueOf(record));
   const indexRecord = index.get(txn, key);
   if (indexRecord === undefined) return deleted + 1;
-  head.read(indexRecord);
-  if (head.main === main && head.sub === subOf(historyKeyBytes)) index.delete(txn, key);
+  scratchHead.read(indexRecord);
+  if (scratchHead.main === main && scratchHead.sub === subOf(historyKeyBytes))
+    index.delete(txn, key);
   return deleted + 1;
+}
+
+/** The newest revision, and those that compactions were asked for and came to an end at. */
+export function readMarks(txn: ReadTxn): { last: number; scheduled: number; finished: number } {
+  const mark = (name: Uint8Array): number => {
+    const value = txn.get('meta', name);
+    return value === undefined ? -1 : parseEtcdRevisionKey(value).main;
+  };
+  let last = 0;
+  for (const [key] of txn.range('history', historyKey(0, 0), undefined, {
+    reverse: true,
+    limit: 1,
+  })) {
+    last = mainOf(key);
+  }
+  return { last, scheduled: mark(scheduledCompactKey), finished: mark(finishedCompactKey) };
 }

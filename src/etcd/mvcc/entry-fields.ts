@@ -1,4 +1,4 @@
-import { VarintReader } from './varint.ts';
+import { VarintReader } from '../proto/fields.ts';
 
 /** What sorting and filtering look at in one entry of a list (entry-run.ts). */
 export type EntryFields = {
@@ -19,10 +19,10 @@ export type EntryFields = {
 const reader = new VarintReader();
 
 /** The entries in encoded pieces, in their order. */
-export function entriesIn(pieces: readonly Uint8Array[]): EntryFields[] {
+export function entriesIn(chunks: readonly Uint8Array[]): EntryFields[] {
   const found: EntryFields[] = [];
-  for (const piece of pieces) {
-    const bytes = Buffer.from(piece.buffer, piece.byteOffset, piece.length);
+  for (const chunk of chunks) {
+    const bytes = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length);
     for (let at = 0; at < bytes.length; ) {
       const entry = entryAt(bytes, at);
       found.push(entry);

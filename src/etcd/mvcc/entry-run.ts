@@ -1,4 +1,4 @@
-import { VarintReader, varintBytes, writeVarint } from './varint.ts';
+import { bytesFieldSize, FIELD_BYTES_MAX, VarintReader, writeFieldHead } from '../proto/fields.ts';
 
 /*
  * Entries of a list as they go to the client, back to back in key order:
@@ -8,7 +8,6 @@ import { VarintReader, varintBytes, writeVarint } from './varint.ts';
  * Whoever answers a list puts runs one after another and never looks inside.
  */
 const kvsTag = 0x12;
-const fieldOverheadBytesMax = 9;
 
 const reader = new VarintReader();
 
@@ -121,21 +120,20 @@ export function entryAt(bytes: Buffer, start: number, end: number): Uint8Array {
 
 /** All but the message, which ends it. */
 function entryFor(messageBytes: number): Buffer {
-  const entry = Buffer.allocUnsafe(1 + varintBytes(messageBytes) + messageBytes);
-  entry[0] = kvsTag;
-  writeVarint(entry, 1, messageBytes);
+  const entry = Buffer.allocUnsafe(bytesFieldSize(messageBytes));
+  writeFieldHead(entry, 0, kvsTag, messageBytes);
   return entry;
 }
 
 /** Views of the KeyValue messages in encoded entries. */
-export function keyValuesIn(pieces: readonly Uint8Array[]): Uint8Array[] {
+export function keyValuesIn(chunks: readonly Uint8Array[]): Uint8Array[] {
   const found: Uint8Array[] = [];
-  for (const piece of pieces) {
-    for (let at = 0; at < piece.length; ) {
-      reader.start(piece, at + 1);
+  for (const chunk of chunks) {
+    for (let at = 0; at < chunk.length; ) {
+      reader.start(chunk, at + 1);
       const length = reader.next();
       at = reader.at + length;
-      found.push(piece.subarray(reader.at, at));
+      found.push(chunk.subarray(reader.at, at));
     }
   }
   return found;
@@ -193,7 +191,7 @@ export class RunBuilder {
 
   /** Begins an entry and returns where its message goes. */
   #open(messageBytes: number): number {
-    const needed = this.#end + fieldOverheadBytesMax + messageBytes;
+    const needed = this.#end + FIELD_BYTES_MAX + messageBytes;
     if (needed > this.#bytes.length) {
       const larger = Buffer.allocUnsafeSlow(Math.max(needed, 2 * this.#bytes.length));
       larger.set(this.#bytes.subarray(0, this.#end));
@@ -205,7 +203,6 @@ export class RunBuilder {
       this.#starts = larger;
     }
     this.#starts[this.#length++] = this.#end;
-    this.#bytes[this.#end] = kvsTag;
-    return writeVarint(this.#bytes, this.#end + 1, messageBytes);
+    return writeFieldHead(this.#bytes, this.#end, kvsTag, messageBytes);
   }
 }

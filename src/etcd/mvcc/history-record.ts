@@ -1,5 +1,5 @@
+import { VarintReader, writeVarint } from '../proto/fields.ts';
 import type { Revision } from './revision.ts';
-import { VarintReader, writeVarint } from './varint.ts';
 
 /*
  * Value of the history bucket: how to reach older versions of the same key, then the KeyValue.

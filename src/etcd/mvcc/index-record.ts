@@ -1,6 +1,6 @@
+import { VarintReader, writeVarint } from '../proto/fields.ts';
 import { readLeaseId, writeLeaseId } from './lease-bytes.ts';
 import type { Revision } from './revision.ts';
-import { VarintReader, writeVarint } from './varint.ts';
 
 /*
  * What the index knows of a key:

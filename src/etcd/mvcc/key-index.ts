@@ -2,8 +2,8 @@ import { assert } from '../../base/assert.ts';
 import { compareBytes, concatBytes, emptyBytes } from '../../base/bytes.ts';
 import type { Entry, ReadTxn, WriteTxn } from '../backend/backend.ts';
 import type { ValuePlace } from '../backend/value-place.ts';
+import { VarintReader, varintBytes, writeVarint } from '../proto/fields.ts';
 import { isTombstoneRecord } from './index-record.ts';
-import { VarintReader, varintBytes, writeVarint } from './varint.ts';
 
 /**
  * Longer keys do not fit a backend key. They share one entry of `index_long` per first

@@ -1,6 +1,6 @@
 import { emptyBytes } from '../../base/bytes.ts';
+import { VarintReader, writeBytesField, writeNumberField } from '../proto/fields.ts';
 import { writeLeaseVarint } from './lease-bytes.ts';
-import { VarintReader, writeVarint } from './varint.ts';
 
 /*
  * mvccpb.KeyValue, byte for byte as etcd stores and sends it: fields ascending, zero fields absent.
@@ -32,15 +32,10 @@ export function writeKeyValue(
   lease: bigint,
 ): number {
   let at = writeKeyOnly(target, start, key);
-  at = writeNumber(target, at, createTag, createRevision);
-  at = writeNumber(target, at, modTag, modRevision);
-  at = writeNumber(target, at, versionTag, version);
-  if (value.length > 0) {
-    target[at++] = valueTag;
-    at = writeVarint(target, at, value.length);
-    target.set(value, at);
-    at += value.length;
-  }
+  at = writeNumberField(target, at, createTag, createRevision);
+  at = writeNumberField(target, at, modTag, modRevision);
+  at = writeNumberField(target, at, versionTag, version);
+  if (value.length > 0) at = writeBytesField(target, at, valueTag, value);
   if (lease === 0n) return at;
   target[at] = leaseTag;
   return writeLeaseVarint(target, at + 1, lease);
@@ -48,18 +43,14 @@ export function writeKeyValue(
 
 /** Writes a tombstone's message as it is stored. */
 export function writeKeyOnly(target: Uint8Array, start: number, key: Uint8Array): number {
-  if (key.length === 0) return start;
-  target[start] = keyTag;
-  const at = writeVarint(target, start + 1, key.length);
-  target.set(key, at);
-  return at + key.length;
+  return key.length === 0 ? start : writeBytesField(target, start, keyTag, key);
 }
 
 /** The KeyValue of a DELETE event: key and the revision of the deletion. */
 export function deletedKeyValue(key: Uint8Array, modRevision: number): Uint8Array {
   const bytes = Buffer.allocUnsafe(key.length + keyValueOverheadBytesMax);
   const at = writeKeyOnly(bytes, 0, key);
-  return bytes.subarray(0, writeNumber(bytes, at, modTag, modRevision));
+  return bytes.subarray(0, writeNumberField(bytes, at, modTag, modRevision));
 }
 
 /** What a `keys_only` range answers; since etcd 3.7 it comes from the index, so without lease. */
@@ -159,10 +150,4 @@ function takeLease(message: Uint8Array): bigint {
     if (byte < 0x80) break;
   }
   return BigInt.asIntN(64, value);
-}
-
-function writeNumber(target: Uint8Array, start: number, tag: number, value: number): number {
-  if (value === 0) return start;
-  target[start] = tag;
-  return writeVarint(target, start + 1, value);
 }

@@ -1,4 +1,4 @@
-import { writeVarint } from './varint.ts';
+import { writeBigVarint } from '../proto/fields.ts';
 
 /*
  * A lease's id as it is stored: 8 bytes big endian in the index, a varint in a KeyValue. It uses
@@ -8,9 +8,7 @@ import { writeVarint } from './varint.ts';
 let known = 0n;
 const knownId = Buffer.alloc(8);
 const knownVarint = Buffer.alloc(10);
-let knownVarintBytes = writeVarint(knownVarint, 0, 0);
-
-const LOW_32 = 0xffffffffn;
+let knownVarintBytes = writeBigVarint(knownVarint, 0, known);
 
 export function readLeaseId(bytes: Uint8Array, start: number): bigint {
   for (let i = 0; i < 8; i++) {
@@ -38,15 +36,5 @@ export function writeLeaseVarint(target: Uint8Array, start: number, lease: bigin
 function know(lease: bigint): void {
   known = lease;
   knownId.writeBigInt64BE(lease);
-  const bits = BigInt.asUintN(64, lease);
-  let low = Number(bits & LOW_32);
-  let high = Number(bits >> 32n);
-  let at = 0;
-  while (high !== 0 || low >= 0x80) {
-    knownVarint[at++] = (low & 0x7f) | 0x80;
-    low = ((low >>> 7) | (high << 25)) >>> 0;
-    high >>>= 7;
-  }
-  knownVarint[at++] = low;
-  knownVarintBytes = at;
+  knownVarintBytes = writeBigVarint(knownVarint, 0, lease);
 }

@@ -1,4 +1,4 @@
-import { compareBytes, equalBytes } from '../../base/bytes.ts';
+import { compareBytes, equalBytes, isBefore } from '../../base/bytes.ts';
 import type { EntryRun } from './entry-run.ts';
 
 /** Which entries: with values, or as `keys_only` answers them. */
@@ -79,11 +79,6 @@ export function ownKey(key: Uint8Array): Uint8Array {
   return new Uint8Array(key);
 }
 
-/** Whether `key` is before the end `to`. */
-export function isBefore(key: Uint8Array, to: Uint8Array | undefined): boolean {
-  return to === undefined || compareBytes(key, to) < 0;
-}
-
 export function isSameEnd(a: Uint8Array | undefined, b: Uint8Array | undefined): boolean {
   if (a === undefined || b === undefined) return a === b;
   return a === b || compareBytes(a, b) === 0;
@@ -116,13 +111,6 @@ export class BlockList {
   holding(key: Uint8Array): ListBlock | undefined {
     const block = this.blocks[this.find(key)];
     return block !== undefined && compareBytes(block.from, key) <= 0 ? block : undefined;
-  }
-
-  /** Changes a block in place. */
-  change(block: ListBlock, how: () => void): void {
-    this.sizeBytes -= block.sizeBytes;
-    how();
-    this.sizeBytes += block.sizeBytes;
   }
 
   /**

@@ -6,19 +6,19 @@ import {
 import { type EntryFields, entriesIn } from './entry-fields.ts';
 import { entryOf } from './entry-run.ts';
 import { withoutValue } from './key-value.ts';
-import type { RangeQuery } from './range-query.ts';
+import type { RangeQuery } from './read-point.ts';
 
 /** Sorting, filtering and cutting a list that was read as a whole. */
 
 export type Arranged = {
-  readonly pieces: readonly Uint8Array[];
+  readonly chunks: readonly Uint8Array[];
   readonly length: number;
   /** The limit left some out. */
   readonly isCut: boolean;
 };
 
-export function arrange(pieces: readonly Uint8Array[], query: RangeQuery): Arranged {
-  let entries = entriesIn(pieces);
+export function arrange(chunks: readonly Uint8Array[], query: RangeQuery): Arranged {
+  let entries = entriesIn(chunks);
   if (hasFilters(query)) entries = entries.filter((entry) => passesFilters(query, entry));
   if (!isKeyOrder(query)) entries.sort(comparatorFor(query));
   const isCut = query.limit > 0 && entries.length > query.limit;
@@ -26,7 +26,7 @@ export function arrange(pieces: readonly Uint8Array[], query: RangeQuery): Arran
   const { length } = entries;
   // Sorting by value needs it, even when the answer is to have none.
   const dropsValues = query.keysOnly && query.sortTarget === RangeRequest_SortTarget.VALUE;
-  return { pieces: dropsValues ? entries.map(keyOnly) : together(entries), length, isCut };
+  return { chunks: dropsValues ? entries.map(keyOnly) : together(entries), length, isCut };
 }
 
 export function hasFilters(query: RangeQuery): boolean {
@@ -80,7 +80,7 @@ const LONG_ENTRY_BYTES = 16 * 1024;
 
 /** Long entries stay where they are; the short ones between them are put together. */
 function together(entries: readonly EntryFields[]): Uint8Array[] {
-  const pieces: Uint8Array[] = [];
+  const chunks: Uint8Array[] = [];
   let short: EntryFields[] = [];
   for (const entry of entries) {
     const { bytes, start, end } = entry;
@@ -88,21 +88,21 @@ function together(entries: readonly EntryFields[]): Uint8Array[] {
       short.push(entry);
       continue;
     }
-    if (short.length > 0) pieces.push(copied(short));
+    if (short.length > 0) chunks.push(copied(short));
     short = [];
-    pieces.push(bytes.subarray(start, end));
+    chunks.push(bytes.subarray(start, end));
   }
-  if (short.length > 0) pieces.push(copied(short));
-  return pieces;
+  if (short.length > 0) chunks.push(copied(short));
+  return chunks;
 }
 
 function copied(entries: readonly EntryFields[]): Uint8Array {
   let size = 0;
   for (const { start, end } of entries) size += end - start;
-  const piece = Buffer.allocUnsafe(size);
+  const chunk = Buffer.allocUnsafe(size);
   let at = 0;
-  for (const { bytes, start, end } of entries) at += bytes.copy(piece, at, start, end);
-  return piece;
+  for (const { bytes, start, end } of entries) at += bytes.copy(chunk, at, start, end);
+  return chunk;
 }
 
 function keyOnly({ bytes, message, end }: EntryFields): Uint8Array {

@@ -22,7 +22,7 @@ export function refresh(point: ReadPoint, block: ListBlock, revision: number): v
   });
 }
 
-const builder = new RunBuilder();
+const scratchBuilder = new RunBuilder();
 
 /** The entries of a block that has them, after a refresh. */
 export function runOf(point: ReadPoint, block: ListBlock, form: EntryForm): EntryRun {
@@ -36,11 +36,11 @@ export function runOf(point: ReadPoint, block: ListBlock, form: EntryForm): Entr
 }
 
 function keysOf(full: EntryRun): EntryRun {
-  builder.reset();
+  scratchBuilder.reset();
   for (const entry of entriesIn([full.bytes])) {
     const key = entry.bytes.subarray(entry.keyStart, entry.keyEnd);
     const { createRevision, modRevision, version } = entry;
-    builder.add(keyOnlyKeyValue(key, createRevision, modRevision, version));
+    scratchBuilder.add(keyOnlyKeyValue(key, createRevision, modRevision, version));
   }
-  return builder.take();
+  return scratchBuilder.take();
 }

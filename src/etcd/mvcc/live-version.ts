@@ -8,20 +8,20 @@ import type { EntryForm } from './list-block.ts';
 import { historyKeyBytes, writeHistoryKey } from './revision.ts';
 import { versionAt } from './version-walk.ts';
 
-const head = new IndexHead();
-const keyBuffer = Buffer.alloc(historyKeyBytes);
+const scratchHead = new IndexHead();
+const scratchKey = Buffer.alloc(historyKeyBytes);
 
 export function readKeyValue(txn: ReadTxn, main: number, sub: number): Uint8Array {
-  writeHistoryKey(keyBuffer, main, sub);
-  const record = txn.get('history', keyBuffer);
+  writeHistoryKey(scratchKey, main, sub);
+  const record = txn.get('history', scratchKey);
   if (record === undefined) throw missing(main, sub);
   return keyValueOf(record);
 }
 
 /** As `readKeyValue`, in place. */
 export function findKeyValue(txn: ReadTxn, main: number, sub: number, place: ValuePlace): void {
-  writeHistoryKey(keyBuffer, main, sub);
-  if (!txn.find('history', keyBuffer, place)) throw missing(main, sub);
+  writeHistoryKey(scratchKey, main, sub);
+  if (!txn.find('history', scratchKey, place)) throw missing(main, sub);
   place.skip(keyValueOffset(place.bytes, place.start));
 }
 
@@ -40,10 +40,10 @@ export function liveKeyValue(
   revision: number,
   form: EntryForm,
 ): Uint8Array | undefined {
-  head.read(record);
-  const { main, sub, createRevision, version } = head;
+  scratchHead.read(record);
+  const { main, sub, createRevision, version } = scratchHead;
   if (main <= revision) {
-    if (head.tombstone) return undefined;
+    if (scratchHead.tombstone) return undefined;
     if (form === 'keys') return keyOnlyKeyValue(key, createRevision, main, version);
     return readKeyValue(txn, main, sub);
   }
@@ -57,6 +57,6 @@ export function liveKeyValue(
 
 /** The revision of a key's last change, deletions too. */
 export function newestRevision(record: Uint8Array): number {
-  head.read(record);
-  return head.main;
+  scratchHead.read(record);
+  return scratchHead.main;
 }

@@ -1,7 +1,7 @@
-import { compareBytes } from '../../base/bytes.ts';
+import { compareBytes, isBefore } from '../../base/bytes.ts';
 import { keyValueOf, readHistoryHeader } from './history-record.ts';
 import { keyOf } from './key-value.ts';
-import { isBefore, ListBlock, ownKey, span } from './list-block.ts';
+import { ListBlock, ownKey, span } from './list-block.ts';
 import { refresh } from './list-refresh.ts';
 import type { KeyRange, ReadPoint } from './read-point.ts';
 import { historyKey, mainOf } from './revision.ts';

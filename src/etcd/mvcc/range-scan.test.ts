@@ -16,7 +16,8 @@ import {
   type RangeRequest,
   type RangeRequestInit,
 } from '../proto/generated/etcdserverpb.ts';
-import { keyValuesOf, type RangeResult } from './store.ts';
+import { keyValuesIn } from './entry-run.ts';
+import type { RangeResult } from './store.ts';
 
 const b = utf8Bytes;
 const keyOf = (i: number): Uint8Array => b(`key-${String(i).padStart(5, '0')}`);
@@ -25,7 +26,7 @@ const rangeRequest = (init: RangeRequestInit): RangeRequest =>
   decodeRangeRequest(encodeRangeRequest(init));
 
 /** Where the pieces end says nothing. */
-const plain = (result: RangeResult): unknown => ({ ...result, pieces: keyValuesOf(result) });
+const plain = (result: RangeResult): unknown => ({ ...result, chunks: keyValuesIn(result.chunks) });
 
 function filled(): StateMachine {
   const machine = new StateMachine(new MemoryBackend());
@@ -54,8 +55,8 @@ test('a list in pieces is the list, whatever is asked for', async () => {
     { key: keyOf(101) },
   ]) {
     const request = rangeRequest(query);
-    const inPieces = await store.rangeInPieces(request);
-    assert.deepEqual(plain(inPieces), plain(store.range(request)));
+    const inSlices = await store.rangeInSlices(request);
+    assert.deepEqual(plain(inSlices), plain(store.range(request)));
   }
 });
 
@@ -63,7 +64,7 @@ test('a list in pieces shows one moment, though keys change and are compacted me
   const machine = filled();
   const request = rangeRequest({ key: b('\0'), rangeEnd: b('\0') });
   const before = machine.state.store.range(request);
-  const list = machine.state.store.rangeInPieces(request);
+  const list = machine.state.store.rangeInSlices(request);
   machine.apply({ deleteRange: { key: b('\0'), rangeEnd: b('\0') } });
   const revision = machine.state.store.currentRevision;
   await machine.apply({ compaction: { revision } }).compaction?.done;
@@ -73,7 +74,7 @@ test('a list in pieces shows one moment, though keys change and are compacted me
 test('many lists at once are each of one moment, also those that wait', async () => {
   const machine = filled();
   const request = rangeRequest({ key: b('\0'), rangeEnd: b('\0') });
-  const lists = Array.from({ length: 20 }, () => machine.state.store.rangeInPieces(request));
+  const lists = Array.from({ length: 20 }, () => machine.state.store.rangeInSlices(request));
   for (let i = 0; i < 2_500; i += 1) {
     machine.apply({ deleteRange: { key: keyOf(i) } });
     await Promise.resolve();
@@ -82,7 +83,7 @@ test('many lists at once are each of one moment, also those that wait', async ()
     const { length, count, revision } = list;
     assert.equal(length, count);
     const then = machine.state.store.range({ ...request, revision });
-    assert.deepEqual(keyValuesOf(list), keyValuesOf(then));
+    assert.deepEqual(keyValuesIn(list.chunks), keyValuesIn(then.chunks));
   }
 });
 
@@ -90,8 +91,8 @@ test('for a reader that has left nothing more is read', async () => {
   const { store } = filled().state;
   const request = rangeRequest({ key: b('\0'), rangeEnd: b('\0') });
   const leaving = { hasLeft: false };
-  const left = store.rangeInPieces(request, leaving);
-  const list = store.rangeInPieces(request, { hasLeft: false });
+  const left = store.rangeInSlices(request, leaving);
+  const list = store.rangeInSlices(request, { hasLeft: false });
   leaving.hasLeft = true;
   const before = store.counts.ranges;
   await assert.rejects(Promise.resolve(left), { name: 'Canceled' });
@@ -103,7 +104,7 @@ test('for a reader that has left nothing more is read', async () => {
 test('a closing store ends lists, and waits for their last piece', async () => {
   const machine = filled();
   const request = rangeRequest({ key: b('\0'), rangeEnd: b('\0') });
-  const list = machine.state.store.rangeInPieces(request);
+  const list = machine.state.store.rangeInSlices(request);
   const refused = assert.rejects(Promise.resolve(list), /server stopped/);
   await machine.state.store.stop();
   await machine.state.backend.close();
@@ -124,7 +125,7 @@ test('a list in pieces has keys that were deleted and compacted away while it wa
   };
   const request = rangeRequest({ key: b('\0'), rangeEnd: b('\0') });
   const before = machine.state.store.range(request);
-  const list = state.store.rangeInPieces(request);
+  const list = state.store.rangeInSlices(request);
   apply({ deleteRange: { key: keyOf(2_401) } });
   apply({ put: { key: keyOf(1), value: b('third') } });
   await apply({ compaction: { revision: state.store.currentRevision } }).compaction?.done;

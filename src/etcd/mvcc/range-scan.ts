@@ -1,8 +1,8 @@
-import { compareBytes } from '../../base/bytes.ts';
+import { compareBytes, isBefore } from '../../base/bytes.ts';
 import type { ReadTxn } from '../backend/backend.ts';
 import { answerTooLarge } from '../errors.ts';
 import { RunBuilder } from './entry-run.ts';
-import { type EntryForm, isBefore, ListBlock, ownKey, span } from './list-block.ts';
+import { type EntryForm, ListBlock, ownKey, span } from './list-block.ts';
 import { refresh, runOf } from './list-refresh.ts';
 import { liveKeyValue, newestRevision } from './live-version.ts';
 import { countAt } from './range-count.ts';
@@ -43,7 +43,7 @@ export type ScanQuery = {
  */
 export class RangeScan {
   /** Encoded entries (entry-run.ts), back to back. */
-  readonly pieces: Uint8Array[] = [];
+  readonly chunks: Uint8Array[] = [];
   /** Entries in the pieces, and keys behind the last of them. */
   length = 0;
   beyond = 0;
@@ -109,9 +109,9 @@ export class RangeScan {
     const [first, last] = span(run, block, at, range.to);
     const end = Math.min(last, first + entriesMax - this.length);
     if (end > first) {
-      const piece = run.slice(first, end);
-      this.#collected(piece.length);
-      this.pieces.push(piece);
+      const chunk = run.slice(first, end);
+      this.#collected(chunk.length);
+      this.chunks.push(chunk);
       this.length += end - first;
     }
     if (end < last) this.#at = run.keyAt(end);
@@ -129,22 +129,22 @@ export class RangeScan {
     let from = gap.from;
     let newest = goneBy;
     const close = (to: Uint8Array | undefined): void => {
-      const run = builder.take();
+      const run = scratchBuilder.take();
       const block = new ListBlock(from, to, run.length, newest);
       block[form] = run;
       blocks.push(block);
-      if (run.length > 0) this.pieces.push(run.bytes);
+      if (run.length > 0) this.chunks.push(run.bytes);
       newest = goneBy;
       if (to !== undefined) from = to;
     };
-    builder.reset();
+    scratchBuilder.reset();
     for (const [key, record] of index.range(txn, gap.from, gap.to)) {
       if (budget.isSpent || this.length === entriesMax) {
         this.#at = ownKey(key);
         close(this.#at);
         return blocks;
       }
-      if (builder.sizeBytes >= runBytes) close(ownKey(key));
+      if (scratchBuilder.sizeBytes >= runBytes) close(ownKey(key));
       budget.keys--;
       this.#keysRead++;
       newest = Math.max(newest, newestRevision(record));
@@ -152,7 +152,7 @@ export class RangeScan {
       if (keyValue === undefined) continue;
       budget.bytes -= keyValue.length;
       this.#collected(keyValue.length);
-      builder.add(keyValue);
+      scratchBuilder.add(keyValue);
       this.length++;
     }
     close(gap.to);
@@ -202,4 +202,4 @@ export class RangeScan {
 /** A list larger than this part of the cache would otherwise push itself out, over and over. */
 const ONE_READER_SHARE = 0.75;
 
-const builder = new RunBuilder();
+const scratchBuilder = new RunBuilder();

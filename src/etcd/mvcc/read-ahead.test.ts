@@ -6,7 +6,7 @@ import { emptyBytes, utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import type { Bucket, ReadTxn } from '../backend/backend.ts';
 import type { InternalRaftRequestInit } from '../proto/generated/etcdserverpb.ts';
 import type { Change } from './change.ts';
-import type { RangeQuery } from './range-query.ts';
+import type { RangeQuery } from './read-point.ts';
 import type { RangeResult } from './read-view.ts';
 import { mainOf } from './revision.ts';
 
@@ -53,8 +53,8 @@ function nameOf(bucket: Bucket | undefined, key: Uint8Array): string {
   return `${bucket} ${bucket === 'history' ? mainOf(key) : utf8Text(key)}`;
 }
 
-function shown({ pieces, ...rest }: RangeResult): unknown {
-  return { ...rest, entries: Buffer.concat(pieces).toString('hex') };
+function shown({ chunks, ...rest }: RangeResult): unknown {
+  return { ...rest, entries: Buffer.concat(chunks).toString('hex') };
 }
 
 const point: RangeQuery = {
@@ -95,7 +95,7 @@ test('while the store is on the disk, keys and lists are brought into memory bef
   const other = new StateMachine(backend, { waitsForDisk: () => true }).state.store;
   backend.missed.length = 0;
   const slow = [point, { ...point, key: b('none') }, list].map((query) =>
-    other.rangeInPieces(query),
+    other.rangeInSlices(query),
   );
   assert.deepEqual((await Promise.all(slow)).map(shown), quick.map(shown));
   assert.deepEqual(backend.missed, []);
@@ -105,10 +105,10 @@ test('keys are counted after the index was walked through in many turns', async 
   const { machine, backend } = filled();
   const { store } = machine.state;
   const list = { ...point, rangeEnd: b('l') };
-  assert.equal((await store.rangeInPieces({ ...list, countOnly: true })).count, 93);
+  assert.equal((await store.rangeInSlices({ ...list, countOnly: true })).count, 93);
   const turns = backend.walked;
   assert.ok(turns > 2);
-  assert.equal((await store.rangeInPieces({ ...list, limit: 1 })).count, 93);
+  assert.equal((await store.rangeInSlices({ ...list, limit: 1 })).count, 93);
   assert.ok(backend.walked > turns);
 });
 

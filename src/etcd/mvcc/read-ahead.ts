@@ -1,3 +1,4 @@
+import { isBefore } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Backend, Entry } from '../backend/backend.ts';
 import { attachedKeys, leaseIdBytes } from '../backend/lease-keys.ts';
@@ -6,8 +7,7 @@ import { keyValueOf, readHistoryHeader } from './history-record.ts';
 import { IndexHead } from './index-record.ts';
 import { type KeyIndex, shortKeyBytesMax } from './key-index.ts';
 import { keyOf } from './key-value.ts';
-import { isBefore } from './list-block.ts';
-import type { RangeQuery } from './range-query.ts';
+import type { RangeQuery } from './read-point.ts';
 import { type KeyRange, keyRange } from './read-point.ts';
 import { historyKey, mainOf } from './revision.ts';
 
@@ -23,7 +23,7 @@ type Asked = Pick<RangeQuery, 'key' | 'rangeEnd'> & Partial<RangeQuery>;
 /** A caller who waits for one key. */
 type Waiter = { readonly key: Uint8Array; readonly loaded: () => void };
 
-const head = new IndexHead();
+const scratchHead = new IndexHead();
 /** No disk answers in less, and memory does not need more. */
 const quickMs = 2;
 
@@ -132,7 +132,7 @@ export class ReadAhead {
         const startMs = nowMs();
         at = this.#backend.walk(bucket, at, count);
         const isQuick = nowMs() - startMs < quickMs;
-        count = isQuick ? Math.min(2 * count, limits.readPiece.keysMax) : limits.slowReadKeysMax;
+        count = isQuick ? Math.min(2 * count, limits.readSlice.keysMax) : limits.slowReadKeysMax;
         await yieldToLoop();
       }
     }
@@ -205,6 +205,6 @@ function previousOf([key, record]: Entry): readonly Uint8Array[] {
 
 function versionOf(record: Uint8Array | undefined): readonly Uint8Array[] {
   if (record === undefined) return [];
-  head.read(record);
-  return head.tombstone ? [] : [historyKey(head.main, head.sub)];
+  scratchHead.read(record);
+  return scratchHead.tombstone ? [] : [historyKey(scratchHead.main, scratchHead.sub)];
 }

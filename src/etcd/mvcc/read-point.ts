@@ -1,8 +1,24 @@
-import { compareBytes } from '../../base/bytes.ts';
+import { afterKey, compareBytes } from '../../base/bytes.ts';
 import type { ReadTxn } from '../backend/backend.ts';
 import { EtcdError } from '../errors.ts';
 import type { BlockCache, Fill } from './block-cache.ts';
 import type { KeyIndex } from './key-index.ts';
+
+/** The fields of etcdserverpb.RangeRequest that decide the answer. */
+export type RangeQuery = {
+  readonly key: Uint8Array;
+  readonly rangeEnd: Uint8Array;
+  readonly limit: number;
+  readonly revision: number;
+  readonly sortOrder: number;
+  readonly sortTarget: number;
+  readonly keysOnly: boolean;
+  readonly countOnly: boolean;
+  readonly minModRevision: number;
+  readonly maxModRevision: number;
+  readonly minCreateRevision: number;
+  readonly maxCreateRevision: number;
+};
 
 /** One reader of the cache of lists. */
 export type ListUse = {
@@ -31,12 +47,6 @@ export function keyRange(key: Uint8Array, rangeEnd: Uint8Array): KeyRange | unde
   if (rangeEnd.length === 0) return { from: key, to: afterKey(key) };
   if (rangeEnd.length === 1 && rangeEnd[0] === 0) return { from: key, to: undefined };
   return compareBytes(key, rangeEnd) < 0 ? { from: key, to: rangeEnd } : undefined;
-}
-
-function afterKey(key: Uint8Array): Uint8Array {
-  const next = new Uint8Array(key.length + 1);
-  next.set(key);
-  return next;
 }
 
 /** Throws EtcdError Compacted or FutureRev; otherwise the revision to read at. */

@@ -1,16 +1,20 @@
+import type { ReadTxn } from '../backend/backend.ts';
+import { ValuePlace } from '../backend/value-place.ts';
 import { RangeRequest_SortTarget } from '../proto/generated/etcdserverpb.ts';
-import { entryOf, keyValuesIn } from './entry-run.ts';
+import { entryAt, entryOf } from './entry-run.ts';
+import { IndexHead } from './index-record.ts';
+import type { KeyIndex } from './key-index.ts';
 import type { EntryForm } from './list-block.ts';
 import { arrange, hasFilters, isKeyOrder } from './list-order.ts';
-import { liveKeyValue } from './live-version.ts';
+import { findKeyValue, liveKeyValue } from './live-version.ts';
 import { countAt } from './range-count.ts';
-import type { RangeQuery } from './range-query.ts';
 import { RangeScan, ReadBudget } from './range-scan.ts';
+import type { RangeQuery } from './read-point.ts';
 import { checkReadRevision, keyRange, type ReadPoint } from './read-point.ts';
 
 export type RangeResult = {
   /** Encoded fields `kvs` of etcdserverpb.RangeResponse, back to back. Nobody may change them. */
-  readonly pieces: readonly Uint8Array[];
+  readonly chunks: readonly Uint8Array[];
   /** How many KeyValues that are. */
   readonly length: number;
   readonly count: number;
@@ -18,11 +22,6 @@ export type RangeResult = {
   /** The store's current revision, whatever revision was read. */
   readonly revision: number;
 };
-
-/** The encoded mvccpb.KeyValue messages of an answer. */
-export function keyValuesOf(result: RangeResult): readonly Uint8Array[] {
-  return keyValuesIn(result.pieces);
-}
 
 const UNBOUNDED = Number.POSITIVE_INFINITY;
 
@@ -70,12 +69,12 @@ export function beginRange(point: ReadPoint, query: RangeQuery, bytesMax: number
 
 function answer(
   point: ReadPoint,
-  pieces: readonly Uint8Array[],
+  chunks: readonly Uint8Array[],
   length: number,
   count: number,
 ): RangeRead {
   const revision = point.currentRevision;
-  return { kind: 'answer', result: { pieces, length, count, more: false, revision } };
+  return { kind: 'answer', result: { chunks, length, count, more: false, revision } };
 }
 
 function readOne(point: ReadPoint, query: RangeQuery, revision: number): RangeRead {
@@ -87,8 +86,8 @@ function readOne(point: ReadPoint, query: RangeQuery, revision: number): RangeRe
   if (found === undefined) return answer(point, [], 0, 0);
   const entry = entryOf(found);
   if (!hasFilters(query) && !(isValueSort && query.keysOnly)) return answer(point, [entry], 1, 1);
-  const { pieces, length } = arrange([entry], query);
-  return answer(point, pieces, length, 1);
+  const { chunks, length } = arrange([entry], query);
+  return answer(point, chunks, length, 1);
 }
 
 /** Filters and an order need every entry; otherwise reading stops at the limit. */
@@ -109,10 +108,43 @@ function listResult(point: ReadPoint, query: RangeQuery, scan: RangeScan): Range
   const { currentRevision: revision } = point;
   const count = scan.length + scan.beyond;
   if (limitsFirst(query) && isKeyOrder(query)) {
-    const { pieces, length } = scan;
-    return { pieces, length, count, more: count > length, revision };
+    const { chunks, length } = scan;
+    return { chunks, length, count, more: count > length, revision };
   }
-  const { pieces, length, isCut } = arrange(scan.pieces, query);
+  const { chunks, length, isCut } = arrange(scan.chunks, query);
   const more = limitsFirst(query) ? count > length : isCut;
-  return { pieces, length, count, more, revision };
+  return { chunks, length, count, more, revision };
+}
+
+const scratchHead = new IndexHead();
+const scratchPlace = new ValuePlace();
+
+/** One key as it is now, all of it: what most clients ask for most of the time. */
+export function isPointRead(query: RangeQuery): boolean {
+  return (
+    query.rangeEnd.length === 0 &&
+    query.revision === 0 &&
+    !query.keysOnly &&
+    !query.countOnly &&
+    query.minModRevision === 0 &&
+    query.maxModRevision === 0 &&
+    query.minCreateRevision === 0 &&
+    query.maxCreateRevision === 0
+  );
+}
+
+/** Answers a point read; `revision` is the store's current one. */
+export function readKey(
+  txn: ReadTxn,
+  index: KeyIndex,
+  key: Uint8Array,
+  revision: number,
+): RangeResult {
+  const isFound = index.find(txn, key, scratchPlace);
+  if (isFound) scratchHead.read(scratchPlace.bytes, scratchPlace.start);
+  if (!isFound || scratchHead.tombstone)
+    return { chunks: [], length: 0, count: 0, more: false, revision };
+  findKeyValue(txn, scratchHead.main, scratchHead.sub, scratchPlace);
+  const entry = entryAt(scratchPlace.bytes, scratchPlace.start, scratchPlace.end);
+  return { chunks: [entry], length: 1, count: 1, more: false, revision };
 }

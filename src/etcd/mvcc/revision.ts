@@ -1,4 +1,5 @@
 import { assert } from '../../base/assert.ts';
+import { uint32At } from '../../base/bytes.ts';
 
 /** `main` counts changing requests; `sub` counts the changes of one request from 0. */
 export type Revision = { readonly main: number; readonly sub: number };
@@ -71,14 +72,4 @@ export function parseEtcdRevisionKey(key: Uint8Array): EtcdRevision {
   assert(Number.isSafeInteger(main), `revision ${main} is beyond 2^53`);
   if (sub >= TWO_32) throw new Error(`sub revision ${sub} is beyond 2^32`);
   return { main, sub, tombstone };
-}
-
-function uint32At(bytes: Uint8Array, at: number): number {
-  return (
-    (((bytes[at] as number) << 24) |
-      ((bytes[at + 1] as number) << 16) |
-      ((bytes[at + 2] as number) << 8) |
-      (bytes[at + 3] as number)) >>>
-    0
-  );
 }

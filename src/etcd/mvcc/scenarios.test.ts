@@ -7,8 +7,9 @@ import { type Command, runScenario, scenarioFiles } from '../../../test/support/
 import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import type { AppliedEntry } from '../apply/applier.ts';
 import type { InternalRaftRequestInit } from '../proto/generated/etcdserverpb.ts';
+import { keyValuesIn } from './entry-run.ts';
 import { parseKeyValue } from './key-value.ts';
-import { type Change, keyValuesOf } from './store.ts';
+import type { Change } from './store.ts';
 
 /*
  * put KEY VALUE [lease=ID]      del KEY [end=KEY]      compact REVISION      restart
@@ -65,7 +66,7 @@ class Scenario {
       });
       const more = result.more ? ' more' : '';
       return [
-        ...keyValuesOf(result).map(shown),
+        ...keyValuesIn(result.chunks).map(shown),
         `count=${result.count}${more} revision=${result.revision}`,
       ].join('\n');
     });

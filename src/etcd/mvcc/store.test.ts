@@ -7,9 +7,10 @@ import { emptyBytes, utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import { seededRandom } from '../../base/random.ts';
 import type { ReadTxn } from '../backend/backend.ts';
 import { decodeRangeRequest } from '../proto/generated/etcdserverpb.ts';
+import { keyValuesIn } from './entry-run.ts';
 import { KeyIndex } from './key-index.ts';
 import { keyOf, parseKeyValue } from './key-value.ts';
-import { keyValuesOf, type RangeQuery } from './store.ts';
+import type { RangeQuery } from './store.ts';
 import { versionAt } from './version-walk.ts';
 
 const b = utf8Bytes;
@@ -54,7 +55,7 @@ void test('any old version of a key is reached in a number of reads that grows w
       assert.equal(versionAt(counting, record, revision)?.main, revision);
     });
     most = Math.max(most, reads);
-    const [keyValue] = keyValuesOf(store.range({ ...everything, revision }));
+    const [keyValue] = keyValuesIn(store.range({ ...everything, revision }).chunks);
     assert.equal(utf8Text(parseKeyValue(keyValue as Uint8Array).value), String(revision - 2));
   }
   assert.ok(most <= 2 * Math.ceil(Math.log2(versions)), `${most} reads`);
@@ -72,7 +73,10 @@ void test('compaction refuses older reads at once and deletes in the background'
   await applied.compaction?.done;
   assert.ok(historySize(machine) < 120);
   const after = machine.state.store.range({ ...everything, revision: 900 });
-  assert.deepEqual(keyValuesOf(after).map(utf8Text), keyValuesOf(atRevision).map(utf8Text));
+  assert.deepEqual(
+    keyValuesIn(after.chunks).map(utf8Text),
+    keyValuesIn(atRevision.chunks).map(utf8Text),
+  );
 });
 
 void test('compaction looks only at what changed since the last one', async () => {
@@ -214,7 +218,7 @@ void test('a compacted store counts and lists only what lives', async () => {
   const check = (): void => {
     const all = store.range(everything);
     const { count } = all;
-    const kvs = keyValuesOf(all);
+    const kvs = keyValuesIn(all.chunks);
     assert.equal(count, kvs.length);
     assert.equal(store.range({ ...everything, countOnly: true }).count, kvs.length);
     const limited = store.range({ ...everything, limit: 3 });
@@ -223,12 +227,12 @@ void test('a compacted store counts and lists only what lives', async () => {
     const keysOnly = store.range({ ...everything, keysOnly: true });
     const names = kvs.map((keyValue) => utf8Text(keyOf(keyValue)));
     assert.deepEqual(
-      keyValuesOf(keysOnly).map((keyValue) => utf8Text(keyOf(keyValue))),
+      keyValuesIn(keysOnly.chunks).map((keyValue) => utf8Text(keyOf(keyValue))),
       names,
     );
   };
   check();
-  const [first] = keyValuesOf(store.range(everything));
+  const [first] = keyValuesIn(store.range(everything).chunks);
   machine.apply({ deleteRange: { key: keyOf(first as Uint8Array) } });
   await machine.apply({ compaction: { revision: store.currentRevision } }).compaction?.done;
   check();

@@ -11,28 +11,25 @@ import {
   type CompactionBatch,
   type CompactionJob,
   type CompactionMeter,
+  readMarks,
   runCompaction,
   scheduledCompactKey,
 } from './compaction.ts';
-import { readMarks } from './compaction-marks.ts';
 import { type HashKvAnswer, type HashKvResult, hashKvOf } from './hash-kv.ts';
 import { keyValueOf, readHistoryHeader } from './history-record.ts';
 import { KeyIndex } from './key-index.ts';
-import { PiecewiseRead, patient, type ReadBounds, type ReadSteps } from './piecewise-read.ts';
-import { isPointRead, readPoint } from './point-read.ts';
-import type { RangeQuery } from './range-query.ts';
 import { ReadAhead } from './read-ahead.ts';
-import type { ReadPoint } from './read-point.ts';
-import { type RangeResult, readRange } from './read-view.ts';
+import type { RangeQuery, ReadPoint } from './read-point.ts';
+import { isPointRead, type RangeResult, readKey, readRange } from './read-view.ts';
 import { etcdRevisionKey, historyKey, mainOf, subOf } from './revision.ts';
-import { Slots } from './slots.ts';
+import { diskAwareBounds, type ReadBounds, type ReadSteps, SlicedRead } from './sliced-read.ts';
 import { MvccWriteTxn } from './write-txn.ts';
 
 export type { Change } from './change.ts';
 export type { HashKvAnswer, HashKvResult } from './hash-kv.ts';
-export type { ReadBounds, ReadSteps } from './piecewise-read.ts';
-export type { RangeQuery } from './range-query.ts';
-export { keyValuesOf, type RangeResult } from './read-view.ts';
+export type { RangeQuery } from './read-point.ts';
+export type { RangeResult } from './read-view.ts';
+export type { ReadBounds, ReadSteps } from './sliced-read.ts';
 
 /** etcd remembers this many hashes of compactions, and answers HashKV from them. */
 const compactionHashesMax = 10;
@@ -45,8 +42,6 @@ export class StoreCounts {
   txns = 0;
   putBytes = 0;
 }
-
-const noPieces: readonly Uint8Array[] = [];
 
 /** Somebody who may leave before the answer is there. */
 export type Leaving = { readonly hasLeft: boolean };
@@ -104,7 +99,7 @@ export class MvccStore {
   readonly #lists: BlockCache;
   readonly #readBounds: ReadBounds;
   /** Resolves when the last piece that waits for its turn has it. */
-  #pieces: Promise<void> = Promise.resolve();
+  #lastTurn: Promise<void> = Promise.resolve();
 
   constructor(backend: Backend, options: StoreOptions) {
     this.#backend = backend;
@@ -114,7 +109,7 @@ export class MvccStore {
     const marks = backend.read(readMarks);
     this.#index = backend.read((txn) => new KeyIndex(txn));
     this.ahead = new ReadAhead(backend, this.#index, options);
-    this.#readBounds = patient(options.readBounds, this.ahead);
+    this.#readBounds = diskAwareBounds(options.readBounds, this.ahead);
     this.#finishedRevision = marks.finished;
     this.#scheduledRevision = marks.scheduled;
     this.#compactRevision = Math.max(marks.finished, marks.scheduled);
@@ -149,14 +144,12 @@ export class MvccStore {
       const { answerBytesMax } = this.#readBounds;
       return this.#backend.read((txn) => readRange({ ...this.#now(), txn }, query, answerBytesMax));
     }
-    const entry = this.#backend.read((txn) => readPoint(txn, this.#index, query.key));
-    const [pieces, length] = entry === undefined ? [noPieces, 0] : [[entry], 1];
-    return { pieces, length, count: length, more: false, revision: this.#currentRevision };
+    return this.#backend.read((txn) => readKey(txn, this.#index, query.key, this.#currentRevision));
   }
 
-  /** As `range`, of some moment between the call and the answer; see `readInPieces`. */
-  rangeInPieces(query: RangeQuery, reader?: Leaving): RangeResult | Promise<RangeResult> {
-    if (!isPointRead(query)) return this.readInPieces(() => oneRange(query), reader);
+  /** As `range`, of some moment between the call and the answer; see `readInSlices`. */
+  rangeInSlices(query: RangeQuery, reader?: Leaving): RangeResult | Promise<RangeResult> {
+    if (!isPointRead(query)) return this.readInSlices(() => oneRange(query), reader);
     if (!this.ahead.isWorth) return this.range(query);
     return this.ahead.key(query.key).then(() => {
       this.#checkOpen();
@@ -172,7 +165,7 @@ export class MvccStore {
    * begin anew. Throws what they throw, Compacted or FutureRev; EtcdError Stopped when the store is
    * closed meanwhile, Canceled when the reader has left.
    */
-  readInPieces<T>(steps: () => ReadSteps<T>, reader?: Leaving): T | Promise<T> {
+  readInSlices<T>(steps: () => ReadSteps<T>, reader?: Leaving): T | Promise<T> {
     if (!this.ahead.isWorth) return this.#read(steps, reader);
     const first = steps().next();
     return this.#loaded(first.done === true ? undefined : first.value, reader).then(() =>
@@ -181,7 +174,7 @@ export class MvccStore {
   }
 
   /** Resolves in a turn of its own, with the next keys of a range in memory. */
-  async #loaded(query: PiecewiseRead<unknown>['next'], reader?: Leaving): Promise<void> {
+  async #loaded(query: SlicedRead<unknown>['next'], reader?: Leaving): Promise<void> {
     if (query !== undefined) await this.ahead.query(query, reader);
     await this.#nextTurn(reader);
   }
@@ -368,8 +361,8 @@ export class MvccStore {
   }
 
   /** A read with its first piece. */
-  #begin<T>(steps: () => ReadSteps<T>): PiecewiseRead<T> {
-    const read = new PiecewiseRead(this.#now(), steps(), this.#readBounds);
+  #begin<T>(steps: () => ReadSteps<T>): SlicedRead<T> {
+    const read = new SlicedRead(this.#now(), steps(), this.#readBounds);
     if (read.isComplete) return read;
     try {
       this.#backend.read((txn) => read.read(txn));
@@ -381,7 +374,7 @@ export class MvccStore {
   }
 
   async #finish<T>(
-    first: PiecewiseRead<T>,
+    first: SlicedRead<T>,
     steps: () => ReadSteps<T>,
     reader: Leaving | undefined,
   ): Promise<T> {
@@ -399,7 +392,7 @@ export class MvccStore {
     }
   }
 
-  #resultOf<T>(read: PiecewiseRead<T>): T {
+  #resultOf<T>(read: SlicedRead<T>): T {
     this.counts.ranges += read.ranges;
     if (read.ranges > 1) this.counts.txns += 1;
     return read.result;
@@ -418,7 +411,7 @@ export class MvccStore {
     }
   }
 
-  async #readToEnd(read: PiecewiseRead<unknown>, reader: Leaving | undefined): Promise<void> {
+  async #readToEnd(read: SlicedRead<unknown>, reader: Leaving | undefined): Promise<void> {
     read.hold();
     try {
       await this.#readPinned(async (pin) => {
@@ -435,8 +428,8 @@ export class MvccStore {
 
   /** Turns of the event loop are shared out among all who read for long. */
   async #nextTurn(reader: Leaving | undefined): Promise<void> {
-    this.#pieces = this.#pieces.then(() => this.#options.yieldToLoop());
-    await this.#pieces;
+    this.#lastTurn = this.#lastTurn.then(() => this.#options.yieldToLoop());
+    await this.#lastTurn;
     this.#checkOpen();
     checkStays(reader);
   }
@@ -448,7 +441,7 @@ export class MvccStore {
   async #compact(job: CompactionJob): Promise<void> {
     const pace = this.#compactionPace();
     const { clock, compactionMeter: meter } = this.#options;
-    const parts = {
+    const context = {
       backend: this.#backend,
       index: this.#index,
       ahead: this.ahead,
@@ -457,7 +450,7 @@ export class MvccStore {
       signal: this.#stopping.signal,
       timed: clock && meter && { clock, meter },
     };
-    const { finished, hash } = await runCompaction(parts, job);
+    const { finished, hash } = await runCompaction(context, job);
     if (!finished) return;
     this.#finishedRevision = job.to;
     if (hash === undefined) return;
@@ -496,4 +489,27 @@ function checkStays(reader: Leaving | undefined): void {
 
 function* oneRange(query: RangeQuery): ReadSteps<RangeResult> {
   return yield query;
+}
+
+/** At most so many at once; the others wait in order. */
+class Slots {
+  #free: number;
+  readonly #waiting: (() => void)[] = [];
+
+  constructor(count: number) {
+    this.#free = count;
+  }
+
+  /** undefined: taken; else wait for the promise, and it is taken. Must be followed by `release`. */
+  take(): Promise<void> | undefined {
+    if (this.#free === 0) return new Promise((resolve) => this.#waiting.push(resolve));
+    this.#free -= 1;
+    return undefined;
+  }
+
+  release(): void {
+    const next = this.#waiting.shift();
+    if (next === undefined) this.#free += 1;
+    else next();
+  }
 }

@@ -6,7 +6,7 @@ import { historyKey, type Revision } from './revision.ts';
 
 export type Version = Revision & { readonly tombstone: boolean };
 
-const head = new IndexHead();
+const scratchHead = new IndexHead();
 
 /**
  * The newest version of a key at or before `revision`, from its index record; undefined when it had
@@ -17,9 +17,10 @@ export function versionAt(
   indexRecord: Uint8Array,
   revision: number,
 ): Version | undefined {
-  head.read(indexRecord);
-  if (head.main <= revision) return { main: head.main, sub: head.sub, tombstone: head.tombstone };
-  let at: Revision = { main: head.main, sub: head.sub };
+  scratchHead.read(indexRecord);
+  if (scratchHead.main <= revision)
+    return { main: scratchHead.main, sub: scratchHead.sub, tombstone: scratchHead.tombstone };
+  let at: Revision = { main: scratchHead.main, sub: scratchHead.sub };
   for (const tree of decodeTrees(indexRecord)) {
     if (tree.main <= revision) break;
     at = tree;

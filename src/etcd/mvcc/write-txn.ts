@@ -12,7 +12,7 @@ import {
   writeKeyValue,
 } from './key-value.ts';
 import { readKeyValue } from './live-version.ts';
-import type { RangeQuery } from './range-query.ts';
+import type { RangeQuery } from './read-point.ts';
 import { keyRange } from './read-point.ts';
 import { type RangeResult, readRange } from './read-view.ts';
 import { historyKeyBytes, type Revision, writeHistoryKey } from './revision.ts';
@@ -21,9 +21,9 @@ import { historyKeyBytes, type Revision, writeHistoryKey } from './revision.ts';
 type Revisions = { readonly currentRevision: number; readonly compactRevision: number };
 
 const noChanges: readonly Change[] = [];
-const update = new IndexUpdate();
-const place = new ValuePlace();
-const keyBuffer = Buffer.alloc(historyKeyBytes);
+const scratchUpdate = new IndexUpdate();
+const scratchPlace = new ValuePlace();
+const scratchKey = Buffer.alloc(historyKeyBytes);
 
 /**
  * The changes of one request at a time: they share one main revision, the store's current one plus
@@ -92,7 +92,13 @@ export class MvccWriteTxn {
   }
 
   /** The live keys of a range, in byte order. Iterate before the next change. */
-  *liveRange(key: Uint8Array, rangeEnd: Uint8Array): Iterable<LiveKey> {
+  liveRange(key: Uint8Array, rangeEnd: Uint8Array): Iterable<LiveKey> {
+    if (rangeEnd.length > 0) return this.#scanLive(key, rangeEnd);
+    const live = this.live(key);
+    return live === undefined ? [] : [live];
+  }
+
+  *#scanLive(key: Uint8Array, rangeEnd: Uint8Array): Iterable<LiveKey> {
     const range = keyRange(key, rangeEnd);
     if (range === undefined) return;
     for (const [, bytes] of this.#index.range(this.txn, range.from, range.to)) {
@@ -110,9 +116,9 @@ export class MvccWriteTxn {
     this.asked.putBytes += key.length + value.length;
     const main = this.#before + 1;
     const sub = this.#changes?.length ?? 0;
-    const index = update;
-    const isFound = this.#index.find(this.txn, key, place);
-    index.read(isFound ? place.bytes : undefined, place.start);
+    const index = scratchUpdate;
+    const isFound = this.#index.find(this.txn, key, scratchPlace);
+    index.read(isFound ? scratchPlace.bytes : undefined, scratchPlace.start);
     const { tombstone: wasTombstone, main: oldMain, sub: oldSub, lease: oldLease } = index;
     const isLive = index.exists && !wasTombstone;
     const createRevision = isLive ? index.createRevision : main;
@@ -137,8 +143,8 @@ export class MvccWriteTxn {
       jumpSub,
     );
     const end = writeKeyValue(record, start, key, createRevision, main, version, value, lease);
-    writeHistoryKey(keyBuffer, main, sub);
-    this.txn.append('history', keyBuffer, viewOf(record, 0, end));
+    writeHistoryKey(scratchKey, main, sub);
+    this.txn.append('history', scratchKey, viewOf(record, 0, end));
     this.#index.put(this.txn, key, index.encode(), wasTombstone);
     if (oldLease !== lease) {
       if (oldLease !== 0n) detachKey(this.txn, oldLease, key);
@@ -178,7 +184,7 @@ export class MvccWriteTxn {
   #delete(key: Uint8Array, bytes: Uint8Array): Change {
     const main = this.#before + 1;
     const sub = this.#changes?.length ?? 0;
-    const index = update;
+    const index = scratchUpdate;
     index.read(bytes);
     const { main: oldMain, sub: oldSub, lease } = index;
     index.addVersion(main, sub, this.#compactRevision);
@@ -192,8 +198,8 @@ export class MvccWriteTxn {
     const { jumpMain, jumpSub } = index;
     const start = writeHistoryHeader(record, main, true, oldMain, oldSub, false, jumpMain, jumpSub);
     const end = writeKeyOnly(record, start, key);
-    writeHistoryKey(keyBuffer, main, sub);
-    this.txn.append('history', keyBuffer, viewOf(record, 0, end));
+    writeHistoryKey(scratchKey, main, sub);
+    this.txn.append('history', scratchKey, viewOf(record, 0, end));
     this.#index.put(this.txn, key, index.encode(), false);
     if (lease !== 0n) detachKey(this.txn, lease, key);
     const change: Change = {

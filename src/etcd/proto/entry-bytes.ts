@@ -1,4 +1,5 @@
 import { emptyBytes } from '../../base/bytes.ts';
+import { varintBytes, writeBytesField, writeVarint } from './fields.ts';
 import type { Entry } from './generated/raftpb.ts';
 
 /*
@@ -26,15 +27,11 @@ export function writeEntryAt(buffer: Uint8Array, position: number, entry: Entry)
     at += 2;
   }
   buffer[at] = 0x10;
-  at = writeVarintAt(buffer, at + 1, entry.term);
+  at = writeVarint(buffer, at + 1, entry.term);
   buffer[at] = 0x18;
-  at = writeVarintAt(buffer, at + 1, entry.index);
+  at = writeVarint(buffer, at + 1, entry.index);
   const { data } = entry;
-  if (data.length === 0) return at;
-  buffer[at] = 0x22;
-  at = writeVarintAt(buffer, at + 1, data.length);
-  buffer.set(data, at);
-  return at + data.length;
+  return data.length === 0 ? at : writeBytesField(buffer, at, 0x22, data);
 }
 
 let position = 0;
@@ -78,34 +75,4 @@ function readField(bytes: Uint8Array, end: number, tag: number): number {
     scale *= 0x80;
   }
   return -1;
-}
-
-/** Of a whole number below 2^53. */
-export function varintBytes(value: number): number {
-  if (value < 0x80) return 1;
-  if (value < 0x4000) return 2;
-  if (value < 0x20_0000) return 3;
-  if (value < 0x1000_0000) return 4;
-  if (value < 2 ** 35) return 5;
-  if (value < 2 ** 42) return 6;
-  if (value < 2 ** 49) return 7;
-  return 8;
-}
-
-/** Returns the position behind the varint. `value` is whole and below 2^53. */
-export function writeVarintAt(buffer: Uint8Array, position: number, value: number): number {
-  let at = position;
-  let rest = value;
-  while (rest >= 2 ** 31) {
-    buffer[at] = (rest % 0x80) | 0x80;
-    rest = Math.floor(rest / 0x80);
-    at += 1;
-  }
-  while (rest >= 0x80) {
-    buffer[at] = (rest & 0x7f) | 0x80;
-    rest >>>= 7;
-    at += 1;
-  }
-  buffer[at] = rest;
-  return at + 1;
 }

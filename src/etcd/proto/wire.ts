@@ -1,4 +1,5 @@
 import { emptyBytes } from '../../base/bytes.ts';
+import { bigVarintBytes, varintBytes, writeBigVarint, writeVarint } from './fields.ts';
 
 /*
  * The protobuf wire format, read and written by the generated codecs.
@@ -30,19 +31,19 @@ export const nestingMax = 1_000;
 
 const TWO_32 = 4294967296;
 /** The way between a 64-bit integer and its halves that allocates least. */
-const halves = new DataView(new ArrayBuffer(8));
+const scratchHalves = new DataView(new ArrayBuffer(8));
 
 /** The unsigned 64-bit integer with these unsigned 32-bit halves. */
 export function bigOf(high: number, low: number): bigint {
-  halves.setUint32(0, high);
-  halves.setUint32(4, low);
-  return halves.getBigUint64(0);
+  scratchHalves.setUint32(0, high);
+  scratchHalves.setUint32(4, low);
+  return scratchHalves.getBigUint64(0);
 }
 
 /** The lower 32 bits, unsigned. */
 export function lowHalf(value: bigint): number {
-  halves.setBigInt64(0, value);
-  return halves.getUint32(4);
+  scratchHalves.setBigInt64(0, value);
+  return scratchHalves.getUint32(4);
 }
 
 /** The bytes are not a message of this type: truncated, overlong, badly nested, not UTF-8. */
@@ -176,9 +177,9 @@ export class Reader {
 
   int64Big(): bigint {
     const low = this.uint32();
-    halves.setUint32(0, this.#high);
-    halves.setUint32(4, low);
-    return halves.getBigInt64(0);
+    scratchHalves.setUint32(0, this.#high);
+    scratchHalves.setUint32(4, low);
+    return scratchHalves.getBigInt64(0);
   }
 
   /** A view, not a copy: it keeps the whole input alive. */
@@ -321,7 +322,8 @@ export class Writer {
     if (!Number.isSafeInteger(value) || value < 0) {
       throw new RangeError(`not an unsigned integer below 2^53: ${value}`);
     }
-    this.#halves(value % TWO_32, Math.floor(value / TWO_32));
+    this.#reserve(varintBytes(value));
+    writeVarint(this.#bytes, this.#pos, value);
   }
 
   /** A whole number from -2^53 to 2^53; negative ones take ten bytes, as two's complement. */
@@ -332,8 +334,8 @@ export class Writer {
 
   /** Signed and unsigned alike: the low 64 bits. */
   big(value: bigint): void {
-    halves.setBigInt64(0, value);
-    this.#halves(halves.getUint32(4), halves.getUint32(0));
+    this.#reserve(bigVarintBytes(value));
+    writeBigVarint(this.#bytes, this.#pos, value);
   }
 
   bool(value: boolean): void {
@@ -343,16 +345,14 @@ export class Writer {
   /** The bytes and, before them, their length. */
   bytes(value: Uint8Array): void {
     const length = value.length;
-    if (this.#pos < length) this.#grow(length);
-    this.#pos -= length;
+    this.#reserve(length);
     this.#bytes.set(value, this.#pos);
     this.uint(length);
   }
 
   string(value: string): void {
     const length = Buffer.byteLength(value);
-    if (this.#pos < length) this.#grow(length);
-    this.#pos -= length;
+    this.#reserve(length);
     utf8Encoder.encodeInto(value, this.#bytes.subarray(this.#pos));
     this.uint(length);
   }
@@ -369,20 +369,9 @@ export class Writer {
     return message;
   }
 
-  #halves(low: number, high: number): void {
-    let rest = low;
-    let upper = high;
-    const length = varintLength(low, high);
+  #reserve(length: number): void {
     if (this.#pos < length) this.#grow(length);
     this.#pos -= length;
-    const bytes = this.#bytes;
-    let at = this.#pos;
-    while (upper !== 0 || rest > 0x7f) {
-      bytes[at++] = (rest & 0x7f) | 0x80;
-      rest = ((rest >>> 7) | (upper << 25)) >>> 0;
-      upper >>>= 7;
-    }
-    bytes[at] = rest;
   }
 
   #grow(needed: number): void {
@@ -395,20 +384,6 @@ export class Writer {
     this.#bytes = grown;
     this.#pos = capacity - used;
   }
-}
-
-function varintLength(low: number, high: number): number {
-  if (high === 0) {
-    if (low < 0x80) return 1;
-    if (low < 0x4000) return 2;
-    if (low < 0x200000) return 3;
-    return low < 0x10000000 ? 4 : 5;
-  }
-  if (high < 0x8) return 5;
-  if (high < 0x400) return 6;
-  if (high < 0x20000) return 7;
-  if (high < 0x1000000) return 8;
-  return high < 0x80000000 ? 9 : 10;
 }
 
 /** The one scratch writer: encoding is synchronous, so two encoders are never under way at once. */

@@ -22,10 +22,12 @@ import {
   txnSteps,
 } from './txn-read.ts';
 
+export type { RangeResult };
+
 /** Long reads yield to the event loop between slices; short ones return synchronously. */
 export interface ReadableStore extends StoreState {
-  rangeInPieces(request: RangeRequest, reader?: Leaving): RangeResult | Promise<RangeResult>;
-  readInPieces<T>(steps: () => ReadSteps<T>, reader?: Leaving): T | Promise<T>;
+  rangeInSlices(request: RangeRequest, reader?: Leaving): RangeResult | Promise<RangeResult>;
+  readInSlices<T>(steps: () => ReadSteps<T>, reader?: Leaving): T | Promise<T>;
 }
 
 export type KvServiceOptions = {
@@ -110,7 +112,7 @@ export class KvService {
       const store = this.#options.store();
       const reader = new Reader();
       tellWhenRead(
-        store.readInPieces(() => txnSteps(request, store), reader),
+        store.readInSlices(() => txnSteps(request, store), reader),
         to,
         reader,
       );
@@ -124,7 +126,7 @@ export class KvService {
     let read: RangeResult | Promise<RangeResult>;
     const reader = readerOf(request);
     try {
-      read = this.#options.store().rangeInPieces(request, reader);
+      read = this.#options.store().rangeInSlices(request, reader);
     } catch (error) {
       this.#timing.rangeEnded(request, startedMs, startedMs, undefined, error);
       throw error;
@@ -144,7 +146,7 @@ export class KvService {
     const tell = (to: Caller<RangeResult>): void => {
       caller.readMs = this.#timing.nowMs();
       const reader = readerOf(request);
-      tellWhenRead(this.#options.store().rangeInPieces(request, reader), to, reader);
+      tellWhenRead(this.#options.store().rangeInSlices(request, reader), to, reader);
     };
     if (!access.isEnabled) return tell(caller);
     access.readFor(call, (asking) => checkRangeAllowed(asking, request), caller, tell);

@@ -34,12 +34,12 @@ function filled(keys: number, valueBytes: number): StateMachine {
 
 async function read(machine: StateMachine, init: TxnRequestInit): Promise<TxnAnswer> {
   const { store } = machine.state;
-  return await store.readInPieces(() => txnSteps(txnRequest(init), store));
+  return await store.readInSlices(() => txnSteps(txnRequest(init), store));
 }
 
 test('in a transaction that reads, a negative revision is compacted once anything is', () => {
   const request = txnRequest({ success: [{ requestRange: { key: b('a'), revision: -1 } }] });
-  const result = { pieces: [], length: 0, count: 0, more: false, revision: 9 };
+  const result = { chunks: [], length: 0, count: 0, more: false, revision: 9 };
   const steps = txnSteps(request, { currentRevision: 9, compactRevision: -1 });
   steps.next();
   const end = steps.next(result);
@@ -75,12 +75,12 @@ test('the long values of a transaction that reads are not copied', async () => {
   const machine = filled(3, 20_000);
   const { store } = machine.state;
   const request = txnRequest({ success: [{ requestRange: everything }] });
-  const list = await store.rangeInPieces(decodeRangeRequest(encodeRangeRequest(everything)));
+  const list = await store.rangeInSlices(decodeRangeRequest(encodeRangeRequest(everything)));
   const steps = txnSteps(request, store);
   steps.next();
   const end = steps.next(list);
   assert.ok(end.done === true);
-  for (const piece of list.pieces) assert.ok(end.value.rest?.includes(piece));
+  for (const chunk of list.chunks) assert.ok(end.value.rest?.includes(chunk));
 });
 
 test('a transaction that reads is refused when its answers together are too large', async () => {
@@ -88,7 +88,7 @@ test('a transaction that reads is refused when its answers together are too larg
   const { store } = machine.state;
   const operation = { requestRange: everything };
   const request = txnRequest({ success: [operation, operation, operation, operation] });
-  const reading = store.readInPieces(() => txnSteps(request, store, 150_000));
+  const reading = store.readInSlices(() => txnSteps(request, store, 150_000));
   const words = /^grpc: trying to send message larger than max \(180\d+ vs\. 150000\)$/;
   await assert.rejects(Promise.resolve(reading), { code: 8, message: words });
 });

@@ -12,7 +12,7 @@ import { SimpleTokens } from '../auth/simple-token.ts';
 import { DataDir } from '../bootstrap/data-dir.ts';
 import { noteFirstRevision, readFirstRevision } from '../bootstrap/first-revision.ts';
 import { nodeDisk } from '../io/node-disk.ts';
-import { keyValuesOf } from '../mvcc/store.ts';
+import { keyValuesIn } from '../mvcc/entry-run.ts';
 import { decodeRangeRequest, encodeRangeRequest } from '../proto/generated/etcdserverpb.ts';
 import { decodeKeyValue } from '../proto/generated/mvccpb.ts';
 import { ConfChangeType } from '../proto/generated/raftpb.ts';
@@ -70,7 +70,7 @@ function addMember(state: LiveState, id: bigint): void {
 
 function get(state: LiveState, key: string): string | undefined {
   const request = decodeRangeRequest(encodeRangeRequest({ key: utf8Bytes(key) }));
-  const [kv] = keyValuesOf(state.current.store.range(request));
+  const [kv] = keyValuesIn(state.current.store.range(request).chunks);
   return kv === undefined ? undefined : Buffer.from(decodeKeyValue(kv).value).toString();
 }
 

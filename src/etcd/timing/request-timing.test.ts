@@ -53,7 +53,7 @@ function entry(request: InternalRaftRequestInit) {
 }
 
 const range = decodeRangeRequest(encodeRangeRequest({ key: b('a\n'), rangeEnd: b('z'), limit: 3 }));
-const result = { pieces: [new Uint8Array(10)], length: 2, count: 9, more: true, revision: 7 };
+const result = { chunks: [new Uint8Array(10)], length: 2, count: 9, more: true, revision: 7 };
 
 test('fast requests are counted but not logged', async () => {
   const { timing, clock, lines, counted } = timed();

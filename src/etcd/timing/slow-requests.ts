@@ -69,7 +69,7 @@ export class SlowRequests {
       response:
         result === undefined
           ? ''
-          : `range_response_count:${result.length} size:${sizeOf(result.pieces) + headerBytes}`,
+          : `range_response_count:${result.length} size:${sizeOf(result.chunks) + headerBytes}`,
     }));
   }
 

@@ -7,7 +7,7 @@ import type { RequestKind } from '../proto/request-kind.ts';
 
 /** The result of a range read. */
 export type TimedRange = {
-  readonly pieces: readonly Uint8Array[];
+  readonly chunks: readonly Uint8Array[];
   /** The number of keys returned. */
   readonly length: number;
   readonly count: number;

@@ -1,6 +1,7 @@
 import { crc32c } from '@node-rs/crc32';
 import { assert } from '../../base/assert.ts';
-import { entryBytes, varintBytes, writeEntryAt, writeVarintAt } from '../proto/entry-bytes.ts';
+import { entryBytes, writeEntryAt } from '../proto/entry-bytes.ts';
+import { varintBytes, writeVarint } from '../proto/fields.ts';
 import { type Entry, encodeHardState, type HardStateInit } from '../proto/generated/raftpb.ts';
 import { SYNCED_MARK_BYTES, writeSyncedMark } from './synced-mark.ts';
 
@@ -124,10 +125,10 @@ export class RecordEncoder {
     buffer[at] = 0x08;
     buffer[at + 1] = type;
     buffer[at + 2] = 0x10;
-    at = writeVarintAt(buffer, at + 3, this.#crc);
+    at = writeVarint(buffer, at + 3, this.#crc);
     if (hasData) {
       buffer[at] = DATA_TAG;
-      at = writeVarintAt(buffer, at + 1, size);
+      at = writeVarint(buffer, at + 1, size);
       assert(at === start, 'the data of a WAL record stands right behind its size');
       at += size;
     }

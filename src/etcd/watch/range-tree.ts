@@ -1,4 +1,4 @@
-import { compareBytes } from '../../base/bytes.ts';
+import { compareBytes, isBefore } from '../../base/bytes.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
 
 /** Keys from `from` up to, not including, `to`; without `to` all keys from `from` on. */
@@ -69,18 +69,18 @@ export class RangeTree<T> {
 }
 
 function stab<T>(node: Node<T> | undefined, key: Uint8Array, visit: (value: T) => void): void {
-  if (node === undefined || !endsAfter(node.maxTo, key)) return;
+  if (node === undefined || !isBefore(key, node.maxTo)) return;
   stab(node.left, key, visit);
   if (compareBytes(node.range.from, key) > 0) return;
-  if (endsAfter(node.range.to, key)) for (const value of node.values) visit(value);
+  if (isBefore(key, node.range.to)) for (const value of node.values) visit(value);
   stab(node.right, key, visit);
 }
 
 function anyContaining<T>(node: Node<T> | undefined, key: Uint8Array): boolean {
-  if (node === undefined || !endsAfter(node.maxTo, key)) return false;
+  if (node === undefined || !isBefore(key, node.maxTo)) return false;
   if (anyContaining(node.left, key)) return true;
   if (compareBytes(node.range.from, key) > 0) return false;
-  return endsAfter(node.range.to, key) || anyContaining(node.right, key);
+  return isBefore(key, node.range.to) || anyContaining(node.right, key);
 }
 
 function remove<T>(node: Node<T> | undefined, range: KeyRange, value: T): Node<T> | undefined {
@@ -140,8 +140,4 @@ function compareRanges(a: KeyRange, b: KeyRange): number {
   if (order !== 0) return order;
   if (a.to === undefined) return b.to === undefined ? 0 : 1;
   return b.to === undefined ? -1 : compareBytes(a.to, b.to);
-}
-
-function endsAfter(to: Uint8Array | undefined, key: Uint8Array): boolean {
-  return to === undefined || compareBytes(to, key) > 0;
 }

@@ -1,14 +1,15 @@
-import { emptyBytes } from '../../base/bytes.ts';
+import {
+  bytesFieldSize,
+  numberFieldSize,
+  writeBytesField,
+  writeFieldHead,
+  writeNumberField,
+} from '../proto/fields.ts';
 import type { EventRun } from './event-run.ts';
 import type { WatchedChange, WatchStore } from './watch-store.ts';
-import { bytesField, bytesFieldSize, writeBytesField, writeVarint } from './wire.ts';
 
-/** WatchResponse.events */
-const EVENTS_FIELD = 11;
-/** Event.type, Event.kv, Event.prev_kv */
-const TYPE_FIELD = 1;
-const KV_FIELD = 2;
-const PREV_KV_FIELD = 3;
+/** The tags of WatchResponse.events and of the fields of Event. */
+const Tag = { events: 0x5a, type: 0x08, kv: 0x12, prevKv: 0x1a } as const;
 
 /**
  * One event, encoded at most twice (with and without the previous value) however many watchers get
@@ -30,32 +31,25 @@ export class SharedEvent {
   /** The event as one `events` field of a WatchResponse: tag, length, message. */
   field(prevKv: boolean): Uint8Array {
     if (!prevKv) {
-      this.#plain ??= encodeEventField(this.change, emptyBytes);
+      this.#plain ??= encodeEventField(this.change, undefined);
       return this.#plain;
     }
     if (this.#withPrevious === undefined) {
       const previous = this.#store.previousKeyValue(this.change);
       if (previous === undefined) this.#withPrevious = this.field(false);
-      else {
-        const field = bytesField(PREV_KV_FIELD, previous);
-        this.#withPrevious = encodeEventField(this.change, field);
-      }
+      else this.#withPrevious = encodeEventField(this.change, previous);
     }
     return this.#withPrevious;
   }
 }
 
-function encodeEventField(change: WatchedChange, previousField: Uint8Array): Uint8Array {
-  const typeSize = change.type === 0 ? 0 : 2;
-  const length = typeSize + bytesFieldSize(KV_FIELD, change.keyValue.length) + previousField.length;
-  const out = new Uint8Array(bytesFieldSize(EVENTS_FIELD, length));
-  let at = writeVarint(out, 0, EVENTS_FIELD * 8 + 2);
-  at = writeVarint(out, at, length);
-  if (typeSize > 0) {
-    at = writeVarint(out, at, TYPE_FIELD * 8);
-    at = writeVarint(out, at, change.type);
-  }
-  at = writeBytesField(out, at, KV_FIELD, change.keyValue);
-  out.set(previousField, at);
+function encodeEventField(change: WatchedChange, previous: Uint8Array | undefined): Uint8Array {
+  let length = numberFieldSize(change.type) + bytesFieldSize(change.keyValue.length);
+  if (previous !== undefined) length += bytesFieldSize(previous.length);
+  const out = new Uint8Array(bytesFieldSize(length));
+  let at = writeFieldHead(out, 0, Tag.events, length);
+  at = writeNumberField(out, at, Tag.type, change.type);
+  at = writeBytesField(out, at, Tag.kv, change.keyValue);
+  if (previous !== undefined) writeBytesField(out, at, Tag.prevKv, previous);
   return out;
 }

@@ -3,12 +3,14 @@ import type { Clock } from '../../base/clock.ts';
 import type { Random } from '../../base/random.ts';
 import { CatchUp, type CatchUpLimits } from './catch-up.ts';
 import { EventRun } from './event-run.ts';
-import { startProgressTicks } from './progress-notify.ts';
 import { SharedEvent } from './shared-event.ts';
 import type { WatchedChange, WatchStore } from './watch-store.ts';
 import { type WatchSink, WatchStream, type WatchStreamLimits } from './watch-stream.ts';
 import type { Watcher } from './watcher.ts';
 import { WatcherGroup } from './watcher-group.ts';
+
+/** etcd spreads the progress ticks of streams by up to a tenth of the interval. */
+const PROGRESS_JITTER = 0.1;
 
 export type WatchHubOptions = {
   readonly store: WatchStore;
@@ -140,7 +142,8 @@ export class WatchHub {
 
   startProgressTicks(stream: WatchStream): () => void {
     const { progressIntervalMs, clock, random } = this.#options;
-    return startProgressTicks(progressIntervalMs, clock, random, () => stream.progressTick());
+    const jitterMs = random.below(Math.max(1, Math.floor(progressIntervalMs * PROGRESS_JITTER)));
+    return clock.every(progressIntervalMs + jitterMs, () => stream.progressTick());
   }
 
   streamClosed(stream: WatchStream): void {

@@ -1,8 +1,8 @@
 import { compareBytes, concatBytes, emptyBytes } from '../../base/bytes.ts';
 import { EtcdError } from '../errors.ts';
+import { encodeWatchResponse, type WatchResponseInit } from '../proto/generated/etcdserverpb.ts';
 import type { EventRun, RunPart } from './event-run.ts';
 import type { WatchHub } from './watch-hub.ts';
-import { fragmentMark, replyBody, splitIntoFragments, type WatchReply } from './watch-response.ts';
 import { Watcher, type WatcherOptions, type WatchTarget } from './watcher.ts';
 
 /** Where a stream's responses go. */
@@ -119,7 +119,7 @@ export class WatchStream {
   requestProgress(): void {
     if (this.#isFull || this.#watchers.size === 0) return;
     for (const watcher of this.#watchers.values()) if (!this.#hub.isUpToDate(watcher)) return;
-    this.#send(this.#hub.revision, emptyBytes, replyBody({ watchId: NO_WATCH_ID }));
+    this.#send(this.#hub.revision, emptyBytes, encodeWatchResponse({ watchId: NO_WATCH_ID }));
   }
 
   /** The periodic report, for each watcher that asked for it, is up to date and had no events since. */
@@ -129,7 +129,7 @@ export class WatchStream {
       const wasActive = watcher.wasActive;
       watcher.wasActive = false;
       if (wasActive || this.#isFull || !this.#hub.isUpToDate(watcher)) continue;
-      this.#send(this.#hub.revision, emptyBytes, replyBody({ watchId: watcher.id }));
+      this.#send(this.#hub.revision, emptyBytes, encodeWatchResponse({ watchId: watcher.id }));
     }
   }
 
@@ -220,7 +220,7 @@ export class WatchStream {
   }
 
   /** Replies are sent even when the sink is full: their order is the protocol. Hence the bound. */
-  #reply(revision: number, reply: WatchReply): void {
+  #reply(revision: number, reply: WatchResponseInit): void {
     if (this.#isFull) {
       this.#unreadReplies += 1;
       if (this.#unreadReplies > this.#limits.unreadRepliesMax) {
@@ -228,7 +228,7 @@ export class WatchStream {
         return;
       }
     }
-    this.#send(revision, emptyBytes, replyBody(reply));
+    this.#send(revision, emptyBytes, encodeWatchResponse(reply));
   }
 
   #send(revision: number, start: Uint8Array, rest: Uint8Array): void {
@@ -261,3 +261,33 @@ function watchTarget(key: Uint8Array, rangeEnd: Uint8Array): WatchTarget | undef
   if (compareBytes(from, rangeEnd) >= 0) return undefined;
   return { kind: 'range', range: { from, to: rangeEnd } };
 }
+
+/** `fragment: true`, behind the watch id: more fragments of this response follow. */
+const fragmentMark: Uint8Array = encodeWatchResponse({ fragment: true });
+
+/**
+ * Cuts the events of one response into fragments that stay below `bytesMax`, at least one event
+ * each. A response that is small enough, or has one event only, stays whole.
+ */
+function splitIntoFragments(
+  eventFields: readonly Uint8Array[],
+  bytesMax: number,
+): readonly (readonly Uint8Array[])[] {
+  const fragments: Uint8Array[][] = [];
+  let current: Uint8Array[] = [];
+  let bytes = HEADER_BYTES;
+  for (const field of eventFields) {
+    if (current.length > 0 && bytes + field.length >= bytesMax) {
+      fragments.push(current);
+      current = [];
+      bytes = HEADER_BYTES;
+    }
+    current.push(field);
+    bytes += field.length;
+  }
+  fragments.push(current);
+  return fragments;
+}
+
+/** Room for the response header and the scalar fields of a response with events. */
+const HEADER_BYTES = 64;

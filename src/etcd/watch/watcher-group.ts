@@ -1,3 +1,4 @@
+import { latin1Text } from '../../base/bytes.ts';
 import { RangeTree } from './range-tree.ts';
 import type { Watcher } from './watcher.ts';
 
@@ -17,7 +18,7 @@ export class WatcherGroup {
       this.#byRange.add(watcher.target.range, watcher);
       return;
     }
-    const key = keyText(watcher.target.key);
+    const key = latin1Text(watcher.target.key);
     const watchers = this.#byKey.get(key);
     if (watchers === undefined) this.#byKey.set(key, new Set([watcher]));
     else watchers.add(watcher);
@@ -29,7 +30,7 @@ export class WatcherGroup {
       this.#byRange.remove(watcher.target.range, watcher);
       return;
     }
-    const key = keyText(watcher.target.key);
+    const key = latin1Text(watcher.target.key);
     const watchers = this.#byKey.get(key);
     watchers?.delete(watcher);
     if (watchers?.size === 0) this.#byKey.delete(key);
@@ -38,14 +39,9 @@ export class WatcherGroup {
   /** Visits every watcher that covers the key. The group must not change meanwhile. */
   visitCovering(key: Uint8Array, visit: (watcher: Watcher) => void): void {
     if (this.#byKey.size > 0) {
-      const watchers = this.#byKey.get(keyText(key));
+      const watchers = this.#byKey.get(latin1Text(key));
       if (watchers !== undefined) for (const watcher of watchers) visit(watcher);
     }
     if (!this.#byRange.isEmpty) this.#byRange.visitContaining(key, visit);
   }
-}
-
-/** Latin-1 maps every byte string to its own text. */
-function keyText(key: Uint8Array): string {
-  return Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString('latin1');
 }

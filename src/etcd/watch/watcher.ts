@@ -1,6 +1,6 @@
+import { encodeWatchResponse } from '../proto/generated/etcdserverpb.ts';
 import type { EventRun } from './event-run.ts';
 import type { KeyRange } from './range-tree.ts';
-import { watchIdField } from './watch-response.ts';
 import type { WatchedChange } from './watch-store.ts';
 import type { WatchStream } from './watch-stream.ts';
 
@@ -59,7 +59,8 @@ export class Watcher {
     options: WatcherOptions,
   ) {
     this.id = id;
-    this.idField = watchIdField(id);
+    // Copied, because a long-lived view would keep the encoder's whole slab alive.
+    this.idField = encodeWatchResponse({ watchId: id }).slice();
     this.stream = stream;
     this.target = target;
     this.startRevision = startRevision;

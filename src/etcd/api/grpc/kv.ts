@@ -8,13 +8,9 @@ import {
   encodeRangeStreamResponse,
   type RangeRequest,
 } from '../../proto/generated/etcdserverpb.ts';
-import {
-  type RangeResult,
-  rangeBody,
-  rangeBodyBytes,
-  writeRangeBody,
-} from '../../service/range-answer.ts';
-import { rangeInPieces } from '../../service/range-stream.ts';
+import { rangeBody, rangeBodyBytes, writeRangeBody } from '../../proto/kv-response.ts';
+import type { RangeResult } from '../../service/kv.ts';
+import { rangeInPages } from '../../service/range-stream.ts';
 import {
   type Call,
   type Cancelable,
@@ -38,7 +34,7 @@ export async function serveRangeStream(
   const inner = innerCall(call);
   const readPage = async (page: RangeRequest) =>
     decodeRangeResponse(await callUnary(range, encodeRangeRequest(page), inner));
-  for await (const rangeResponse of rangeInPieces(request, readPage, pageBytesTarget)) {
+  for await (const rangeResponse of rangeInPages(request, readPage, pageBytesTarget)) {
     if (!stream.write(encodeRangeStreamResponse({ rangeResponse }))) await stream.drained();
     if (call.signal.aborted) return;
   }

@@ -1,11 +1,11 @@
 import { emptyBytes } from '../../../base/bytes.ts';
 import { limits } from '../../config/limits.ts';
+import { FIELD_BYTES_MAX, writeBigField, writeNumberField } from '../../proto/fields.ts';
 import { decodeLeaseKeepAliveRequest } from '../../proto/generated/etcdserverpb.ts';
 import type { LeaseService } from '../../service/lease.ts';
 import type { Call, RpcStream } from '../rpc.ts';
 import { decodeMessage } from './interceptors.ts';
 import { HEADER_BYTES_MAX, type ResponseHeader } from './response-header.ts';
-import { FIELD_BYTES_MAX, writeField, writeField64 } from './write-field.ts';
 
 /** LeaseKeepAliveResponse.ID and .TTL */
 const ID_TAG = 0x10;
@@ -62,8 +62,8 @@ export class KeepAliveStream {
     const ttlSeconds = this.#lease.keepAliveAtOnce(id);
     if (ttlSeconds === undefined) return false;
     let at = this.#header.begin(scratch, this.#lease.currentRevision);
-    at = writeField64(scratch, at, ID_TAG, id);
-    at = writeField(scratch, at, TTL_TAG, ttlSeconds);
+    at = writeBigField(scratch, at, ID_TAG, id);
+    at = writeNumberField(scratch, at, TTL_TAG, ttlSeconds);
     if (!this.#stream.writeParts(scratch, at, emptyBytes)) void this.#work(this.#stream.drained());
     return true;
   }

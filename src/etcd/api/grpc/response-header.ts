@@ -2,10 +2,10 @@ import { concatBytes, sizeOf } from '../../../base/bytes.ts';
 import { limits } from '../../config/limits.ts';
 import type { Answer, Caller, Consensus } from '../../consensus/consensus.ts';
 import { answerTooLarge } from '../../errors.ts';
+import { writeNumberField } from '../../proto/fields.ts';
 import { encodeResponseHeader } from '../../proto/generated/etcdserverpb.ts';
 import type { TxnAnswer } from '../../service/txn-read.ts';
 import { type Call, type Cancelable, REPLY_ROOM_BYTES, type Reply } from '../rpc.ts';
-import { writeField } from './write-field.ts';
 
 /** Every response's field 1, length-delimited. */
 const HEADER_TAG = 0x0a;
@@ -66,8 +66,8 @@ export class ResponseHeader {
     // Reads repeat it until the next write.
     if (revision === this.#writtenRevision && term === this.#writtenTerm) return this.#writtenEnd;
     let at = IDS_AT + this.#idsBytes;
-    at = writeField(header, at, REVISION_TAG, revision);
-    at = writeField(header, at, TERM_TAG, term);
+    at = writeNumberField(header, at, REVISION_TAG, revision);
+    at = writeNumberField(header, at, TERM_TAG, term);
     header[IDS_AT - 1] = at - IDS_AT;
     this.#writtenRevision = revision;
     this.#writtenTerm = term;

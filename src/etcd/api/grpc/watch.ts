@@ -1,5 +1,6 @@
 import { limits } from '../../config/limits.ts';
 import { EtcdError } from '../../errors.ts';
+import { FIELD_BYTES_MAX } from '../../proto/fields.ts';
 import {
   decodeWatchRequest,
   WatchCreateRequest_FilterType as Filter,
@@ -10,7 +11,6 @@ import type { WatchCreate, WatchService, WatchStream } from '../../service/watch
 import type { Call, RpcStream } from '../rpc.ts';
 import { decodeMessage } from './interceptors.ts';
 import { HEADER_BYTES_MAX, type ResponseHeader } from './response-header.ts';
-import { FIELD_BYTES_MAX } from './write-field.ts';
 
 /** Holds the header, watch id and fragment flag of a response during one synchronous write. */
 const scratch = new Uint8Array(HEADER_BYTES_MAX + 2 * FIELD_BYTES_MAX);

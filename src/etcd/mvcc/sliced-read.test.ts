@@ -9,7 +9,8 @@ import {
   type RangeRequest,
   type RangeRequestInit,
 } from '../proto/generated/etcdserverpb.ts';
-import { keyValuesOf, type RangeResult, type ReadSteps } from './store.ts';
+import { keyValuesIn } from './entry-run.ts';
+import type { RangeResult, ReadSteps } from './store.ts';
 
 const b = utf8Bytes;
 const KEYS = 40;
@@ -22,7 +23,7 @@ const everything = { key: b('\0'), rangeEnd: b('\0') };
 const rangeRequest = (init: RangeRequestInit): RangeRequest =>
   decodeRangeRequest(encodeRangeRequest(init));
 
-const plain = (result: RangeResult): unknown => ({ ...result, pieces: keyValuesOf(result) });
+const plain = (result: RangeResult): unknown => ({ ...result, chunks: keyValuesIn(result.chunks) });
 
 class Turns {
   count = 0;
@@ -54,7 +55,7 @@ test('a list of few keys with long values takes many turns', async () => {
   const turns = new Turns();
   const machine = filled(turns);
   const request = rangeRequest(everything);
-  const list = await machine.state.store.rangeInPieces(request);
+  const list = await machine.state.store.rangeInSlices(request);
   assert.ok(turns.count >= turnsForAll, `${turns.count} turns`);
   assert.deepEqual(plain(list), plain(machine.state.store.range(request)));
 });
@@ -63,7 +64,7 @@ test('a short limit does not make long values a short list', async () => {
   const turns = new Turns();
   const machine = filled(turns);
   const request = rangeRequest({ ...everything, limit: KEYS / 2 });
-  const list = await machine.state.store.rangeInPieces(request);
+  const list = await machine.state.store.rangeInSlices(request);
   assert.ok(turns.count >= turnsForAll / 2 - 1, `${turns.count} turns`);
   assert.deepEqual(plain(list), plain(machine.state.store.range(request)));
 });
@@ -72,12 +73,12 @@ test('a list that is kept takes no turn, until its long values have changed', as
   const turns = new Turns();
   const machine = filled(turns);
   const request = rangeRequest(everything);
-  await machine.state.store.rangeInPieces(request);
+  await machine.state.store.rangeInSlices(request);
   turns.count = 0;
-  await machine.state.store.rangeInPieces(request);
+  await machine.state.store.rangeInSlices(request);
   assert.equal(turns.count, 0);
   writeAll(machine, 'b');
-  const list = await machine.state.store.rangeInPieces(request);
+  const list = await machine.state.store.rangeInSlices(request);
   assert.ok(turns.count >= turnsForAll, `${turns.count} turns`);
   assert.deepEqual(plain(list), plain(machine.state.store.range(request)));
 });
@@ -104,7 +105,7 @@ test('several ranges share their pieces and see one moment, though keys change a
   const before = requests.map((request) => plain(store.range(request)));
   // Another one, so that nothing is kept from the reads above.
   const other = filled(turns);
-  const reading = other.state.store.readInPieces(() => severalRanges(requests));
+  const reading = other.state.store.readInSlices(() => severalRanges(requests));
   other.apply({ deleteRange: everything });
   writeAll(other, 'c');
   const revision = other.state.store.currentRevision;
@@ -113,14 +114,14 @@ test('several ranges share their pieces and see one moment, though keys change a
   assert.ok(turns.count >= 2 * turnsForAll, `${turns.count} turns`);
   // What the read has left in the cache is the newest state.
   const now = other.state.store.range(rangeRequest(everything));
-  assert.ok(keyValuesOf(now).every((kv) => Buffer.from(kv).includes('cccc')));
+  assert.ok(keyValuesIn(now.chunks).every((kv) => Buffer.from(kv).includes('cccc')));
 });
 
 test('single keys of one read count against its pieces', async () => {
   const turns = new Turns();
   const machine = filled(turns, 1_000_000, 2);
   const requests = Array.from({ length: 10 }, (_, i) => rangeRequest({ key: keyOf(i) }));
-  const results = await machine.state.store.readInPieces(() => severalRanges(requests));
+  const results = await machine.state.store.readInSlices(() => severalRanges(requests));
   assert.equal(results.length, 10);
   assert.equal(turns.count, 4);
 });
@@ -133,7 +134,7 @@ const tooLarge = {
 test('an answer above the bound is refused when so much is collected, not later', async () => {
   const turns = new Turns();
   const { store } = filled(turns, 9_000).state;
-  const list = store.rangeInPieces(rangeRequest(everything));
+  const list = store.rangeInSlices(rangeRequest(everything));
   await assert.rejects(Promise.resolve(list), tooLarge);
   assert.ok(turns.count <= 3, `${turns.count} turns`);
   assert.throws(() => store.range(rangeRequest(everything)), tooLarge);
@@ -143,16 +144,16 @@ test('a refused list leaves its turn to the next one', async () => {
   const { store } = filled(new Turns(), 9_000).state;
   const request = rangeRequest(everything);
   for (let i = 0; i < 20; i += 1) {
-    await assert.rejects(async () => await store.rangeInPieces(request), tooLarge);
+    await assert.rejects(async () => await store.rangeInSlices(request), tooLarge);
   }
-  const short = await store.rangeInPieces(rangeRequest({ ...everything, limit: 6 }));
+  const short = await store.rangeInSlices(rangeRequest({ ...everything, limit: 6 }));
   assert.equal(short.length, 6);
 });
 
 test('what filters leave out does not count against the bound, what is sorted does', async () => {
   const { store } = filled(new Turns(), 9_000).state;
-  const few = await store.rangeInPieces(rangeRequest({ ...everything, maxModRevision: 5 }));
+  const few = await store.rangeInSlices(rangeRequest({ ...everything, maxModRevision: 5 }));
   assert.equal(few.length, 4);
   const sorted = rangeRequest({ ...everything, sortOrder: 2 });
-  await assert.rejects(async () => await store.rangeInPieces(sorted), tooLarge);
+  await assert.rejects(async () => await store.rangeInSlices(sorted), tooLarge);
 });

@@ -2,12 +2,10 @@ import { sizeOf } from '../../base/bytes.ts';
 import type { ReadTxn } from '../backend/backend.ts';
 import { limits } from '../config/limits.ts';
 import { answerTooLarge } from '../errors.ts';
-import { isPointRead, readPoint } from './point-read.ts';
-import type { RangeQuery } from './range-query.ts';
 import { type RangeScan, ReadBudget } from './range-scan.ts';
 import type { ReadAhead } from './read-ahead.ts';
-import type { ReadPoint } from './read-point.ts';
-import { beginRange, type RangeResult } from './read-view.ts';
+import type { RangeQuery, ReadPoint } from './read-point.ts';
+import { beginRange, isPointRead, type RangeResult, readKey } from './read-view.ts';
 
 /** Asks for ranges one after the other, and makes of them what the reader wants. */
 export type ReadSteps<T> = Generator<RangeQuery, T, RangeResult>;
@@ -20,10 +18,13 @@ export type ReadBounds = {
   readonly answerBytesMax: number;
 };
 
-const boundsDefault: ReadBounds = { ...limits.readPiece, answerBytesMax: limits.answerBytesMax };
+const boundsDefault: ReadBounds = { ...limits.readSlice, answerBytesMax: limits.answerBytesMax };
 
 /** Pieces of a few keys while these have to be brought from the disk first. */
-export function patient(bounds = boundsDefault, ahead: Pick<ReadAhead, 'isWorth'>): ReadBounds {
+export function diskAwareBounds(
+  bounds = boundsDefault,
+  ahead: Pick<ReadAhead, 'isWorth'>,
+): ReadBounds {
   return {
     ...bounds,
     get keysMax() {
@@ -34,10 +35,8 @@ export function patient(bounds = boundsDefault, ahead: Pick<ReadAhead, 'isWorth'
 
 type BegunList = { readonly scan: RangeScan; readonly result: () => RangeResult };
 
-const noPieces: readonly Uint8Array[] = [];
-
 /** Several ranges of one state, read piece by piece: the bounds hold for all of them together. */
-export class PiecewiseRead<T> {
+export class SlicedRead<T> {
   /** Ranges asked for so far. */
   ranges = 0;
   readonly #point: Omit<ReadPoint, 'txn'>;
@@ -101,18 +100,14 @@ export class PiecewiseRead<T> {
       return scan.read(txn, budget) ? this.#checked(listed()) : undefined;
     }
     budget.keys -= 1;
-    budget.bytes -= sizeOf(result.pieces);
+    budget.bytes -= sizeOf(result.chunks);
     return result;
   }
 
   /** What is no list is answered at once. */
   #begin(txn: ReadTxn, query: RangeQuery): RangeResult | undefined {
     const { currentRevision: revision, index } = this.#point;
-    if (isPointRead(query)) {
-      const entry = readPoint(txn, index, query.key);
-      const [pieces, length] = entry === undefined ? [noPieces, 0] : [[entry], 1];
-      return { pieces, length, count: length, more: false, revision };
-    }
+    if (isPointRead(query)) return readKey(txn, index, query.key, revision);
     const begun = beginRange({ ...this.#point, txn }, query, this.#bounds.answerBytesMax);
     if (begun.kind === 'answer') return begun.result;
     this.#list = begun;
@@ -121,7 +116,7 @@ export class PiecewiseRead<T> {
 
   #checked(result: RangeResult): RangeResult {
     const { answerBytesMax } = this.#bounds;
-    const sizeBytes = sizeOf(result.pieces);
+    const sizeBytes = sizeOf(result.chunks);
     if (sizeBytes > answerBytesMax) throw answerTooLarge(sizeBytes, answerBytesMax);
     return result;
   }

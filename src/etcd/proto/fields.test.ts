@@ -1,12 +1,18 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { seededRandom } from '../../../base/random.ts';
-import { encodeLeaseKeepAliveResponse } from '../../proto/generated/etcdserverpb.ts';
-import { FIELD_BYTES_MAX, writeField, writeField64 } from './write-field.ts';
+import { seededRandom } from '../../base/random.ts';
+import { FIELD_BYTES_MAX, writeBigField, writeNumberField } from './fields.ts';
+import { encodeLeaseKeepAliveResponse } from './generated/etcdserverpb.ts';
 
 /** LeaseKeepAliveResponse.ID and .TTL, both int64. */
 const ID_TAG = 0x10;
 const TTL_TAG = 0x18;
+
+/** An independent reference; zero gives no bytes. */
+function varintOf(value: bigint): number[] {
+  if (value < 0x80n) return value === 0n ? [] : [Number(value)];
+  return [Number(value & 0x7fn) | 0x80, ...varintOf(value >> 7n)];
+}
 
 function written(write: (out: Uint8Array) => number): Uint8Array {
   const out = new Uint8Array(2 * FIELD_BYTES_MAX);
@@ -24,14 +30,16 @@ test('a field written in place has the bytes that the encoder gives it, at every
       const unsigned = bits === 0n ? 0n : (any | (1n << 63n)) >> (64n - bits);
       const ID = BigInt.asIntN(64, unsigned);
       assert.deepEqual(
-        written((out) => writeField64(out, 0, ID_TAG, ID)),
+        written((out) => writeBigField(out, 0, ID_TAG, ID)),
         encodeLeaseKeepAliveResponse({ ID }),
         `${ID}`,
       );
+      assert.deepEqual([...encodeLeaseKeepAliveResponse({ ID }).subarray(1)], varintOf(unsigned));
       if (bits > 53n) continue;
       const TTL = Number(unsigned);
+      assert.deepEqual([...encodeLeaseKeepAliveResponse({ TTL }).subarray(1)], varintOf(unsigned));
       assert.deepEqual(
-        written((out) => writeField(out, 0, TTL_TAG, TTL)),
+        written((out) => writeNumberField(out, 0, TTL_TAG, TTL)),
         encodeLeaseKeepAliveResponse({ TTL }),
         `${TTL}`,
       );
