@@ -38,6 +38,9 @@ spec:
         - name: Reason
           type: string
           jsonPath: .status.conditions[?(@.type=="Ready")].reason
+        - name: Stream
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Streaming")].reason
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
@@ -79,7 +82,7 @@ spec:
                 suspend:
                   type: boolean
                   default: false
-                  description: No new backup is begun.
+                  description: Start no new backups, and stop the continuous one.
                 immediate:
                   type: boolean
                   default: false
@@ -103,6 +106,18 @@ spec:
                   maximum: 100
                   default: 3
                   description: How many stay that failed.
+                continuous:
+                  type: object
+                  description: Also stream every change to the destination, so that a restore can reach any revision
+                    or time since the oldest snapshot. `{}` turns it on.
+                  properties:
+                    maxLagSeconds:
+                      type: integer
+                      format: int32
+                      minimum: 1
+                      maximum: 3600
+                      default: 10
+                      description: How long a change may take to reach the destination.
                 template:
                   type: object
                   required:
@@ -228,6 +243,47 @@ spec:
                   format: date-time
                 lastSuccessful:
                   type: string
+                continuous:
+                  type: object
+                  properties:
+                    restorable:
+                      type: array
+                      description: Ranges in which every revision and time can be restored.
+                      items:
+                        type: object
+                        properties:
+                          clusterID:
+                            type: string
+                          fromRevision:
+                            type: integer
+                            format: int64
+                          fromTime:
+                            type: string
+                          toRevision:
+                            type: integer
+                            format: int64
+                          toTime:
+                            type: string
+                    gaps:
+                      type: array
+                      description: Stretches between those ranges.
+                      items:
+                        type: object
+                        properties:
+                          clusterID:
+                            type: string
+                          fromRevision:
+                            type: integer
+                            format: int64
+                          fromTime:
+                            type: string
+                          toRevision:
+                            type: integer
+                            format: int64
+                          toTime:
+                            type: string
+                          reason:
+                            type: string
                 conditions:
                   type: array
                   items:

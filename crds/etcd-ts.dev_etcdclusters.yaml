@@ -460,7 +460,35 @@ spec:
                           maxLength: 253
                           pattern: ^[A-Za-z0-9][A-Za-z0-9._-]*$
                           description: 'Name of a backup, as "etcd-ts backup list" has it. Default: the newest sound one.'
+                        toRevision:
+                          type: integer
+                          format: int64
+                          minimum: 1
+                          maximum: 9007199254740991
+                          description: Restore the keys as they were at this revision.
+                        toTime:
+                          type: string
+                          format: date-time
+                          maxLength: 40
+                          pattern: ^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$
+                          description: Restore the keys as they were at this time. Needs a continuous backup.
+                        latest:
+                          type: boolean
+                          description: Restore every change that a continuous backup has stored.
+                        clusterID:
+                          type: string
+                          maxLength: 16
+                          pattern: ^[0-9a-f]{1,16}$
+                          description: "The cluster that toRevision, toTime or latest refers to. Default: that of the named
+                            backup, else the one being replaced, else the only one at the
+                            destination."
                       x-kubernetes-validations:
+                        - rule: "(has(self.toRevision) ? 1 : 0) + (has(self.toTime) ? 1 : 0) + (has(self.latest) &&
+                            self.latest ? 1 : 0) <= 1"
+                          message: give only one of toRevision, toTime and latest
+                        - rule: "!has(self.clusterID) || (has(self.toRevision) ? 1 : 0) + (has(self.toTime) ? 1 : 0) +
+                            (has(self.latest) && self.latest ? 1 : 0) > 0"
+                          message: clusterID needs toRevision, toTime or latest
                         - rule: has(self.backupRef) != has(self.destination)
                           message: give backupRef or destination
                         - rule: "!(has(self.backupRef) && has(self.name))"
@@ -553,14 +581,43 @@ spec:
                       type: string
                       maxLength: 253
                       pattern: ^[A-Za-z0-9][A-Za-z0-9._-]*$
-                      description: Name of a backup, as "etcd-ts backup list" has it. Which one.
+                      description: Name of a backup, as "etcd-ts backup list" has it. Required with destination, unless
+                        toRevision, toTime or latest is set.
+                    toRevision:
+                      type: integer
+                      format: int64
+                      minimum: 1
+                      maximum: 9007199254740991
+                      description: Restore the keys as they were at this revision.
+                    toTime:
+                      type: string
+                      format: date-time
+                      maxLength: 40
+                      pattern: ^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$
+                      description: Restore the keys as they were at this time. Needs a continuous backup.
+                    latest:
+                      type: boolean
+                      description: Restore every change that a continuous backup has stored.
+                    clusterID:
+                      type: string
+                      maxLength: 16
+                      pattern: ^[0-9a-f]{1,16}$
+                      description: "The cluster that toRevision, toTime or latest refers to. Default: that of the named
+                        backup, else the one being replaced, else the only one at the destination."
                   x-kubernetes-validations:
+                    - rule: "(has(self.toRevision) ? 1 : 0) + (has(self.toTime) ? 1 : 0) + (has(self.latest) &&
+                        self.latest ? 1 : 0) <= 1"
+                      message: give only one of toRevision, toTime and latest
+                    - rule: "!has(self.clusterID) || (has(self.toRevision) ? 1 : 0) + (has(self.toTime) ? 1 : 0) +
+                        (has(self.latest) && self.latest ? 1 : 0) > 0"
+                      message: clusterID needs toRevision, toTime or latest
                     - rule: has(self.backupRef) != has(self.destination)
                       message: give backupRef or destination
                     - rule: "!(has(self.backupRef) && has(self.name))"
                       message: "name goes with destination: the EtcdBackup says its own"
-                    - rule: has(self.backupRef) || has(self.name)
-                      message: name must name one backup
+                    - rule: "has(self.backupRef) || has(self.name) || (has(self.toRevision) ? 1 : 0) + (has(self.toTime) ?
+                        1 : 0) + (has(self.latest) && self.latest ? 1 : 0) > 0"
+                      message: name must name one backup unless toRevision, toTime or latest is set
                 fastFailover:
                   type: object
                   default:
@@ -1154,6 +1211,8 @@ spec:
                     backup:
                       type: string
                     savedAt:
+                      type: string
+                    warning:
                       type: string
                     revision:
                       type: integer

@@ -22,7 +22,7 @@ async function leftover(
   files: readonly string[],
   change: (claim: string) => string,
 ): Promise<void> {
-  const claim = await Claim.take(store, 'old', systemClock);
+  const claim = await Claim.take(store, 'old', systemClock, 'job-1');
   const path = join(folder, 'old.saving');
   const text = readFileSync(path, 'utf8');
   await claim?.release();
@@ -105,4 +105,12 @@ test('a save that was taken for dead does not end as a backup', async (t) => {
   const claim = await Claim.take(store, 'a', systemClock);
   rmSync(join(folder, 'a.saving'));
   await assert.rejects(async () => await claim?.assertHeld(), /took this one for dead/);
+});
+
+test('a retry on another machine removes the leftovers of its own request at once', async (t) => {
+  const at = world(t);
+  await leftover(at, ['old.snapshot.part'], ofOtherMachine);
+  assert.deepEqual(await removeLeftovers(at.store, 'own', 'job-2'), []);
+  assert.deepEqual(await removeLeftovers(at.store, 'own', 'job-1'), ['old']);
+  assert.deepEqual(readdirSync(at.folder), []);
 });

@@ -16,26 +16,38 @@ const deadMs = 15 * 60_000;
 /** A claim is written right after it was made; without its words the process was killed between. */
 const unwrittenMs = 5_000;
 
-type Owner = ProcessIdentity & { readonly machine: string; readonly renewed: number };
+type Owner = ProcessIdentity & {
+  readonly machine: string;
+  readonly renewed: number;
+  /** The value of `--once`, if any. */
+  readonly request?: string;
+};
 
 export class Claim {
   readonly #store: Store;
   readonly #name: string;
+  readonly #request: string;
   readonly #stopRenewing: () => void;
   #renewed = 0;
   #renewal: Promise<void> = Promise.resolve();
 
   /** undefined: there is a backup of this name, or one is being made. */
-  static async take(store: Store, name: string, clock: Clock): Promise<Claim | undefined> {
-    if (!(await store.create(name + claimSuffix, ownerText(0)))) return undefined;
-    const claim = new Claim(store, name, clock);
+  static async take(
+    store: Store,
+    name: string,
+    clock: Clock,
+    request = '',
+  ): Promise<Claim | undefined> {
+    if (!(await store.create(name + claimSuffix, ownerText(0, request)))) return undefined;
+    const claim = new Claim(store, name, clock, request);
     const files = await store.list();
     if (!files.some((file) => isOf(file.name, name))) return claim;
     await claim.release();
     return undefined;
   }
 
-  private constructor(store: Store, name: string, clock: Clock) {
+  private constructor(store: Store, name: string, clock: Clock, request: string) {
+    this.#request = request;
     this.#store = store;
     this.#name = name;
     this.#stopRenewing = clock.every(renewMs, () => this.#renew());
@@ -46,7 +58,7 @@ export class Claim {
     this.#stopRenewing();
     await this.#renewal;
     const text = await this.#store.readText(this.#name + claimSuffix);
-    if (text === ownerText(this.#renewed)) return;
+    if (text === ownerText(this.#renewed, this.#request)) return;
     throw new Error('another save took this one for dead, because it stood still for too long');
   }
 
@@ -62,8 +74,8 @@ export class Claim {
     const renewal = async (): Promise<void> => {
       const path = this.#name + claimSuffix;
       // Not made again when it was taken away.
-      if ((await this.#store.readText(path)) !== ownerText(this.#renewed)) return;
-      await this.#store.replace(path, ownerText(renewed));
+      if ((await this.#store.readText(path)) !== ownerText(this.#renewed, this.#request)) return;
+      await this.#store.replace(path, ownerText(renewed, this.#request));
       this.#renewed = renewed;
     };
     this.#renewal = this.#renewal.then(renewal).catch(() => {}); // The next one may succeed.
@@ -74,7 +86,11 @@ export class Claim {
  * Removes what killed saves have left, and returns their names: at once when the process was one of
  * this machine, otherwise when its claim is old by the store's clock.
  */
-export async function removeLeftovers(store: Store, own: string): Promise<readonly string[]> {
+export async function removeLeftovers(
+  store: Store,
+  own: string,
+  request = '',
+): Promise<readonly string[]> {
   const files = await store.list();
   const nowMs = Math.max(0, ...files.map(({ modifiedMs }) => modifiedMs));
   const removed: string[] = [];
@@ -82,7 +98,7 @@ export async function removeLeftovers(store: Store, own: string): Promise<readon
     const name = file.name.slice(0, -claimSuffix.length);
     if (!file.name.endsWith(claimSuffix) || name === own) continue;
     const text = await store.readText(file.name);
-    if (text === undefined || !isDead(text, nowMs - file.modifiedMs)) continue;
+    if (text === undefined || !isDead(text, nowMs - file.modifiedMs, request)) continue;
     // With its note a backup is whole, and only the claim is left of the save. The note may be cut
     // short: the claim goes only when all of it is on the disk.
     const note = await store.readText(name + noteSuffix);
@@ -98,11 +114,13 @@ export async function removeLeftovers(store: Store, own: string): Promise<readon
   return removed;
 }
 
-function isDead(text: string, ageMs: number): boolean {
+function isDead(text: string, ageMs: number, request: string): boolean {
   if (ageMs > deadMs) return true;
   try {
     const owner = JSON.parse(text) as Owner;
-    return owner.machine === machine() && isRunning(owner) === false;
+    if (owner.machine === machine()) return isRunning(owner) === false;
+    // A Job retries in a new pod, and only after the previous one has ended.
+    return owner.request === request;
   } catch {
     return ageMs > unwrittenMs;
   }
@@ -112,8 +130,13 @@ function isOf(file: string, name: string): boolean {
   return file === name + snapshotSuffix || file === name + noteSuffix;
 }
 
-function ownerText(renewed: number): string {
-  const owner: Owner = { machine: machine(), ...identityOf(process.pid), renewed };
+function ownerText(renewed: number, request: string): string {
+  const owner: Owner = {
+    machine: machine(),
+    ...identityOf(process.pid),
+    renewed,
+    ...(request !== '' && { request }),
+  };
   return `${JSON.stringify(owner)}\n`;
 }
 

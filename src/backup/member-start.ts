@@ -3,7 +3,6 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Call, Flag } from '../ctl/command.ts';
 import { badArguments } from '../ctl/failure.ts';
-import type { Note } from './note.ts';
 
 export const memberStartFlags: readonly Flag[] = [
   {
@@ -37,23 +36,18 @@ export type RestoreResult = {
   /** Where the backup is; left out when the data was there before. */
   readonly backup?: string;
   readonly savedAt?: string;
-  /** Of the backup, before it was bumped. */
+  /** The restored revision, before the bump. */
   readonly revision?: number;
+  /** Known only when the snapshot alone was restored. */
   readonly keys?: number;
+  readonly warning?: string | undefined;
   /** Of the new cluster, in hexadecimal. */
   readonly clusterId: string;
 };
 
 /** In place: a container's message is a file that kubelet has put there. */
-export function writeResult(
-  { flags }: Call,
-  clusterId: string,
-  note?: Note,
-  backup?: string,
-): void {
+export function writeResult({ flags }: Call, result: RestoreResult): void {
   const path = flags.text('result-file');
   if (path === '') return;
-  const { savedAt, revision, keys } = note ?? {};
-  const result = { backup, savedAt, revision, keys, clusterId };
   writeFileSync(path, `${JSON.stringify(result)}\n`);
 }

@@ -50,9 +50,16 @@ async function runRestore(call: Call): Promise<void> {
   const { form, output } = call.session;
   if (form === 'protobuf') throw new Failure(exitCodes.badFeature, `${form} is not supported`);
   const reason = reasonToLeave(call);
-  const { clusterId } = await restoredIdentity(call.flags);
+  const clusterId = formatId((await restoredIdentity(call.flags)).clusterId);
+  const resultOf = (backup: Backup) => {
+    return {
+      backup: locationOfBackup(location.store, backup),
+      savedAt: backup.note.savedAt,
+      clusterId,
+    };
+  };
   if (reason !== undefined) {
-    writeResult(call, formatId(clusterId));
+    writeResult(call, { clusterId });
     output.complaint(reason);
     return;
   }
@@ -67,12 +74,13 @@ async function runRestore(call: Call): Promise<void> {
         output.complaint(`${what}: --latest restores them`);
       }
       await restoreBackup(call, { store: location.store, stop, progress }, backup);
-      writeResult(call, formatId(clusterId), backup.note, locationOfBackup(location.store, backup));
+      const { revision, keys } = backup.note;
+      writeResult(call, { ...resultOf(backup), revision, keys });
       output.complaint(restoredText(location.store, backup));
       return;
     }
     const backup = await restoreTarget(call, { store: location.store, stop, progress }, target);
-    writeResult(call, formatId(clusterId), backup.note, locationOfBackup(location.store, backup));
+    writeResult(call, { ...resultOf(backup), revision: target.revision, warning: target.warning });
     const to = `to revision ${target.revision}`;
     output.complaint(`${restoredText(location.store, backup)}, with the changes ${to}`);
     if (target.warning !== undefined) output.complaint(`Warning: ${target.warning}`);

@@ -162,9 +162,9 @@ async function saveSnapshot(
 ): Promise<{ readonly name: string; readonly note: Note }> {
   const { store, snapshot, clusterId, request, progress, session, stop, report } = saving;
   const { figures, member, version, bytes } = snapshot;
-  const { savedAtMs, name, claim } = await takeName(store, figures.revision, stop);
+  const { savedAtMs, name, claim } = await takeName(saving, figures.revision);
   try {
-    for (const left of await removeLeftovers(store, name)) {
+    for (const left of await removeLeftovers(store, name, request)) {
       session.output.complaint(`removed what a killed save has left: ${left}`);
     }
     progress.begin('saving', bytes, 'bytes');
@@ -199,11 +199,11 @@ async function saveSnapshot(
 const namesMax = 10;
 
 /** The name of this second may be that of another backup, or of what a killed save has left. */
-async function takeName(store: Store, revision: number, stop: AbortSignal) {
+async function takeName({ store, request, stop }: Saving, revision: number) {
   for (let tried = 1; ; tried += 1) {
     const savedAtMs = systemClock.wallMs();
     const name = backupName(savedAtMs, revision);
-    const claim = await Claim.take(store, name, systemClock);
+    const claim = await Claim.take(store, name, systemClock, request);
     if (claim !== undefined) return { savedAtMs, name, claim };
     if (tried === namesMax) throw new Error(`${store.location}${name} exists`);
     await systemClock.after(1_000, stop);

@@ -92,7 +92,7 @@ async function rightsUsed(t: TestContext): Promise<Rights> {
   });
   backups.start(abort.signal);
   const watched = Object.values(resources).filter(
-    ({ plural }) => !/^(events|leases|secrets|certificates)$/.test(plural),
+    ({ plural }) => !/^(events|leases|secrets|certificates|deployments)$/.test(plural),
   );
   await until('a watch of everything', () =>
     watched.every(({ plural }) => [...used].some((right) => right.endsWith(`/${plural} watch`))),
@@ -208,7 +208,7 @@ async function keepBackups(
   const template = { destination: { pvc: { claimName: 'x' } } };
   const spec = { clusterRef: 'main', schedule: '* * * * *', immediate: true, template };
   const schedule = { metadata: { namespace: 'db', name: 'often', uid: 'uid' }, ...{ spec } };
-  caches.schedules.cache.put(schedule);
+  caches.schedules.cache.put({ ...schedule, ...{ spec: { ...spec, continuous: {} } } });
   const keeper = new ScheduleKeeper(edge);
   await keeper.pass('db', 'often');
   const owner = { kind: 'CronJob', apiVersion: 'batch/v1', name: 'often', uid: 'uid' };
@@ -228,6 +228,10 @@ async function keepBackups(
     const metadata = { namespace: 'db', name: `old-${at}`, uid: `old-${at}`, labels };
     caches.backups.cache.put({ metadata, ...{ status: { phase: 'Failed' } } });
   }
+  caches.schedules.cache.put({
+    ...schedule,
+    metadata: { ...schedule.metadata, resourceVersion: '9' },
+  });
   await keeper.pass('db', 'often');
   await new BackupKeeper(edge).pass('db', 'often-first');
 }

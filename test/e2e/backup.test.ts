@@ -4,16 +4,24 @@
  * saved is restored by Go etcd's own tool. Needs KUBECONFIG, helm and E2E_IMAGE, as
  * operator.test.ts does (run.sh).
  */
+
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { after, type TestContext, test } from 'node:test';
-import type { V1Job, V1Pod } from '@kubernetes/client-node';
+import { credentials } from '@grpc/grpc-js';
+import type { V1Job, V1Pod, V1Secret } from '@kubernetes/client-node';
+import { utf8Bytes } from '../../src/base/bytes.ts';
+import type { HistoryRange } from '../../src/base/stream-report.ts';
 import type { EtcdBackupStatus } from '../../src/operator/api/etcd-backup.ts';
+import { readEtcdBackupSchedule } from '../../src/operator/api/etcd-backup-schedule.ts';
+import type { EtcdClusterStatus } from '../../src/operator/api/etcd-cluster.ts';
 import { resources } from '../../src/operator/kubernetes-client/resources.ts';
+import { EtcdClient } from '../support/etcd-client.ts';
 import { missingPeers } from '../support/processes/peers.ts';
 import { DbWorld } from '../support/storage/db-world.ts';
 import { until } from '../support/until.ts';
+import { ContinuousWriter } from './continuous-writer.ts';
 import {
   applyManifest,
   clusterObject,
@@ -21,15 +29,19 @@ import {
   installOperator,
   kubectl,
   operatorNamespace,
+  podsOf,
 } from './kubernetes.ts';
 import {
+  failNextUpload,
   fileOf,
   filesIn,
   missingS3Program,
+  restartS3,
   s3Bucket,
   s3Endpoint,
   s3Keys,
   startS3,
+  unfinishedUploads,
 } from './s3-pod.ts';
 
 const cluster = { namespace: 'e2e-backup', name: 'main' };
@@ -40,6 +52,9 @@ const s3 = (prefix: string, secret = 's3'): object => ({
   s3: { bucket: s3Bucket, endpoint: s3Endpoint },
   ...{ prefix, secretRef: { name: secret } },
 });
+const secured = { tls: { client: { clientCertAuth: true } }, auth: { enabled: true } };
+const fullRunOnly = (process.env['E2E_QUICK'] ?? '') !== '' && 'only in the full run';
+const streamed = s3('continuous');
 let brokenBy: string | undefined;
 
 after(() => api.close());
@@ -72,7 +87,6 @@ step('a backup that is asked for with its cluster waits for it, and is proved', 
     metadata: { namespace, name: 'backups' },
     spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } },
   });
-  const secured = { tls: { client: { clientCertAuth: true } }, auth: { enabled: true } };
   await declare('EtcdBackup', 'first', { destination: volume });
   const template = { destination: { ...volume, prefix: 'often' }, retention: { keep: 1 } };
   await declare('EtcdBackupSchedule', 'often', { schedule: '* * * * *', template });
@@ -174,6 +188,126 @@ step('a schedule has made a backup in time, and removes old ones', async () => {
   assert.match(columns, new RegExp(`${name} .*Completed .*true .*Verified`));
 });
 
+step(
+  'a continuous backup brings back a deleted key and every write before it',
+  async (t) => {
+    await kubectl('delete', 'etcdbackupschedule', '-n', namespace, 'often');
+    await declare('EtcdBackupSchedule', 'always', {
+      schedule: '0 0 29 2 *',
+      continuous: { maxLagSeconds: 1 },
+      template: { destination: streamed },
+    });
+    const { clusterID: replaces } = await covered(() => true);
+    const writer = new ContinuousWriter(api, cluster, rootClient);
+    t.after(() => writer.stop());
+    await writer.start();
+    await until('some writes', () => writer.ledger.acknowledgedCount > 20);
+    await kubectl('delete', 'pod', '-n', namespace, '-l', 'etcd-ts.dev/stream-of', '--wait=false');
+    const good = await put('precious', 'kept');
+    const { toTime } = await covered(({ toRevision }) => toRevision >= good);
+    await ctl('del', 'precious');
+    const bad = await put('accident', 'happened');
+    await covered(({ toRevision }) => toRevision >= bad);
+    await writer.stop();
+
+    await declareCluster({ restore: { replaces, destination: streamed, toTime } });
+    const { restored, clusterID } = await successorOf(replaces);
+    const revision = restored?.revision ?? 0;
+    assert.ok(revision >= good && revision < bad, JSON.stringify({ good, restored, bad }));
+    await asRoot(async (client) => {
+      assert.deepEqual(
+        [await client.get('precious'), await client.get('accident')],
+        ['kept', undefined],
+      );
+      const later = writer.ledger
+        .acknowledged()
+        .map((write) => write.split('@'))
+        .filter(([, at]) => Number(at) > revision);
+      assert.deepEqual(
+        await writer.ledger.complaints(client),
+        later.map(([key, at]) => `${key}: lost (acknowledged at ${at})`),
+      );
+      t.diagnostic(
+        `${writer.ledger.acknowledgedCount} writes, ${later.length} after the restore point`,
+      );
+    });
+    await covered((range) => range.clusterID === clusterID);
+  },
+  missingS3Program,
+);
+
+step(
+  'an unreachable revision stops no member, and a reachable one is restored',
+  async () => {
+    const toRevision = await put('precious', 'second');
+    const last = await put('precious', 'third');
+    const { clusterID: replaces } = await covered((range) => range.toRevision >= last);
+    const restore = { replaces, destination: streamed, toRevision };
+    await assert.rejects(declareCluster({ restore: { ...restore, latest: true } }), /only one of/);
+    const [before] = await podsOf(api, cluster);
+    await declareCluster({ restore: { ...restore, toRevision: last + 1 } });
+    await clusterSays(new RegExp(`stopped no member.* that can is ${last}`));
+    assert.equal((await podsOf(api, cluster))[0]?.metadata?.uid, before?.metadata?.uid);
+    await declareCluster({ restore });
+    const { restored, clusterID } = await successorOf(replaces);
+    assert.equal(restored?.revision, toRevision);
+    assert.equal(await asRoot((client) => client.get('precious')), 'second');
+    await covered((range) => range.clusterID === clusterID);
+  },
+  missingS3Program || fullRunOnly,
+);
+
+step(
+  'an S3 server that dies in mid-upload is reported, and nothing leaks or is lost',
+  async () => {
+    await asRoot(async (client) => {
+      for (let at = 0; at < 18; at += 1) await client.put(`large/${at}`, 'x'.repeat(1_000_000));
+    });
+    await failNextUpload(namespace);
+    await declare('EtcdBackup', 'torn', { destination: s3('main') });
+    await says('torn', 'TryingAgain', /s3:\/\/backups\/main\//);
+    assert.equal(await unfinishedUploads(namespace), 1);
+    const revision = await put('precious', 'during the outage');
+    await clusterSays(/StreamStalled/);
+    await restartS3(namespace);
+    const [earlier, torn] = [await ended('on-s3'), await ended('torn')];
+    assert.equal(torn.verified, true, JSON.stringify(torn));
+    assert.equal(await unfinishedUploads(namespace), 0);
+    const folder = `/s3/data/${s3Bucket}/main`;
+    const files = [earlier, torn].flatMap(({ name }) => [`${name}.json`, `${name}.snapshot`]);
+    assert.deepEqual(await filesIn(namespace, folder), files);
+    const bytes = await fileOf(namespace, `${folder}/${earlier.name}.snapshot`);
+    assert.equal(createHash('sha256').update(bytes).digest('hex'), earlier.sha256);
+    await covered(({ toRevision }) => toRevision >= revision);
+  },
+  missingS3Program || fullRunOnly,
+);
+
+step(
+  'a deleted cluster comes back from its location with the last change',
+  async () => {
+    const { password } = await rootLogin();
+    await kubectl('delete', 'etcdcluster', '-n', namespace, cluster.name);
+    const { clusterID = '' } = (await scheduleStatus())?.continuous?.restorable.at(-1) ?? {};
+    await kubectl('delete', 'pvc,secret', '-n', namespace, '-l', 'etcd-ts.dev/cluster=main');
+    await makeSecret('main-root', { password });
+    await declareCluster({
+      bootstrap: { restore: { destination: streamed, latest: true, clusterID } },
+    });
+    await successorOf(clusterID);
+    await asRoot(async (client) => {
+      assert.equal(await client.get('precious'), 'during the outage');
+      const large = { key: utf8Bytes('large/'), rangeEnd: utf8Bytes('large0'), countOnly: true };
+      assert.equal((await client.range(large)).count, 18);
+    });
+    await declare('EtcdBackup', 'pruning', { destination: streamed, retention: { keep: 1 } });
+    const saved = await ended('pruning');
+    await covered((range) => range.clusterID === saved.clusterID);
+    await clusterSays(/BackedUp/);
+  },
+  missingS3Program || fullRunOnly,
+);
+
 step('an EtcdBackup goes, and what it has saved stays', async () => {
   const { name } = await ended('first');
   await kubectl('delete', 'etcdbackup', '-n', namespace, 'first', '--timeout=60s');
@@ -240,4 +374,59 @@ function hashOf(answer: string): { readonly hash: unknown; readonly revision: un
     { HashKV: { hash: number; header: { revision: number } } },
   ];
   return { hash: found.HashKV.hash, revision: found.HashKV.header.revision };
+}
+
+function declareCluster(more: object): Promise<void> {
+  return applyManifest(manifestOf('EtcdCluster', cluster.name, { size: 1, ...secured, ...more }));
+}
+
+async function scheduleStatus() {
+  const found = await api.get(resources.etcdBackupSchedule, { namespace, name: 'always' });
+  return found && readEtcdBackupSchedule(found).status;
+}
+
+/** Waits until the stream is healthy, has no gap, and its newest range satisfies `isEnough`. */
+function covered(isEnough: (range: HistoryRange) => boolean): Promise<HistoryRange> {
+  return until('the continuous backup covers it', async () => {
+    const status = await scheduleStatus();
+    const range = status?.continuous?.restorable.at(-1);
+    const isStreaming = status?.conditions.some(({ reason }) => reason === 'Streaming');
+    if (isStreaming && range !== undefined && isEnough(range)) return range;
+    throw new Error(JSON.stringify(status));
+  });
+}
+
+function successorOf(former: string): Promise<EtcdClusterStatus> {
+  return until('the restored cluster is healthy', async () => {
+    const status = (await clusterObject(api, cluster))?.status;
+    if (status?.phase === 'Healthy' && status.clusterID !== former) return status;
+    throw new Error(JSON.stringify(status));
+  });
+}
+
+async function clusterSays(words: RegExp): Promise<void> {
+  await until(`the cluster's conditions match ${words}`, async () => {
+    assert.match(JSON.stringify((await clusterObject(api, cluster))?.status?.conditions), words);
+    return true;
+  });
+}
+
+async function rootClient(pod: V1Pod): Promise<EtcdClient> {
+  const secret = await api.get<V1Secret>(resources.secret, { namespace, name: 'main-client-tls' });
+  const bytes = (file: string): Buffer => Buffer.from(secret?.data?.[file] ?? '', 'base64');
+  const security = credentials.createSsl(bytes('ca.crt'), bytes('tls.key'), bytes('tls.crt'));
+  const client = new EtcdClient(`${pod.status?.podIP}:2379`, 30_000, security);
+  client.token = await client.login('root', (await rootLogin()).password);
+  return client;
+}
+
+async function asRoot<T>(body: (client: EtcdClient) => Promise<T>): Promise<T> {
+  const [pod = {}] = await podsOf(api, cluster);
+  const client = await rootClient(pod);
+  return await body(client).finally(() => client.close());
+}
+
+/** Returns the revision of the write. */
+async function put(key: string, value: string): Promise<number> {
+  return (await asRoot((client) => client.put(key, value))).header?.revision ?? 0;
 }

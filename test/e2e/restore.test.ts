@@ -92,7 +92,7 @@ step(
     await applyManifest(manifestOf(copy, { size: 1, bootstrap: { restore: { destination } } }));
     const { clusterID, restored } = await settled(copy, 1);
     assert.notEqual(clusterID, former);
-    assert.match(restored?.backup ?? '', new RegExp(`${backup.name}\\.snapshot$`));
+    assert.equal(restored?.backup, `pvc://backups/main/${backup.name}.snapshot`);
     await isAsSaved(copy);
   },
 );

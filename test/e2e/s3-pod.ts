@@ -24,10 +24,13 @@ export const s3Endpoint = 'http://s3:7070';
 
 const serverFlags = [
   ...['--access', s3Keys.AWS_ACCESS_KEY_ID, '--secret', s3Keys.AWS_SECRET_ACCESS_KEY],
-  ...['--port', ':7070', 'posix', '--sidecar', '/s3/meta', '/s3/data'],
+  ...['--port', '127.0.0.1:7071', 'posix', '--sidecar', '/s3/meta', '/s3/data'],
 ];
 
-/** Takes the program over HTTP, and becomes it. */
+/**
+ * Receives the program over HTTP and then runs it behind a relay. While /s3/fail exists, the second
+ * part of an upload kills the server, which stays down until the file is removed.
+ */
 const receiver = `
 const { createServer } = require('node:http');
 const { spawn } = require('node:child_process');
@@ -37,13 +40,28 @@ const server = createServer((request, response) => {
   if (request.method !== 'PUT') return response.end('waits for a program');
   const file = fs.createWriteStream('/s3/server', { mode: 0o755 });
   request.pipe(file).on('close', () => response.end('thanks', () => {
-    server.close(() => {
-      const child = spawn('/s3/server', ${JSON.stringify(serverFlags)}, { stdio: 'inherit' });
-      child.on('exit', (code) => process.exit(code ?? 1));
-    });
+    server.close(serve);
     server.closeAllConnections();
   }));
 });
+function serve() {
+  const net = require('node:net');
+  let child;
+  setInterval(() => {
+    if (child !== undefined || fs.existsSync('/s3/fail')) return;
+    child = spawn('/s3/server', ${JSON.stringify(serverFlags)}, { stdio: 'inherit' });
+    child.on('exit', () => (child = undefined));
+  }, 100);
+  net.createServer((client) => {
+    const upstream = net.connect(7071, '127.0.0.1');
+    client.on('data', (chunk) => {
+      if (chunk.includes('partNumber=2') && fs.existsSync('/s3/fail')) child?.kill('SIGKILL');
+    });
+    client.on('error', () => upstream.destroy());
+    upstream.on('error', () => client.destroy());
+    client.pipe(upstream).pipe(client);
+  }).listen(7070);
+}
 server.listen(7070);
 process.on('SIGTERM', () => process.exit(0));
 `;
@@ -112,6 +130,22 @@ export async function filesIn(namespace: string, folder: string): Promise<readon
 export async function fileOf(namespace: string, path: string): Promise<Buffer> {
   const read = `require('node:fs').readFileSync(${JSON.stringify(path)}).toString('base64')`;
   return Buffer.from(await inS3Pod(namespace, `console.log(${read})`), 'base64');
+}
+
+export async function failNextUpload(namespace: string): Promise<void> {
+  await inS3Pod(namespace, "require('node:fs').writeFileSync('/s3/fail', '')");
+}
+
+export async function restartS3(namespace: string): Promise<void> {
+  await inS3Pod(namespace, "require('node:fs').rmSync('/s3/fail')");
+}
+
+/** Counts the multipart uploads that have a first part and were neither completed nor aborted. */
+export async function unfinishedUploads(namespace: string): Promise<number> {
+  const parts = `/s3/data/${s3Bucket}/.sgwtmp/multipart/*/*/1`;
+  return Number(
+    await inS3Pod(namespace, `console.log(require('node:fs').globSync('${parts}').length)`),
+  );
 }
 
 function inS3Pod(namespace: string, script: string): Promise<string> {

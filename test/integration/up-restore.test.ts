@@ -1,4 +1,5 @@
 /** `etcd-ts up` makes a cluster from a backup, and takes a running one back to it. */
+
 import assert from 'node:assert/strict';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -17,6 +18,7 @@ import {
   S3Server,
   s3Variables,
 } from './backup/s3-world.ts';
+import { lastTime, startStream, untilWritten } from './backup/stream-world.ts';
 
 const skip =
   process.env['SERVER'] === 'etcd' ? 'a program of etcd-ts only' : missingPeers('etcd', 'etcdctl');
@@ -195,3 +197,47 @@ test('a backup that is no good is told, and the members never hear of it', limit
     assert.deepEqual(left, []);
   });
 });
+
+test(
+  'a cluster is restored to a time, a revision or the end, if that is reachable',
+  limit,
+  async (t) => {
+    const world = new DbWorld(t);
+    const place = `${world.folder}/backups/`;
+    const ctl = async (up: UpCluster, ...args: readonly string[]): Promise<string> =>
+      await world.run('etcdctl', `--endpoints=${up.status().endpoints[0]}`, ...patience, ...args);
+    const valueIn = async (up: UpCluster) =>
+      (await ctl(up, 'get', 'a', '--print-value-only')).trim();
+    await withUp({ size: 1 }, async (up) => {
+      await using stream = startStream(up.status().endpoints.join(), place);
+      await until('the first snapshot', async () => (await listed(world, place)).length > 0);
+      const times: string[] = [];
+      for (const revision of [2, 3, 4]) {
+        await ctl(up, 'put', 'a', `at ${revision}`);
+        await untilWritten(place, revision);
+        times.push(lastTime(place));
+      }
+      await stream.stop();
+      const former = idOf(up);
+      const restoreTo = (point: string): void =>
+        up.writeManifest(1, [`restore: { replaces: "${former}", path: ${place}, ${point} }`]);
+      const pid = up.status().members[0]?.pid;
+      restoreTo('toRevision: 5');
+      await until('the refusal', () =>
+        /stopped no member: .* that can is 4/.test(up.outputTail(100)),
+      );
+      assert.equal(up.status().members[0]?.pid, pid);
+      restoreTo(`toTime: ${times[1]}`);
+      await until('another cluster', () => idOf(up) !== former);
+      await up.settled(1);
+      assert.equal(await valueIn(up), 'at 3');
+    });
+    for (const [point, value] of [
+      ['toRevision: 2', 'at 2'],
+      ['latest: true', 'at 4'],
+    ]) {
+      const spec = [`bootstrap: { restore: { path: ${place}, ${point} } }`];
+      await withUp({ size: 1, spec }, async (up) => assert.equal(await valueIn(up), value));
+    }
+  },
+);

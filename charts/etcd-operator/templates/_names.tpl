@@ -124,6 +124,10 @@ only, but whoever creates StatefulSets can mount any: docs/security.md.
 - apiGroups: [batch]
   resources: [cronjobs]
   verbs: [get, list, watch, create, patch]
+# Continuous backups. Deployments are read by name and never listed.
+- apiGroups: [apps]
+  resources: [deployments]
+  verbs: [get, create, patch, delete]
 - apiGroups: [apps]
   resources: [statefulsets]
   verbs: [get, list, watch, create, patch, delete]

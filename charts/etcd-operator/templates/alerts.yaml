@@ -22,7 +22,7 @@ spec:
             severity: warning
           annotations:
             summary: 'EtcdCluster {{`{{ $labels.namespace }}/{{ $labels.name }}`}} has no good new backup'
-            description: 'kubectl -n {{`{{ $labels.namespace }}`}} get etcdbackups says why.'
+            description: 'kubectl -n {{`{{ $labels.namespace }}`}} get etcdbackups,etcdbackupschedules says why.'
         - alert: EtcdBackupTooOld
           expr: max by (namespace, name) (etcd_ts_operator_backup_age_seconds{kind="successful"}) > {{ mulf .backupHours 3600 }}
           for: 5m

@@ -291,6 +291,9 @@ spec:
         - name: Reason
           type: string
           jsonPath: .status.conditions[?(@.type=="Ready")].reason
+        - name: Stream
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Streaming")].reason
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
@@ -332,7 +335,7 @@ spec:
                 suspend:
                   type: boolean
                   default: false
-                  description: No new backup is begun.
+                  description: Start no new backups, and stop the continuous one.
                 immediate:
                   type: boolean
                   default: false
@@ -356,6 +359,18 @@ spec:
                   maximum: 100
                   default: 3
                   description: How many stay that failed.
+                continuous:
+                  type: object
+                  description: Also stream every change to the destination, so that a restore can reach any revision
+                    or time since the oldest snapshot. `{}` turns it on.
+                  properties:
+                    maxLagSeconds:
+                      type: integer
+                      format: int32
+                      minimum: 1
+                      maximum: 3600
+                      default: 10
+                      description: How long a change may take to reach the destination.
                 template:
                   type: object
                   required:
@@ -481,6 +496,47 @@ spec:
                   format: date-time
                 lastSuccessful:
                   type: string
+                continuous:
+                  type: object
+                  properties:
+                    restorable:
+                      type: array
+                      description: Ranges in which every revision and time can be restored.
+                      items:
+                        type: object
+                        properties:
+                          clusterID:
+                            type: string
+                          fromRevision:
+                            type: integer
+                            format: int64
+                          fromTime:
+                            type: string
+                          toRevision:
+                            type: integer
+                            format: int64
+                          toTime:
+                            type: string
+                    gaps:
+                      type: array
+                      description: Stretches between those ranges.
+                      items:
+                        type: object
+                        properties:
+                          clusterID:
+                            type: string
+                          fromRevision:
+                            type: integer
+                            format: int64
+                          fromTime:
+                            type: string
+                          toRevision:
+                            type: integer
+                            format: int64
+                          toTime:
+                            type: string
+                          reason:
+                            type: string
                 conditions:
                   type: array
                   items:
@@ -977,7 +1033,35 @@ spec:
                           maxLength: 253
                           pattern: ^[A-Za-z0-9][A-Za-z0-9._-]*$
                           description: 'Name of a backup, as "etcd-ts backup list" has it. Default: the newest sound one.'
+                        toRevision:
+                          type: integer
+                          format: int64
+                          minimum: 1
+                          maximum: 9007199254740991
+                          description: Restore the keys as they were at this revision.
+                        toTime:
+                          type: string
+                          format: date-time
+                          maxLength: 40
+                          pattern: ^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$
+                          description: Restore the keys as they were at this time. Needs a continuous backup.
+                        latest:
+                          type: boolean
+                          description: Restore every change that a continuous backup has stored.
+                        clusterID:
+                          type: string
+                          maxLength: 16
+                          pattern: ^[0-9a-f]{1,16}$
+                          description: "The cluster that toRevision, toTime or latest refers to. Default: that of the named
+                            backup, else the one being replaced, else the only one at the
+                            destination."
                       x-kubernetes-validations:
+                        - rule: "(has(self.toRevision) ? 1 : 0) + (has(self.toTime) ? 1 : 0) + (has(self.latest) &&
+                            self.latest ? 1 : 0) <= 1"
+                          message: give only one of toRevision, toTime and latest
+                        - rule: "!has(self.clusterID) || (has(self.toRevision) ? 1 : 0) + (has(self.toTime) ? 1 : 0) +
+                            (has(self.latest) && self.latest ? 1 : 0) > 0"
+                          message: clusterID needs toRevision, toTime or latest
                         - rule: has(self.backupRef) != has(self.destination)
                           message: give backupRef or destination
                         - rule: "!(has(self.backupRef) && has(self.name))"
@@ -1070,14 +1154,43 @@ spec:
                       type: string
                       maxLength: 253
                       pattern: ^[A-Za-z0-9][A-Za-z0-9._-]*$
-                      description: Name of a backup, as "etcd-ts backup list" has it. Which one.
+                      description: Name of a backup, as "etcd-ts backup list" has it. Required with destination, unless
+                        toRevision, toTime or latest is set.
+                    toRevision:
+                      type: integer
+                      format: int64
+                      minimum: 1
+                      maximum: 9007199254740991
+                      description: Restore the keys as they were at this revision.
+                    toTime:
+                      type: string
+                      format: date-time
+                      maxLength: 40
+                      pattern: ^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$
+                      description: Restore the keys as they were at this time. Needs a continuous backup.
+                    latest:
+                      type: boolean
+                      description: Restore every change that a continuous backup has stored.
+                    clusterID:
+                      type: string
+                      maxLength: 16
+                      pattern: ^[0-9a-f]{1,16}$
+                      description: "The cluster that toRevision, toTime or latest refers to. Default: that of the named
+                        backup, else the one being replaced, else the only one at the destination."
                   x-kubernetes-validations:
+                    - rule: "(has(self.toRevision) ? 1 : 0) + (has(self.toTime) ? 1 : 0) + (has(self.latest) &&
+                        self.latest ? 1 : 0) <= 1"
+                      message: give only one of toRevision, toTime and latest
+                    - rule: "!has(self.clusterID) || (has(self.toRevision) ? 1 : 0) + (has(self.toTime) ? 1 : 0) +
+                        (has(self.latest) && self.latest ? 1 : 0) > 0"
+                      message: clusterID needs toRevision, toTime or latest
                     - rule: has(self.backupRef) != has(self.destination)
                       message: give backupRef or destination
                     - rule: "!(has(self.backupRef) && has(self.name))"
                       message: "name goes with destination: the EtcdBackup says its own"
-                    - rule: has(self.backupRef) || has(self.name)
-                      message: name must name one backup
+                    - rule: "has(self.backupRef) || has(self.name) || (has(self.toRevision) ? 1 : 0) + (has(self.toTime) ?
+                        1 : 0) + (has(self.latest) && self.latest ? 1 : 0) > 0"
+                      message: name must name one backup unless toRevision, toTime or latest is set
                 fastFailover:
                   type: object
                   default:
@@ -1671,6 +1784,8 @@ spec:
                     backup:
                       type: string
                     savedAt:
+                      type: string
+                    warning:
                       type: string
                     revision:
                       type: integer

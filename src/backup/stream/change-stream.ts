@@ -28,6 +28,9 @@ export type StreamOptions = {
   readonly stop: AbortSignal;
 };
 
+/** `isFailing` distinguishes errors, which a restart may cure, from slow progress. */
+export type Stall = { readonly message: string; readonly isFailing: boolean };
+
 type Started = { readonly name: string; readonly note: SeriesNote; readonly position: Position };
 
 /** To write the rest when it is asked to end; there are twenty seconds for everything. */
@@ -35,6 +38,8 @@ const lastWriteMs = 14_000;
 const noteMsMin = 10_000;
 const snapshotRetryMs = 30_000;
 const mergeEveryFiles = 64;
+/** Switching to another member takes less than this, and does not count as a stall. */
+const stallGraceMs = 10_000;
 const hashMs = 10 * 60_000;
 
 export class ChangeStream {
@@ -43,12 +48,26 @@ export class ChangeStream {
   #trouble = '';
   /** The last moment at which nothing was missing. */
   #complete: { readonly atMs: number; readonly revision: number } | undefined;
+  /** When the stream last kept up, and the latest error since then. */
+  #health = { atMs: systemClock.monotonicMs(), error: '' };
+  #snapshotError = '';
   #notedMs = 0;
   #mergedFiles = 0;
   #merging: Promise<void> | undefined;
 
   constructor(options: StreamOptions) {
     this.#options = options;
+  }
+
+  /** Why the stream is not doing its job; undefined while it keeps up. */
+  get stall(): Stall | undefined {
+    const { atMs, error } = this.#health;
+    if (systemClock.monotonicMs() - atMs > this.#options.lagMs + stallGraceMs) {
+      const message = error || 'changes are being stored later than the maximum lag allows';
+      return { message, isFailing: error !== '' };
+    }
+    if (this.#snapshotError === '') return undefined;
+    return { message: `the first snapshot failed: ${this.#snapshotError}`, isFailing: false };
   }
 
   /** Ends when it is stopped, with everything written that was received. */
@@ -164,7 +183,7 @@ export class ChangeStream {
       ended.abort();
     });
     writing.catch(() => {}); // Awaited below.
-    const snapshot = this.#keepSnapshot(started, over);
+    const snapshot = this.#keepSnapshot(started, over).finally(() => (this.#snapshotError = ''));
     try {
       for await (const news of feed.news()) {
         if (news.kind === 'revision') await writer.add(news.revision, news.changes);
@@ -193,8 +212,8 @@ export class ChangeStream {
     if (this.#trouble !== '') this.#say('all is well again');
     this.#trouble = '';
     const isIdle = writer.waitingMs === 0;
-    if (!isIdle || atMs - this.#notedMs < Math.max(lagMs, noteMsMin)) return;
-    await this.#note(started);
+    if (isIdle && atMs - this.#notedMs >= Math.max(lagMs, noteMsMin)) await this.#note(started);
+    if (this.#trouble === '') this.#health = { atMs: systemClock.monotonicMs(), error: '' };
   }
 
   /** Beside the stream; what fails is done the next time. */
@@ -235,6 +254,7 @@ export class ChangeStream {
         this.#say(`saved ${store.location}${name}${snapshotSuffix}`);
         if (note.revision >= series.firstRevision) return;
       } catch (error) {
+        this.#snapshotError = (error as Error).message;
         if (!stop.aborted) this.#troubled(error as Error);
       }
       await systemClock.after(snapshotRetryMs, stop).catch(() => {});
@@ -242,6 +262,7 @@ export class ChangeStream {
   }
 
   #troubled(error: Error): void {
+    this.#health.error = error.message;
     if (this.#trouble === error.message) return;
     this.#trouble = error.message;
     this.#say(`${error.message}; it is tried again`);

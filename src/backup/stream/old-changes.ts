@@ -18,6 +18,8 @@ export function dispensableFiles(
     const { name, note, files } = one;
     const last = Math.max(note.firstRevision, ...files.slice(-1).map((file) => file.last));
     const within = revisions.filter((one) => one >= note.firstRevision && one <= last);
+    // Under load a new backup is ahead of the stream, which resumes from its last file.
+    if (isNewest && revisions.some((revision) => revision > last)) within.push(last);
     if (within.length === 0 && isNewest) return [];
     const first = Math.min(...within);
     const old = files.filter((file) => file.last < first).map((file) => file.name);

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Backup } from '../backups.ts';
+import { coverageOf } from './coverage.ts';
 import { dispensableFiles } from './old-changes.ts';
 import { reachable, routesTo, unreachableWords } from './reach.ts';
 import type { Series } from './series.ts';
@@ -78,4 +79,28 @@ test('changes go that no kept backup can be followed by', () => {
   ]);
   assert.deepEqual(names(backup(210, hour(3))), [`${former.name}.100`]);
   assert.deepEqual(names(backup(150, hour(2)), backup(450, hour(8))), [`${present.name}.250`]);
+});
+
+test('a backup that is ahead of the stream prunes all changes except the last file', () => {
+  assert.deepEqual(dispensableFiles([present], [backup(510, hour(9))]), [`${present.name}.250`]);
+});
+
+test('coverage starts at a snapshot, and names each gap within one cluster', () => {
+  const torn = series(hour(1), hour(5), [100, 200], [260, 400]);
+  const later = series(hour(6), hour(9), [600, 700]);
+  const backups = [backup(150, hour(2)), backup(300, hour(3))];
+  const summary = (clusterId: string, damage = {}): readonly string[] => {
+    const { restorable, gaps } = coverageOf(
+      [...backups, backup(610, hour(6), { clusterId, ...damage })],
+      [torn, { ...later, note: { ...later.note, clusterId, reason: 'compacted' } }],
+    );
+    return [
+      restorable.map((one) => `${one.fromRevision}-${one.toRevision}`).join(),
+      ...gaps.map((one) => `${one.fromRevision}-${one.toRevision} ${one.reason}`),
+    ];
+  };
+  const lost = '200-300 change files are missing';
+  assert.deepEqual(summary('1'), ['150-200,300-400,610-700', lost, '400-610 compacted']);
+  assert.deepEqual(summary('2'), ['150-200,300-400,610-700', lost]);
+  assert.deepEqual(summary('1', { damage: 'x' }), ['150-200,300-400', lost]);
 });

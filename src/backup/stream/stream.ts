@@ -6,6 +6,7 @@ import { runUntilStopped } from '../run-until-stopped.ts';
 import { s3Flags } from '../s3-settings.ts';
 import { ChangeStream } from './change-stream.ts';
 import { MemberChoice } from './member-choice.ts';
+import { StatusServer } from './status-server.ts';
 import { StreamClaim } from './stream-claim.ts';
 
 export const stream: Command = {
@@ -26,6 +27,11 @@ has compacted that meanwhile, it saves a backup and begins anew.`,
       initial: '10s',
       about: 'How old a change may become before it is in its place',
     },
+    {
+      name: 'listen-status',
+      type: 'text',
+      about: 'HOST:PORT at which to serve /status (what can be restored, as JSON) and /livez',
+    },
     ...s3Flags,
   ],
   run: runStream,
@@ -38,16 +44,21 @@ async function runStream(call: Call): Promise<void> {
   const lagMs = flags.number('max-lag');
   if (lagMs < lagMsMin) throw badArguments('--max-lag is at least one second');
   const { store } = await destinationOf(call);
+  const status = new StatusServer();
   await runUntilStopped(async (stop) => {
+    const address = flags.text('listen-status');
+    if (address !== '') await status.listen(address, store, lagMs);
     const { choice: members, view } = await MemberChoice.of(session);
     const clusterId = formatId(view.clusterId);
     const claim = await StreamClaim.take(store, clusterId, stop, () => {
       session.output.complaint('another stream has been here: waiting whether it still runs');
     });
     try {
-      await new ChangeStream({ session, store, clusterId, members, claim, lagMs, stop }).run();
+      const changes = new ChangeStream({ session, store, clusterId, members, claim, lagMs, stop });
+      status.stream = changes;
+      await changes.run();
     } finally {
       await claim.release();
     }
-  });
+  }).finally(() => status.close());
 }

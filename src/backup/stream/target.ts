@@ -61,6 +61,9 @@ async function keptOf({ store, name }: Location, givenId: string): Promise<Kept>
       `there are backups of several clusters: say --cluster-id, one of ${ids.join(', ')}`,
     );
   }
+  if (ids.length > 0 && !ids.includes(id ?? '')) {
+    throw badArguments(`there is no backup of cluster ${givenId}, only of ${ids.join(', ')}`);
+  }
   const series = await seriesIn(store);
   return {
     backups: backups.filter(({ note }) => note.clusterId === id),
@@ -84,7 +87,10 @@ function latestOf(kept: Kept): Target {
     const { revision } = backup.note;
     return { revision, routes: [{ backup, files: [], series: undefined }], warning: undefined };
   }
-  return targetAt({ ...kept, series: [series] }, end.revision);
+  const { completeRevision } = series.note;
+  const missing = `the changes of revisions ${end.revision + 1} to ${completeRevision} are missing`;
+  const warning = completeRevision > end.revision ? missing : undefined;
+  return targetAt({ ...kept, series: [series] }, end.revision, warning);
 }
 
 async function targetAtTime(store: Store, kept: Kept, timeMs: number): Promise<Target> {
@@ -122,15 +128,24 @@ function noMomentWords(
 
 type Moment = { readonly revision: number; readonly isUnsure: boolean };
 
-/** The last revision that was received by then. */
+/** The last revision received by that time. Throws if a missing file could hold a later one. */
 async function revisionAt(store: Store, series: Series, timeMs: number): Promise<Moment> {
   const at = series.files.findIndex(({ toMs }) => toMs > timeMs);
   const before = series.files[at === -1 ? series.files.length - 1 : at - 1];
   const known = before?.last ?? series.note.firstRevision;
   const file = series.files[at];
-  if (file === undefined) return { revision: known, isUnsure: false };
+  const assertNoGap = (last: number): void => {
+    if (last <= known || before?.toMs === timeMs) return;
+    const missing = `the changes of revisions ${known + 1} to ${last} were pruned or lost`;
+    throw new Error(`${new Date(timeMs).toISOString()} cannot be restored: ${missing}`);
+  };
+  if (file === undefined) {
+    assertNoGap(series.note.completeRevision);
+    return { revision: known, isUnsure: false };
+  }
   const { changes } = await decodeChanges(await readBytes(store, file.name));
   const next = changes.findIndex(({ atMs }) => atMs > timeMs);
+  if (next <= 0) assertNoGap(file.first - 1);
   const revision = Math.max(known, changes[next - 1]?.modRevision ?? 0);
   return { revision, isUnsure: changes[next]?.isLate === true };
 }

@@ -1,4 +1,5 @@
 import type { KubernetesObject } from '@kubernetes/client-node';
+import type { Coverage } from '../../base/stream-report.ts';
 import { backupCrd, columnOf } from './backup-crd.ts';
 import { type BackupRun, backupRunProperties, readBackupRun } from './backup-run.ts';
 import { type DeclaredMetadata, metadataOf, type ReadyCondition } from './declared-access.ts';
@@ -22,6 +23,8 @@ export type EtcdBackupSchedule = {
   readonly startingDeadlineSeconds: number | undefined;
   /** How many EtcdBackups stay; what they have saved is the business of `retention`. */
   readonly historyLimits: { readonly successful: number; readonly failed: number };
+  /** Streams the changes between snapshots; undefined: snapshots only. */
+  readonly continuous: { readonly maxLagSeconds: number } | undefined;
   readonly run: BackupRun;
   /** As written: the spec of its EtcdBackups. */
   readonly template: object;
@@ -37,7 +40,13 @@ export type EtcdBackupScheduleStatus = {
   readonly lastSuccessfulTime?: string;
   /** The EtcdBackup of that time. */
   readonly lastSuccessful?: string;
-  readonly conditions: readonly ReadyCondition[];
+  /** The stream's last report. It outlives the stream, because it is needed most after a loss. */
+  readonly continuous?: Coverage;
+  readonly conditions: readonly ScheduleCondition[];
+};
+
+export type ScheduleCondition = Omit<ReadyCondition, 'type'> & {
+  readonly type: 'Ready' | 'Streaming';
 };
 
 type Spec = {
@@ -49,9 +58,11 @@ type Spec = {
   readonly startingDeadlineSeconds?: number;
   readonly successfulJobsHistoryLimit?: number;
   readonly failedJobsHistoryLimit?: number;
+  readonly continuous?: { readonly maxLagSeconds?: number };
   readonly template?: object;
 };
 
+const maxLagSecondsDefault = 10;
 const historyDefaults = { successful: 7, failed: 3 };
 
 export function readEtcdBackupSchedule(object: KubernetesObject): EtcdBackupSchedule {
@@ -73,6 +84,9 @@ export function readEtcdBackupSchedule(object: KubernetesObject): EtcdBackupSche
       successful: spec.successfulJobsHistoryLimit ?? historyDefaults.successful,
       failed: spec.failedJobsHistoryLimit ?? historyDefaults.failed,
     },
+    continuous: spec.continuous && {
+      maxLagSeconds: spec.continuous.maxLagSeconds ?? maxLagSecondsDefault,
+    },
     run: readBackupRun(spec.template, 'spec.template', problems),
     template: spec.template ?? {},
     status: status && { ...status, conditions: status.conditions ?? [] },
@@ -91,6 +105,7 @@ export function etcdBackupScheduleCrd(): KubernetesObject & { readonly spec: obj
     required: ['schedule', 'template'],
     spec: {
       ...timing,
+      continuous: continuousSchema,
       template: {
         type: 'object',
         required: ['destination'],
@@ -109,6 +124,13 @@ export function etcdBackupScheduleCrd(): KubernetesObject & { readonly spec: obj
       lastScheduleTime: { type: 'string', format: 'date-time' },
       lastSuccessfulTime: { type: 'string', format: 'date-time' },
       lastSuccessful: { type: 'string' },
+      continuous: {
+        type: 'object',
+        properties: {
+          restorable: rangesSchema('Ranges in which every revision and time can be restored.', {}),
+          gaps: rangesSchema('Stretches between those ranges.', { reason: { type: 'string' } }),
+        },
+      },
     },
     columns: [
       columnOf('Schedule', 'string', '.spec.schedule'),
@@ -116,6 +138,7 @@ export function etcdBackupScheduleCrd(): KubernetesObject & { readonly spec: obj
       columnOf('Last-Success', 'date', '.status.lastSuccessfulTime'),
       columnOf('Ready', 'string', ready('status')),
       columnOf('Reason', 'string', ready('reason')),
+      columnOf('Stream', 'string', '.status.conditions[?(@.type=="Streaming")].reason'),
     ],
   });
 }
@@ -134,7 +157,11 @@ const timing: Record<string, Schema> = {
     maxLength: 64,
     description: 'Such as Europe/Berlin. Default: that of the control plane, mostly UTC.',
   },
-  suspend: { type: 'boolean', default: false, description: 'No new backup is begun.' },
+  suspend: {
+    type: 'boolean',
+    default: false,
+    description: 'Start no new backups, and stop the continuous one.',
+  },
   immediate: {
     type: 'boolean',
     default: false,
@@ -156,4 +183,29 @@ const timing: Record<string, Schema> = {
 function count(standard: number, description: string): Schema {
   const bounds = { minimum: 1, maximum: 100, default: standard };
   return { type: 'integer', format: 'int32', ...bounds, description };
+}
+
+const continuousSchema: Schema = {
+  type: 'object',
+  description:
+    'Also stream every change to the destination, so that a restore can reach any revision or ' +
+    'time since the oldest snapshot. `{}` turns it on.',
+  properties: {
+    maxLagSeconds: {
+      type: 'integer',
+      format: 'int32',
+      minimum: 1,
+      maximum: 3_600,
+      default: maxLagSecondsDefault,
+      description: 'How long a change may take to reach the destination.',
+    },
+  },
+};
+
+function rangesSchema(description: string, more: Record<string, Schema>): Schema {
+  const text: Schema = { type: 'string' };
+  const revision: Schema = { type: 'integer', format: 'int64' };
+  const ends = { fromRevision: revision, fromTime: text, toRevision: revision, toTime: text };
+  const items: Schema = { type: 'object', properties: { clusterID: text, ...ends, ...more } };
+  return { type: 'array', description, items };
 }

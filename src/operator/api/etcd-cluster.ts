@@ -159,6 +159,8 @@ export type SavedBackup = {
 };
 
 export type RestoredStatus = {
+  /** Set when the restore point may be earlier than the requested one. */
+  readonly warning?: string;
   /** Where it is; left out when that was not seen. */
   readonly backup?: string;
   readonly savedAt?: string;

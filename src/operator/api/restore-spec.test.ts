@@ -48,3 +48,25 @@ test('a restore is open while the recorded cluster is the one that it names, and
   const tokenOf = (clusterID: string) => foundingToken(given(clusterID));
   assert.notEqual(tokenOf('c1'), tokenOf('c2'), 'the ids that come of it are other ones');
 });
+
+test('a restore point is one revision, one time or the end', () => {
+  const rows = [
+    [{ toRevision: 7 }, /^$/],
+    [{ toTime: '2026-12-23T13:00:00.5+01:00', latest: false }, /^$/],
+    [{ latest: true, clusterID: 'ab' }, /^$/],
+    [{ latest: false }, /name must name one backup/],
+    [{ toRevision: 0 }, /toRevision must be a whole number/],
+    [{ toTime: '2026-12-23T13:00:00' }, /toTime must be a time with a zone/],
+    [{ toRevision: 7, latest: true }, /only one of/],
+    [{ name: 'b', clusterID: 'ab' }, /clusterID needs/],
+  ] as const;
+  for (const [fields, words] of rows) {
+    assert.match(problemsOf({ destination, replaces: 'c1', ...fields }), words);
+  }
+});
+
+test('a restore point refers to the replaced cluster unless a backup or an id is named', () => {
+  const idOf = (fields: object) =>
+    parseRestore({ destination, replaces: 'c1', latest: true, ...fields }, [])?.point?.clusterID;
+  assert.deepEqual([{}, { clusterID: 'ab' }, { name: 'b' }].map(idOf), ['c1', 'ab', undefined]);
+});

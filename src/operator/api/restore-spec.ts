@@ -10,6 +10,17 @@ export type RestoreSource = {
   readonly place: BackupDestination | LocalFolder | NamedBackup;
   /** Of one backup, as `etcd-ts backup list` has it; undefined: the newest sound one. */
   readonly name: string | undefined;
+  /** How far to replay the streamed changes; absent: the snapshot alone is restored. */
+  readonly point?: RestorePoint;
+};
+
+/** Exactly one of `toRevision`, `toTime` and `latest` is set. */
+type RestorePoint = {
+  readonly toRevision?: number;
+  readonly toTime?: string;
+  readonly latest?: true;
+  /** Selects one history when the destination holds backups of several clusters. */
+  readonly clusterID?: string;
 };
 
 /** On the machine of `etcd-ts up`, which has no volume claims. */
@@ -37,9 +48,19 @@ export type RestoreSpec = RestoreSource & {
 /** Of `status.restoring`: the backup was read and found good, and the cluster gives way to it. */
 export type RestoringStatus = { readonly replaces: string; readonly source: RestoreSource };
 
-const sourceFields = ['backupRef', 'destination', 'path', 'name'];
+const pointFields = ['toRevision', 'toTime', 'latest', 'clusterID'];
+const sourceFields = ['backupRef', 'destination', 'path', 'name', ...pointFields];
+const timePattern = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/;
 const namePattern = /^[A-Za-z0-9][A-Za-z0-9._-]*$/;
 const idPattern = /^[0-9a-f]{1,16}$/;
+
+/** Names a source in a message: `backup NAME at revision 7`. */
+export function describeSource({ name, point }: RestoreSource): string {
+  const backup = name === undefined ? 'the backup' : `backup ${name}`;
+  if (point === undefined) return backup;
+  if (point.latest) return `${backup} with all later changes`;
+  return `${backup} at ${point.toTime ?? `revision ${point.toRevision}`}`;
+}
 
 export function parseBootstrap(value: unknown, problems: string[]): BootstrapSpec | undefined {
   const { restore } = (value ?? {}) as { readonly restore?: unknown };
@@ -52,17 +73,24 @@ export function parseRestore(value: unknown, problems: string[]): RestoreSpec | 
   const at = 'spec.restore';
   const source = parseSource(value, at, [...sourceFields, 'replaces'], problems);
   const { replaces } = value as Record<string, unknown>;
-  const isId = typeof replaces === 'string' && idPattern.test(replaces);
+  const isId = isClusterId(replaces);
   if (!isId) {
     problems.push(
       `${at}.replaces must be the id of the cluster that is given up, in quotes, as ` +
         'status.clusterID has it',
     );
   }
-  if (source.name === undefined && !('backupRef' in source.place)) {
-    problems.push(`${at}.name must name one backup: the newest may be from after the accident`);
+  const restore = { ...source, replaces: isId ? replaces.replace(/^0+(?=.)/, '') : '' };
+  if (source.name !== undefined || 'backupRef' in source.place) return restore;
+  if (source.point !== undefined) {
+    // Every earlier restore left another cluster's history at the destination.
+    return { ...restore, point: { clusterID: restore.replaces, ...source.point } };
   }
-  return { ...source, replaces: isId ? replaces.replace(/^0+(?=.)/, '') : '' };
+  problems.push(
+    `${at}.name must name one backup unless toRevision, toTime or latest is set: the newest ` +
+      'may be from after the accident',
+  );
+  return restore;
 }
 
 function parseSource(
@@ -74,6 +102,53 @@ function parseSource(
   const fields = (typeof value === 'object' ? value : {}) as Record<string, unknown>;
   const unknown = Object.keys(fields).filter((field) => !known.includes(field));
   problems.push(...unknown.map((field) => `${at}.${field} is not a field`));
+  const point = parsePoint(fields, at, problems);
+  return { ...parseBackup(fields, at, problems), ...(point && { point }) };
+}
+
+function parsePoint(
+  fields: Record<string, unknown>,
+  at: string,
+  problems: string[],
+): RestorePoint | undefined {
+  const read = <T>(field: string, isValid: (value: unknown) => boolean, expected: string) => {
+    const value = fields[field] ?? undefined;
+    if (value !== undefined && !isValid(value)) problems.push(`${at}.${field} must be ${expected}`);
+    return value as T | undefined;
+  };
+  const toRevision = read<number>('toRevision', isRevision, 'a whole number, at least 1');
+  const toTime = read<string>('toTime', isTime, 'a time with a zone: 2026-12-23T13:00:00Z');
+  const latest = read<boolean>('latest', (value) => typeof value === 'boolean', 'true or false');
+  const clusterID = read<string>('clusterID', isClusterId, 'a hexadecimal cluster id, in quotes');
+  const point = {
+    ...(toRevision !== undefined && { toRevision }),
+    ...(toTime !== undefined && { toTime }),
+    ...(latest === true && { latest }),
+  };
+  const count = Object.keys(point).length;
+  if (count > 1) problems.push(`${at} takes only one of toRevision, toTime and latest`);
+  if (count > 0) return { ...point, ...(clusterID !== undefined && { clusterID }) };
+  if (clusterID !== undefined) problems.push(`${at}.clusterID needs toRevision, toTime or latest`);
+  return undefined;
+}
+
+function isRevision(value: unknown): boolean {
+  return Number.isSafeInteger(value) && Number(value) >= 1;
+}
+
+function isTime(value: unknown): boolean {
+  return typeof value === 'string' && timePattern.test(value) && !Number.isNaN(Date.parse(value));
+}
+
+function isClusterId(value: unknown): value is string {
+  return typeof value === 'string' && idPattern.test(value);
+}
+
+function parseBackup(
+  fields: Record<string, unknown>,
+  at: string,
+  problems: string[],
+): RestoreSource {
   const { backupRef, destination, path, name } = fields;
   const isLocal = typeof path === 'string' && path !== '';
   const isNamedThere = backupRef !== undefined && backupRef !== null;
@@ -141,16 +216,28 @@ export function restoreSchema(): Schema {
         description:
           'status.clusterID of the cluster that is given up. Nothing happens to one with another id.',
       },
-      ...sourceSchema('Which one.'),
+      ...sourceSchema('Required with destination, unless toRevision, toTime or latest is set.'),
     },
     'x-kubernetes-validations': [
       ...sourceRules,
-      { rule: 'has(self.backupRef) || has(self.name)', message: 'name must name one backup' },
+      {
+        rule: `has(self.backupRef) || has(self.name) || ${pointCount} > 0`,
+        message: 'name must name one backup unless toRevision, toTime or latest is set',
+      },
     ],
   };
 }
 
+const pointCount = ['has(self.toRevision)', 'has(self.toTime)', 'has(self.latest) && self.latest']
+  .map((isSet) => `(${isSet} ? 1 : 0)`)
+  .join(' + ');
+
 const sourceRules = [
+  { rule: `${pointCount} <= 1`, message: 'give only one of toRevision, toTime and latest' },
+  {
+    rule: `!has(self.clusterID) || ${pointCount} > 0`,
+    message: 'clusterID needs toRevision, toTime or latest',
+  },
   {
     rule: 'has(self.backupRef) != has(self.destination)',
     message: 'give backupRef or destination',
@@ -175,6 +262,32 @@ function sourceSchema(which: string): Record<string, Schema> {
       maxLength: 253,
       pattern: namePattern.source,
       description: `Name of a backup, as "etcd-ts backup list" has it. ${which}`,
+    },
+    toRevision: {
+      type: 'integer',
+      format: 'int64',
+      minimum: 1,
+      maximum: Number.MAX_SAFE_INTEGER,
+      description: 'Restore the keys as they were at this revision.',
+    },
+    toTime: {
+      type: 'string',
+      format: 'date-time',
+      maxLength: 40,
+      pattern: timePattern.source,
+      description: 'Restore the keys as they were at this time. Needs a continuous backup.',
+    },
+    latest: {
+      type: 'boolean',
+      description: 'Restore every change that a continuous backup has stored.',
+    },
+    clusterID: {
+      type: 'string',
+      maxLength: 16,
+      pattern: idPattern.source,
+      description:
+        'The cluster that toRevision, toTime or latest refers to. Default: that of the named ' +
+        'backup, else the one being replaced, else the only one at the destination.',
     },
   };
 }

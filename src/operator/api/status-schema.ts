@@ -49,6 +49,7 @@ export function statusSchema(): Schema {
     restored: object({
       backup: text,
       savedAt: text,
+      warning: text,
       revision: integer,
       keys: integer,
       clusterID: text,

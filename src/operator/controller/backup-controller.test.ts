@@ -1,17 +1,23 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { KubernetesObject, V1CronJob, V1Job } from '@kubernetes/client-node';
+import type { KubernetesObject, V1CronJob, V1Deployment, V1Job } from '@kubernetes/client-node';
 import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
 import { FakeApiServer } from '../../../test/support/operator/fake-api-server.ts';
 import { clusterOf } from '../../../test/support/operator/operator-fixtures.ts';
 import { backupReportText } from '../../base/backup-report.ts';
 import { silentLog } from '../../base/log.ts';
+import type { StreamReport } from '../../base/stream-report.ts';
 import type { EtcdBackupStatus } from '../api/etcd-backup.ts';
-import type { EtcdBackupScheduleStatus } from '../api/etcd-backup-schedule.ts';
+import {
+  type EtcdBackupScheduleStatus,
+  readEtcdBackupSchedule,
+} from '../api/etcd-backup-schedule.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { EventRecorder } from '../execute/event-recorder.ts';
+import { KubernetesError } from '../kubernetes-client/kubernetes-client.ts';
 import { objectPath, type Resource, resources } from '../kubernetes-client/resources.ts';
 import { backupContainer, backupLabel } from '../resources/backup-pod.ts';
+import { backupReady } from '../status/backup-ready.ts';
 import { BackupController } from './backup-controller.ts';
 
 const endpoints = { client: 'http://main.db.svc:2379', members: [] };
@@ -35,10 +41,12 @@ class Bench {
   readonly server = new FakeApiServer();
   readonly clock = new ManualClock();
   cluster: EtcdCluster | undefined = formed;
+  report: StreamReport = { problem: '' };
   #abort = new AbortController();
 
   start(): void {
     this.#abort = new AbortController();
+    const { signal } = this.#abort;
     const { server, clock } = this;
     const controller = new BackupController({
       client: server,
@@ -46,13 +54,14 @@ class Bench {
       log: silentLog,
       namespaces: [],
       events: new EventRecorder(server, 'test', clock, silentLog),
-      assertMayAct: () => this.#abort.signal.throwIfAborted(),
+      assertMayAct: () => signal.throwIfAborted(),
       clusterOf: () => this.cluster,
       imageOf: () => 'registry.example/etcd-ts:v1',
       knowsClusters: () => true,
       onCluster: () => {},
+      readReport: async () => this.report,
     });
-    controller.start(this.#abort.signal);
+    controller.start(signal);
   }
 
   /** Nothing that this controller still tries arrives. */
@@ -98,6 +107,37 @@ class Bench {
     });
     const condition = { type: isGood ? 'Complete' : 'Failed', status: 'True' };
     this.server.store(resources.job, { ...job, ...{ status: { conditions: [condition] } } });
+  }
+
+  editSchedule(name: string, changes: object): void {
+    const before = this.get<KubernetesObject & { spec: object }>(
+      resources.etcdBackupSchedule,
+      name,
+    );
+    this.server.store(resources.etcdBackupSchedule, {
+      ...before,
+      ...{ spec: { ...before?.spec, ...changes } },
+    });
+  }
+
+  get stream(): V1Deployment | undefined {
+    return this.get(resources.deployment, 'nightly-stream');
+  }
+
+  setStreamContainer(container: object): void {
+    const metadata = { ...this.stream?.spec?.template.metadata, namespace: 'db', name: 'stream' };
+    const status = {
+      podIP: '127.0.0.1',
+      containerStatuses: [{ name: backupContainer, ...container }],
+    };
+    this.server.store(resources.pod, { metadata, ...{ status } });
+  }
+
+  /** The `Streaming` condition after the next periodic pass. */
+  async streaming(): Promise<string> {
+    await this.pass(11);
+    const found = this.schedule('nightly')?.conditions.find(({ type }) => type === 'Streaming');
+    return found === undefined ? '' : `${found.status} ${found.reason}: ${found.message}`;
   }
 
   backup(name: string): EtcdBackupStatus | undefined {
@@ -270,3 +310,104 @@ test('the first backup is made at once, and once, whatever write the operator di
     }
   }
 });
+
+function continuousBench(): Bench {
+  const bench = new Bench();
+  bench.declare(resources.etcdBackupSchedule, 'nightly', { ...nightly, continuous: {} });
+  return bench;
+}
+
+test('a continuous schedule reports its coverage, its gaps and why it has stopped', async () => {
+  const bench = continuousBench();
+  const clusterReason = () => {
+    const schedule = readEtcdBackupSchedule(
+      bench.get(resources.etcdBackupSchedule, 'nightly') ?? {},
+    );
+    return backupReady(formed, { backups: [], schedules: [schedule] })?.reason;
+  };
+  bench.start();
+  assert.match(await bench.streaming(), /^Unknown Starting/);
+  bench.setStreamContainer({ state: { running: {} } });
+  const range = (fromRevision: number, toRevision: number) => {
+    return { clusterID: 'cdf8', fromRevision, toRevision, fromTime: 'a', toTime: 'b' };
+  };
+  const coverage = {
+    restorable: [range(1, 5), range(9, 12)],
+    gaps: [{ ...range(5, 9), reason: 'compacted' }],
+  };
+  bench.report = { problem: '', coverage };
+  assert.match(await bench.streaming(), /^True StreamingAfterGap: .* 5 and 9: compacted$/);
+  bench.report = { problem: 'the bucket is full', coverage };
+  assert.equal(await bench.streaming(), 'False StreamStalled: the bucket is full');
+  assert.equal(clusterReason(), 'StreamStalled');
+  assert.equal(bench.server.notes.filter(({ reason }) => reason === 'BackupGap').length, 1);
+  bench.setStreamContainer({ lastState: { terminated: { exitCode: 1, message: 'no bucket' } } });
+  assert.equal(await bench.streaming(), 'False StreamFailed: no bucket');
+  bench.cluster = undefined;
+  assert.match(await bench.streaming(), /^False ClusterMissing/);
+  assert.deepEqual(bench.schedule('nightly')?.continuous, coverage);
+  bench.cluster = formed;
+  bench.editSchedule('nightly', { suspend: true });
+  assert.match(await bench.streaming(), /^False Suspended/);
+  assert.deepEqual([bench.stream, clusterReason()], [undefined, 'NoneYet']);
+  bench.kill();
+});
+
+test('snapshots continue when the stream is refused or its name is taken', async () => {
+  const bench = continuousBench();
+  bench.server.refuse = (write) => {
+    if (write.includes('Deployment')) throw new KubernetesError(403, 'Forbidden', 'over quota');
+  };
+  bench.start();
+  assert.match(await bench.streaming(), /^False StreamRefused: .*over quota/);
+  assert.equal(bench.schedule('nightly')?.conditions[0]?.reason, 'Scheduled');
+  bench.server.refuse = () => {};
+  bench.server.store(resources.deployment, {
+    metadata: { namespace: 'db', name: 'nightly-stream' },
+  });
+  assert.match(await bench.streaming(), /^False NameTaken/);
+  bench.editSchedule('nightly', { continuous: undefined });
+  assert.equal(await bench.streaming(), '');
+  assert.ok(bench.stream, 'an unrelated Deployment is never deleted');
+  bench.kill();
+});
+
+for (const moment of ['before', 'after']) {
+  test(`a continuous schedule converges when the operator is killed ${moment} any write`, async () => {
+    for (let fatal = 1, writes = 1; writes >= fatal - 1; fatal += 1) {
+      const bench = continuousBench();
+      writes = 0;
+      bench.server.refuse = () => {
+        writes += 1;
+        if (writes !== fatal) return;
+        bench.kill();
+        if (moment === 'before') throw new Error('killed');
+      };
+      const runTwice = async (): Promise<void> => {
+        for (let run = 0; run < 2; run += 1) {
+          bench.start();
+          await bench.pass(3);
+          bench.kill();
+        }
+      };
+      await runTwice();
+      const job = bench.fire('nightly', 1);
+      bench.finish(job);
+      bench.cluster = clusterOf({}, { status: { clusterID: 'beef', endpoints } });
+      await runTwice();
+      assert.deepEqual(bench.names(resources.etcdBackup), [job]);
+      assert.equal(bench.backup(job)?.phase, 'Completed');
+      assert.match(
+        JSON.stringify(bench.stream?.spec?.template),
+        /beef/,
+        'a restored cluster gets a new pod',
+      );
+      bench.editSchedule('nightly', { continuous: undefined });
+      await runTwice();
+      assert.deepEqual(
+        [bench.stream, bench.schedule('nightly')?.conditions.length],
+        [undefined, 1],
+      );
+    }
+  });
+}

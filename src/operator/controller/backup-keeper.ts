@@ -1,5 +1,6 @@
 import type { KubernetesObject, V1Job, V1Pod } from '@kubernetes/client-node';
 import type { Clock } from '../../base/clock.ts';
+import type { StreamReport } from '../../base/stream-report.ts';
 import { type EtcdBackup, type EtcdBackupStatus, readEtcdBackup } from '../api/etcd-backup.ts';
 import type { EtcdBackupSchedule } from '../api/etcd-backup-schedule.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
@@ -47,6 +48,8 @@ export type BackupEdge = {
   readonly clusterOf: (key: string) => EtcdCluster | undefined;
   /** What its members run. */
   readonly imageOf: (cluster: EtcdCluster) => string;
+  /** Fetches the report of a stream's pod; by default over HTTP. */
+  readonly readReport?: (address: string, port: number) => Promise<StreamReport>;
 };
 
 /** A Job under way tells of its pods' troubles only when asked. */

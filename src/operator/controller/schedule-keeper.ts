@@ -10,7 +10,7 @@ import { hasStatus } from '../kubernetes-client/kubernetes-client.ts';
 import { resources } from '../kubernetes-client/resources.ts';
 import { backupCronJob, templateAnnotation } from '../resources/backup-job.ts';
 import { annotationKeys } from '../resources/labels.ts';
-import { type ReadyVerdict, scheduleStatus } from '../status/schedule-status.ts';
+import { newGaps, type ReadyVerdict, scheduleStatus } from '../status/schedule-status.ts';
 import { isoSeconds } from '../status/status.ts';
 import {
   type BackupEdge,
@@ -20,6 +20,7 @@ import {
   sourceOf,
   writeOwnStatus,
 } from './backup-keeper.ts';
+import { keepStream } from './stream-keeper.ts';
 
 /** On a CronJob's Job that has, or had, an EtcdBackup. */
 const recorded = 'etcd-ts.dev/recorded';
@@ -50,11 +51,13 @@ export class ScheduleKeeper {
     const isBegun = await this.#beginAtOnce(schedule);
     const backups = this.#backupsOf(schedule);
     await this.#forget(schedule, backups);
+    const stream = await keepStream(this.#edge, schedule);
     const now = isoSeconds(clock.wallMs());
     const status: EtcdBackupScheduleStatus = scheduleStatus(schedule, backups, {
       verdict: kept.verdict,
       lastScheduleTime: kept.cronJob?.status?.lastScheduleTime,
       isBegun,
+      stream,
       now,
     });
     const isWritten = await writeOwnStatus(
@@ -63,7 +66,13 @@ export class ScheduleKeeper {
       schedule,
       status,
     );
-    const isSoon = !isWritten || kept.verdict.reason.startsWith('Cluster');
+    for (const message of isWritten ? newGaps(schedule.status, status) : []) {
+      await this.#edge.events.record(schedule, { type: 'Warning', reason: 'BackupGap', message });
+    }
+    const isSoon =
+      !isWritten ||
+      stream?.verdict.reason === 'Starting' ||
+      kept.verdict.reason.startsWith('Cluster');
     return isSoon ? WAIT_MS : LOOK_MS;
   }
 

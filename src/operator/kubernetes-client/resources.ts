@@ -27,6 +27,7 @@ export const resources = Object.freeze({
   etcdBackupSchedule: namespaced(apiVersion, scheduleKind, schedulePlural),
   job: namespaced('batch/v1', 'Job', 'jobs'),
   cronJob: namespaced('batch/v1', 'CronJob', 'cronjobs'),
+  deployment: namespaced('apps/v1', 'Deployment', 'deployments'),
   statefulSet: namespaced('apps/v1', 'StatefulSet', 'statefulsets'),
   pod: namespaced('v1', 'Pod', 'pods'),
   volumeClaim: namespaced('v1', 'PersistentVolumeClaim', 'persistentvolumeclaims'),

@@ -4,7 +4,7 @@ import type { MemberPlan } from '../api/member-plan.ts';
 import type { RestoreSource } from '../api/restore-spec.ts';
 import { readRestored } from '../observe/read-objects.ts';
 import { backupPlace } from '../resources/backup-place.ts';
-import { backupLocation, restoreFlags } from '../resources/founder-restore.ts';
+import { restoreFlags, sourceArguments } from '../resources/founder-restore.ts';
 
 /** The step before a founder's first start, after `etcd-ts`; undefined: it begins empty. */
 export function restoreArguments(
@@ -19,11 +19,12 @@ export function restoreArguments(
 }
 
 /** Who may read it the process's own variables say. An EtcdBackup was refused with the manifest. */
-export function backupArguments({ place, name }: RestoreSource): readonly string[] {
-  if ('path' in place) return [backupLocation(place.path.replace(/\/*$/, '/'), name)];
+export function backupArguments(source: RestoreSource): readonly string[] {
+  const { place } = source;
+  if ('path' in place) return sourceArguments(place.path.replace(/\/*$/, '/'), source);
   if ('backupRef' in place) throw new Error(`there is no EtcdBackup ${place.backupRef} here`);
   const { location, flags } = backupPlace(place);
-  return [backupLocation(location, name), ...flags];
+  return [...sourceArguments(location, source), ...flags];
 }
 
 /** undefined until the restore has succeeded. */

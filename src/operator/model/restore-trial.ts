@@ -1,5 +1,5 @@
 import { isSuccessors, openRestore, wantedRestore } from '../api/replaced-cluster.ts';
-import type { RestoringStatus } from '../api/restore-spec.ts';
+import { describeSource, type RestoringStatus } from '../api/restore-spec.ts';
 import { restoreHash } from '../resources/founder-restore.ts';
 import { missingBackup } from './named-backups.ts';
 import type { ObservedTrial } from './observed.ts';
@@ -25,8 +25,8 @@ export function restoringOf({ cluster, observed }: StepInput): RestoringStatus |
   if (known !== undefined && restoreHash(known.source) === hash) return known;
   const { trial } = observed;
   if (trial?.state !== 'passed' || trial.hash !== hash) return undefined;
-  const { replaces, place, name } = restore;
-  return { replaces, source: { place, name } };
+  const { replaces, ...source } = restore;
+  return { replaces, source };
 }
 
 /** Of the backup that is asked for now, or why there can be none; undefined: it has not begun. */
@@ -46,6 +46,6 @@ export function restoreObstacle(input: StepInput): string | undefined {
   const trial = trialOf(input);
   const why = missing ?? trial?.message ?? '';
   if (why === '') return undefined;
-  const what = trial?.state === 'failed' ? `backup ${restore.name} cannot be restored: ` : '';
+  const what = trial?.state === 'failed' ? `${describeSource(restore)} cannot be restored: ` : '';
   return `spec.restore has stopped no member: ${what}${why}`;
 }

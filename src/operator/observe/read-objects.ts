@@ -14,6 +14,7 @@ import type {
   ObservedWorkload,
   ReplacedVolume,
 } from '../model/observed.ts';
+import { withClaimLocation } from '../resources/backup-place.ts';
 import { restoreContainerName } from '../resources/founder-restore.ts';
 import { annotationKeys, freshVolumeGate, labelKeys } from '../resources/labels.ts';
 import { commandHash, parseInitialCluster } from '../resources/member-stateful-set.ts';
@@ -220,7 +221,7 @@ export function readInstance(pod: V1Pod, isNodeGone: boolean): ObservedInstance 
     restartCount: status?.restartCount ?? 0,
     lastWords: ended?.message ?? '',
     lastEnd: ended === undefined ? '' : `${ended.reason} (exit code ${ended.exitCode})`,
-    ...(restored && { restored: readRestored(restored.message) }),
+    ...(restored && { restored: withClaimLocation(readRestored(restored.message), pod) }),
     isFounder: pod.metadata?.annotations?.[annotationKeys.initialClusterState] === 'new',
     isGated: pod.spec?.schedulingGates?.some(({ name }) => name === freshVolumeGate) === true,
     isBeingDeleted: pod.metadata?.deletionTimestamp !== undefined,

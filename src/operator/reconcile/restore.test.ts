@@ -5,8 +5,12 @@ import {
   hashOf,
   inputOf,
   observedOf,
+  podSettings,
+  startMs,
 } from '../../../test/support/operator/operator-fixtures.ts';
+import { World } from '../../../test/support/operator/operator-world.ts';
 import { doing, settled } from '../../../test/support/operator/reconcile-rows.ts';
+import { seededRandom } from '../../base/random.ts';
 import { readEtcdBackup } from '../api/etcd-backup.ts';
 import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import type { Observed, ObservedTrial } from '../model/observed.ts';
@@ -114,3 +118,69 @@ test('a new cluster waits for the EtcdBackup that it is to begin with', () => {
   const result = reconcile(inputOf(cluster, observedOf(cluster, {}, { objects, restorable: [] })));
   assert.equal(doing(result), 'wait: EtcdBackup nightly is not there');
 });
+
+test('a trial proves one restore point, and the status records that point', () => {
+  const at = { ...restore, toRevision: 7 };
+  const trial = trialOf(at, 'passed');
+  assert.deepEqual(pass({ restore: at }, { trial }).status.restoring?.source.point, {
+    toRevision: 7,
+  });
+  assert.equal(doing(pass({ restore: { ...at, toRevision: 8 } }, { trial })), 'end-trial trial');
+});
+
+for (const field of ['bootstrap', 'restore'] as const) {
+  test(`spec.${field} restores exactly once, whichever write the operator is killed at`, () => {
+    let fatal = 1;
+    while (restoreWithKill(field, fatal)) fatal += 1;
+    assert.ok(fatal > 10, `only ${fatal} writes`);
+  });
+}
+
+/** Kills the operator before its `fatal`th write. Returns false if the restore had fewer writes. */
+function restoreWithKill(field: 'bootstrap' | 'restore', fatal: number): boolean {
+  const source = { destination, name: 'good', toRevision: 7 };
+  let cluster = clusterOf({
+    size: 3,
+    ...(field === 'bootstrap' && { bootstrap: { restore: source } }),
+  });
+  const world = new World(cluster, seededRandom(1));
+  let nowMs = startMs;
+  const converge = (killAt: number): boolean => {
+    let writes = 0;
+    const survives = (): boolean => ++writes !== killAt;
+    for (let tick = 0; tick < 200; tick += 1) {
+      nowMs += 5_000;
+      world.tick();
+      const observed = world.observe(() => false);
+      const { status, actions, outcome } = reconcile({
+        cluster,
+        observed,
+        nowMs,
+        settings: podSettings,
+      });
+      if (!survives()) continue;
+      cluster = { ...cluster, status };
+      const isDone = actions.every((action) => survives() && world.execute(action));
+      if (isDone && outcome.then === 'continue') return writes >= killAt;
+    }
+    return assert.fail(`no convergence after a kill at write ${killAt}`);
+  };
+  if (field === 'restore') {
+    converge(Infinity);
+    const { spec } = clusterOf({
+      size: 3,
+      restore: { ...source, replaces: cluster.status?.clusterID },
+    });
+    cluster = { ...cluster, spec };
+    world.cluster = cluster;
+  }
+  const wasKilled = converge(fatal);
+  const { ready, clusterID } = cluster.status ?? {};
+  const kept = world.observe(() => false).replacedVolumes ?? [];
+  assert.deepEqual(
+    [world.violations, world.restores, world.trials.observed, ready, clusterID, kept.length],
+    [[], ['good'], undefined, '3/3', world.clusterId.toString(16), field === 'restore' ? 3 : 0],
+    `killed at write ${fatal}`,
+  );
+  return wasKilled;
+}

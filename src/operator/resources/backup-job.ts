@@ -1,5 +1,6 @@
 import type {
   V1CronJob,
+  V1Deployment,
   V1EnvVar,
   V1Job,
   V1JobSpec,
@@ -70,6 +71,62 @@ export function backupCronJob(schedule: EtcdBackupSchedule, source: BackupSource
     metadata: { ...metadata, annotations },
     spec,
   };
+}
+
+/** Selects a stream's pod; the value is the UID of its schedule. */
+export const streamLabel = 'etcd-ts.dev/stream-of';
+export const streamStatusPort = 2382;
+
+export function streamName({ metadata }: EtcdBackupSchedule): string {
+  return `${metadata.name}-stream`;
+}
+
+/** Restarts a stream after two minutes of errors, so that it reads renewed credentials. */
+const streamLiveness = {
+  httpGet: { path: '/livez', port: streamStatusPort },
+  periodSeconds: 10,
+  timeoutSeconds: 5,
+  failureThreshold: 12,
+};
+
+/** Runs `etcd-ts backup stream`. A Deployment replaces a lost pod even while no operator runs. */
+export function streamDeployment(
+  schedule: EtcdBackupSchedule,
+  source: BackupSource,
+  maxLagSeconds: number,
+): V1Deployment {
+  const { cluster, image } = source;
+  const { destination, resources, serviceAccountName } = schedule.run;
+  const place = backupPlace(destination);
+  const flags = [`--max-lag=${maxLagSeconds}s`, `--listen-status=:${streamStatusPort}`];
+  const pod = backupPod(cluster, place, {
+    image,
+    command: ['etcd-ts', 'backup', 'stream'],
+    args: [...flags, ...place.flags, place.location],
+    resources,
+    serviceAccountName,
+    ...accessTo(source),
+  });
+  const containers = pod.containers.map((one) => ({ ...one, livenessProbe: streamLiveness }));
+  const matchLabels = { [streamLabel]: schedule.metadata.uid };
+  const spec: V1Deployment['spec'] = {
+    replicas: 1,
+    revisionHistoryLimit: 0,
+    // Only one stream may write to a destination.
+    strategy: { type: 'Recreate' },
+    selector: { matchLabels },
+    template: {
+      metadata: {
+        labels: { ...backupLabels(cluster), ...matchLabels },
+        // A stream follows one cluster id, so a restored cluster needs a new pod.
+        annotations: { 'etcd-ts.dev/cluster-id': cluster.status?.clusterID ?? '' },
+      },
+      spec: { ...pod, restartPolicy: 'Always', containers },
+    },
+  };
+  const annotations = { [annotationKeys.hash]: contentHash(spec) };
+  const metadata = { ...metadataFor(schedule, source), name: streamName(schedule), annotations };
+  return { apiVersion: 'apps/v1', kind: 'Deployment', metadata, spec };
 }
 
 function metadataFor(owner: EtcdBackup | EtcdBackupSchedule, { cluster }: BackupSource) {

@@ -1,5 +1,12 @@
-import type { V1Container, V1EnvVar, V1Volume, V1VolumeMount } from '@kubernetes/client-node';
+import type {
+  V1Container,
+  V1EnvVar,
+  V1Pod,
+  V1Volume,
+  V1VolumeMount,
+} from '@kubernetes/client-node';
 import type { BackupDestination } from '../api/backup-destination.ts';
+import type { RestoredStatus } from '../api/etcd-cluster.ts';
 
 /** What a container needs to run `etcd-ts backup … PLACE` on a destination. */
 export type BackupPlace = {
@@ -43,6 +50,14 @@ export function backupPlace({ place, prefix }: BackupDestination): BackupPlace {
     volumes: [],
     volumeMounts: [],
   };
+}
+
+/** Replaces the container's path of a backup on a volume with its `pvc://` location. */
+export function withClaimLocation(restored: RestoredStatus, { spec }: V1Pod): RestoredStatus {
+  const claim = spec?.volumes?.find(({ name }) => name === volumeName)?.persistentVolumeClaim;
+  const { backup = '' } = restored;
+  if (claim === undefined || !backup.startsWith(`${mountPath}/`)) return restored;
+  return { ...restored, backup: `pvc://${claim.claimName}${backup.slice(mountPath.length)}` };
 }
 
 function authorityOf(name: string): V1EnvVar {

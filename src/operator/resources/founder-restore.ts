@@ -10,8 +10,8 @@ const scratchVolume = 'restore-scratch';
 const revisionsAhead = 1_000_000_000;
 
 /** Tells whether a manifest has been corrected. */
-export function restoreHash({ place, name }: RestoreSource): string {
-  return contentHash({ place, name });
+export function restoreHash({ place, name, point }: RestoreSource): string {
+  return contentHash({ place, name, point });
 }
 
 /**
@@ -37,9 +37,19 @@ export function restoreFlags(
   ];
 }
 
-/** Where the backup is, as `etcd-ts backup` takes it. */
-export function backupLocation(location: string, name: string | undefined): string {
-  return name === undefined ? location : `${location}${name}.snapshot`;
+/** The arguments of `etcd-ts backup restore` that select the backup and the restore point. */
+export function sourceArguments(
+  location: string,
+  { name, point }: RestoreSource,
+): readonly string[] {
+  const { toRevision, toTime, latest, clusterID } = point ?? {};
+  return [
+    name === undefined ? location : `${location}${name}.snapshot`,
+    ...(toRevision === undefined ? [] : [`--to-revision=${toRevision}`]),
+    ...(toTime === undefined ? [] : [`--to-time=${toTime}`]),
+    ...(latest ? ['--latest'] : []),
+    ...(clusterID === undefined ? [] : [`--cluster-id=${clusterID}`]),
+  ];
 }
 
 /**
@@ -69,7 +79,7 @@ export function restorePart(
         ...(image !== undefined && { image }),
         ...(imagePullPolicy !== undefined && { imagePullPolicy }),
         command: ['etcd-ts', 'backup', 'restore'],
-        args: [backupLocation(place.location, restore.name), ...place.flags, ...flags],
+        args: [...sourceArguments(place.location, restore), ...place.flags, ...flags],
         env: [state, { name: 'TMPDIR', value: '/scratch' }, ...place.env],
         envFrom: place.envFrom,
         ...(resources && { resources }),

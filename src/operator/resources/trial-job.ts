@@ -9,7 +9,7 @@ import {
   backupTries,
   scratchPath,
 } from './backup-pod.ts';
-import { backupLocation, restoreHash } from './founder-restore.ts';
+import { restoreHash, sourceArguments } from './founder-restore.ts';
 import { annotationKeys } from './labels.ts';
 import { ownerReference } from './owner.ts';
 
@@ -28,11 +28,11 @@ export function trialJob(
 ): V1Job | undefined {
   if (!('place' in source.place)) return undefined;
   const place = backupPlace(source.place);
-  const location = backupLocation(place.location, source.name);
+  const from = sourceArguments(place.location, source);
   const pod = backupPod(cluster, place, {
     image,
     command: ['etcd-ts', 'backup', 'restore'],
-    args: [location, ...place.flags, `--data-dir=${scratchPath}/trial`],
+    args: [...from, ...place.flags, `--data-dir=${scratchPath}/trial`],
     resources: trialResources(cluster),
   });
   return {

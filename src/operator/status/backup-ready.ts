@@ -47,9 +47,7 @@ export function backupReady(
   const type = 'BackupReady';
   const last = clusterBackups(cluster, observed)?.lastSuccessful;
   const good = last && `the last good one is ${last.name} of ${last.time}`;
-  const broken = schedules.find(({ status }) =>
-    status?.conditions.some(({ status: value }) => value === 'False'),
-  );
+  const broken = schedules.find(({ status }) => status?.conditions.some(isFault));
   const failed = backups
     .filter(({ status }) => status?.phase === 'Failed')
     .toSorted((a, b) => endMs(a) - endMs(b))
@@ -58,7 +56,7 @@ export function backupReady(
     failed !== undefined && (last === undefined || endMs(failed) > Date.parse(last.time));
   const fault = isNews ? failed : broken;
   if (fault !== undefined) {
-    const why = fault.status?.conditions[0];
+    const why = isNews ? failed.status?.conditions[0] : broken?.status?.conditions.find(isFault);
     const words = `${fault.kind} ${fault.metadata.name}: ${why?.message ?? ''}`;
     const message = `${words}; ${good ?? 'there is no good backup'}`;
     return { type, status: 'False', reason: why?.reason ?? 'Failed', message };
@@ -68,6 +66,10 @@ export function backupReady(
     return { type, status: 'Unknown', reason: 'NoneYet', message };
   }
   return { type, status: 'True', reason: 'BackedUp', message: good };
+}
+
+function isFault({ status, reason }: Pick<Condition, 'status' | 'reason'>): boolean {
+  return status === 'False' && reason !== 'Suspended';
 }
 
 function endMs({ status }: EtcdBackup): number {

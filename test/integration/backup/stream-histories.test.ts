@@ -1,6 +1,6 @@
 /** Streams that cannot simply go on: compacted history, restored clusters, a second stream. */
 import assert from 'node:assert/strict';
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { EtcdClient } from '../../support/etcd-client.ts';
 import type { MemberProcess, ServerKind } from '../../support/processes/member-process.ts';
@@ -176,3 +176,30 @@ for (const kind of ['etcd-ts', 'etcd'] satisfies ServerKind[]) {
     assert.ok(damaged.stderr.includes(file), damaged.stderr);
   });
 }
+
+test('a time whose changes were pruned or lost is refused', { skip }, async (t) => {
+  const world = new DbWorld(t);
+  const place = world.path('backups');
+  const member = await world.member('etcd-ts', 'source');
+  await world.start(member);
+  await using stream = startStream(member.endpoint, place);
+  await untilSaved(world, place, 1);
+  await untilWritten(place, await put(member, 'a', '1'));
+  const lost = await put(member, 'a', '2');
+  await untilWritten(place, lost);
+  const time = lastTime(place);
+  await untilWritten(place, await put(member, 'a', '3'));
+  await stream.stop();
+  rmSync(`${place}/${readdirSync(place).find((name) => name.includes(`.${lost}-${lost}.`))}`);
+  const dataDir = world.path('restored');
+  const { stderr } = await world.try(
+    'etcd-ts',
+    'backup',
+    'restore',
+    place,
+    `--to-time=${time}`,
+    `--data-dir=${dataDir}`,
+  );
+  assert.match(stderr, new RegExp(`revisions ${lost} to ${lost} were pruned or lost`));
+  assert.equal(existsSync(dataDir), false);
+});

@@ -1,4 +1,5 @@
 import { isSuccessors, openRestore } from '../../api/replaced-cluster.ts';
+import { describeSource } from '../../api/restore-spec.ts';
 import type { Action } from '../../model/action.ts';
 import type { ObservedWorkload, ReplacedVolume } from '../../model/observed.ts';
 import type { StepOutcome } from '../../model/outcome.ts';
@@ -24,7 +25,11 @@ export function replaceCluster(input: PlanInput): StepOutcome {
   }
   const old = observed.workloads.filter(({ birth }) => !isSuccessors(cluster, birth));
   const stopping = stop(input, old, [
-    event('Warning', 'RestoreStarted', `cluster ${restore.replaces} ends for ${backupOf(input)}`),
+    event(
+      'Warning',
+      'RestoreStarted',
+      `cluster ${restore.replaces} is being replaced by ${describeSource(restore)}`,
+    ),
   ]);
   if (stopping !== undefined) return stopping;
   const left = observed.volumes.filter(
@@ -44,10 +49,6 @@ export function replaceCluster(input: PlanInput): StepOutcome {
       }),
     ),
   };
-}
-
-function backupOf({ cluster }: PlanInput): string {
-  return `backup ${openRestore(cluster)?.name ?? ''}`;
 }
 
 /** undefined when none of them is left, nor any process. */

@@ -1,4 +1,5 @@
 import { openRestore, wantedRestore } from '../../api/replaced-cluster.ts';
+import { describeSource } from '../../api/restore-spec.ts';
 import { missingBackup } from '../../model/named-backups.ts';
 import type { StepOutcome } from '../../model/outcome.ts';
 import { restoreObstacle, trialOf } from '../../model/restore-trial.ts';
@@ -24,9 +25,9 @@ export function tryRestore(input: PlanInput): StepOutcome {
   if (source === undefined || isOpen || missingBackup(source) !== undefined) {
     return { then: 'continue' };
   }
-  const { place, name } = source;
+  const { replaces: _, ...backup } = source;
   const { image } = picture;
-  const actions = [{ kind: 'try-restore', source: { place, name }, image } as const];
+  const actions = [{ kind: 'try-restore', source: backup, image } as const];
   return { then: 'act', reason: 'Restoring', actions };
 }
 
@@ -39,6 +40,6 @@ export function awaitTrial(input: PlanInput): StepOutcome {
   if (obstacle !== undefined && trialOf(input)?.state === 'failed') {
     return { then: 'fail', reason: 'Restoring', message: obstacle };
   }
-  const message = `backup ${restore.name} is restored for a trial; the members stop when it is good`;
+  const message = `${describeSource(restore)} is restored for a trial; the members stop when it is good`;
   return waitFor('Restoring', obstacle ?? message);
 }

@@ -1,0 +1,69 @@
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { systemClock } from '../../base/clock.ts';
+import { messageOf } from '../../base/error-text.ts';
+import type { Coverage, StreamReport } from '../../base/stream-report.ts';
+import { badArguments } from '../../ctl/failure.ts';
+import { backupsIn } from '../backups.ts';
+import type { Store } from '../store.ts';
+import type { ChangeStream } from './change-stream.ts';
+import { coverageOf } from './coverage.ts';
+import { seriesIn } from './series.ts';
+
+/** Listing a bucket costs money, so the interval doubles from the first to the longest. */
+const listEveryMs = { first: 1_000, longest: 60_000 };
+/** A short `--max-lag` shortens the longest interval to this many lags. */
+const listEveryLags = 6;
+const idleConnectionMs = 10_000;
+
+/**
+ * Serves a stream's report at `/status` and its liveness at `/livez`. Both answer from memory, and
+ * neither contains keys or values.
+ */
+export class StatusServer {
+  /** Set once the stream holds its claim. */
+  stream: Pick<ChangeStream, 'stall'> | undefined;
+  #coverage: Coverage | undefined;
+  #listError = '';
+  readonly #closed = new AbortController();
+  readonly #server = createServer(({ url }, response) => {
+    if (url === '/status') {
+      response.setHeader('content-type', 'application/json').end(JSON.stringify(this.#report()));
+    } else if (url === '/livez')
+      response.writeHead(this.stream?.stall?.isFailing ? 503 : 200).end();
+    else response.writeHead(404).end();
+  });
+
+  /** `address` is `HOST:PORT`; an empty host means all interfaces. */
+  async listen(address: string, store: Store, lagMs: number): Promise<void> {
+    const [, host, port] = /^\[?(.*?)\]?:(\d{1,5})$/.exec(address) ?? [];
+    if (port === undefined) throw badArguments(`--listen-status ${address} is not HOST:PORT`);
+    this.#server.setTimeout(idleConnectionMs).listen(Number(port), host || undefined);
+    await once(this.#server, 'listening');
+    void this.#keepListing(store, Math.min(listEveryMs.longest, listEveryLags * lagMs));
+  }
+
+  close(): void {
+    this.#closed.abort();
+    this.#server.close().closeAllConnections();
+  }
+
+  #report(): StreamReport {
+    const problem = this.stream?.stall?.message ?? this.#listError;
+    const coverage = this.stream && this.#coverage;
+    return { problem, ...(coverage && { coverage }) };
+  }
+
+  async #keepListing(store: Store, longestMs: number): Promise<void> {
+    const { signal } = this.#closed;
+    for (let ms = listEveryMs.first; !signal.aborted; ms = Math.min(2 * ms, longestMs)) {
+      try {
+        this.#coverage = coverageOf(await backupsIn(store), await seriesIn(store));
+        this.#listError = '';
+      } catch (error) {
+        this.#listError = messageOf(error);
+      }
+      await systemClock.after(ms, signal).catch(() => {});
+    }
+  }
+}

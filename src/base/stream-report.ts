@@ -1,0 +1,61 @@
+/** What `etcd-ts backup stream --listen-status` reports. Fields are only ever added. */
+export type StreamReport = {
+  /** Why changes are not being stored; empty while the stream keeps up. */
+  readonly problem: string;
+  /** Absent until the destination has been listed. */
+  readonly coverage?: Coverage;
+};
+
+/** What a destination can and cannot restore; each list is sorted oldest first. */
+export type Coverage = {
+  readonly restorable: readonly HistoryRange[];
+  /** The stretches between one cluster's restorable ranges. Their two ends are restorable. */
+  readonly gaps: readonly (HistoryRange & { readonly reason: string })[];
+};
+
+export type HistoryRange = {
+  readonly clusterID: string;
+  readonly fromRevision: number;
+  readonly fromTime: string;
+  readonly toRevision: number;
+  readonly toTime: string;
+};
+
+/** A report lists only this many of the newest ranges, so that it fits into a status. */
+export const reportedRangesMax = 16;
+const textLengthMax = 500;
+
+/** Copies the known fields within their bounds; throws if the text is not a report. */
+export function parseStreamReport(json: string): StreamReport {
+  const { problem, coverage } = JSON.parse(json) as StreamReport;
+  if (coverage === undefined) return { problem: textOf(problem) };
+  const restorable = coverage.restorable.slice(-reportedRangesMax).map(rangeOf);
+  const gaps = coverage.gaps
+    .slice(-reportedRangesMax)
+    .map((gap) => ({ ...rangeOf(gap), reason: textOf(gap.reason) }));
+  return { problem: textOf(problem), coverage: { restorable, gaps } };
+}
+
+function rangeOf({
+  clusterID,
+  fromRevision,
+  fromTime,
+  toRevision,
+  toTime,
+}: HistoryRange): HistoryRange {
+  if (![fromRevision, toRevision].every(Number.isSafeInteger)) {
+    throw new Error('the report has an invalid revision');
+  }
+  return {
+    clusterID: textOf(clusterID),
+    fromRevision,
+    fromTime: textOf(fromTime),
+    toRevision,
+    toTime: textOf(toTime),
+  };
+}
+
+function textOf(value: unknown): string {
+  if (typeof value !== 'string') throw new Error('the report lacks a text field');
+  return value.slice(0, textLengthMax);
+}
