@@ -1,4 +1,4 @@
-/** `etcd-ts backup`: saves a cluster's data where it outlives the cluster, and brings it back. */
+/** `etcd-ts backup`: saves a cluster's data outside the cluster, and restores it. */
 import { options } from '../ctl/about.ts';
 import type { Command } from '../ctl/command.ts';
 import { readCommandLine } from '../ctl/command-line.ts';

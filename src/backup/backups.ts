@@ -2,14 +2,14 @@ import { maybeParseNote, type Note, noteSuffix, snapshotSuffix } from './note.ts
 import type { Store } from './store.ts';
 
 export type Backup = {
-  /** Without what its files' names end with. */
+  /** The file name without its suffix. */
   readonly name: string;
   readonly note: Note;
-  /** false: its snapshot is gone, or has another size than it was saved with. */
+  /** False if the snapshot is missing or its size differs from the note's. */
   readonly isWhole: boolean;
 };
 
-/** The oldest first. A save notes its snapshot last, so what is under way is not among them. */
+/** Lists backups, oldest first. A save writes its note last, so unfinished saves are not listed. */
 export async function backupsIn(store: Store): Promise<readonly Backup[]> {
   const files = await store.list();
   const sizes = new Map(files.map(({ name, bytes }) => [name, bytes]));

@@ -6,7 +6,7 @@ import { membersToAsk } from './choose-member.ts';
 
 const unset = decodeStatusResponse(new Uint8Array());
 
-/** Number 1 leads. */
+/** Member 1 is the leader. */
 function member(id: bigint, applied: number, more: Partial<MemberView> = {}): MemberView {
   const status = { ...unset, leader: 1n, raftAppliedIndex: applied };
   const rest = { isLearner: false, endpoint: '', error: '', alarms: [] };

@@ -1,13 +1,12 @@
 import { behindOf, type ClusterView, type MemberView } from '../ctl/cluster-view.ts';
 
-/** Entries that a follower may lack and still be as good as the leader. */
+/** A follower may lag by this many entries and still count as up to date. */
 const behindMax = 5_000;
 
 /**
- * Whom to ask for a snapshot, the best first. It costs a member work, and the leader has the most
- * already: so a follower that is well, then the leader, then whoever answers at all, because the
- * last member of a broken cluster has what is needed most. Never a learner, which may lack
- * anything, nor a member whose data is known to be damaged.
+ * Ranks the members to ask for a snapshot. Healthy followers come first, because the leader is the
+ * busiest; then the leader; then any member that answers, because the last member of a broken
+ * cluster matters most. Learners and members with damaged data are never asked.
  */
 export function membersToAsk(view: ClusterView): readonly MemberView[] {
   const rankOf = (member: MemberView): number => {

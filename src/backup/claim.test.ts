@@ -16,7 +16,7 @@ function world(t: TestContext): World {
   return { folder, store: new FolderStore(folder) };
 }
 
-/** What a killed save has left; `change` makes its claim that of another process. */
+/** Creates the leftovers of a killed save; `change` rewrites the claim's owner. */
 async function leftover(
   { folder, store }: World,
   files: readonly string[],

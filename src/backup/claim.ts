@@ -1,6 +1,6 @@
 /**
- * A save under way has a claim beside its files, which it renews: so a later one can tell what a
- * killed save has left from what another one is writing.
+ * A running save keeps renewing a claim file. Later saves use it to tell the leftovers of a killed
+ * save from files that are still being written.
  */
 import { readlinkSync } from 'node:fs';
 import { hostname } from 'node:os';
@@ -11,9 +11,9 @@ import type { Store } from './store.ts';
 
 const claimSuffix = '.saving';
 const renewMs = 60_000;
-/** A save that could not renew its claim for so long is taken for dead. */
+/** A save counts as dead if it has not renewed its claim for this long. */
 const deadMs = 15 * 60_000;
-/** A claim is written right after it was made; without its words the process was killed between. */
+/** A claim that stays empty for this long belongs to a process killed while creating it. */
 const unwrittenMs = 5_000;
 
 type Owner = ProcessIdentity & {
@@ -31,7 +31,7 @@ export class Claim {
   #renewed = 0;
   #renewal: Promise<void> = Promise.resolve();
 
-  /** undefined: there is a backup of this name, or one is being made. */
+  /** Returns undefined if a backup of this name exists or is being saved. */
   static async take(
     store: Store,
     name: string,
@@ -53,7 +53,7 @@ export class Claim {
     this.#stopRenewing = clock.every(renewMs, () => this.#renew());
   }
 
-  /** Throws when another save took this one for dead, and has removed its files. */
+  /** Throws if another save considered this one dead and removed its files. */
   async assertHeld(): Promise<void> {
     this.#stopRenewing();
     await this.#renewal;
@@ -73,7 +73,7 @@ export class Claim {
     const renewed = this.#renewed + 1;
     const renewal = async (): Promise<void> => {
       const path = this.#name + claimSuffix;
-      // Not made again when it was taken away.
+      // A claim that was taken away is not recreated.
       if ((await this.#store.readText(path)) !== ownerText(this.#renewed, this.#request)) return;
       await this.#store.replace(path, ownerText(renewed, this.#request));
       this.#renewed = renewed;
@@ -83,8 +83,9 @@ export class Claim {
 }
 
 /**
- * Removes what killed saves have left, and returns their names: at once when the process was one of
- * this machine, otherwise when its claim is old by the store's clock.
+ * Removes the leftovers of killed saves and returns their names. That happens at once for a process
+ * of this machine or an earlier attempt of the same request, and otherwise when the claim is old by
+ * the store's clock.
  */
 export async function removeLeftovers(
   store: Store,
@@ -99,8 +100,8 @@ export async function removeLeftovers(
     if (!file.name.endsWith(claimSuffix) || name === own) continue;
     const text = await store.readText(file.name);
     if (text === undefined || !isDead(text, nowMs - file.modifiedMs, request)) continue;
-    // With its note a backup is whole, and only the claim is left of the save. The note may be cut
-    // short: the claim goes only when all of it is on the disk.
+    // A backup with a valid note is complete, and only its claim is left over. The note may be
+    // truncated: the claim is released only after the note is fully on disk.
     const note = await store.readText(name + noteSuffix);
     const isWhole = note !== undefined && maybeParseNote(note) !== undefined;
     if (!isWhole) {
@@ -140,7 +141,7 @@ function ownerText(renewed: number, request: string): string {
   return `${JSON.stringify(owner)}\n`;
 }
 
-/** Containers may share a name and have process ids of their own. */
+/** Identifies the PID namespace too, because containers can share a host name. */
 export function machine(): string {
   try {
     return `${hostname()} ${readlinkSync('/proc/self/ns/pid')}`;

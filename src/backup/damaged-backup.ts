@@ -1,4 +1,4 @@
-/** Says what is wrong with a backup: the backup itself, not the way to it. */
+/** The backup itself is damaged, as opposed to being unreachable. */
 export class DamagedBackup extends Error {
   override readonly name = 'DamagedBackup';
 }

@@ -10,14 +10,14 @@ import { DamagedBackup } from './damaged-backup.ts';
 import { snapshotSuffix } from './note.ts';
 import type { Store } from './store.ts';
 
-/** A folder below TMPDIR that is gone when the process ends, however it is ended but by a kill. */
+/** Creates a folder below TMPDIR that is removed on exit, unless the process is killed. */
 export function scratchFolder(): string {
   const folder = mkdtempSync(join(tmpdir(), 'etcd-ts-backup-'));
   process.once('exit', () => rmSync(folder, { recursive: true, force: true }));
   return folder;
 }
 
-/** The snapshot as a file of this machine. Throws unless it is what was saved. */
+/** Returns the path of the snapshot as a local file. Throws if it does not match its note. */
 export async function fetchSnapshot(
   store: Store,
   { name, note }: Backup,

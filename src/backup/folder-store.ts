@@ -7,10 +7,10 @@ import { nodeDisk } from '../etcd/io/node-disk.ts';
 import { writeChunks } from '../etcd/snap/snapshot-file.ts';
 import { FileExists, type Store, type StoredFile } from './store.ts';
 
-/** What files are called until they are whole. */
+/** The suffixes of files that are still being written. */
 const unfinished = /\.(?:part|tmp)$/;
 
-/** A folder, made with its first file. Only its owner can read what is in it. */
+/** A store in a folder, which is created on the first write and is readable by its owner only. */
 export class FolderStore implements Store {
   readonly location: string;
   readonly #folder: string;

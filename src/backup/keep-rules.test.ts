@@ -8,7 +8,7 @@ const nowMs = Date.parse('2026-12-21T08:00:00Z');
 
 type State = 'saved' | 'verified' | 'damaged' | 'gone';
 
-/** One for each day up to today, the oldest first. */
+/** Creates one backup per day up to today, oldest first. */
 function backups(...states: readonly State[]): readonly Backup[] {
   return states.map((state, at) => {
     const savedAt = new Date(nowMs - (states.length - 1 - at) * dayMs).toISOString();

@@ -2,16 +2,16 @@ import type { Backup } from './backups.ts';
 import { isSound } from './stream/reach.ts';
 
 export type KeepRules = {
-  /** So many of the newest that are sound. */
+  /** How many of the newest intact backups to keep. */
   readonly keep: number;
-  /** And everything that is younger. */
+  /** Backups younger than this are kept as well. */
   readonly keepWithinMs: number;
   readonly nowMs: number;
 };
 
 /**
- * Those that may go, of one cluster's backups, the oldest first. Always kept: the newest that is
- * sound, and the newest that was proved.
+ * Selects the removable backups of one cluster, oldest first. The newest intact backup and the
+ * newest verified one are always kept.
  */
 export function dispensable(
   backups: readonly Backup[],

@@ -82,7 +82,7 @@ const units = [
   [60, 'm'],
 ] as const;
 
-/** `5d`, `3h`, `12m`, `8s`: the largest unit that there are two of. */
+/** Formats an age in the largest unit that fits twice: `5d`, `3h`, `12m`, `8s`. */
 function ageText(ms: number): string {
   const seconds = Math.max(0, Math.floor(ms / 1_000));
   const [size, unit] = units.find(([one]) => seconds >= 2 * one) ?? [1, 's'];

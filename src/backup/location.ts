@@ -7,18 +7,18 @@ import type { Store } from './store.ts';
 
 export type Location = {
   readonly store: Store;
-  /** Of one backup; undefined: the newest is meant. */
+  /** The name of one backup; undefined means the newest. */
   readonly name: string | undefined;
 };
 
-/** The command's only argument as a place for backups. */
+/** Parses the command's only argument as a destination. */
 export async function destinationOf(call: Call): Promise<Location> {
   const location = await locationOf(call);
   if (location.name === undefined) return location;
   throw badArguments(`${call.args[0]} is one backup: give the folder that it is in`);
 }
 
-/** The command's only argument: a place for backups, or one of a place. */
+/** Parses the command's only argument as a destination, or as one backup in it. */
 export async function locationOf({ args, flags, session }: Call): Promise<Location> {
   const [text = '', ...more] = args;
   if (text === '' || more.length > 0) throw badArguments('give one place for backups');

@@ -1,4 +1,4 @@
-/** A member's snapshot as a stream, with figures by which it can be proved later. */
+/** Streams a member's snapshot, with the figures needed to verify it later. */
 import type { MemberView } from '../ctl/cluster-view.ts';
 import { type Connection, hasWords } from '../ctl/connection.ts';
 import { hashKv, statusMethod } from '../ctl/endpoint-commands.ts';
@@ -7,7 +7,7 @@ import { received } from '../ctl/received.ts';
 import type { Session } from '../ctl/session.ts';
 import { Checksum, snapshotMethod } from '../ctl/snapshot.ts';
 
-/** What the member says of itself at one revision. */
+/** What the member reports about its data at one revision. */
 export type Figures = {
   readonly revision: number;
   readonly hash: number;
@@ -19,23 +19,23 @@ export type MemberSnapshot = {
   readonly member: MemberView;
   readonly version: string;
   readonly figures: Figures;
-  /** Of the whole file, with the checksum at its end. */
+  /** The file size, including the trailing checksum. */
   readonly bytes: number;
-  /** Throws at the end when they are not what the member sent. */
+  /** Throws at the end if the checksum does not match. */
   readonly pieces: AsyncIterable<Uint8Array>;
   close(): void;
 };
 
-/** To say how it is, which costs a member nothing. */
+/** The timeout for a status call, which is cheap for the member. */
 const answerMs = 5_000;
-/** A hash of a large database takes its time. */
+/** Hashing a large database is slow. */
 const figuresMs = 10 * 60_000;
 const attemptsMax = 5;
 const checksumBytes = 32;
 
 /**
- * The figures are taken first, and the snapshot has them if no compaction came between, which
- * changes the hash: then all begins anew.
+ * Reads the figures, then opens the snapshot. A compaction in between changes the hash, so in that
+ * case it starts over.
  */
 export async function openSnapshot(
   session: Session,
@@ -115,7 +115,7 @@ async function figuresOf(connection: Connection): Promise<Figures> {
   return { revision, hash, compactRevision, keys: count };
 }
 
-/** A read at the compacted revision is refused as soon as there is a later one. */
+/** Detects a newer compaction: it makes a read at the previous compact revision fail. */
 async function assertNotCompacted(connection: Connection, figures: Figures): Promise<void> {
   const revision = Math.max(figures.compactRevision, 1);
   const request = { key: Uint8Array.of(0), revision, countOnly: true, serializable: true };

@@ -1,4 +1,4 @@
-/** `restore` as the step before a member's start, which whatever starts members may repeat. */
+/** Supports `restore` as a repeatable step before a member starts. */
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Call, Flag } from '../ctl/command.ts';
@@ -16,9 +16,9 @@ export const memberStartFlags: readonly Flag[] = [
 ];
 
 /**
- * Why there is nothing to do; undefined when the backup is to be restored. Data has its name only
- * when it is whole, so a kill at any moment is followed by the same restore once more. A member of
- * a cluster that has formed gets its data from the others: the backup is older than theirs.
+ * Returns why the restore is skipped, or undefined if it should run. The data directory is renamed
+ * into place only when complete, so a killed restore simply runs again. A member of a formed
+ * cluster gets its data from its peers, which are ahead of the backup.
  */
 export function reasonToLeave({ flags }: Call): string | undefined {
   const state = flags.text('initial-cluster-state');
@@ -31,9 +31,9 @@ export function reasonToLeave({ flags }: Call): string | undefined {
   return existsSync(folder) ? `nothing is restored: there is data in ${folder}` : undefined;
 }
 
-/** What a program reads that has the member restored. Its fields only ever become more. */
+/** The content of `--result-file`. Fields are only ever added. */
 export type RestoreResult = {
-  /** Where the backup is; left out when the data was there before. */
+  /** The backup's location; absent if the data already existed. */
   readonly backup?: string;
   readonly savedAt?: string;
   /** The restored revision, before the bump. */
@@ -41,11 +41,11 @@ export type RestoreResult = {
   /** Known only when the snapshot alone was restored. */
   readonly keys?: number;
   readonly warning?: string | undefined;
-  /** Of the new cluster, in hexadecimal. */
+  /** The new cluster's id, in hexadecimal. */
   readonly clusterId: string;
 };
 
-/** In place: a container's message is a file that kubelet has put there. */
+/** Writes in place, because kubelet mounts the termination message as a single file. */
 export function writeResult({ flags }: Call, result: RestoreResult): void {
   const path = flags.text('result-file');
   if (path === '') return;

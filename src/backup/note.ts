@@ -1,29 +1,29 @@
-/** What is written beside a snapshot: what it is of, and by what it can be proved. */
+/** The note stored beside a snapshot: its origin and the figures that verify it. */
 import { maybeParseId } from '../etcd/proto/ids.ts';
 
 export type Note = {
-  /** Of this file; a program that does not know it leaves the backup alone. */
+  /** The note's format version. Backups with an unknown version are ignored. */
   readonly format: 1;
   readonly savedAt: string;
   /** In hexadecimal, as etcd shows it. */
   readonly clusterId: string;
-  /** The name of the one that was asked. */
+  /** The member that supplied the snapshot. */
   readonly member: string;
   readonly version: string;
-  /** The snapshot holds everything up to here, and perhaps the changes of the moment after. */
+  /** The snapshot holds every change up to this revision, and possibly a few later ones. */
   readonly revision: number;
-  /** What the member itself answered for this revision: its HashKV, and how many keys it had. */
+  /** The member's HashKV at this revision; the key count is the member's too. */
   readonly hash: number;
   readonly compactRevision: number;
   readonly keys: number;
   readonly bytes: number;
-  /** Of the whole file, as `sha256sum` prints it. */
+  /** The checksum of the snapshot file, as `sha256sum` prints it. */
   readonly sha256: string;
-  /** What was given with `--once`: another try of the same save finds this one. */
+  /** The value of `--once`, by which a retry finds this backup. */
   readonly request?: string;
-  /** When it was last restored for a trial and had all that is said here. */
+  /** When a trial restore last matched this note. */
   readonly verifiedAt?: string;
-  /** What was wrong with it then. */
+  /** The damage that the last verification found. */
   readonly damage?: string;
 };
 
@@ -40,12 +40,12 @@ export function timeText(ms: number): string {
   return new Date(ms).toISOString().replace(/\.\d+Z$/, 'Z');
 }
 
-/** One line for each field, for people who look into the file. */
+/** Formats one field per line, for human readers. */
 export function formatNote(note: Note): string {
   return `${JSON.stringify(note, null, 2)}\n`;
 }
 
-/** undefined: not a note, or one of a program that we do not know. */
+/** Returns undefined if the text is not a note or has an unknown format. */
 export function maybeParseNote(text: string): Note | undefined {
   let note: Partial<Note> | null;
   try {

@@ -1,4 +1,4 @@
-/** The same bytes in parts of one size; only the last may be smaller. */
+/** Regroups chunks into upload parts of equal size; only the last may be smaller. */
 export async function* inParts(
   pieces: AsyncIterable<Uint8Array>,
   partBytes: number,

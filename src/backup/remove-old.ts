@@ -23,7 +23,7 @@ export function maybeKeep(flags: FlagValues): Keep | undefined {
   return { keep, keepWithinMs };
 }
 
-/** Those of one cluster's backups that nothing keeps, one after the other, as they go. */
+/** Removes one cluster's expired backups, and yields the location of each. */
 export async function* removeOld(
   store: Store,
   backups: readonly Backup[],
@@ -33,7 +33,7 @@ export async function* removeOld(
   for (const { name } of dispensable(backups, { ...keep, nowMs: systemClock.wallMs() })) {
     stop.throwIfAborted();
     if (!isDry) {
-      // A kill between the two leaves a note alone, which the next run removes.
+      // A kill between the two leaves an orphaned note, which the next run removes.
       await store.remove(name + snapshotSuffix);
       await store.remove(name + noteSuffix);
     }
@@ -43,7 +43,7 @@ export async function* removeOld(
 
 const unitMs = { m: 60_000, h: 3_600_000, d: 24 * 3_600_000, w: 7 * 24 * 3_600_000 } as const;
 
-/** `90m`, `12h`, `30d`, `8w`; nothing is no time at all. */
+/** Parses `90m`, `12h`, `30d` or `8w`; an empty text is zero. */
 function parseAge(text: string): number {
   if (text === '') return 0;
   const [, count, unit] = /^(\d{1,6})([mhdw])$/.exec(text) ?? [];

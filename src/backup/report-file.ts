@@ -4,15 +4,15 @@ import { exitCodes, Failure } from '../ctl/failure.ts';
 import type { Note } from './note.ts';
 
 /**
- * Tells another program what came of a save. Written again as more is known, so a process that is
- * killed leaves what it had done by then.
+ * Reports the outcome of a save to another program. The file is rewritten after each stage, so a
+ * killed process leaves its progress behind.
  */
 export class ReportFile {
   stage: BackupStage = 'settings';
   readonly #path: string;
   #report: BackupReport = {};
 
-  /** '' is no file. */
+  /** An empty path disables the file. */
   constructor(path: string) {
     this.#path = path;
   }
@@ -28,7 +28,7 @@ export class ReportFile {
     try {
       this.#write({ ...this.#report, failure: { at: this.stage, message } });
     } catch {
-      // What failed first is what is to be said.
+      // The original failure is the one to report.
     }
   }
 
@@ -36,7 +36,7 @@ export class ReportFile {
     this.#report = report;
     if (this.#path === '') return;
     try {
-      // In place: in a container the file itself is mounted, so another cannot take its name.
+      // Written in place: a container mounts the file itself, so it cannot be renamed over.
       writeFileSync(this.#path, backupReportText(report));
     } catch (error) {
       throw new Failure(exitCodes.error, `--report: ${(error as Error).message}`);

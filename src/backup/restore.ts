@@ -93,7 +93,7 @@ type Surroundings = {
   readonly progress: Progress;
 };
 
-/** Returns the backup that it was made from. */
+/** Tries each route, and returns the backup that was used. */
 async function restoreTarget(
   call: Call,
   around: Surroundings,
@@ -138,7 +138,7 @@ function restoredText(store: Store, backup: Backup): string {
   return `restored ${locationOfBackup(store, backup)}, saved at ${backup.note.savedAt}`;
 }
 
-/** The newest that is whole, or the one that was named. */
+/** Returns the named backup, or else the newest intact one. */
 export async function wantedBackup({ store, name }: Location): Promise<Backup> {
   const backups = await backupsIn(store);
   const found =

@@ -4,12 +4,12 @@ import { progressOn } from '../base/progress-output.ts';
 import { CallError, exitCodes, Failure } from '../ctl/failure.ts';
 
 const endSignals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
-/** Kubernetes kills after thirty seconds. */
+/** The time allowed for cleanup; Kubernetes kills after thirty seconds. */
 const tidyMs = 20_000;
 
 /**
- * Work that leaves things tidy when the process is asked to end: the signal is aborted, and there
- * is a while to clean up. What goes wrong around it becomes one line.
+ * Runs `work`. A termination signal aborts it and leaves it a limited time to clean up. Unexpected
+ * errors become one-line failures.
  */
 export async function runUntilStopped(
   work: (stop: AbortSignal, progress: Progress) => Promise<void>,
@@ -37,7 +37,7 @@ export async function runUntilStopped(
   }
 }
 
-/** An error with its causes: the last one often says where. */
+/** Joins an error with its causes, since the last one often names the location. */
 function wordsOf(error: unknown): string {
   const words: string[] = [];
   for (let at = error; at instanceof Error && words.length < 8; at = at.cause) {

@@ -1,4 +1,4 @@
-/** What went wrong between here and an S3 server, in one line with the place that it is about. */
+/** Turns S3 errors into one line that names the affected location. */
 import { S3ServiceException } from '@aws-sdk/client-s3';
 
 export class S3Failure extends Error {
@@ -16,18 +16,18 @@ function wordsOf(error: unknown): string {
     const words = error.message === '' || error.message === 'UnknownError' ? '' : error.message;
     return `the S3 server answers ${[status, error.name, words].filter(Boolean).join(' ')}`;
   }
-  // Of several addresses that were tried none may have words of its own.
+  // The error for several failed addresses may have no message of its own.
   const { code, message, errors } = error as NodeJS.ErrnoException & { errors?: readonly Error[] };
   const words = message || errors?.map((one) => one.message).join(', ') || code;
   return words ?? 'the S3 server cannot be reached';
 }
 
-/** There is a file of that name already, or one is just being put there. */
+/** Whether the object already exists or is being written concurrently. */
 export function isRefusal(error: unknown): boolean {
   return [409, 412].includes(statusOf(error));
 }
 
-/** The server does not know conditions on what is written. */
+/** Whether the server lacks support for conditional writes. */
 export function isUnknownToServer(error: unknown): boolean {
   return statusOf(error) === 501;
 }

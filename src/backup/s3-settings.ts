@@ -10,13 +10,13 @@ export type S3Place = {
 };
 
 export type S3Settings = {
-  /** undefined: Amazon's own, or what the SDK's variables and files say. */
+  /** Undefined means AWS, or the endpoint in the SDK's own configuration. */
   readonly endpoint: string | undefined;
   readonly region: string | undefined;
   /** `endpoint/bucket/…` and not `bucket.endpoint/…`. */
   readonly isPathStyle: boolean;
   readonly authorityFile: string | undefined;
-  /** The authorities themselves: a container can get them so from a Secret that may lack them. */
+  /** CA certificates as text, so that a container can take them from an optional Secret key. */
   readonly authorityText: string | undefined;
 };
 
@@ -45,7 +45,7 @@ export function parseS3Place(text: string): S3Place {
   return { bucket, prefix: prefix === '' ? '' : `${prefix}/` };
 }
 
-/** The flags first, then the variables that Amazon's own tools read. */
+/** Flags take precedence over the standard AWS variables. */
 export function readS3Settings(flags: FlagValues, environment: Environment): S3Settings {
   const first = (...texts: readonly (string | undefined)[]): string | undefined =>
     texts.find((text) => text !== undefined && text !== '');
@@ -55,7 +55,7 @@ export function readS3Settings(flags: FlagValues, environment: Environment): S3S
   const isOwn = endpoint !== undefined;
   return {
     endpoint,
-    // Servers of one's own mostly have no regions, and the name is part of every signature.
+    // Self-hosted servers rarely have regions, but every signature needs one.
     region: region ?? (isOwn ? 'us-east-1' : undefined),
     isPathStyle: flags.isGiven('s3-path-style') ? flags.isOn('s3-path-style') : isOwn,
     authorityFile: first(flags.text('s3-cacert'), environment['AWS_CA_BUNDLE']),

@@ -22,18 +22,18 @@ import { isRefusal, isUnknownToServer, isWithoutFile, S3Failure } from './s3-fai
 import type { S3Place, S3Settings } from './s3-settings.ts';
 import { FileExists, type Store, type StoredFile, type Write } from './store.ts';
 
-/** Of each call, with longer and longer pauses between. */
+/** Attempts per request, with growing pauses. */
 const attemptsMax = 5;
-/** Of one file that is read. */
+/** Broken connections tolerated while reading one file. */
 const breaksMax = 20;
 const connectMs = 10_000;
 const silenceMs = 60_000;
-/** Two of them are in memory: one on its way, one being filled. */
+/** Two parts are in memory at a time: one being sent, one being filled. */
 const partBytesMin = 8 * 1024 * 1024;
-/** S3 takes ten thousand. */
+/** S3 allows 10,000 parts per upload. */
 const partsMax = 9_000;
 
-/** A bucket of S3, or of a server that speaks it. */
+/** A store in a bucket of S3 or a compatible server. */
 export class S3Store implements Store {
   readonly location: string;
   readonly #client: S3Client;
@@ -120,13 +120,13 @@ export class S3Store implements Store {
       await this.#complete(name, { ...upload, MultipartUpload: { Parts } });
     } catch (error) {
       failed.abort();
-      // What cannot be removed now is a leftover for the next save.
+      // If the abort fails, a later save removes the upload.
       await this.#client.send(new AbortMultipartUploadCommand(upload)).catch(() => {});
       throw error;
     }
   }
 
-  /** One request instead of four: small files are many. */
+  /** Writes a small file with one request instead of four; there are many such files. */
   async #writeAtOnce(
     name: string,
     pieces: AsyncIterable<Uint8Array>,
@@ -154,7 +154,7 @@ export class S3Store implements Store {
     await this.#named(name, this.#client.send(new PutObjectCommand(request), options));
   }
 
-  /** Goes on where a broken connection ended. */
+  /** Resumes at the same offset after a broken connection. */
   async *read(name: string): AsyncGenerator<Uint8Array> {
     let total: number | undefined;
     let at = 0;
@@ -231,7 +231,7 @@ function bodyOf({ Body }: GetObjectCommandOutput): AsyncIterable<Uint8Array> {
   return Body as unknown as AsyncIterable<Uint8Array>; // In Node.js it is a stream of Node's.
 }
 
-/** What is left out, the SDK finds in its own variables and files. */
+/** The SDK takes omitted settings from its own variables and files. */
 function clientConfig(settings: S3Settings, environment: Environment): S3ClientConfig {
   const { endpoint, region, isPathStyle, authorityFile, authorityText } = settings;
   const ca = authorityFile === undefined ? authorityText : readFileSync(authorityFile);
@@ -240,7 +240,7 @@ function clientConfig(settings: S3Settings, environment: Environment): S3ClientC
     ...(endpoint !== undefined && { endpoint }),
     ...(region !== undefined && { region }),
     ...(!isSet('AWS_MAX_ATTEMPTS') && { maxAttempts: attemptsMax }),
-    // Servers that are not Amazon's may not know the newer checksums.
+    // Compatible servers may not support the newer checksums.
     ...(!isSet('AWS_REQUEST_CHECKSUM_CALCULATION') && {
       requestChecksumCalculation: 'WHEN_REQUIRED',
     }),

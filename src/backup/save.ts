@@ -90,7 +90,7 @@ async function runSave(call: Call, report: ReportFile): Promise<void> {
   });
 }
 
-/** What an earlier try with the same word has made; a damaged one is of no use. */
+/** Finds an intact backup from an earlier attempt with the same `--once`. */
 async function savedBefore(
   store: Store,
   once: string,
@@ -103,7 +103,7 @@ async function savedBefore(
   );
 }
 
-/** Of the cluster at the session's endpoints, by any of its members. */
+/** Saves the cluster at the session's endpoints, from its most suitable member. */
 export async function saveBackup(wanted: Omit<Saving, 'snapshot' | 'clusterId'>): Promise<Backup> {
   const { session, report, stop, progress } = wanted;
   report.stage = 'cluster';
@@ -122,7 +122,7 @@ export async function saveBackup(wanted: Omit<Saving, 'snapshot' | 'clusterId'>)
   }
 }
 
-/** Of the best member that gives one. */
+/** Opens a snapshot on the best member that supplies one. */
 async function firstSnapshot(
   session: Session,
   view: ClusterView,
@@ -145,7 +145,7 @@ type Saving = {
   readonly store: Store;
   readonly snapshot: MemberSnapshot;
   readonly clusterId: string;
-  /** '' is none. */
+  /** The value of `--once`; empty if not given. */
   readonly request: string;
   readonly progress: Progress;
   readonly session: Session;
@@ -154,8 +154,8 @@ type Saving = {
 };
 
 /**
- * In this order: claim, snapshot, note, no claim. A kill before the note leaves what the next save
- * removes; after it, a whole backup.
+ * Takes the claim, writes the snapshot, writes the note, releases the claim. A kill before the note
+ * leaves files that the next save removes; a kill after it leaves a complete backup.
  */
 async function saveSnapshot(
   saving: Saving,
@@ -170,7 +170,7 @@ async function saveSnapshot(
     progress.begin('saving', bytes, 'bytes');
     const hash = createHash('sha256');
     const counted = async function* (): AsyncGenerator<Uint8Array> {
-      // What breaks off while a piece is asked for is the member.
+      // A failure while waiting for a chunk is the member's.
       report.stage = 'cluster';
       for await (const piece of snapshot.pieces) {
         report.stage = 'destination';
@@ -198,7 +198,7 @@ async function saveSnapshot(
 
 const namesMax = 10;
 
-/** The name of this second may be that of another backup, or of what a killed save has left. */
+/** Claims a name. This second's name may belong to another backup or a killed save. */
 async function takeName({ store, request, stop }: Saving, revision: number) {
   for (let tried = 1; ; tried += 1) {
     const savedAtMs = systemClock.wallMs();
@@ -210,7 +210,7 @@ async function takeName({ store, request, stop }: Saving, revision: number) {
   }
 }
 
-/** Makes a backup of the snapshot, or removes it. */
+/** Completes the backup with its note; removes the snapshot if that fails. */
 async function addNote(store: Store, name: string, note: Note, claim: Claim): Promise<void> {
   try {
     await claim.assertHeld();

@@ -1,4 +1,4 @@
-/** Of a `write` whose name is taken. */
+/** Thrown by `write` when the name is taken. */
 export class FileExists extends Error {
   override readonly name = 'FileExists';
 
@@ -7,41 +7,41 @@ export class FileExists extends Error {
   }
 }
 
-/** Where backups are kept: a flat set of named files. What they mean is not known here. */
+/** A file in a store. A store is a flat set of named files and does not interpret them. */
 export type StoredFile = {
   readonly name: string;
   readonly bytes: number;
-  /** By the store's own clock. */
+  /** The modification time by the store's own clock. */
   readonly modifiedMs: number;
 };
 
 export type Write = {
   readonly bytes: number;
-  /** Kept with the file where the store can. */
+  /** Metadata, kept with the file if the store supports it. */
   readonly about: Readonly<Record<string, string>>;
   readonly stop: AbortSignal;
 };
 
 export interface Store {
-  /** As a person writes it, with a slash at its end. */
+  /** The location as a user writes it, with a trailing slash. */
   readonly location: string;
-  /** Whole files only. A store that was never written to has none. */
+  /** Lists complete files only. A store that was never written to is empty. */
   list(): Promise<readonly StoredFile[]>;
-  /** A small file; false when there is one of that name, which stays as it is. */
+  /** Creates a small file; returns false and changes nothing if it exists. */
   create(name: string, text: string): Promise<boolean>;
-  /** A small file, whether there is one of that name or not. */
+  /** Creates or overwrites a small file. */
   replace(name: string, text: string): Promise<void>;
-  /** undefined: there is none. */
+  /** Returns undefined if the file does not exist. */
   readText(name: string): Promise<string | undefined>;
   /**
-   * A file of any size, which has its name only when it is whole: of a write that fails nothing is
-   * left. Never replaces one: throws FileExists.
+   * Writes a file of any size atomically: a failed write leaves nothing. Throws FileExists instead
+   * of overwriting.
    */
   write(name: string, pieces: AsyncIterable<Uint8Array>, how: Write): Promise<void>;
   read(name: string): AsyncIterable<Uint8Array>;
-  /** Where other programs can read the file; undefined: not on this machine. */
+  /** The file's local path; undefined for a remote store. */
   pathOf(name: string): string | undefined;
   remove(name: string): Promise<void>;
-  /** What killed writes have left of files whose names begin so: it has no name yet. */
+  /** Removes the partial data that killed writes left for names with this prefix. */
   removeUnfinished(beginning: string): Promise<void>;
 }

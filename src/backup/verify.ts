@@ -48,7 +48,7 @@ from the backup on that is named.`,
 
 export type Verified = { readonly note: Note /** What is to be said. */; readonly words: string };
 
-/** Of a sound backup; a damaged one is a failure. Both are noted. */
+/** Verifies a backup and records the result in its note. Throws if it is damaged. */
 export async function verifyBackup(
   store: Store,
   backup: Backup,

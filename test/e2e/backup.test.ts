@@ -1,8 +1,7 @@
 /**
- * Backups on a real Kubernetes, as one story: a cluster with certificates and users is saved to a
- * volume and to an S3 server, by hand and in time, through refusals and killed pods, and what was
- * saved is restored by Go etcd's own tool. Needs KUBECONFIG, helm and E2E_IMAGE, as
- * operator.test.ts does (run.sh).
+ * Backups on a real Kubernetes, as one scenario. A cluster with TLS and users is saved to a volume
+ * and to S3: manually, on a schedule and continuously, through failures and killed pods. The
+ * operator and Go etcd's tool restore the results. Needs KUBECONFIG, helm and E2E_IMAGE (run.sh).
  */
 
 import assert from 'node:assert/strict';
@@ -362,7 +361,7 @@ async function rootLogin(): Promise<{ readonly password: string }> {
   return { password: Buffer.from(text, 'base64').toString() };
 }
 
-/** In the member's pod, which has certificates for it. */
+/** Runs the client in the member's pod, which has the certificates. */
 async function ctl(...args: readonly string[]): Promise<string> {
   const { password } = await rootLogin();
   const login = `--user=root:${password}`;

@@ -1,6 +1,6 @@
 /**
- * Backups come back on a real Kubernetes, as one story: into a new cluster, and into the one that
- * was saved. Needs KUBECONFIG, helm and E2E_IMAGE, as operator.test.ts does (run.sh).
+ * Restores on a real Kubernetes, as one scenario: into a new cluster, and in place. Needs
+ * KUBECONFIG, helm and E2E_IMAGE (run.sh).
  */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -195,7 +195,7 @@ function savedAs(name: string, spec: object): object {
   return { apiVersion, kind: 'EtcdBackup', metadata: { namespace, name }, spec };
 }
 
-/** Puts a copy of the backup beside it in which one bit is another. */
+/** A pod that copies the backup with one bit flipped. */
 function damagingPod(): object {
   const securityContext = {
     ...{ runAsNonRoot: true, runAsUser: 65_532, fsGroup: 65_532 },
@@ -239,7 +239,7 @@ async function told(cluster: Cluster, words: RegExp): Promise<void> {
   });
 }
 
-/** Keys and revision are those of the backup's note, and all members have the same history. */
+/** Asserts that keys and revision match the backup, and that all members have the same hash. */
 async function isAsSaved(cluster: Cluster): Promise<void> {
   const found = await withClients(cluster, async (client) => {
     const { kvs, header } = await client.range({

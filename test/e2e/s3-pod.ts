@@ -1,6 +1,6 @@
 /**
- * A real S3 server in a pod of the cluster under test. The program is sent to it, because no image
- * with one can be had everywhere; the pod also shows what is on the volume with backups.
+ * Runs a real S3 server in a pod. The binary is uploaded to the pod, because a registry may not be
+ * reachable. The pod also mounts the backup volume for inspection.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -112,7 +112,7 @@ export async function startS3(
   await until('it takes the program', async () => (await fetch(url)).ok);
   const body = readFileSync(program);
   assertOk(await fetch(url, { method: 'PUT', body }));
-  // It refuses whoever does not say who they are, and so answers.
+  // A running server rejects anonymous requests.
   await until('the S3 server answers', async () => (await fetch(url)).status === 403);
 }
 
@@ -120,7 +120,7 @@ function assertOk(response: Response): void {
   if (!response.ok) throw new Error(`the pod for S3 answers ${response.status}`);
 }
 
-/** Names in a folder of the S3 server's pod; of the volume with backups below /claim. */
+/** Lists a folder in the S3 pod; the backup volume is mounted at /claim. */
 export async function filesIn(namespace: string, folder: string): Promise<readonly string[]> {
   const list = `require('node:fs').readdirSync(${JSON.stringify(folder)}).join(' ')`;
   const text = await inS3Pod(namespace, `console.log(${list})`);

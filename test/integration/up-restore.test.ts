@@ -1,4 +1,4 @@
-/** `etcd-ts up` makes a cluster from a backup, and takes a running one back to it. */
+/** `etcd-ts up` creates a cluster from a backup, and restores a running one in place. */
 
 import assert from 'node:assert/strict';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -25,7 +25,7 @@ const skip =
 const limit = { skip, timeout: 900_000 };
 const ahead = 1_000_000_000;
 
-/** As up-state.json has it between runs, and `kubectl get` shows it elsewhere. */
+/** Reads the cluster id from up-state.json. */
 function idOf(up: UpCluster): string {
   const state = JSON.parse(readFileSync(join(up.folder, 'data', 'up-state.json'), 'utf8')) as {
     readonly status?: { readonly clusterID: string };
@@ -47,7 +47,7 @@ async function withUp(
   }
 }
 
-/** Keys and revision that a member tells, and what its HashKV is. */
+/** Reads a member's key count, revision and HashKV. */
 async function figuresOf(world: DbWorld, endpoint: string, ...flags: readonly string[]) {
   const ask = async (...args: readonly string[]): Promise<string> =>
     await world.run('etcdctl', `--endpoints=${endpoint}`, ...patience, ...flags, ...args);
@@ -81,7 +81,7 @@ for (const kind of ['etcd-ts', 'etcd'] satisfies ServerKind[]) {
       const unnamed = world.run('etcdctl', `--endpoints=${endpoint}`, ...patience, 'get', 'a');
       await assert.rejects(unnamed, /user name/);
 
-      // Adding members takes root's rights: the operator has got in.
+      // Adding a member needs the root role, which proves that the operator has logged in.
       assert.match(up.outputTail(100), /Put root's password into Secret up-root/);
       const folder = join(up.folder, 'data', 'secrets', 'up-root');
       mkdirSync(folder, { recursive: true });
@@ -115,7 +115,7 @@ test('a new cluster begins with a backup on S3', {
   });
 });
 
-/** A cluster of three with one key, and a backup from before the next. */
+/** Runs three members with a backup that predates the last write. */
 async function withBackup(t: TestContext, body: (found: Found) => Promise<void>): Promise<void> {
   const world = new DbWorld(t);
   await withUp({ size: 3 }, async (up) => {

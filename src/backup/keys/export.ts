@@ -64,7 +64,7 @@ const pageBytes = 4 * 1024 * 1024;
 const pageKeysFirst = 100;
 const pageKeysMax = 10_000;
 
-/** All of one revision, the first page always, a few megabytes at a time. 0: the current one. */
+/** Reads the keys at one revision (0: current) in pages of a few megabytes; yields at least one. */
 export async function* pagesOf(
   connection: Connection,
   prefix: Uint8Array,

@@ -48,7 +48,7 @@ async function runImport(call: Call): Promise<void> {
   const operationsMax = flags.number('max-txn-ops');
   if (operationsMax < 1) throw badArguments('--max-txn-ops is at least 1');
   await runUntilStopped(async (stop, progress) => {
-    // It is read twice: nothing is written before all of it was found good.
+    // The input is read twice: nothing is written until all of it has been validated.
     const path = given === '-' ? await inputAsFile() : given;
     const { header } = await readKeys(createReadStream(path));
     const from = flags.isGiven('prefix') ? bytesOf(flags.text('prefix')) : header.prefix;
@@ -88,7 +88,7 @@ type Reading = {
   readonly what: string;
 };
 
-/** Those with the prefix, as they are to be called. */
+/** Yields the keys under the prefix, with their target names. */
 async function* keysOf(
   path: string,
   { from, to, stop, progress, what }: Reading,

@@ -22,15 +22,15 @@ export type Comparison = {
 
 type Found = { readonly wanted: KeyToImport; readonly current: KeyValue | undefined };
 
-/** A request may have a megabyte and a half. */
+/** Stays below etcd's request limit of 1.5 MiB. */
 const batchBytesMax = 1024 * 1024;
 const callMs = 60_000;
-/** Of one batch whose keys others keep changing. */
+/** Bounds the attempts for a batch whose keys other clients keep changing. */
 const attemptsMax = 10;
-/** For the table of keys, which can tell records apart. */
+/** A placeholder revision: the key table needs one for each record. */
 const noted = { main: 1, sub: 0 };
 
-/** Keys of a file beside those of a cluster. */
+/** Compares the keys of a file with those of a cluster, and writes them. */
 export class ImportedKeys {
   readonly #connection: Connection;
   readonly #operationsMax: number;
@@ -71,7 +71,7 @@ export class ImportedKeys {
     for await (const batch of this.#batches(keys)) await this.#writeBatch(batch, overwrites);
   }
 
-  /** With the prefix, and not among the keys that were compared. */
+  /** Counts the cluster's keys under the prefix that the file does not have. */
   async countOthers(prefix: Uint8Array): Promise<number> {
     let count = 0;
     for await (const keys of this.#others(prefix)) count += keys.length;
@@ -122,7 +122,7 @@ export class ImportedKeys {
     });
   }
 
-  /** All of them or none, and only if nobody changed one since it was looked at. */
+  /** Writes the batch atomically, and only if none of its keys changed since they were read. */
   async #writeBatch(batch: readonly KeyToImport[], overwrites: boolean): Promise<void> {
     for (let attempt = 1; attempt <= attemptsMax; attempt += 1) {
       const found = (await this.#find(batch)).filter(({ wanted, current }) => {

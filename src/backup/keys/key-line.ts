@@ -1,6 +1,6 @@
 /**
- * A key as a line of JSON that people can read, in exports and in files of changes. Text stands as
- * text; other bytes stand in base64, and their field is called so: `value` or `valueBase64`.
+ * Encodes a key as a readable JSON line, for exports and change files. Text is stored as text
+ * (`value`), other bytes as base64 (`valueBase64`).
  */
 import { isUtf8 } from 'node:buffer';
 import { formatId, maybeParseId } from '../../etcd/proto/ids.ts';
@@ -11,7 +11,7 @@ export type KeyRecord = {
   readonly createRevision: number;
   readonly modRevision: number;
   readonly version: number;
-  /** 0: none. */
+  /** 0 means no lease. */
   readonly lease: bigint;
 };
 
@@ -29,7 +29,7 @@ export function keyFields(record: KeyRecord): Fields {
   };
 }
 
-/** Throws when a field is missing or is something else. */
+/** Throws if a field is missing or has the wrong type. */
 export function recordOf(fields: Fields): KeyRecord {
   const lease = fields['lease'];
   return {
@@ -53,7 +53,7 @@ export function bytesOfField(fields: Fields, name: string): Uint8Array {
   if (typeof text === 'string' && base64 === undefined) return Buffer.from(text, 'utf8');
   if (typeof base64 === 'string' && text === undefined) {
     const bytes = Buffer.from(base64, 'base64');
-    // Node.js passes over what is no base64.
+    // Node.js silently skips invalid base64 characters.
     if (bytes.toString('base64').replace(/=+$/, '') === base64.replace(/=+$/, '')) return bytes;
   }
   throw new Error(`it has no ${name} as text or in base64`);
@@ -71,7 +71,7 @@ export function leaseOf(text: unknown): bigint {
   return BigInt.asIntN(64, id);
 }
 
-/** Throws when the line is no JSON object. */
+/** Throws if the line is not a JSON object. */
 export function fieldsOf(line: string): Fields {
   const fields = JSON.parse(line) as unknown;
   if (typeof fields === 'object' && fields !== null && !Array.isArray(fields)) {

@@ -43,7 +43,7 @@ function lineOf(fields: Fields): string {
   return `${JSON.stringify(fields)}\n`;
 }
 
-/** All that an import takes of a key. */
+/** The fields of a key that an import uses. */
 export type KeyToImport = {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
@@ -52,11 +52,11 @@ export type KeyToImport = {
 
 export type KeysFile = {
   readonly header: KeysHeader;
-  /** Throws behind the last key when the file was cut short. */
+  /** Throws after the last key if the file is truncated. */
   readonly keys: AsyncIterable<KeyToImport>;
 };
 
-/** What is wrong is said with the number of its line. */
+/** Parses an export. Errors include the line number. */
 export async function readKeys(pieces: AsyncIterable<Uint8Array>): Promise<KeysFile> {
   const lines = linesOf(pieces);
   const first = await lines.next();
@@ -102,7 +102,7 @@ function numbered<T>(line: number, read: () => T): T {
   }
 }
 
-/** Node's own reader takes other characters for line ends too, which may stand in a value. */
+/** Splits at newlines only. Node's readline also splits at characters that a value may contain. */
 async function* linesOf(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<string, undefined> {
   let begun: Uint8Array[] = [];
   for await (const piece of pieces) {

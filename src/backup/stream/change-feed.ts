@@ -10,40 +10,40 @@ import { changeLine, type ReceivedChange } from './changes-file.ts';
 export type FeedNews =
   /** All changes of one revision; each revision follows the one before. */
   | { readonly kind: 'revision'; readonly revision: number; readonly changes: Changes }
-  /** At this moment the cluster had no change that was not told yet. */
+  /** Every change made up to this time has been delivered. */
   | { readonly kind: 'complete'; readonly atMs: number };
 
 type Changes = readonly ReceivedChange[];
 
-/** The last revision that is known, with its changes; undefined: it is to be told first. */
+/** The last known revision. `changes` is undefined if they have yet to be delivered. */
 export type Position = { readonly revision: number; readonly changes: Changes | undefined };
 
-/** The cluster does not have what follows the position any more, or never had it. */
+/** The cluster no longer has the history after the position, or never had it. */
 export class HistoryLost extends Error {
   override readonly name = 'HistoryLost';
 }
 
 export type FeedOptions = {
-  /** To another member than the last time, if there is one. */
+  /** Connects to a different member than last time, if there is one. */
   readonly connect: () => Promise<Connection>;
   readonly stop: AbortSignal;
-  /** How often the cluster is asked how far it is. */
+  /** The interval between queries for the cluster's revision. */
   readonly askMs: number;
-  /** Called with every failure; it is tried again. */
+  /** Called for every failure before the retry. */
   readonly troubled: (error: Error) => void;
 };
 
 const callMs = 10_000;
-/** A member that does not answer for so long is left. */
+/** The feed switches members after this long without an answer. */
 const frozenMs = 3_000;
 const pauseMsFirst = 50;
 const pauseMsMax = 2_000;
 const allKeys = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
 
 /**
- * All changes of a cluster in order, from whichever member is there. Each connection begins with
- * the last revision that is known, and goes on only when that is the same there: a cluster that was
- * restored meanwhile counts the same numbers for other changes.
+ * Delivers all changes of a cluster in order, from any available member. Each connection rereads
+ * the last known revision and continues only if it matches, because a restored cluster reuses
+ * revision numbers for different changes.
  */
 export class ChangeFeed {
   readonly #options: FeedOptions;
@@ -54,7 +54,7 @@ export class ChangeFeed {
     this.#options = options;
   }
 
-  /** The last one that was told of. */
+  /** The last delivered revision. */
   get revision(): number {
     return this.#position.revision;
   }
@@ -129,7 +129,7 @@ export class ChangeFeed {
         if (overlap.isOpen) yield* this.#begin(overlap.close(revision, changes));
         if (revision > this.#position.revision) yield this.#next(revision, changes);
       }
-      // An answer without events says that there were none up to its revision.
+      // A response without events means that there were no changes up to its revision.
       if (events.length === 0 && overlap.isOpen && told >= this.#position.revision) {
         yield* this.#begin(overlap.close(Infinity, []));
       }
@@ -139,7 +139,7 @@ export class ChangeFeed {
     }
   }
 
-  /** The first revision of all, where nothing was known of it. */
+  /** Delivers the starting revision if its changes were unknown. */
   *#begin(changes: Changes | undefined): Iterable<FeedNews> {
     if (changes === undefined) return;
     const { revision } = this.#position;
@@ -157,7 +157,7 @@ export class ChangeFeed {
   }
 }
 
-/** Compares the last known revision with what a member says of it. */
+/** Compares the last known revision with a member's version of it. */
 class Overlap {
   readonly #known: Position;
   isOpen = true;
@@ -166,7 +166,7 @@ class Overlap {
     this.#known = known;
   }
 
-  /** With the first changes that came. Returns those of the revision if they were not known. */
+  /** Takes the first changes received. Returns the known revision's changes if they are new. */
   close(revision: number, changes: Changes): Changes | undefined {
     this.isOpen = false;
     const found = revision === this.#known.revision ? changes : [];
@@ -181,14 +181,14 @@ class Overlap {
   }
 }
 
-/** How far the cluster is, by what a quorum says, and whether the member keeps up with it. */
+/** Tracks the cluster's linearizable revision, and whether the watch keeps up with it. */
 class Progress {
   readonly #connection: Connection;
   readonly #stream: WatchStream;
   #asked: { readonly revision: number; readonly atMs: number } | undefined;
   #movedMs = systemClock.monotonicMs();
   #isAsking = false;
-  /** For whoever takes the news, not for the member. */
+  /** True while the feed waits for its consumer rather than for the member. */
   isWaiting = false;
   failure: Error | undefined;
 
@@ -201,7 +201,7 @@ class Progress {
     this.#movedMs = systemClock.monotonicMs();
   }
 
-  /** Ends the stream when the member cannot say, or stands still behind the others. */
+  /** Cancels the watch if the member does not answer or has stalled. */
   async ask(): Promise<void> {
     if (this.#isAsking) return;
     this.#isAsking = true;
@@ -220,7 +220,7 @@ class Progress {
     }
   }
 
-  /** The moment up to which nothing is missing, when that is news. */
+  /** Returns the time up to which the feed is complete, once per query. */
   completeAt(revision: number): number | undefined {
     if (this.#asked === undefined || revision < this.#asked.revision) return undefined;
     const { atMs } = this.#asked;
@@ -229,7 +229,7 @@ class Progress {
   }
 }
 
-/** By a read that a quorum agrees to. */
+/** Gets the revision with a linearizable read. */
 export async function currentRevision(connection: Connection, answerMs = callMs): Promise<number> {
   const request = { key: allKeys.key, countOnly: true };
   const { header } = await connection.call(range, request, Date.now() + answerMs);
@@ -245,7 +245,7 @@ function assertGoesOn({ canceled, compactRevision, cancelReason }: WatchResponse
   if (canceled) throw new Error(cancelReason || 'the watch was canceled');
 }
 
-/** Whole revisions: a member never divides one but by fragments. */
+/** Groups events by revision. A member splits a revision only across fragments. */
 function* byRevision(events: readonly Event[], lateRevision: number): Iterable<Changes> {
   const atMs = systemClock.wallMs();
   let changes: ReceivedChange[] = [];

@@ -1,4 +1,4 @@
-/** Follows a cluster and keeps its changes in a place, in one series after the other. */
+/** Follows a cluster and stores its changes at a destination, as consecutive series. */
 import { systemClock } from '../../base/clock.ts';
 import { noProgress } from '../../base/progress.ts';
 import { hashKv } from '../../ctl/endpoint-commands.ts';
@@ -33,7 +33,7 @@ export type Stall = { readonly message: string; readonly isFailing: boolean };
 
 type Started = { readonly name: string; readonly note: SeriesNote; readonly position: Position };
 
-/** To write the rest when it is asked to end; there are twenty seconds for everything. */
+/** The time for the final flush, out of the twenty seconds allowed for shutdown. */
 const lastWriteMs = 14_000;
 const noteMsMin = 10_000;
 const snapshotRetryMs = 30_000;
@@ -44,7 +44,7 @@ const hashMs = 10 * 60_000;
 
 export class ChangeStream {
   readonly #options: StreamOptions;
-  /** The last trouble that was told of; empty when all is well. */
+  /** The last logged error; empty while healthy. */
   #trouble = '';
   /** The last moment at which nothing was missing. */
   #complete: { readonly atMs: number; readonly revision: number } | undefined;
@@ -70,7 +70,7 @@ export class ChangeStream {
     return { message: `the first snapshot failed: ${this.#snapshotError}`, isFailing: false };
   }
 
-  /** Ends when it is stopped, with everything written that was received. */
+  /** Runs until stopped, then writes everything that was received. */
   async run(): Promise<void> {
     const { stop } = this.#options;
     let reason = '';
@@ -92,7 +92,7 @@ export class ChangeStream {
     }
   }
 
-  /** Where the last stream stopped; undefined: there was none. Throws when that cannot be read. */
+  /** Finds where the previous stream stopped, if any. Throws if its last file is unreadable. */
   async #lastSeries(): Promise<Started | undefined> {
     const { store, clusterId } = this.#options;
     const own = (await seriesIn(store)).filter(({ note }) => note.clusterId === clusterId);
@@ -108,7 +108,7 @@ export class ChangeStream {
     return { name, note, position: { revision, changes } };
   }
 
-  /** From the newest backup on when the cluster still has all changes since; else from now on. */
+  /** Starts at the newest backup if the cluster still has all later changes; otherwise now. */
   async #beginSeries(reason: string): Promise<Started> {
     const { store, clusterId, stop } = this.#options;
     const base = await this.#provedBackup();
@@ -126,7 +126,7 @@ export class ChangeStream {
     }
   }
 
-  /** The newest sound one, if the cluster still has its revision and says the same of it. */
+  /** Returns the newest intact backup if the cluster's hash at its revision still matches. */
   async #provedBackup(): Promise<Backup | undefined> {
     const { members } = this.#options;
     const backup = (await this.#soundBackups()).at(-1);
@@ -199,7 +199,7 @@ export class ChangeStream {
     session.output.lines([`stopped at revision ${feed.revision}`]);
   }
 
-  /** Notes now and then that there is nothing new: a moment without changes can be restored too. */
+  /** Records idle periods at intervals, so that a time without changes can be restored too. */
   async #completed(
     started: Started,
     writer: ChangesWriter,
@@ -216,7 +216,7 @@ export class ChangeStream {
     if (this.#trouble === '') this.#health = { atMs: systemClock.monotonicMs(), error: '' };
   }
 
-  /** Beside the stream; what fails is done the next time. */
+  /** Merges small files in the background; a failed merge is repeated next time. */
   #merge(series: string, files: number, stop: AbortSignal): void {
     if (this.#merging !== undefined || files - this.#mergedFiles < mergeEveryFiles) return;
     this.#mergedFiles = files;
@@ -227,7 +227,7 @@ export class ChangeStream {
       .finally(() => (this.#merging = undefined));
   }
 
-  /** Everything up to the noted moment is in its place. */
+  /** Records the time up to which all changes are stored. */
   async #note({ name, note }: Started): Promise<void> {
     const { store } = this.#options;
     if (this.#complete === undefined) return;
@@ -239,7 +239,7 @@ export class ChangeStream {
       .catch((error: Error) => this.#troubled(error));
   }
 
-  /** Changes are worth nothing without a backup to begin from. */
+  /** Ensures that the series has a snapshot, without which its changes cannot be restored. */
   async #keepSnapshot({ note: series }: Started, stop: AbortSignal): Promise<void> {
     const { session, store } = this.#options;
     const isBase = ({ name, note }: Backup): boolean => {

@@ -29,7 +29,7 @@ import {
 } from '../keys/key-line.ts';
 
 const format = 'etcd-ts changes 1';
-/** The bytes of changes are mostly text; more effort makes them little smaller. */
+/** Changes are mostly text, so higher levels gain little. */
 const gzipOptions = { level: 3 };
 
 export type ReceivedChange = HistoryChange & { readonly atMs: number; readonly isLate: boolean };
@@ -43,12 +43,12 @@ export type ChangesHeader = {
 };
 
 export type ChangesContents = ChangesHeader & {
-  /** In seconds; 0: the lease had ended when it was asked for. */
+  /** Lease TTLs in seconds; 0 if the lease had already ended. */
   readonly leaseTtls: ReadonlyMap<bigint, number>;
   readonly changes: readonly ReceivedChange[];
 };
 
-/** Everything that tells one change from another, so without when it was received. */
+/** Encodes a change without its receive time, so that equal changes compare equal. */
 export function changeLine(change: HistoryChange): string {
   return JSON.stringify(changeFields(change));
 }
@@ -74,7 +74,7 @@ export async function encodeChanges(contents: ChangesContents): Promise<Uint8Arr
   return await promisify(gzip)(whole, gzipOptions);
 }
 
-/** Throws DamagedBackup unless the file is whole and as it was written. */
+/** Throws DamagedBackup if the file is truncated or altered. */
 export async function decodeChanges(bytes: Uint8Array): Promise<ChangesContents> {
   const text = await promisify(gunzip)(bytes).catch((error: unknown) => {
     throw damaged(error);
@@ -82,7 +82,7 @@ export async function decodeChanges(bytes: Uint8Array): Promise<ChangesContents>
   return parseChanges(text);
 }
 
-/** As `decodeChanges`, for who cannot wait. */
+/** The synchronous version of `decodeChanges`. */
 export function decodeChangesNow(bytes: Uint8Array): ChangesContents {
   try {
     return parseChanges(gunzipSync(bytes));

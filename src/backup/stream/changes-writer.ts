@@ -4,9 +4,9 @@ import { encodeChanges, type ReceivedChange } from './changes-file.ts';
 import { changesFileName } from './series.ts';
 import { ClaimLost } from './stream-claim.ts';
 
-/** About so much text goes into one file; a larger revision has one for itself. */
+/** The approximate uncompressed size of a file; a larger revision gets its own file. */
 const fileBytesMax = 4 * 1024 * 1024;
-/** Without room nothing more is taken: the cluster keeps the rest for us. */
+/** Bounds the queue. When it is full `add` waits, and later changes stay in the cluster. */
 const waitingBytesMax = 4 * fileBytesMax;
 const changeBytesMin = 200;
 const retryMsFirst = 250;
@@ -19,7 +19,7 @@ export type WriterOptions = {
   /** How old a change may become before it is written. */
   readonly holdMs: number;
   readonly ttlsOf: (leases: ReadonlySet<bigint>) => Promise<ReadonlyMap<bigint, number>>;
-  /** Before every write: throws ClaimLost when another stream has taken over. */
+  /** Called before every write; throws ClaimLost if another stream has taken over. */
   readonly assertHeld: () => Promise<void>;
   readonly troubled: (error: Error) => void;
 };
@@ -32,8 +32,8 @@ type Waiting = {
 };
 
 /**
- * Puts changes into files, in order. What a failed write did not bring to its place is written
- * again until it is there; a change leaves the memory only then.
+ * Writes changes to files in order. A failed write is retried until it succeeds, and changes stay
+ * in memory until then.
  */
 export class ChangesWriter {
   readonly #options: WriterOptions;
@@ -42,9 +42,9 @@ export class ChangesWriter {
   #isClosing = false;
   #wake = Promise.withResolvers<void>();
   #room = Promise.withResolvers<void>();
-  /** The last write has failed and is tried again. */
+  /** True while a failed write is being retried. */
   isFailing = false;
-  /** How many files are in their place. */
+  /** The number of files written. */
   files = 0;
 
   constructor(options: WriterOptions) {
@@ -55,7 +55,7 @@ export class ChangesWriter {
   async add(revision: number, changes: readonly ReceivedChange[]): Promise<void> {
     let bytes = 0;
     for (const { key, value } of changes) bytes += changeBytesMin + key.length + value.length;
-    // What comes late has waited elsewhere.
+    // A late change has already used up most of its allowed delay.
     const waitedMs = changes[0]?.isLate === true ? 0.8 * this.#options.holdMs : 0;
     const sinceMs = systemClock.monotonicMs() - waitedMs;
     this.#waiting.push({ revision, changes, bytes, sinceMs });
@@ -70,14 +70,14 @@ export class ChangesWriter {
     return oldest === undefined ? 0 : systemClock.monotonicMs() - oldest.sinceMs;
   }
 
-  /** Everything that was added is written, then `run` ends. */
+  /** Makes `run` write the remaining changes and return. */
   close(): void {
     this.#isClosing = true;
     this.#wake.resolve();
     this.#room.resolve();
   }
 
-  /** Throws what cannot be mended by trying again, or when `giveUp` ends the tries. */
+  /** Throws on errors that a retry cannot fix, or when `giveUp` aborts. */
   async run(giveUp: AbortSignal): Promise<void> {
     for (;;) {
       const [oldest] = this.#waiting;
@@ -118,7 +118,7 @@ export class ChangesWriter {
         await store.write(name, pieces(), { bytes: bytes.length, about, stop: giveUp });
         break;
       } catch (error) {
-        // The answer to an earlier try was lost, not the file.
+        // An earlier attempt succeeded, but its response was lost.
         if (error instanceof FileExists) break;
         giveUp.throwIfAborted();
         if (error instanceof ClaimLost) throw error;

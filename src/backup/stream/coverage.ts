@@ -3,7 +3,7 @@ import type { Backup } from '../backups.ts';
 import { endOf, isOf, isSound } from './reach.ts';
 import { type Series, type Span, spansOf } from './series.ts';
 
-/** What a series covers, for people: a line for each part without a gap. */
+/** Describes a series with one line per gapless span. */
 export function coverageLines(series: Series): readonly string[] {
   const { note } = series;
   const to = new Date(endOf(series).atMs).toISOString();
@@ -13,7 +13,7 @@ export function coverageLines(series: Series): readonly string[] {
   });
 }
 
-/** How far the changes reach that follow a backup; undefined: there are none. */
+/** Returns how far the changes after a backup reach; undefined without any. */
 export function changesFrom(
   series: readonly Series[],
   backup: Backup,

@@ -10,7 +10,7 @@ import type { Store } from '../store.ts';
 import { decodeChangesNow } from './changes-file.ts';
 import type { Route } from './reach.ts';
 
-/** What makes the route's backup the state of the revision. One file at a time is in memory. */
+/** Supplies the changes from the route's backup to the revision, one file in memory at a time. */
 export async function laterHistoryOf(
   store: Store,
   { backup, files, series }: Route,

@@ -7,19 +7,19 @@ import type { Session } from '../../ctl/session.ts';
 import { formatId } from '../../etcd/proto/ids.ts';
 import { membersToAsk } from '../choose-member.ts';
 
-/** So many leases are asked for at once. */
+/** The number of concurrent lease queries. */
 const leasesAtOnce = 16;
 const leaseMs = 2_000;
-/** Of leases that were asked for. */
+/** Bounds the set of leases already queried; it is cleared when full. */
 const knownMax = 100_000;
 
-/** The member that a stream follows: a follower that is well, and after a failure another one. */
+/** Chooses the member that a stream follows: a healthy follower, and another after a failure. */
 export class MemberChoice {
   readonly #session: Session;
   readonly #clusterId: bigint;
   #endpoints: readonly string[];
   #connection: Connection | undefined;
-  /** The last one's endpoint. */
+  /** The endpoint used last. */
   #left = '';
   readonly #known = new Set<bigint>();
 
@@ -37,12 +37,12 @@ export class MemberChoice {
     this.#endpoints = endpoints;
   }
 
-  /** Looks at the cluster anew: its members may be others by now. */
+  /** Rediscovers the members, which may have changed, and connects to one. */
   async connect(): Promise<Connection> {
     this.#connection?.close();
     this.#connection = undefined;
     const { endpoints: given } = await this.#session.settings();
-    // The one that was left may be frozen, and is waited for once in any case.
+    // The previous member may be frozen, and discovery already waits for it once.
     const others = this.#endpoints.filter((endpoint) => bare(endpoint) !== bare(this.#left));
     const view = await lookAtCluster(this.#session, others.length > 0 ? others : this.#endpoints);
     if (view.clusterId !== this.#clusterId) {
@@ -60,10 +60,10 @@ export class MemberChoice {
     return this.#connection;
   }
 
-  /** Of the member that is followed. */
+  /** The name of the member being followed. */
   name = '';
 
-  /** In seconds, of leases that were not asked for yet; 0: it has ended, or nobody could say. */
+  /** Returns the TTLs in seconds of leases not queried before; 0 means ended or unknown. */
   async ttlsOf(leases: ReadonlySet<bigint>): Promise<ReadonlyMap<bigint, number>> {
     if (this.#known.size > knownMax) this.#known.clear();
     const wanted = [...leases].filter((lease) => !this.#known.has(lease));
@@ -83,7 +83,7 @@ export class MemberChoice {
     return ttls;
   }
 
-  /** undefined: no answer. */
+  /** Returns undefined if the member does not answer. */
   async #ttlOf(ID: bigint): Promise<number | undefined> {
     const connection = this.#connection;
     if (connection === undefined) return undefined;

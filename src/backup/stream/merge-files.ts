@@ -3,14 +3,14 @@ import { type ChangesContents, decodeChanges, encodeChanges } from './changes-fi
 import { type ChangesFile, changesFileName, type Series, seriesIn } from './series.ts';
 import { readBytes } from './stored-bytes.ts';
 
-/** A stream writes a file every few seconds; places with a million of them are slow to list. */
+/** Files below this size are merged: a new one comes every few seconds and slows listings. */
 const smallBytes = 512 * 1024;
 const filesMin = 16;
 const filesMax = 1_000;
 
 /**
- * Puts small files of a series together. The parts stay until the next time, for a restore that has
- * just begun to read them; what is there twice harms nobody, so a kill at any line costs nothing.
+ * Merges the small files of a series. The originals stay until the next merge, in case a restore is
+ * reading them. Duplicates are harmless, so a kill at any point is safe.
  */
 export async function mergeFiles(store: Store, name: string, stop: AbortSignal): Promise<void> {
   const series = (await seriesIn(store)).find((one) => one.name === name);
@@ -22,7 +22,7 @@ export async function mergeFiles(store: Store, name: string, stop: AbortSignal):
   for (const parts of partsToMerge(series.files)) await merge(store, series, parts, stop);
 }
 
-/** Those whose changes another file has too. */
+/** Selects the files whose changes are all contained in another file. */
 export function containedFiles(files: readonly ChangesFile[]): readonly ChangesFile[] {
   let widest: ChangesFile | undefined;
   return files
@@ -34,7 +34,7 @@ export function containedFiles(files: readonly ChangesFile[]): readonly ChangesF
     });
 }
 
-/** Runs of small files that follow each other, each run enough for one file. */
+/** Groups consecutive small files; each group becomes one file. */
 export function partsToMerge(files: readonly ChangesFile[]): readonly (readonly ChangesFile[])[] {
   const contained = new Set(containedFiles(files));
   const runs: ChangesFile[][] = [];

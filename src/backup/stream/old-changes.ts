@@ -4,9 +4,9 @@ import { isSound } from './reach.ts';
 import { type Series, seriesIn, seriesSuffix } from './series.ts';
 
 /**
- * Files that no kept backup needs, of one cluster: a restore begins with a backup, so what was
- * changed before the oldest one of a series is of no use. The newest series always keeps its note,
- * and all of its changes until it has a backup: a stream may be writing to it.
+ * Selects one cluster's change files that no kept backup needs. A restore starts from a backup, so
+ * changes before a series' oldest backup are useless. A stream may be writing to the newest series,
+ * which therefore keeps its note, and all its changes until it has a backup.
  */
 export function dispensableFiles(
   series: readonly Series[],
@@ -27,7 +27,7 @@ export function dispensableFiles(
   });
 }
 
-/** Returns how many files of changes went, or would go. */
+/** Returns how many change files were removed, or would be in a dry run. */
 export async function removeOldChanges(
   store: Store,
   clusterId: string,

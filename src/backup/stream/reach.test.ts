@@ -27,7 +27,7 @@ function series(startedAt: string, completeAt: string, ...spans: [number, number
 }
 
 const former = series(hour(1), hour(5), [100, 200], [201, 300], [301, 400]);
-/** Of the same cluster after a restore to revision 250. */
+/** The same cluster's series after a restore to revision 250. */
 const present = series(hour(6), hour(9), [250, 320], [321, 500]);
 const kept = {
   backups: [backup(150, hour(2)), backup(350, hour(4)), backup(260, hour(6)), backup(450, hour(8))],

@@ -1,11 +1,11 @@
-/** Which revisions can be restored, and from what. Decides by names and notes; reads no file. */
+/** Decides from file names and notes which revisions can be restored, and from what. */
 import type { Backup } from '../backups.ts';
 import { type ChangesFile, filesFor, type Series, type Span, spansOf } from './series.ts';
 
-/** A way to a revision. */
+/** A backup and the change files that lead from it to a revision. */
 export type Route = {
   readonly backup: Backup;
-  /** None: the backup itself has the revision. */
+  /** Empty if the backup itself contains the revision. */
   readonly files: readonly ChangesFile[];
   readonly series: Series | undefined;
 };
@@ -14,13 +14,13 @@ export function isSound({ isWhole, note }: Backup): boolean {
   return isWhole && note.damage === undefined;
 }
 
-/** Of one cluster, both with the oldest first. */
+/** The backups and series of one cluster, oldest first. */
 export type Kept = { readonly backups: readonly Backup[]; readonly series: readonly Series[] };
 
 /**
- * Ways to a revision, the best first: by the newest history that has it, from the nearest backup.
- * A cluster that was restored counts anew from where it was, so two histories may have the same
- * numbers; which one a backup is of is known for sure only when its keys are read.
+ * Lists the routes to a revision, preferring the newest history and the nearest backup. A restored
+ * cluster reuses revision numbers, so two histories may overlap; only reading a backup's keys shows
+ * for certain which one it belongs to.
  */
 export function routesTo({ backups, series }: Kept, revision: number): readonly Route[] {
   const sound = backups.filter(isSound).toReversed();
@@ -36,21 +36,21 @@ export function routesTo({ backups, series }: Kept, revision: number): readonly 
       if (!('missing' in files)) routes.push({ backup, files, series: one });
     }
   }
-  // A backup has the history since the last compaction too.
+  // A backup also contains the history since the last compaction.
   const later = sound.toReversed().filter(({ note }) => {
     return note.compactRevision <= revision && revision <= note.revision;
   });
   return [...routes, ...later.map((backup) => ({ backup, files: [], series: undefined }))];
 }
 
-/** By their times; clocks may differ, so this is a guess. */
+/** Guesses from timestamps whether a backup belongs to a series; clocks may differ. */
 export function isOf({ name, note }: Backup, series: Series): boolean {
   const savedMs = Date.parse(note.savedAt);
   const isWithin = savedMs >= Date.parse(series.note.startedAt) && savedMs <= endOf(series).atMs;
   return name === series.note.base || isWithin;
 }
 
-/** The moment up to which the series has everything, and the revision of that moment. */
+/** The time and revision up to which the series is complete. */
 export function endOf({ note, files }: Series): {
   readonly atMs: number;
   readonly revision: number;

@@ -13,13 +13,13 @@ export type SeriesNote = {
   readonly format: 1;
   readonly clusterId: string;
   readonly startedAt: string;
-  /** The series begins with it, perhaps without changes that were compacted. */
+  /** The starting revision. Its changes may be missing if it was compacted. */
   readonly firstRevision: number;
-  /** The backup that has the same revision; empty: one was saved after the series began. */
+  /** The backup at the starting revision; empty if one was saved after the series began. */
   readonly base: string;
-  /** Why it could not be the one before; empty for the first. */
+  /** Why the previous series could not be continued; empty for the first. */
   readonly reason: string;
-  /** At this moment the cluster had no other changes than up to the revision. */
+  /** At this time the cluster had no changes beyond `completeRevision`. */
   readonly completeAt: string;
   readonly completeRevision: number;
 };
@@ -36,7 +36,7 @@ export type ChangesFile = {
 export type Series = {
   readonly name: string;
   readonly note: SeriesNote;
-  /** In the order of their revisions. A killed stream may have left some that overlap. */
+  /** Sorted by revision. A killed stream may have left overlapping files. */
   readonly files: readonly ChangesFile[];
 };
 
@@ -48,7 +48,7 @@ export function changesFileName(series: string, first: number, last: number, toM
   return `${series}.${first}-${last}.${time}.jsonl.gz`;
 }
 
-/** The oldest first. */
+/** Lists the series, oldest first. */
 export async function seriesIn(store: Store): Promise<readonly Series[]> {
   const stored = await store.list();
   const files = new Map<string, ChangesFile[]>();
@@ -74,7 +74,7 @@ export async function seriesIn(store: Store): Promise<readonly Series[]> {
   return found;
 }
 
-/** The files that are needed for all revisions from one to another; or the first one missing. */
+/** Returns the files that cover a revision range, or the first missing revision. */
 export function filesFor(
   { files }: Series,
   from: number,
@@ -94,7 +94,7 @@ export function filesFor(
 
 export type Span = { readonly first: number; readonly last: number };
 
-/** What is there without a gap; more than one when files were lost. */
+/** Returns the gapless revision ranges; there are several only if files were lost. */
 export function spansOf({ files }: Series): readonly Span[] {
   const spans: Span[] = [];
   for (const { first, last } of files) {
@@ -109,7 +109,7 @@ export function formatSeriesNote(note: SeriesNote): string {
   return `${JSON.stringify(note, null, 2)}\n`;
 }
 
-/** undefined: not a note, or one of a program that we do not know. */
+/** Returns undefined if the text is not a note or has an unknown format. */
 export function maybeParseSeriesNote(text: string): SeriesNote | undefined {
   let note: Partial<SeriesNote> | null;
   try {

@@ -1,7 +1,7 @@
 /**
- * One stream for a cluster and a place. The one that runs renews its claim; another one refuses to
- * start, or takes over when the claim stands still. Should both write for a moment, they write the
- * same changes, which is harmless.
+ * Allows one stream per cluster and destination. The running stream renews its claim; a second one
+ * refuses to start, or takes over once renewals stop. A brief overlap is harmless, because both
+ * write the same changes.
  */
 import { randomUUID } from 'node:crypto';
 import { type Clock, systemClock } from '../../base/clock.ts';
@@ -11,9 +11,9 @@ import type { Store } from '../store.ts';
 
 const suffix = '.streaming';
 const renewMs = 10_000;
-/** Nobody renews a claim that does not change for so long. */
+/** A claim that stays unchanged for this long is abandoned. */
 const standstillMs = 35_000;
-/** A claim is written right after it was made; without its words the process was killed between. */
+/** A claim that stays empty for this long belongs to a process killed while creating it. */
 const unwrittenMs = 5_000;
 const lookMs = 1_000;
 
@@ -35,7 +35,7 @@ export class StreamClaim {
   #renewed = 0;
   #renewal: Promise<void> = Promise.resolve();
 
-  /** Throws when another stream runs. `waiting` is called when it takes a while to know. */
+  /** Throws if another stream runs. Calls `waiting` if finding that out takes a while. */
   static async take(
     store: Store,
     clusterId: string,
@@ -62,7 +62,7 @@ export class StreamClaim {
     });
   }
 
-  /** Throws ClaimLost when another stream took this one for dead. */
+  /** Throws ClaimLost if another stream has taken over. */
   async assertHeld(): Promise<void> {
     const text = await this.#store.readText(this.#file);
     if (text !== undefined && maybeOwner(text)?.id === this.#owner.id) return;
@@ -113,7 +113,7 @@ function textOf(owner: Owner): string {
   return `${JSON.stringify(owner)}\n`;
 }
 
-/** undefined: it was made and not yet written. */
+/** Returns undefined for a claim that was created but not yet written. */
 function maybeOwner(text: string): Owner | undefined {
   try {
     return JSON.parse(text) as Owner;

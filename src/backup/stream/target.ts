@@ -1,4 +1,4 @@
-/** Which revision a restore is asked for: by its number, by a moment, or the latest of all. */
+/** Resolves the target of a restore: a revision, a time, or the latest change. */
 import type { Call, Flag } from '../../ctl/command.ts';
 import { badArguments } from '../../ctl/failure.ts';
 import { formatId, maybeParseId } from '../../etcd/proto/ids.ts';
@@ -23,13 +23,13 @@ export const targetFlags: readonly Flag[] = [
 
 export type Target = {
   readonly revision: number;
-  /** The best first; the next one is for when its backup is of another history. */
+  /** Best first. The next route is tried if a backup belongs to another history. */
   readonly routes: readonly Route[];
-  /** What is to be said besides. */
+  /** Set if the revision may be earlier than requested. */
   readonly warning: string | undefined;
 };
 
-/** undefined: nothing of the kind was asked for. Throws when it cannot be had. */
+/** Returns undefined if no target flag was given. Throws if the target is unreachable. */
 export async function targetOf({ flags }: Call, at: Location): Promise<Target | undefined> {
   const given = ['to-revision', 'to-time', 'latest'].filter((name) => flags.isGiven(name));
   if (given.length > 1) throw badArguments(`say only one of --${given.join(' and --')}`);
@@ -43,7 +43,7 @@ export async function targetOf({ flags }: Call, at: Location): Promise<Target | 
   return timeMs === undefined ? latestOf(kept) : await targetAtTime(at.store, kept, timeMs);
 }
 
-/** With the zone: the one of this machine may not be the one that was thought of. */
+/** Requires a time zone, because the machine's zone may not be the one the user meant. */
 function parseTime(text: string): number {
   const isWhole = /^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/.test(text);
   const ms = isWhole ? Date.parse(text) : Number.NaN;

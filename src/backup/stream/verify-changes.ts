@@ -15,8 +15,8 @@ type Wanted = {
 };
 
 /**
- * Reads all changes of a cluster from a revision on: each file must be as it was written, and no
- * revision of a series may be missing. Returns a line for each series; throws DamagedBackup.
+ * Checks a cluster's changes from a revision on: every file must be intact and no revision of a
+ * series missing. Returns one line per series; throws DamagedBackup.
  */
 export async function verifyChanges({
   store,
@@ -74,7 +74,7 @@ async function verifyFile(store: Store, series: Series, file: ChangesFile): Prom
   throw new DamagedBackup(`${named} lacks the changes of revision ${missing}`);
 }
 
-/** Of the series' first revision all may be missing: they were compacted. */
+/** Finds a missing revision. The first of a series may be absent because it was compacted. */
 function missingRevision(
   { first, last, changes }: ChangesContents,
   seriesFirst: number,

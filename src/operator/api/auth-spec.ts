@@ -3,16 +3,16 @@ import type { Schema } from './status-schema.ts';
 /** `spec.auth`; without it etcd's authentication is left as it is. */
 export type AuthSpec = {
   readonly enabled: boolean;
-  /** A Secret with root's password; undefined: the operator makes one. */
+  /** The Secret with root's password; if undefined, the operator generates one. */
   readonly rootCredentialsSecretRef: { readonly name: string } | undefined;
 };
 
-/** Users of etcd that belong to the cluster itself, and the role that may do everything. */
+/** The reserved etcd users, and the role with all permissions. */
 export const rootUser = 'root';
 export const rootRole = 'root';
 export const operatorUser = 'etcd-ts-operator';
 
-/** The manifest's own words, judged by the same rules as the schema below. */
+/** Parses the field by the same rules as the schema below. */
 export function parseAuth(value: unknown, problems: string[]): AuthSpec | undefined {
   if (value === undefined || value === null) return undefined;
   const { enabled, rootCredentialsSecretRef: ref } = value as Record<string, unknown>;

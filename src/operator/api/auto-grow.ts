@@ -4,9 +4,9 @@ import type { Schema } from './status-schema.ts';
 /** `spec.storageSpec.autoGrow`: volumes that grow with the data. */
 export type AutoGrow = {
   readonly enabled: boolean;
-  /** Of what a volume has room for, in percent. */
+  /** The threshold, as a percentage of what the volume can hold. */
   readonly whenUsedAbove: number;
-  /** In percent of the present size. */
+  /** The increase, as a percentage of the current size. */
   readonly step: number;
   /** A Kubernetes quantity. */
   readonly max: string;
@@ -15,7 +15,7 @@ export type AutoGrow = {
 const standard = { whenUsedAbove: '80%', step: '25%' };
 const patterns = { whenUsedAbove: /^[1-9][0-9]?%$/, step: /^([1-9][0-9]?|100)%$/ };
 
-/** By the same rules as the schema below. */
+/** Parses the field by the same rules as the schema below. */
 export function parseAutoGrow(value: unknown, problems: string[]): AutoGrow | undefined {
   if (value === undefined || value === null) return undefined;
   const at = 'spec.storageSpec.autoGrow';

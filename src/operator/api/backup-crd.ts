@@ -2,17 +2,17 @@ import type { KubernetesObject } from '@kubernetes/client-node';
 import { apiGroup } from './etcd-cluster.ts';
 import { conditionSchema, type Schema } from './status-schema.ts';
 
-/** What EtcdBackup and EtcdBackupSchedule have in common as definitions. */
+/** The inputs from which the EtcdBackup and EtcdBackupSchedule CRDs are built. */
 export type BackupKind = {
   readonly kind: string;
   readonly plural: string;
   readonly description: string;
   readonly nameLengthMax: number;
-  /** Beside clusterRef. */
+  /** The spec fields other than clusterRef. */
   readonly spec: Record<string, Schema>;
   readonly required: readonly string[];
   readonly rules: readonly Schema[];
-  /** Beside observedGeneration and conditions. */
+  /** The status fields other than observedGeneration and conditions. */
   readonly status: Record<string, Schema>;
   readonly columns: readonly object[];
 };

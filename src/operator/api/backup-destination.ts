@@ -1,25 +1,25 @@
 import { secretRefSchema } from './auth-spec.ts';
 import type { Schema } from './status-schema.ts';
 
-/** Where backups are kept, as an EtcdBackup, a schedule and `spec.bootstrap.restore` say it. */
+/** Where backups are stored. Backups, schedules and restores share this type. */
 export type BackupDestination = {
   readonly place: S3Bucket | VolumeClaim;
-  /** Below the bucket or the volume; '' or a path that ends with a slash and begins without one. */
+  /** The path within the bucket or volume: empty, or with a trailing slash and no leading one. */
   readonly prefix: string;
 };
 
 export type S3Bucket = {
   readonly kind: 's3';
   readonly bucket: string;
-  /** undefined: what the surroundings of the pod say, else us-east-1 with an endpoint. */
+  /** Defaults to the pod's environment, or to us-east-1 with a custom endpoint. */
   readonly region: string | undefined;
-  /** undefined: Amazon's own. */
+  /** Defaults to AWS. */
   readonly endpoint: string | undefined;
-  /** undefined: only with an endpoint. */
+  /** Defaults to true with a custom endpoint. */
   readonly forcePathStyle: boolean | undefined;
   /**
-   * A Secret with what Amazon's tools read as variables, and perhaps ca.crt.
-   * undefined: the pod's service account or the machine that it is on has the rights.
+   * A Secret with the standard AWS variables and optionally ca.crt. If undefined, credentials come
+   * from the pod's service account or its node.
    */
   readonly secretName: string | undefined;
 };
@@ -28,7 +28,7 @@ export type VolumeClaim = { readonly kind: 'pvc'; readonly claimName: string };
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** A manifest's own words, whether an API server has checked them by the schema below or not. */
+/** Parses and validates a destination, which an API server may not have checked. */
 export function parseBackupDestination(
   value: unknown,
   at: string,

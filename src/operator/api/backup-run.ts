@@ -6,18 +6,18 @@ import {
 import { durationMs, durationPattern } from './duration.ts';
 import type { Schema } from './status-schema.ts';
 
-/** What one backup does, whether an EtcdBackup says it or the template of a schedule. */
+/** The settings of one backup, from an EtcdBackup or a schedule's template. */
 export type BackupRun = {
   readonly destination: BackupDestination;
-  /** Whether it counts only once it was restored for a trial. */
+  /** Whether the backup counts only after a trial restore. */
   readonly verify: boolean;
-  /** For everything, waiting for a pod and further tries included. */
+  /** The overall timeout, including scheduling and retries. */
   readonly timeoutSeconds: number;
   /** undefined: nothing is removed. */
   readonly retention: BackupRetention | undefined;
-  /** Of the container; handed on as written. */
+  /** The container's resources, passed on unchanged. */
   readonly resources: object | undefined;
-  /** For destinations that know a pod by its account. It gets no token for the API server. */
+  /** The account for workload identity. The pod gets no API server token. */
   readonly serviceAccountName: string | undefined;
 };
 
@@ -38,7 +38,7 @@ type Fields = {
 
 const timeoutDefault = '1h';
 
-/** The API server has checked it by the schema below; `problems` is for what that cannot say. */
+/** Reads a value that passed the schema below; `problems` gets what a schema cannot check. */
 export function readBackupRun(value: unknown, at: string, problems: string[]): BackupRun {
   const fields = (value ?? {}) as Fields;
   const { verify = true, snapshotTimeout = timeoutDefault, retention } = fields;
@@ -56,7 +56,7 @@ export function readBackupRun(value: unknown, at: string, problems: string[]): B
   };
 }
 
-/** Properties of a spec; `destination` must be among what that requires. */
+/** The shared spec properties. The caller must mark `destination` as required. */
 export function backupRunProperties(): Record<string, Schema> {
   return {
     destination: backupDestinationSchema('Where the backup is kept.'),

@@ -166,7 +166,7 @@ function storageSchema(): Schema {
   });
   return {
     type: 'object',
-    // Whole, because the API server checks a default against the rules before filling it in.
+    // The default is complete, because the API server validates it before applying nested ones.
     default: {
       medium: '',
       accessModes: 'ReadWriteOnce',
@@ -211,7 +211,7 @@ function storageSchema(): Schema {
     'x-kubernetes-validations': [
       rule('self.medium == oldSelf.medium', 'medium cannot change'),
       rule('self.accessModes == oldSelf.accessModes', 'accessModes cannot change'),
-      // '' may go: the first release took it for the default class, which is what no name means.
+      // '' may be removed: the first release treated it as the default class, like an absent name.
       rule(
         'has(self.storageClassName) ? has(oldSelf.storageClassName) && ' +
           'self.storageClassName == oldSelf.storageClassName : ' +
@@ -223,7 +223,7 @@ function storageSchema(): Schema {
   };
 }
 
-/** The parser names the very spelling that was meant (quantity.ts). */
+/** Unlike this rule, the parser can suggest the intended spelling (quantity.ts). */
 function volumeSizeRule(): Schema {
   const size = 'self.volumeSizeRequest';
   const least = "quantity(self.medium == 'Memory' ? '0' : '1')";
@@ -234,8 +234,8 @@ function volumeSizeRule(): Schema {
 }
 
 /**
- * The list is judged as a whole and only when it changes: a cluster that has an option from before
- * its rule can be scaled and updated, and loses the option with the next change of the list.
+ * The list is validated as a whole, and only when it changes. A cluster with an option that
+ * predates its rule can still be scaled and updated, but must drop it with the next list change.
  */
 function optionsSchema(): Schema {
   const flag = (names: readonly string[]): string => `^--(${oldPrefix})?(${names.join('|')})`;

@@ -19,7 +19,7 @@ const rules: readonly FieldRule[] = [
   { min: 0, max: 7, number: `[0-7]|${names.weekday.join('|')}`, names: names.weekday },
 ];
 
-/** Also in the CRD. */
+/** The CRD uses this pattern too. */
 export const cronPattern = new RegExp(
   `^${rules
     .map(({ number }) => `(\\*|(${number})(-(${number}))?)(/[1-9][0-9]?)?`)
@@ -28,16 +28,16 @@ export const cronPattern = new RegExp(
 );
 
 const dayMs = 86_400_000;
-/** A 29th of February comes within eight years. */
+/** Bounds the search: February 29 occurs at least every eight years. */
 const daysMax = 366 * 8;
 
-/** The first time after `afterMs`; undefined for a text that is no schedule, or that never comes. */
+/** Returns the first match after `afterMs`; undefined if the schedule is invalid or never fires. */
 export function nextCronMs(schedule: string, afterMs: number): number | undefined {
   if (!cronPattern.test(schedule)) return undefined;
   const fields = schedule.split(/ +/).map((text, at) => valuesOf(text, rules[at]));
   const [minutes = [], hours = [], days = [], months = [], weekdays = []] = fields;
   const [, , dayText = '', , weekdayText = ''] = schedule.split(/ +/);
-  // As cron has it: of two fields that both name days either is enough.
+  // As in cron, if both day fields are restricted, either may match.
   const isEither = !dayText.startsWith('*') && !weekdayText.startsWith('*');
   const firstDay = Math.floor(afterMs / dayMs) * dayMs;
   for (let day = 0; day < daysMax; day += 1) {
@@ -57,7 +57,7 @@ export function nextCronMs(schedule: string, afterMs: number): number | undefine
   return undefined;
 }
 
-/** In their order. */
+/** Expands a field into its sorted values. */
 function valuesOf(text: string, rule: FieldRule | undefined): readonly number[] {
   if (rule === undefined) return [];
   const found = new Set<number>();
@@ -65,11 +65,11 @@ function valuesOf(text: string, rule: FieldRule | undefined): readonly number[] 
     const [range = '', step] = item.split('/');
     const [from = '', to] = range.split('-');
     const first = range === '*' ? rule.min : numberOf(from, rule);
-    // `5/10` goes on to the end.
+    // `5/10` runs to the end of the range.
     const isOpen = range === '*' || (to === undefined && step !== undefined);
     const last = isOpen ? rule.max : numberOf(to ?? from, rule);
     for (let value = first; value <= last; value += Number(step ?? 1)) {
-      // Sunday has two numbers.
+      // Sunday is both 0 and 7.
       found.add(rule.names === names.weekday ? value % 7 : value);
     }
   }

@@ -2,9 +2,9 @@ import type { KubernetesObject } from '@kubernetes/client-node';
 import { apiGroup } from './etcd-cluster.ts';
 import { conditionSchema, type Schema } from './status-schema.ts';
 
-/** What EtcdUser and EtcdRole have in common: each stands for one thing inside one etcd. */
+/** Shared by EtcdUser and EtcdRole, each of which represents one entity in one cluster. */
 
-/** Holds an object back until etcd has forgotten what it stood for. */
+/** Delays an object's deletion until its user or role has been removed from etcd. */
 export const accessFinalizer = 'etcd-ts.dev/access';
 
 export type DeclaredMetadata = {
@@ -13,7 +13,7 @@ export type DeclaredMetadata = {
   readonly uid: string;
   readonly resourceVersion: string;
   readonly generation: number;
-  /** An ISO time: of two objects for the same thing the older one counts. */
+  /** An ISO time. If two objects declare the same entity, the older one wins. */
   readonly createdAt: string;
   readonly finalizers: readonly string[];
   readonly annotations: Readonly<Record<string, string>>;
@@ -23,9 +23,9 @@ export type DeclaredMetadata = {
 export type DeclaredStatus = {
   readonly observedGeneration: number;
   readonly conditions: readonly ReadyCondition[];
-  /** The last time that etcd had it otherwise, and what was put back. */
+  /** When etcd last differed from the spec, and what was corrected. */
   readonly lastDrift?: { readonly time: string; readonly message: string };
-  /** Of a user in etcd: how it logs in. */
+  /** How the user logs in; absent for roles. */
   readonly login?: 'Password' | 'Certificate';
 };
 
@@ -47,7 +47,7 @@ export function metadataOf({ metadata }: KubernetesObject): DeclaredMetadata {
     uid: metadata?.uid ?? '',
     resourceVersion: metadata?.resourceVersion ?? '',
     generation: metadata?.generation ?? 1,
-    // A client library may have made a Date of it.
+    // A client library may have converted it to a Date.
     createdAt: String(metadata?.creationTimestamp ?? ''),
     finalizers: metadata?.finalizers ?? [],
     annotations: metadata?.annotations ?? {},
@@ -71,7 +71,7 @@ export type DeclaredKind = {
   readonly kind: string;
   readonly plural: string;
   readonly description: string;
-  /** The field with the name that it has in etcd, and the column for it. */
+  /** The spec field that holds the name in etcd, and its printer column. */
   readonly nameField: string;
   readonly spec: Record<string, Schema>;
   readonly rules: readonly Schema[];

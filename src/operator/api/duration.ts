@@ -1,6 +1,6 @@
 /**
- * A length of time as people write it: `90d`, `8760h`, `1h30m`, `2w`. Go's own texts are among
- * them; a day has 24 hours and a year 365 days.
+ * The units of durations such as `90d`, `8760h`, `1h30m` and `2w`, which extend Go's syntax. A day
+ * is 24 hours and a year 365 days.
  */
 const unitsMs: Readonly<Record<string, number>> = {
   ms: 1,
@@ -12,10 +12,10 @@ const unitsMs: Readonly<Record<string, number>> = {
   y: 31_536_000_000,
 };
 
-/** Also in the CRD. */
+/** The CRD uses this pattern too. */
 export const durationPattern = /^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$/;
 
-/** undefined for a text that is none. */
+/** Returns undefined if the text is not a duration. */
 export function durationMs(text: string): number | undefined {
   if (!durationPattern.test(text)) return undefined;
   const parts = [...text.matchAll(/([0-9.]+)([a-z]+)/g)];

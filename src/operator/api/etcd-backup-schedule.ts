@@ -8,25 +8,25 @@ import type { Schema } from './status-schema.ts';
 export const scheduleKind = 'EtcdBackupSchedule';
 export const schedulePlural = 'etcdbackupschedules';
 
-/** Backups at set times. Kubernetes' own CronJob keeps them, whether an operator runs or not. */
+/** Scheduled backups. A CronJob starts them, even while no operator runs. */
 export type EtcdBackupSchedule = {
   readonly kind: typeof scheduleKind;
   readonly metadata: DeclaredMetadata;
   readonly clusterRef: string;
-  /** Five fields of cron. */
+  /** A five-field cron expression. */
   readonly schedule: string;
-  /** undefined: that of the control plane. */
+  /** Defaults to the control plane's time zone. */
   readonly timeZone: string | undefined;
   readonly isSuspended: boolean;
   /** Whether the first backup is made at once. */
   readonly isImmediate: boolean;
   readonly startingDeadlineSeconds: number | undefined;
-  /** How many EtcdBackups stay; what they have saved is the business of `retention`. */
+  /** How many EtcdBackup objects to keep; `retention` governs the stored data. */
   readonly historyLimits: { readonly successful: number; readonly failed: number };
   /** Streams the changes between snapshots; undefined: snapshots only. */
   readonly continuous: { readonly maxLagSeconds: number } | undefined;
   readonly run: BackupRun;
-  /** As written: the spec of its EtcdBackups. */
+  /** The spec of the schedule's EtcdBackups, as written. */
   readonly template: object;
   readonly status: EtcdBackupScheduleStatus | undefined;
   readonly problems: readonly string[];
@@ -34,11 +34,11 @@ export type EtcdBackupSchedule = {
 
 export type EtcdBackupScheduleStatus = {
   readonly observedGeneration: number;
-  /** Whether the first one, which is made at once, was asked for. Never taken back. */
+  /** Whether the immediate first backup was created. Never reset. */
   readonly isBegun?: boolean;
   readonly lastScheduleTime?: string;
   readonly lastSuccessfulTime?: string;
-  /** The EtcdBackup of that time. */
+  /** The name of the last successful EtcdBackup. */
   readonly lastSuccessful?: string;
   /** The stream's last report. It outlives the stream, because it is needed most after a loss. */
   readonly continuous?: Coverage;
@@ -100,7 +100,7 @@ export function etcdBackupScheduleCrd(): KubernetesObject & { readonly spec: obj
     kind: scheduleKind,
     plural: schedulePlural,
     description: 'Backups of an EtcdCluster at set times, each of them an EtcdBackup.',
-    // Of a CronJob, which adds eleven characters for each Job.
+    // The limit for a CronJob, which appends eleven characters for each Job.
     nameLengthMax: 52,
     required: ['schedule', 'template'],
     spec: {
@@ -143,7 +143,7 @@ export function etcdBackupScheduleCrd(): KubernetesObject & { readonly spec: obj
   });
 }
 
-/** When, and how many of them are remembered. */
+/** The fields for timing and history limits. */
 const timing: Record<string, Schema> = {
   schedule: {
     type: 'string',

@@ -7,47 +7,47 @@ import type { Schema } from './status-schema.ts';
 export const backupKind = 'EtcdBackup';
 export const backupPlural = 'etcdbackups';
 
-/** On what a schedule has made: the schedule's name. */
+/** Labels an EtcdBackup with the name of the schedule that created it. */
 export const scheduleLabel = 'etcd-ts.dev/backup-schedule';
 
-/** One backup of a cluster. What it has saved outlives it. */
+/** One backup of a cluster. The stored data outlives this object. */
 export type EtcdBackup = {
   readonly kind: typeof backupKind;
   readonly metadata: DeclaredMetadata;
   readonly clusterRef: string;
   readonly run: BackupRun;
-  /** undefined: somebody asked for it by hand. */
+  /** The schedule that created it; undefined for a manual backup. */
   readonly schedule: string | undefined;
   readonly status: EtcdBackupStatus | undefined;
-  /** Why nothing can be done with it; empty when the API server has checked it. */
+  /** Validation errors; normally empty, because the API server has checked the object. */
   readonly problems: readonly string[];
 };
 
-/** Completed: it can be restored from, and was proved if that was asked for. */
+/** Completed means restorable, and verified if that was requested. */
 export type BackupPhase = 'Pending' | 'Running' | 'Completed' | 'Failed';
 
-/** What is left out is not known, or not yet. */
+/** Fields are absent while unknown. */
 export type EtcdBackupStatus = BackupFigures & {
   readonly observedGeneration: number;
   readonly phase: BackupPhase;
-  /** When its Job was made, and when that had ended. */
+  /** When the Job was created, and when it ended. */
   readonly startTime?: string;
   readonly completionTime?: string;
   readonly conditions: readonly BackupCondition[];
 };
 
-/** What is known from the moment that a backup is at its destination, also when it proves bad. */
+/** Set once the backup is stored, even if verification fails later. */
 export type BackupFigures = {
-  /** At the destination, without what files' names end with: a restore asks for it by this. */
+  /** The file name without its suffix, by which a restore selects the backup. */
   readonly name?: string;
-  /** The whole place as a person reads it: `s3://BUCKET/PREFIX/…` or `pvc://CLAIM/PREFIX/…`. */
+  /** The full location: `s3://BUCKET/PREFIX/…` or `pvc://CLAIM/PREFIX/…`. */
   readonly location?: string;
   /** Hexadecimal, as in the status of the EtcdCluster. */
   readonly clusterID?: string;
   readonly revision?: number;
   readonly keys?: number;
   readonly sizeBytes?: number;
-  /** The same for people: `2.3 MiB`. */
+  /** The human-readable size: `2.3 MiB`. */
   readonly size?: string;
   readonly sha256?: string;
   readonly etcdVersion?: string;
@@ -57,7 +57,7 @@ export type BackupFigures = {
 };
 
 export type BackupCondition = {
-  /** Pruned is there where old backups were to be removed. */
+  /** Pruned is present only if retention is configured. */
   readonly type: 'Complete' | 'Pruned';
   readonly status: 'True' | 'False' | 'Unknown';
   readonly reason: string;
@@ -89,7 +89,7 @@ export function etcdBackupCrd(): KubernetesObject & { readonly spec: object } {
     kind: backupKind,
     plural: backupPlural,
     description: 'One backup of an EtcdCluster. Deleting it leaves what was saved where it is.',
-    // Of a Job, whose name is a label of its pods.
+    // The limit for a Job, whose name becomes a pod label.
     nameLengthMax: 63,
     required: ['destination'],
     spec: backupRunProperties(),
@@ -110,7 +110,7 @@ const text: Schema = { type: 'string' };
 const integer: Schema = { type: 'integer', format: 'int64' };
 const time: Schema = { type: 'string', format: 'date-time' };
 
-/** Of EtcdBackupStatus: the API server drops what is not here. */
+/** The schema of EtcdBackupStatus. The API server drops fields that are not listed. */
 const statusProperties: Record<string, Schema> = {
   phase: text,
   startTime: time,

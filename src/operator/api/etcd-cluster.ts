@@ -1,7 +1,6 @@
 /**
- * The EtcdCluster resource as the operator sees it: parsed once (parse.ts), every default filled
- * in, so that nothing inside asks again whether a field is there. Field names are those of the
- * community's etcd operator where it has them. A field that does nothing yet is not here and not
+ * The EtcdCluster resource after parsing (parse.ts), with every default filled in. Field names
+ * follow the community's etcd operator where it has them. Only implemented fields appear here and
  * in the CRD (crd.ts).
  */
 
@@ -26,14 +25,14 @@ export type EtcdCluster = {
   readonly metadata: ClusterMetadata;
   readonly spec: EtcdClusterSpec;
   readonly status: EtcdClusterStatus | undefined;
-  /** What a new manifest would be refused for; the cluster runs with it, from before the rule. */
+  /** Rule violations that are tolerated because the cluster predates the rule. */
   readonly warnings: readonly string[];
 };
 
 export type ClusterMetadata = {
   readonly name: string;
   readonly namespace: string;
-  /** Also the initial-cluster-token: two clusters that ever had the same name stay strangers. */
+  /** Doubles as the initial-cluster-token, so clusters that reuse a name get different ids. */
   readonly uid: string;
   readonly generation: number;
   readonly annotations: Readonly<Record<string, string>>;
@@ -43,27 +42,29 @@ export type ClusterMetadata = {
 export type EtcdClusterSpec = {
   /** Voting members wanted, at least 1. Even sizes work and are warned about. */
   readonly size: number;
-  /** Image tag, for example `v0.1.0`; undefined: what runs stays, a new cluster has the operator's. */
+  /**
+   * The image tag. If undefined, a running cluster keeps its tag and a new one gets the operator's.
+   */
   readonly version: string | undefined;
-  /** Repository path without a tag; undefined: as with `version`. */
+  /** The repository path without a tag; defaults like `version`. */
   readonly imageRegistry: string | undefined;
-  /** A whole image reference; stands above `version` and `imageRegistry`. */
+  /** A full image reference, which overrides `version` and `imageRegistry`. */
   readonly image: string | undefined;
   readonly storageSpec: StorageSpec;
   /** Flags for the server, `--name=value` each; flags that the operator owns are refused. */
   readonly etcdOptions: readonly string[];
   readonly podTemplate: PodTemplate;
   readonly fastFailover: { readonly enabled: boolean };
-  /** Left out: everything is plain. */
+  /** If absent, no port uses TLS. */
   readonly tls?: TlsSpec;
-  /** Left out: etcd's authentication is as somebody has left it. */
+  /** If absent, the operator does not manage authentication. */
   readonly auth?: AuthSpec;
   readonly recovery?: RecoverySpec;
-  /** Left out: a new cluster is empty. */
+  /** If absent, a new cluster starts empty. */
   readonly bootstrap?: BootstrapSpec;
-  /** Left out: no backup is to take this cluster's place. */
+  /** Requests an in-place restore. */
   readonly restore?: RestoreSpec;
-  /** Left out: a full store is reported, and members are defragmented by hand. */
+  /** If absent, a full store is only reported and defragmentation is manual. */
   readonly maintenance?: MaintenanceSpec;
 };
 
@@ -74,7 +75,7 @@ export type StorageSpec = {
   readonly storageClassName: string | undefined;
   /** A Kubernetes quantity. May grow; the claims are expanded in place. */
   readonly volumeSizeRequest: string;
-  /** Left out: volumes have the size above. */
+  /** If absent, volumes keep the requested size. */
   readonly autoGrow?: AutoGrow;
   readonly retentionPolicy: RetentionPolicy;
 };
@@ -94,7 +95,7 @@ export type PodTemplate = {
   readonly spec: PodTemplateSpec;
 };
 
-/** Handed to the pod as written; the API server is the one that checks these. */
+/** Passed to the pod unchanged; the API server validates these fields. */
 export type PodTemplateSpec = {
   readonly affinity?: object;
   readonly nodeSelector?: Readonly<Record<string, string>>;
@@ -137,11 +138,11 @@ export type EtcdClusterStatus = {
   readonly failover: FailoverStatus | undefined;
   readonly recovery?: RecoveryStatus | undefined;
   readonly maintenance?: MaintenanceStatus | undefined;
-  /** Left out where there is none. */
+  /** Absent until a backup has succeeded. */
   readonly backup?: ClusterBackups | undefined;
-  /** Left out unless the cluster gives way to a backup. */
+  /** Present only during an in-place restore. */
   readonly restoring?: RestoringStatus | undefined;
-  /** The backup that the cluster began with. */
+  /** The backup that the cluster was restored from. */
   readonly restored?: RestoredStatus;
 };
 
@@ -150,7 +151,7 @@ export type ClusterBackups = {
   readonly lastVerified?: SavedBackup;
 };
 
-/** An EtcdBackup that succeeded; it may be deleted since. */
+/** A successful EtcdBackup, whose object may since have been deleted. */
 export type SavedBackup = {
   readonly name: string;
   readonly time: string;
@@ -161,12 +162,12 @@ export type SavedBackup = {
 export type RestoredStatus = {
   /** Set when the restore point may be earlier than the requested one. */
   readonly warning?: string;
-  /** Where it is; left out when that was not seen. */
+  /** The backup's location; absent if it was not observed. */
   readonly backup?: string;
   readonly savedAt?: string;
   readonly revision?: number;
   readonly keys?: number;
-  /** Of the cluster that began with it, in hexadecimal. */
+  /** The restored cluster's id, in hexadecimal. */
   readonly clusterID: string;
 };
 
@@ -198,7 +199,7 @@ export type MemberPhase =
 
 export type MemberStatus = {
   readonly name: string;
-  /** Hexadecimal; empty until etcd has given one. */
+  /** Hexadecimal; empty until etcd has assigned an id. */
   readonly id: string;
   readonly phase: MemberPhase;
   readonly role: 'leader' | 'follower' | 'learner' | 'unknown';
@@ -219,7 +220,7 @@ export type MemberStatus = {
   /** Why it is not Ready; empty when it is. */
   readonly reason: string;
   readonly lastTransitionTime: string;
-  /** When the operator last had it give free space back to its disk. */
+  /** When the operator last defragmented the member. */
   readonly defragmentedTime?: string;
 };
 

@@ -4,30 +4,29 @@ import { currentName, readArguments } from '../../etcd/config/flags.ts';
 import { parseServerCommand } from '../../etcd/config/server-command.ts';
 
 /**
- * Which of the server's flags `spec.etcdOptions` may have. Decided from the server's own table, so
- * that a flag of tomorrow is judged by its group and every spelling that the server takes is known.
- * The CRD's rules (crd.ts) and the parser both ask here.
+ * Flags that `spec.etcdOptions` must not contain. They are derived from the server's flag table, so
+ * new flags and alternative spellings are covered. The CRD (crd.ts) and the parser share them.
  */
 export type RefusedFlags = {
   readonly names: readonly string[];
-  /** After `--flag`. */
+  /** The message text that follows `--flag`. */
   readonly reason: string;
-  /** A value that switches the flag off says what is so, and may stay. */
+  /** Whether a value that turns the flag off is allowed, since it changes nothing. */
   readonly mayBeOff: boolean;
 };
 
-/** About the forming of a cluster, and yet left to its user. */
+/** Flags of the clustering group that users may still set. */
 const freeClustering = ['pre-vote', 'auto-compaction-retention', 'auto-compaction-mode'];
 const freeSecurity = [
   ...['cors', 'host-whitelist'],
   ...['cipher-suites', 'tls-min-version', 'tls-max-version'],
 ];
-/** Where a member's data and identity are, and what the operator's own steps stand on. */
+/** Flags for a member's data and identity, and those that reconcile steps rely on. */
 const owned = ['name', 'data-dir', 'wal-dir', 'max-learners'];
 
 export const refusedFlags: readonly RefusedFlags[] = [
   {
-    // etcd's table does not have config-file: it is read before all others.
+    // config-file is not in the flag table, because it is read before all other flags.
     names: [...flagTable.filter(belongsToOperator).map(({ name }) => name), 'config-file'],
     reason: 'belongs to the operator',
     mayBeOff: false,
@@ -39,23 +38,23 @@ export const refusedFlags: readonly RefusedFlags[] = [
   },
 ];
 
-/** Flags that take the next argument, one of the operator's, when they come without a value. */
+/** Flags that need a value; without one they would consume the operator's next argument. */
 export const valuedFlags: readonly string[] = flagTable
   .filter(({ kind }) => kind !== 'bool')
   .map(({ name }) => name);
 
-/** Up to 3.6 many flags had this before their name, and the server still takes it before any. */
+/** Many flags had this prefix up to etcd 3.6, and the server accepts it on any flag. */
 export const oldPrefix = 'experimental-';
 
 const form = /^--[a-z][a-z0-9-]*(=.*)?$/;
 const off = /^[^=]*=(0|f|F|false|False|FALSE)?$/;
 
-/** How the server's words about an unknown flag begin. */
+/** The start of the server's error for an unknown flag. */
 const notDefined = 'flag provided but not defined';
 
 export const optionPatterns = Object.freeze({ form, off });
 
-/** What is wrong with one of the options, as a clause; undefined for one that may stand. */
+/** Returns what is wrong with an option, as a clause; undefined if it is valid. */
 export function optionComplaint(option: string): string | undefined {
   if (!form.test(option)) return `${JSON.stringify(option)} is not of the form --flag=value`;
   const [given = ''] = option.slice(2).split('=', 1);
@@ -70,13 +69,13 @@ export function optionComplaint(option: string): string | undefined {
   return `--${given}: ${read.message.split('\n', 1)[0]}`;
 }
 
-/** Why a member would not start with options that are right one by one; undefined if it would. */
+/** Returns why individually valid options conflict; undefined if they do not. */
 export function togetherComplaint(options: readonly string[]): string | undefined {
   if (options.some((option) => optionComplaint(option) !== undefined)) return undefined;
   return startProblem(options, {});
 }
 
-/** The server's own words about its arguments and variables, before it does anything. */
+/** Returns the error that the server would give for these arguments and variables. */
 export function startProblem(
   args: readonly string[],
   env: Readonly<Record<string, string | undefined>>,
@@ -86,8 +85,8 @@ export function startProblem(
 }
 
 /**
- * Starts a member as a cluster of its own as soon as it finds data: an EtcdCluster that has it from
- * before it was refused would fall apart with the first restart of a pod.
+ * Whether the option restarts a member as its own cluster. An EtcdCluster that still carries such
+ * an option would split at the first pod restart.
  */
 export function isDestructive(option: string): boolean {
   const [given = ''] = option.slice(2).split('=', 1);

@@ -12,7 +12,7 @@ import type { Schema } from './status-schema.ts';
 export const roleKind = 'EtcdRole';
 export const rolePlural = 'etcdroles';
 
-/** A role of etcd's, as declared; whatever else etcd grants to it is taken away. */
+/** A declared etcd role. Permissions that are not declared are revoked. */
 export type EtcdRole = {
   readonly kind: typeof roleKind;
   readonly metadata: DeclaredMetadata;
@@ -31,7 +31,7 @@ export type DeclaredPermission = {
   readonly access: 'Read' | 'Write' | 'ReadWrite';
 };
 
-/** The API server has checked it by the schema below. */
+/** Reads an object that the API server has validated against the schema below. */
 export function readEtcdRole(object: KubernetesObject): EtcdRole {
   const { spec = {} } = object as { readonly spec?: Partial<EtcdRole> };
   const metadata = metadataOf(object);

@@ -12,14 +12,14 @@ import {
 export const userKind = 'EtcdUser';
 export const userPlural = 'etcdusers';
 
-/** A user of etcd's, as declared; roles that somebody else gave it are taken away. */
+/** A declared etcd user. Roles that are not declared are revoked. */
 export type EtcdUser = {
   readonly kind: typeof userKind;
   readonly metadata: DeclaredMetadata;
   readonly clusterRef: string;
   readonly userName: string;
   readonly roles: readonly string[];
-  /** undefined: it logs in with a client certificate whose common name is the user's. */
+  /** If undefined, the user logs in with a client certificate that has its common name. */
   readonly passwordSecretRef: { readonly name: string; readonly key: string } | undefined;
   readonly reclaimPolicy: ReclaimPolicy;
   readonly status: DeclaredStatus | undefined;
@@ -29,7 +29,7 @@ type Spec = Partial<Omit<EtcdUser, 'passwordSecretRef'>> & {
   readonly passwordSecretRef?: { readonly name: string; readonly key?: string };
 };
 
-/** The API server has checked it by the schema below. */
+/** Reads an object that the API server has validated against the schema below. */
 export function readEtcdUser(object: KubernetesObject): EtcdUser {
   const { spec = {} } = object as { readonly spec?: Spec };
   const metadata = metadataOf(object);

@@ -1,7 +1,7 @@
-/** The fields of a manifest by the path of their map, and what is said about any other. */
+/** The known manifest fields, keyed by the path of their parent. */
 const known: Readonly<Record<string, readonly string[]>> = {
   '': ['apiVersion', 'kind', 'metadata', 'spec', 'status'],
-  // Kubernetes' own: all that `kubectl get -o yaml` may print.
+  // All standard fields that `kubectl get -o yaml` may print.
   metadata: [
     ...['name', 'namespace', 'labels', 'annotations', 'uid', 'generation', 'generateName'],
     ...['resourceVersion', 'creationTimestamp', 'deletionTimestamp', 'deletionGracePeriodSeconds'],
@@ -38,7 +38,7 @@ const known: Readonly<Record<string, readonly string[]>> = {
 
 const ofOptions = 'write spec.etcdOptions, a list of --flag=value';
 
-/** By path in small letters: what other operators of etcd call it, and what that is here. */
+/** Advice for field names of other etcd operators, keyed by lowercase path. */
 const advice: ReadonlyMap<string, string> = new Map([
   ['spec.replicas', 'write spec.size'],
   ['spec.members', 'write spec.size'],
@@ -64,10 +64,10 @@ const advice: ReadonlyMap<string, string> = new Map([
   ],
 ]);
 
-/** A file that is something else altogether has enough with a few of its keys. */
+/** Limits the errors reported for a file that is not a manifest at all. */
 const toldMax = 10;
 
-/** All fields that mean nothing here, each with its path and, if that is clear, the right name. */
+/** Lists unknown fields by path, with the intended name where that is clear. */
 export function unknownFields(manifest: object): readonly string[] {
   return Object.entries(known).flatMap(([path, names]) => {
     const unknown = fieldsOf(at(manifest, path)).filter(([key]) => !names.includes(key));
@@ -80,7 +80,7 @@ export function unknownFields(manifest: object): readonly string[] {
   });
 }
 
-/** What is known of the fields below it says more than what is known of the whole. */
+/** Prefers advice about nested fields to advice about their parent. */
 function complaints(parent: string, key: string, value: unknown): readonly string[] {
   const path = parent === '' ? key : `${parent}.${key}`;
   const isAdvisedBelow = [...advice.keys()].some((one) => one.startsWith(`${path.toLowerCase()}.`));
@@ -90,7 +90,7 @@ function complaints(parent: string, key: string, value: unknown): readonly strin
   return [`${path} is not a field${meant === undefined ? '' : `: ${meant}`}`];
 }
 
-/** A typing error beside the right name, or a known name in another place. */
+/** Detects a typo, or a known field at the wrong level. */
 function renamed(parent: string, key: string): string | undefined {
   const siblings = known[parent];
   if (siblings === undefined) return undefined;
@@ -102,7 +102,7 @@ function renamed(parent: string, key: string): string | undefined {
   return elsewhere.length === 1 ? `write ${elsewhere[0]}` : undefined;
 }
 
-/** One letter is missing, too much, wrong or in its neighbour's place; capitals do not count. */
+/** Whether one letter is missing, extra, wrong or transposed, ignoring case. */
 function isAlmost(right: string, written: string): boolean {
   const [a, b] = [right.toLowerCase(), written.toLowerCase()];
   if (a === b) return true;
@@ -126,7 +126,7 @@ function at(manifest: object, path: string): unknown {
     .reduce<unknown>((value, key) => Object.fromEntries(fieldsOf(value))[key], manifest);
 }
 
-/** An API server takes a field without a value for none. */
+/** Skips null fields, which an API server treats as absent. */
 function fieldsOf(value: unknown): readonly (readonly [string, unknown])[] {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return [];
   return Object.entries(value).filter(([, inner]) => inner !== null && inner !== undefined);

@@ -2,24 +2,24 @@ import { cronPattern, nextCronMs } from './cron.ts';
 import { quantityComplaint, quantityValue } from './quantity.ts';
 import type { Schema } from './status-schema.ts';
 
-/** `spec.maintenance`: what is done by itself about a store that is full, or larger than its data. */
+/** `spec.maintenance`: automatic handling of a full or fragmented store. */
 export type MaintenanceSpec = {
   readonly nospace: 'ReportOnly' | 'Remediate';
-  /** Left out: members are defragmented by hand. */
+  /** If absent, defragmentation is manual. */
   readonly defrag?: DefragPolicy;
 };
 
-/** At least one of the two is there. */
+/** At least one of the two fields is set. */
 export type DefragPolicy = {
-  /** Five fields of cron, in UTC; undefined: at any time. */
+  /** A five-field cron expression in UTC; undefined means any time. */
   readonly schedule: string | undefined;
-  /** A Kubernetes quantity; undefined: whatever there is. */
+  /** A Kubernetes quantity; undefined means no threshold. */
   readonly freeSpaceAbove: string | undefined;
 };
 
 const choices = ['ReportOnly', 'Remediate'] as const;
 
-/** By the same rules as the schema below. `doubts`: a cluster that has it already runs without. */
+/** Parses by the rules of the schema below. An existing cluster ignores the fields in `doubts`. */
 export function parseMaintenance(
   value: unknown,
   { problems, doubts }: { readonly problems: string[]; readonly doubts: string[] },

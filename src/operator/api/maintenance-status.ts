@@ -1,13 +1,13 @@
 import type { Schema } from './status-schema.ts';
 
-/** What was done last, and when: an operator that starts anew goes on from here. */
+/** The last maintenance actions, from which a restarted operator resumes. */
 export type MaintenanceStatus = {
-  /** Up to where old versions were removed, because of the alarm NOSPACE. */
+  /** The revision compacted in response to a NOSPACE alarm. */
   readonly compactedRevision?: number;
   readonly compactedTime?: string;
-  /** When that alarm was taken back. */
+  /** When that alarm was disarmed. */
   readonly disarmedTime?: string;
-  /** The schedule that `nextDefragTime` was made from. */
+  /** The schedule from which `nextDefragTime` was computed. */
   readonly defragSchedule?: string;
   readonly nextDefragTime?: string;
 };

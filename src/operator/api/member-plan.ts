@@ -13,12 +13,12 @@ export type MemberBirth = {
   readonly initialClusterToken: string;
 };
 
-/** A member's data, apart from where it lives. */
+/** A member's volume, independent of the platform. */
 export type VolumePlan = {
   readonly memberName: string;
-  /** Of its claim. */
+  /** The claim's name. */
   readonly name: string;
-  /** The id of the cluster whose data a backup is to replace; undefined: there is none. */
+  /** The id of the cluster being replaced by a restore, if any. */
   readonly replaces?: string | undefined;
   readonly accessModes: string;
   readonly storageClassName: string | undefined;
@@ -43,27 +43,27 @@ export type MemberPlan = {
   readonly medium: '' | 'Memory';
   /** '' for Memory before its instance is known. */
   readonly volumeId: string;
-  /** The claim that the volume is; undefined where it has none. */
+  /** The name of the volume's claim, if it has one. */
   readonly claimName?: string | undefined;
-  /** Put on its disk before the first start, while it founds the cluster. */
+  /** The backup to restore before the founding member's first start. */
   readonly restore?: RestoreSource | undefined;
   readonly templateHash: string;
-  /** The size of its volume, for which the quota was made; undefined where a volume has none. */
+  /** The volume size from which the quota was computed; undefined if the volume has no size. */
   readonly volumeBytes?: number | undefined;
-  /** undefined: the server's default, or the one among the options. */
+  /** If undefined, the server's default or the value in the options applies. */
   readonly quotaBytes?: number | undefined;
-  /** undefined: everything is plain. */
+  /** If undefined, no port uses TLS. */
   readonly tls?: MemberTls | undefined;
-  /** It goes on alone with its data, once for this word: the others are lost. */
+  /** A recovery token: the member forces a new cluster from its data, once per token. */
   readonly recovery?: string | undefined;
 };
 
-/** What a port takes: `both` while a cluster changes from one to the other. */
+/** The connections that a port accepts; `both` while TLS is being turned on or off. */
 export type TlsStage = 'plain' | 'both' | 'tls';
 
 export type MemberTls = {
   readonly peer: TlsStage;
   readonly client: TlsStage;
-  /** Secured clients must show a certificate. */
+  /** Whether TLS clients must present a certificate. */
   readonly clientCertAuth: boolean;
 };

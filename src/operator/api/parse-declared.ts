@@ -12,8 +12,8 @@ const kinds = new Map([
 ] as const);
 
 /**
- * An EtcdRole or EtcdUser of a file, which no API server has checked: the resource's own schema is
- * read here, and its rules between fields are written anew. undefined: it is of another kind.
+ * Parses an EtcdRole or EtcdUser from a file; returns undefined for other kinds. No API server has
+ * checked it, so this applies the CRD's schema and reimplements its cross-field rules.
  */
 export function parseDeclared(object: unknown): ParsedDeclared | undefined {
   const { kind, metadata, spec } = (object ?? {}) as Readonly<Record<string, unknown>>;
@@ -51,7 +51,7 @@ type Facets = {
   readonly maxItems?: number;
 };
 
-/** The part of OpenAPI that these two resources use. */
+/** Validates against the subset of OpenAPI that these two resources use. */
 function schemaProblems(value: unknown, schema: Schema, at: string): readonly string[] {
   const facets = schema as Facets;
   switch (facets.type) {
@@ -93,7 +93,7 @@ function textProblems(value: unknown, facets: Facets, at: string): readonly stri
   return length > maxLength ? [`${at} is longer than ${maxLength} characters`] : [];
 }
 
-/** Those that the resources have in CEL; names that belong to the cluster are told in the status. */
+/** Mirrors the CEL rules. Reserved names are reported in the status instead. */
 function ruleProblems(declared: EtcdRole | EtcdUser): readonly string[] {
   if (declared.kind === userKind) return [];
   return declared.permissions.flatMap(({ prefix, key, rangeEnd }, i) => {

@@ -198,7 +198,7 @@ test('a version of etcd is passed over and said, and is no image of ours', () =>
   for (const spec of [
     { version: 'v0.1.0' },
     { version: '3.5.21-ours' },
-    // Where else would an image be that is called so?
+    // With a custom registry, such a tag may well be an etcd-ts image.
     { version: 'v3.5.21', imageRegistry: 'registry.example/etcd-ts' },
   ]) {
     const parsed = parseEtcdCluster(manifest(spec));

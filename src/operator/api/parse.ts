@@ -23,9 +23,8 @@ export type ParsedCluster =
   | { readonly kind: 'refused'; readonly problems: readonly string[] };
 
 /**
- * `problems`: nothing can be made of it. `doubts`: what a new manifest is refused for; a cluster
- * that runs with it, from before there was a rule, is looked after all the same and warned about.
- * `notes`: what is passed over in any manifest, and said.
+ * `problems` make a manifest unusable. `doubts` reject a new manifest, but are only warnings for a
+ * cluster that predates the rule. `notes` report fields that are ignored.
  */
 type Findings = {
   readonly problems: string[];
@@ -34,9 +33,9 @@ type Findings = {
 };
 
 /**
- * Outside data (an object of the API server, a YAML file of `etcd-ts up`) into an EtcdCluster with
- * every default filled in. The same rules as the CRD's schema and CEL: a file that never passed an
- * API server is judged no differently. Status is taken as it stands: only we write it.
+ * Parses an API object or a YAML file of `etcd-ts up` into an EtcdCluster with all defaults. It
+ * applies the same rules as the CRD's schema and CEL. The status is trusted, because only the
+ * operator writes it.
  */
 export function parseEtcdCluster(
   manifest: unknown,
@@ -52,7 +51,7 @@ export function parseEtcdCluster(
     problems.push(
       `apiVersion and kind must be ${apiVersion} ${clusterKind}, not ${found.join(' ')}`,
     );
-    // Whatever else there is has rules of its own.
+    // Other kinds have their own rules.
     if (root['kind'] !== clusterKind) return { kind: 'refused', problems };
   }
   doubts.push(...unknownFields({ ...root, metadata: undefined }));
@@ -135,7 +134,7 @@ function parseSpec(spec: Fields, findings: Findings): EtcdClusterSpec {
   };
 }
 
-/** An image of etcd-ts with such a tag could only be in a registry that the manifest names. */
+/** An etcd-ts image with an etcd version as its tag can exist only in a custom registry. */
 function etcdVersionNote(version: string): string {
   return (
     `spec.version ${version} is a version of etcd, not of etcd-ts, and is passed over: leave it ` +
@@ -151,7 +150,7 @@ function parseStorage(storage: Fields, { problems }: Findings): StorageSpec {
     choiceAt(retention[field], ['Retain', 'Delete'], standard, `${retentionAt}.${field}`, problems);
   const medium = choiceAt(storage['medium'], ['', 'Memory'], '', `${at}.medium`, problems);
   const request = scalarText(storage['volumeSizeRequest'] ?? specBounds.volumeSizeDefault);
-  // Without a size a tmpfs has no limit of its own; a volume of less than a byte is a typing error.
+  // A tmpfs of size zero is unlimited; a volume smaller than a byte is a typo.
   if ((quantityValue(request) ?? -1) < (medium === 'Memory' ? 0 : 1)) {
     problems.push(`${at}.volumeSizeRequest ${quantityComplaint(request)}`);
   }
@@ -160,7 +159,7 @@ function parseStorage(storage: Fields, { problems }: Findings): StorageSpec {
   return {
     medium,
     accessModes: choiceAt(storage['accessModes'], modes, modes[0], `${at}.accessModes`, problems),
-    // Not the same as none: '' asks for volumes that have no class.
+    // '' differs from absent: it requests volumes without a class.
     storageClassName:
       storage['storageClassName'] === ''
         ? ''
@@ -222,7 +221,7 @@ function parsePodTemplate(template: Fields, { problems, doubts }: Findings): Pod
   }
 }
 
-/** A status we wrote; a foreign or older shape counts as none, and is written anew. */
+/** A status of an unknown or older shape is treated as absent, and rewritten. */
 function parseStatus(status: unknown): EtcdClusterStatus | undefined {
   if (typeof status !== 'object' || status === null) return undefined;
   const fields = status as Partial<EtcdClusterStatus>;
@@ -254,7 +253,7 @@ function parseStatus(status: unknown): EtcdClusterStatus | undefined {
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** A field without a value, `tls:` and nothing behind it, is absent, as an API server takes it. */
+/** A null field, such as a bare `tls:`, counts as absent, as it does for an API server. */
 function objectAt(value: unknown, at: string, problems: string[]): Fields {
   const fields = Object.entries(mapAt(value, at, problems));
   return Object.fromEntries(fields.filter(([, inner]) => inner !== null));
@@ -273,7 +272,7 @@ function textAt(value: unknown, at: string, problems: string[]): string | undefi
   return undefined;
 }
 
-/** The words that YAML 1.1, and so kubectl, reads as yes or no are texts for newer parsers. */
+/** Accepts YAML 1.1 booleans such as `yes`, as kubectl does; newer parsers return strings. */
 function booleanAt(value: unknown, standard: boolean, at: string, problems: string[]): boolean {
   if (value === undefined || value === null) return standard;
   const word = scalarText(value).toLowerCase();
@@ -306,7 +305,7 @@ function textMapAt(
   return Object.fromEntries(Object.entries(fields).map(([key, text]) => [key, scalarText(text)]));
 }
 
-/** YAML reads an unquoted 8 or true as what it looks like; a text was meant. */
+/** Converts an unquoted YAML 8 or true back to the intended string. */
 function scalarText(value: unknown): string {
   if (typeof value === 'string') return value;
   return typeof value === 'number' || typeof value === 'boolean' ? `${value}` : '';

@@ -13,7 +13,7 @@ const units: ReadonlyMap<string, number> = new Map([
   ]),
 ]);
 
-/** Its size, good enough to compare; undefined when Kubernetes does not take it for a quantity. */
+/** Returns the value, precise enough for comparisons; undefined for an invalid quantity. */
 export function quantityValue(text: string): number | undefined {
   const { digits, exponent, unit = '' } = form.exec(text)?.groups ?? {};
   if (digits === undefined) return undefined;
@@ -22,8 +22,8 @@ export function quantityValue(text: string): number | undefined {
 }
 
 /**
- * What turns the units that people write into those of Kubernetes, in this order and after all
- * letters were made small: `10GB`, `10 gb`, `8000000K`, `4gib`.
+ * Replacements that turn common spellings (`10GB`, `10 gb`, `8000000K`, `4gib`) into Kubernetes
+ * units. They apply in order, after lowercasing.
  */
 const unitSpellings: readonly (readonly [string, string])[] = [
   [' ', ''],
@@ -37,7 +37,7 @@ const unitSpellings: readonly (readonly [string, string])[] = [
   ['ki', 'Ki'],
 ];
 
-/** After the name of a field whose text is no quantity; names the right spelling if it can. */
+/** The error text that follows the field's name; suggests the right spelling if possible. */
 export function quantityComplaint(text: string): string {
   let meant = text.toLowerCase();
   for (const [from, to] of unitSpellings) meant = meant.replaceAll(from, to);

@@ -12,9 +12,9 @@ export type RecoverySpec = {
 
 export type QuorumLossPolicy = 'Manual' | 'Automatic' | 'Disabled';
 
-/** With the word that the status gives: go on with the data that is left. */
+/** Set to the token in the status, it confirms a recovery from the remaining data. */
 export const recoverAnnotation = 'etcd-ts.dev/recover-quorum';
-/** With the same word: whoever needs to know has heard what may be missing. */
+/** Set to the same token, it acknowledges the possible data loss. */
 export const acceptLossAnnotation = 'etcd-ts.dev/accept-data-loss';
 
 export const recoveryByDefault: RecoverySpec = {
@@ -24,7 +24,7 @@ export const recoveryByDefault: RecoverySpec = {
 const policies: readonly QuorumLossPolicy[] = ['Manual', 'Automatic', 'Disabled'];
 const graceByDefault = '3m';
 
-/** The manifest's own words, judged by the same rules as the schema below. */
+/** Parses the field by the same rules as the schema below. */
 export function parseRecovery(value: unknown, problems: string[]): RecoverySpec | undefined {
   if (value === undefined || value === null) return undefined;
   const { quorumLoss } = value as Record<string, unknown>;

@@ -1,23 +1,23 @@
 import type { Schema } from './status-schema.ts';
 
-/** `status.recovery`: a quorum that is lost for good, and what bringing one back has cost. */
+/** `status.recovery`: a permanent quorum loss, and the data that a recovery may have lost. */
 export type RecoveryStatus = {
   readonly quorumLoss?: QuorumLossStatus | undefined;
   readonly dataLoss?: DataLossStatus | undefined;
 };
 
-/** What the cluster can go on with. */
+/** The data from which the cluster can be recovered. */
 type Remains = {
   /**
-   * The word that the annotations take. It stands for this survivor and the end of its log, so one
-   * that is left behind means nothing for a later loss.
+   * The token for the annotations. It identifies this survivor and the end of its log, so a
+   * leftover annotation cannot confirm a later recovery.
    */
   readonly confirmation: string;
   readonly survivor: string;
   readonly lostMembers: readonly string[];
   /** Other volumes with data; they are set aside as they are. */
   readonly keptVolumes: readonly string[];
-  /** The survivor had applied so much, and its log ended here. */
+  /** The survivor's applied revision, and the end of its log. */
   readonly revision: number;
   readonly raftTerm: number;
   readonly raftIndex: number;

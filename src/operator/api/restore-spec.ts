@@ -8,7 +8,7 @@ import type { Schema } from './status-schema.ts';
 /** Where a cluster's data is taken from. */
 export type RestoreSource = {
   readonly place: BackupDestination | LocalFolder | NamedBackup;
-  /** Of one backup, as `etcd-ts backup list` has it; undefined: the newest sound one. */
+  /** A name from `etcd-ts backup list`; if undefined, the newest suitable backup is used. */
   readonly name: string | undefined;
   /** How far to replay the streamed changes; absent: the snapshot alone is restored. */
   readonly point?: RestorePoint;
@@ -23,29 +23,28 @@ type RestorePoint = {
   readonly clusterID?: string;
 };
 
-/** On the machine of `etcd-ts up`, which has no volume claims. */
+/** A folder for `etcd-ts up`, which has no volume claims. */
 export type LocalFolder = { readonly path: string };
 
 /**
- * An EtcdBackup of the same namespace. What its status says takes this place in each pass
- * (model/named-backups.ts); `why` says what is in the way of that.
+ * A reference to an EtcdBackup in the same namespace. Each pass resolves it to a location
+ * (model/named-backups.ts); `why` explains an unresolved reference.
  */
 export type NamedBackup = { readonly backupRef: string; readonly why: string };
 
-/** `spec.bootstrap`: how a cluster begins. Without effect once it has formed. */
+/** `spec.bootstrap`: the initial data. It has no effect once the cluster has formed. */
 export type BootstrapSpec = { readonly restore: RestoreSource };
 
 /**
- * `spec.restore`: takes a cluster back to a backup. It names the cluster that it is an end to, and
- * the restored one has another id: whoever applies the manifest again, and however often, the data
- * is never taken back twice.
+ * `spec.restore`: an in-place restore. It names the cluster to replace, and the restored cluster
+ * gets a new id, so applying the manifest again never restores twice.
  */
 export type RestoreSpec = RestoreSource & {
-  /** The id of the cluster that is given up, in hexadecimal, as `status.clusterID` has it. */
+  /** The `status.clusterID` of the cluster to replace. */
   readonly replaces: string;
 };
 
-/** Of `status.restoring`: the backup was read and found good, and the cluster gives way to it. */
+/** `status.restoring`: the trial has passed, and the cluster is being replaced. */
 export type RestoringStatus = { readonly replaces: string; readonly source: RestoreSource };
 
 const pointFields = ['toRevision', 'toTime', 'latest', 'clusterID'];
@@ -183,7 +182,7 @@ function parseBackupRef(value: unknown, at: string, problems: string[]): NamedBa
   return { backupRef: isName ? name : '', why: 'it was not looked up yet' };
 }
 
-/** `path` is left out: an API server has no folders. */
+/** The schema omits `path`, which only `etcd-ts up` supports. */
 export function bootstrapSchema(): Schema {
   return {
     type: 'object',

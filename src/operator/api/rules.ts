@@ -1,12 +1,11 @@
 /**
- * What may stand in a spec: bounds and patterns; the server's flags have a file of their own
- * (etcd-options.ts). Used by the parser and written into the CRD (crd.ts), so the two cannot drift
- * apart.
+ * The bounds and patterns of a spec; etcd-options.ts covers server flags. The parser and the CRD
+ * (crd.ts) share them, so the two cannot drift apart.
  */
 export const specBounds = Object.freeze({
   /** etcd recommends at most seven voters; more than nine is a typing error. */
   sizeMax: 9,
-  /** Pods are CLUSTER-ORDINAL-0 and a label holds 63 characters, a revision hash among them. */
+  /** Pods are named CLUSTER-ORDINAL-0, and a 63-character label must also fit a revision hash. */
   nameLengthMax: 40,
   volumeSizeDefault: '8Gi',
   optionsMax: 64,
@@ -17,7 +16,7 @@ export const specBounds = Object.freeze({
 export const patterns = Object.freeze({
   clusterName: /^[a-z]([-a-z0-9]*[a-z0-9])?$/,
   version: /^v?[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.-]+)?$/,
-  /** What manifests of other operators have for `version`. Our own numbers are not there yet. */
+  /** Matches the etcd versions in other operators' manifests; etcd-ts versions are lower. */
   etcdVersion: /^v?3\.[0-9]+\.[0-9]+(-(alpha|beta|rc)\.[0-9]+)?$/,
   labelKey:
     /^([a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?\/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$/,
@@ -25,7 +24,7 @@ export const patterns = Object.freeze({
   reservedKey: /^([a-z0-9.-]+\.)?etcd-ts\.dev\/|^app\.kubernetes\.io\/(name|instance|managed-by)$/,
 });
 
-/** Of a container's security context, not of a pod's. */
+/** Security context fields that are valid for a container but not for a pod. */
 export const containerSecurityFields: readonly string[] = [
   'allowPrivilegeEscalation',
   'capabilities',

@@ -1,22 +1,22 @@
 /**
- * What a Secret of certificates is to hold. Keys are made when it is written, not when it is
- * planned: the same plan may be made in many passes, and only the one that is carried out counts.
+ * The planned content of a certificate Secret. Keys are generated when it is written, because many
+ * passes may compute the same plan and only one executes it.
  */
 export type SecretPlan = {
   readonly name: string;
   readonly pair: PairPlan;
-  /** Whom its readers believe, as PEM; '' in an authority's own Secret. */
+  /** The trusted CAs as PEM; empty in a CA's own Secret. */
   readonly authorities: string;
-  /** When those, or who signed the certificate, changed last. */
+  /** When the trusted CAs or the issuer last changed. */
   readonly changedMs: number;
-  /** A word for what the certificate was asked to be; another one has it made anew. */
+  /** A fingerprint of the requested certificate; a change triggers reissuing. */
   readonly recipe: string;
 };
 
 export type PairPlan =
   | { readonly kind: 'none' }
   | ({ readonly kind: 'given' } & Pair)
-  /** `chain`: certificates that lead from the issuer to an authority that is believed. */
+  /** `chain` holds the certificates from the issuer up to a trusted CA. */
   | {
       readonly kind: 'issue';
       readonly order: CertificateOrder;
@@ -24,7 +24,7 @@ export type PairPlan =
       readonly chain: string;
     };
 
-/** PEM texts; the certificate may have others behind it that lead to an authority. */
+/** A PEM certificate and key. The certificate may be followed by its chain. */
 export type Pair = { readonly certificate: string; readonly key: string };
 
 export type CertificateOrder = {

@@ -2,7 +2,7 @@ import { durationPattern } from './duration.ts';
 import type { Schema } from './status-schema.ts';
 import { certificateBounds, certManagerProviders } from './tls-spec.ts';
 
-/** `spec.tls` in the CRD; the parser (tls-spec.ts) judges alike. */
+/** The schema of `spec.tls`; the parser (tls-spec.ts) applies the same rules. */
 export function tlsSchema(): Schema {
   const validityDuration = duration('How long a certificate is valid.');
   return {

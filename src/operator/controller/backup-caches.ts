@@ -15,16 +15,16 @@ export type BackupCachesOptions = {
   readonly client: ListWatchClient;
   readonly clock: Clock;
   readonly log: Log;
-  /** An EtcdBackup must be looked at, whether it is there or not; or a schedule. */
+  /** These queue a pass for an EtcdBackup or a schedule, which need not exist. */
   readonly onBackup: (namespace: string, name: string) => void;
   readonly onSchedule: (namespace: string, name: string) => void;
-  /** What is known of the backups of the cluster `namespace/name` has changed. */
+  /** Called when the backups of the cluster `namespace/name` change. */
   readonly onCluster: (key: string) => void;
 };
 
 /**
- * All that is known of backups at the API server. An installation from before them has no such
- * resources, or no right to them: then there is nothing here, and nothing waits for it.
+ * Caches the API objects related to backups. An older installation may lack their CRDs or
+ * permissions; the caches then stay empty and block nothing.
  */
 export class BackupCaches {
   readonly #options: BackupCachesOptions;
@@ -64,13 +64,13 @@ export class BackupCaches {
     }
   }
 
-  /** Something that is missing here is not there. */
+  /** Whether the caches are complete for this namespace. */
   knows(namespace: string): boolean {
     const all = [this.backups, this.schedules, this.jobs, this.cronJobs];
     return all.every((informer) => informer.knows(namespace));
   }
 
-  /** undefined: this installation has none, or may not see them. */
+  /** Returns undefined if the CRDs are missing or may not be listed. */
   observedFor(key: string): ObservedBackups | undefined {
     const [namespace = ''] = key.split('/');
     if (!this.knows(namespace)) return undefined;
@@ -85,7 +85,7 @@ export class BackupCaches {
     };
   }
 
-  /** Of any cluster; undefined: nobody can tell. */
+  /** Lists the backups of all clusters; undefined if they cannot be listed. */
   backupsIn(namespace: string): readonly EtcdBackup[] | undefined {
     if (!this.backups.knows(namespace)) return undefined;
     return this.backups.cache.inNamespace(namespace).map(readEtcdBackup);
@@ -103,7 +103,7 @@ export class BackupCaches {
     }
   }
 
-  /** Our own status writes wake the cluster, which shows them, and not ourselves. */
+  /** A status-only change queues just the cluster, so that status writes do not cause a loop. */
   #declaredChanged(
     change: ObjectChange<KubernetesObject>,
     add: BackupCachesOptions['onBackup'],

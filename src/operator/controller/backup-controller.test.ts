@@ -36,7 +36,7 @@ const saved = {
   verifiedAt: '2026-11-01T00:00:01Z',
 };
 
-/** A controller that can be killed at any write, beside a Kubernetes that goes on. */
+/** Runs a controller that can be killed at any write, against a fake API server. */
 class Bench {
   readonly server = new FakeApiServer();
   readonly clock = new ManualClock();
@@ -64,7 +64,7 @@ class Bench {
     controller.start(signal);
   }
 
-  /** Nothing that this controller still tries arrives. */
+  /** Blocks all further writes of the current controller. */
   kill(): void {
     this.#abort.abort();
   }
@@ -92,7 +92,7 @@ class Bench {
       .map(({ metadata }) => metadata?.name ?? '');
   }
 
-  /** What Kubernetes does with a Job: a pod that ends, and a condition. */
+  /** Finishes a Job as Kubernetes would, with a terminated pod and a condition. */
   finish(name: string, isGood = true): void {
     const job = this.get<V1Job>(resources.job, name);
     assert.ok(job);
@@ -152,7 +152,7 @@ class Bench {
     return found?.status;
   }
 
-  /** Of the CronJob `name`, as Kubernetes' own controller makes them. */
+  /** Creates a Job from the CronJob `name`, as Kubernetes would. */
   fire(name: string, at: number): string {
     const cronJob = this.get<V1CronJob>(resources.cronJob, name);
     assert.ok(cronJob?.spec);
@@ -175,7 +175,7 @@ test('a backup is one Job, whatever write the operator dies at', async () => {
     bench.server.refuse = (write) => {
       writes += 1;
       if (writes === fatal) bench.kill();
-      // Half of the time what it dies at has arrived.
+      // Every other fatal write still reaches the server.
       if (writes === fatal && fatal % 2 === 0) throw new Error(`died at ${write}`);
     };
     bench.declare(resources.etcdBackup, 'first', { destination });
@@ -249,7 +249,7 @@ test('each Job of a schedule has one EtcdBackup, and goes with it', async () => 
     [spec?.schedule, spec?.timeZone, spec?.concurrencyPolicy],
     [nightly.schedule, nightly.timeZone, 'Forbid'],
   );
-  // Nobody looks while it runs and ends.
+  // The Job runs and ends while no operator is running.
   bench.kill();
   const first = bench.fire('nightly', 1);
   bench.finish(first);
@@ -300,7 +300,7 @@ test('the first backup is made at once, and once, whatever write the operator di
     if (writes >= fatal) bench.start();
     await bench.pass(3);
     assert.deepEqual(bench.names(resources.etcdBackup), ['nightly-first']);
-    // Deleted, it does not come again.
+    // The first backup is not recreated after deletion.
     bench.server.remove(resources.etcdBackup, { namespace: 'db', name: 'nightly-first' });
     await bench.pass(20);
     bench.kill();

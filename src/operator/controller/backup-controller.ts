@@ -12,20 +12,17 @@ export type BackupControllerOptions = Omit<BackupEdge, 'caches' | 'client'> &
   Pick<BackupCachesOptions, 'namespaces' | 'onCluster'> & {
     readonly client: BackupEdge['client'] & BackupCachesOptions['client'];
     readonly log: Log;
-    /** Whether an EtcdCluster that is missing in this namespace is not there. */
+    /** Whether the EtcdCluster cache is complete for this namespace. */
     readonly knowsClusters: (namespace: string) => boolean;
   };
 
 /** A pass is a few calls to the API server; the work itself is done by Jobs. */
 const WORKERS_MAX = { all: 8, perNamespace: 2 };
 const RETRY_MS = { first: 250, longest: 30_000 };
-/** Not everything is known yet. */
+/** The retry delay while the caches are incomplete. */
 const UNKNOWN_MS = 1_000;
 
-/**
- * Looks after EtcdBackups and their schedules, beside the passes over clusters: neither waits for
- * the other.
- */
+/** Reconciles EtcdBackups and schedules in its own queue, independently of cluster passes. */
 export class BackupController {
   readonly #caches: BackupCaches;
   readonly #queue: WorkQueue;
@@ -72,7 +69,7 @@ export class BackupController {
     return this.#queue.close();
   }
 
-  /** What a pass over the cluster is to know of backups. */
+  /** Collects the backup state that a cluster pass needs. */
   async observe(cluster: EtcdCluster): Promise<Partial<Observed>> {
     const { namespace, name } = cluster.metadata;
     const trial = await this.#trials.observe(cluster);

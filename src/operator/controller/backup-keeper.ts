@@ -15,7 +15,7 @@ import { isoSeconds } from '../status/status.ts';
 import { rootSecret } from '../users/wanted-access.ts';
 import type { BackupCaches } from './backup-caches.ts';
 
-/** What keeping backups needs of the API server. */
+/** The API calls that the backup controller needs. */
 export interface BackupClient {
   get<T extends KubernetesObject>(resource: Resource, name: ObjectName): Promise<T | undefined>;
   list<T extends KubernetesObject>(
@@ -44,27 +44,27 @@ export type BackupEdge = {
   readonly clock: Clock;
   readonly events: Pick<EventRecorder, 'record'>;
   readonly assertMayAct: () => void;
-  /** The EtcdCluster `namespace/name` as the API server has it; undefined: there is none. */
+  /** Looks up the EtcdCluster `namespace/name`. */
   readonly clusterOf: (key: string) => EtcdCluster | undefined;
-  /** What its members run. */
+  /** Returns the image that the cluster's members run. */
   readonly imageOf: (cluster: EtcdCluster) => string;
   /** Fetches the report of a stream's pod; by default over HTTP. */
   readonly readReport?: (address: string, port: number) => Promise<StreamReport>;
 };
 
-/** A Job under way tells of its pods' troubles only when asked. */
+/** The polling interval for a running Job, whose status does not reflect pod problems. */
 const LOOK_MS = 2_000;
-/** For a cluster that is not there yet, or a name that is still in use. */
+/** The retry delay while the cluster is missing or the name is taken. */
 const WAIT_MS = 1_000;
-/** What the API server has refused is offered to it again. */
+/** The retry delay after the API server rejects a Job. */
 const REFUSED_MS = 15_000;
 
-/** On an EtcdBackup that a CronJob's Job has made necessary, and not the other way round. */
+/** Marks an EtcdBackup that was created for an existing Job of a CronJob. */
 export const madeByJob = 'etcd-ts.dev/made-by-job';
 
 /**
- * Sees one EtcdBackup through: a Job of the same name, made once, does the work, and what it says
- * at its end is the status. The operator may die at any line: the Job's name is its memory.
+ * Drives one EtcdBackup: a Job of the same name does the work, and its termination message becomes
+ * the status. The fixed name makes it safe for the operator to die at any point.
  */
 export class BackupKeeper {
   readonly #edge: BackupEdge;
@@ -73,7 +73,7 @@ export class BackupKeeper {
     this.#edge = edge;
   }
 
-  /** Resolves to when to look again; undefined: only when something has changed. */
+  /** Resolves to the delay before the next pass; undefined means wait for a change. */
   async pass(namespace: string, name: string): Promise<number | undefined> {
     const { caches, client } = this.#edge;
     const object = caches.backups.cache.get(namespace, name);
@@ -129,7 +129,7 @@ export class BackupKeeper {
       caches.jobs.cache.put(job);
       return await this.#follow(backup, job);
     } catch (error) {
-      // Made meanwhile, by another replica perhaps: the next pass looks whose it is.
+      // Another replica may have just created it; the next pass checks its owner.
       if (hasStatus(error, 409)) return WAIT_MS;
       const message = refusalOf(error);
       if (message === undefined) throw error;
@@ -138,7 +138,7 @@ export class BackupKeeper {
     }
   }
 
-  /** Says why there is no Job; who has waited for too long has failed. */
+  /** Reports why there is no Job, and fails the backup once its timeout has passed. */
   async #wait(
     backup: EtcdBackup,
     verdict: BackupVerdict,
@@ -170,8 +170,8 @@ export class BackupKeeper {
 }
 
 /**
- * False when the object has gone or changed meanwhile; the next pass sees it. Its version is what
- * tells it from another one of the same name.
+ * Returns false if the object was deleted or changed meanwhile. The resource version guards against
+ * writing to another object of the same name.
  */
 export async function writeOwnStatus(
   { assertMayAct, client, caches }: BackupEdge,
@@ -194,7 +194,7 @@ export async function writeOwnStatus(
   }
 }
 
-/** What a Job needs to know of the cluster, or why there can be none yet. */
+/** Returns what a Job needs to know about the cluster, or why it cannot start yet. */
 export function sourceOf(
   { clusterOf, imageOf }: BackupEdge,
   { metadata, clusterRef }: EtcdBackup | EtcdBackupSchedule,
@@ -213,7 +213,7 @@ export function sourceOf(
   return { cluster, image: imageOf(cluster), password };
 }
 
-/** The API server's words when it does not want an object; undefined: something else went wrong. */
+/** Returns the API server's message if it rejected a request; undefined for other errors. */
 export function refusalOf(error: unknown): string | undefined {
   const isRefusal = [400, 403, 422].some((status) => hasStatus(error, status));
   return isRefusal && error instanceof KubernetesError ? error.message : undefined;

@@ -9,14 +9,14 @@ import { readTrial } from '../observe/read-trial.ts';
 import { trialJob, trialName } from '../resources/trial-job.ts';
 import { type BackupEdge, createdMs, refusalOf } from './backup-keeper.ts';
 
-/** What the API server has refused is offered to it again. */
+/** The retry delay after the API server rejects a request. */
 const REFUSED_MS = 15_000;
-/** Clusters remembered with a refusal; when full all are forgotten, and asked for anew. */
+/** Bounds the remembered rejections; the map is cleared when full. */
 const REFUSED_MAX = 1_000;
 
 /**
- * Jobs that restore a backup for a trial, one for a cluster. A refusal is no failure of the pass:
- * the cluster that runs is looked after whatever comes of its restore.
+ * Manages trial restore Jobs, one per cluster. A rejection does not fail the pass, so the running
+ * cluster is still reconciled.
  */
 export class RestoreTrials {
   readonly #edge: BackupEdge;
@@ -29,7 +29,7 @@ export class RestoreTrials {
     this.#edge = edge;
   }
 
-  /** Asked of the API server itself while there should be one, so that no second one is made. */
+  /** Falls back to a live read while a trial is wanted, to avoid creating a second one. */
   async observe(cluster: EtcdCluster): Promise<ObservedTrial | undefined> {
     const { caches, client, clock } = this.#edge;
     const { namespace, uid } = cluster.metadata;
@@ -72,7 +72,7 @@ export class RestoreTrials {
       const job = trialJob(cluster, action.source, action.image);
       if (job !== undefined) caches.jobs.cache.put(await client.create(resources.job, job));
     } catch (error) {
-      // Made meanwhile, by another replica perhaps: the next pass looks whose it is.
+      // Another replica may have just created it; the next pass checks its owner.
       if (!hasStatus(error, 409)) this.#refuse(cluster, error);
     }
   }
@@ -88,7 +88,7 @@ export class RestoreTrials {
   }
 }
 
-/** Nothing that could be removed, and nothing else is begun beside it. */
+/** A placeholder trial: it cannot be deleted, and it keeps another from starting. */
 function refusal(message: string): ObservedTrial {
   return { uid: '', hash: '', state: 'running', message, isBeingDeleted: false };
 }

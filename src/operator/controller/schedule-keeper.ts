@@ -22,16 +22,16 @@ import {
 } from './backup-keeper.ts';
 import { keepStream } from './stream-keeper.ts';
 
-/** On a CronJob's Job that has, or had, an EtcdBackup. */
+/** Marks a CronJob's Job once its EtcdBackup has been created. */
 const recorded = 'etcd-ts.dev/recorded';
 
-/** The cluster may be secured, or get another image, without a word to the schedule. */
+/** The polling interval: no event tells a schedule about its cluster's changes or its stream. */
 const LOOK_MS = 10_000;
 const WAIT_MS = 1_000;
 
 /**
- * Keeps a CronJob as an EtcdBackupSchedule says, and an EtcdBackup for each Job that comes of it.
- * Kubernetes itself keeps the time: a night without an operator has its backup.
+ * Maintains a schedule's CronJob and stream, and an EtcdBackup for each Job. Kubernetes starts the
+ * Jobs, so backups continue while no operator runs.
  */
 export class ScheduleKeeper {
   readonly #edge: BackupEdge;
@@ -117,8 +117,8 @@ export class ScheduleKeeper {
   }
 
   /**
-   * An EtcdBackup for each Job that has none. The mark comes last: an operator that dies before it
-   * finds the EtcdBackup there. A Job with the mark whose EtcdBackup was deleted goes, too.
+   * Creates the missing EtcdBackup of each Job. The Job is marked last, so a crash in between is
+   * safe. A marked Job is deleted when its EtcdBackup has been deleted.
    */
   async #record(schedule: EtcdBackupSchedule, cronJob: V1CronJob): Promise<void> {
     const { assertMayAct, caches, client } = this.#edge;
@@ -149,7 +149,7 @@ export class ScheduleKeeper {
     }
   }
 
-  /** Once in the schedule's life. Its name is always the same, so a crash here doubles nothing. */
+  /** Creates the immediate backup once. Its fixed name prevents a duplicate after a crash. */
   async #beginAtOnce(schedule: EtcdBackupSchedule): Promise<boolean> {
     const { clusterRef, isImmediate, isSuspended, metadata, status, template } = schedule;
     if (status?.isBegun === true) return true;
@@ -189,7 +189,7 @@ export class ScheduleKeeper {
       .toSorted((a, b) => endOf(a).localeCompare(endOf(b)));
   }
 
-  /** The objects only: what they have saved is at its destination. */
+  /** Deletes EtcdBackup objects beyond the history limits; their stored data stays. */
   async #forget(
     { historyLimits }: EtcdBackupSchedule,
     backups: readonly EtcdBackup[],
@@ -218,7 +218,7 @@ function isOwnedBy(
   return uid !== undefined && owners?.some((owner) => owner.uid === uid) === true;
 }
 
-/** ISO times sort as texts. */
+/** ISO times sort correctly as strings. */
 function endOf({ status }: EtcdBackup): string {
   return status?.completionTime ?? '';
 }

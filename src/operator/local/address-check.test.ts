@@ -19,7 +19,7 @@ test('a port that another program listens on is named with that program', async 
     recordFile: join(dir, 'c-0.pid'),
   };
   assert.equal(await addressConflict([place]), undefined);
-  // On all addresses, as most programs do; and no etcd.
+  // An unrelated server that listens on all addresses, as most programs do.
   const stranger = createServer((socket) => socket.destroy());
   await new Promise<void>((resolve) => stranger.listen(peer, resolve));
   t.after(() => stranger.close());
@@ -29,7 +29,7 @@ test('a port that another program listens on is named with that program', async 
   if (process.platform === 'linux') {
     assert.match(conflict ?? '', new RegExp(` by process ${process.pid} \\(node `));
   }
-  // The test's parent stands for a member that an earlier run left behind: it holds no port.
+  // The parent process plays a member left over from an earlier run; it holds no port.
   writeProcessRecord(place.recordFile, process.ppid);
   if (process.platform === 'linux') assert.equal(await addressConflict([place]), conflict);
 });

@@ -6,15 +6,15 @@ export type MemberPlace = {
   readonly memberName: string;
   readonly clientUrl: string;
   readonly peerUrl: string;
-  /** undefined: at the client URL. */
+  /** If undefined, probes use the client URL. */
   readonly probesUrl?: string | undefined;
-  /** Names the member's process of an earlier run, which gives its ports back before the next. */
+  /** Records the member's process from an earlier run, which will release its ports first. */
   readonly recordFile: string;
 };
 
 /**
- * Who else listens where these members are to; undefined when all is free. Asked before anything is
- * started: beside a stranger's etcd the members' addresses would lead to that one.
+ * Describes any other process on the members' ports; undefined if all are free. This runs before
+ * any start, because the addresses could otherwise lead to an unrelated etcd.
  */
 export async function addressConflict(places: readonly MemberPlace[]): Promise<string | undefined> {
   for (const place of places) {

@@ -6,13 +6,13 @@ import type { FirstAnswer } from './first-answer.ts';
 import { lastWords, sizeOf } from './last-words.ts';
 import { downCommand, type UpOptions, upWords } from './up-arguments.ts';
 
-/** What a run in the background says; on a terminal it would be on the screen. */
+/** Receives the output of a background run. */
 const OUTPUT_FILE = 'output.log';
 
 /**
- * `etcd-ts up -d`: the same program again, in a session of its own, so that it outlives this one
- * and its terminal. Returns the exit code when the cluster serves, or when it is known not to.
- * `text` is the manifest, which cannot be read again unless it is a file.
+ * `etcd-ts up -d`: restarts the program in its own session, so that it outlives the terminal.
+ * Returns the exit code once the cluster serves or has failed. `text` is the manifest, which may
+ * have come from a pipe.
  */
 export async function runInBackground(options: UpOptions, text: string): Promise<number> {
   const { dir, file } = options;
@@ -35,7 +35,7 @@ export async function runInBackground(options: UpOptions, text: string): Promise
   if (answer.kind === 'ended' && answer.isAsked && process.stderr.isTTY) process.stderr.write('\n');
   const said = answer.kind === 'fails' ? failingText(answer, child.pid) : endText(answer);
   process.stderr.write(`etcd-ts up: ${printableLines(said)}\n`);
-  // As it was: the next attempt may well name another directory.
+  // Remove the new directory, since the next attempt may use another one.
   if (isNew && !existsSync(join(dir, 'up-state.json'))) rmSync(dir, { recursive: true });
   else if (answer.kind === 'fails') process.stderr.write(`its logs are in ${dir}\n`);
   return 1;
@@ -56,7 +56,7 @@ function spawnUp(options: UpOptions, output: number): ChildProcess {
 
 type Ended = { readonly kind: 'ended'; readonly isAsked: boolean };
 
-/** Who is no longer willing to wait for it wants none of it: Ctrl-C stops it. */
+/** Waits for the child's startup result. Ctrl-C during the wait stops the child. */
 async function firstAnswer(child: ChildProcess): Promise<FirstAnswer | Ended> {
   let isAsked = false;
   const stop = (): void => {

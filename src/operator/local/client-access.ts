@@ -7,7 +7,7 @@ import { securedUrl } from '../model/tls-stages.ts';
 import { clientSecretName, tlsFiles } from '../resources/tls-names.ts';
 import { rootSecret } from '../users/wanted-access.ts';
 
-/** Where a client on this machine goes, and the files with what it needs. */
+/** The endpoints and credential files for a local client. */
 export type ClientAccess = {
   readonly endpoints: readonly string[];
   readonly cacert?: string;
@@ -15,11 +15,11 @@ export type ClientAccess = {
   readonly key?: string;
   readonly user?: string;
   readonly passwordFile?: string;
-  /** All of it in a line to copy into a shell. */
+  /** A shell command that includes all of these settings. */
   readonly command: string;
 };
 
-/** undefined as long as anybody may come in plain and without a name. */
+/** Returns undefined if clients need neither TLS nor a login. */
 export function clientAccess(
   cluster: EtcdCluster,
   plans: readonly MemberPlan[],
@@ -27,7 +27,7 @@ export function clientAccess(
   folderOf: (secretName: string) => string,
 ): ClientAccess | undefined {
   const stages = plans.map(({ tls }) => tls?.client ?? 'plain');
-  // While ports take both, the kind of connection that will do afterwards.
+  // While ports accept both schemes, show the one that will remain.
   const isNext = cluster.spec.tls?.client !== undefined && stages.every((one) => one === 'both');
   const isSecured = stages.includes('tls') || (stages.length > 0 && isNext);
   const auth = status?.conditions.find(({ type }) => type === 'AuthReady');
@@ -55,7 +55,7 @@ export function clientAccess(
   };
 }
 
-/** What reaches a cluster from any folder, to be copied into a shell; a command follows. */
+/** The shell command prefix that reaches the cluster from any folder. */
 export function clientCommand(endpoints: readonly string[]): string {
   const program = typedProgram(process, process.cwd());
   return [...program, 'ctl', '--endpoints', endpoints.join(',')].map(inShell).join(' ');

@@ -10,9 +10,9 @@ import { replaceFile, StateDamagedError } from './state-file.ts';
 type Declared = EtcdRole | EtcdUser;
 
 /**
- * The EtcdRoles and EtcdUsers of a manifest, in the place of the API server's objects. The file
- * remembers them between runs: what has left the manifest since is being deleted, and goes when
- * etcd has forgotten it. There are no passwords in it.
+ * Holds a manifest's EtcdRoles and EtcdUsers in place of an API server. A file, without passwords,
+ * persists them between runs. An object removed from the manifest stays in deletion until it has
+ * been removed from etcd.
  */
 export class DeclaredObjects {
   readonly #file: string;
@@ -34,13 +34,13 @@ export class DeclaredObjects {
     };
   }
 
-  /** What only a person can mend. */
+  /** The problems that the user must fix. */
   get problems(): readonly string[] {
     const failing = this.#objects.filter(({ status }) => status?.conditions[0]?.status === 'False');
     return failing.flatMap((one) => verdictOf(one) ?? []);
   }
 
-  /** What the manifest has now. Another name in etcd makes another object. */
+  /** Syncs with the manifest. A changed etcd name counts as a new object. */
   declare(wanted: readonly Declared[]): void {
     const next = wanted.map((one) => this.#declared(one));
     const uids = new Set(next.map(({ metadata }) => metadata.uid));
@@ -50,7 +50,7 @@ export class DeclaredObjects {
     this.#save([...next, ...leaving]);
   }
 
-  /** Its writer changes nothing but finalizers and the status. */
+  /** Supports only finalizers and status, which is all that the caller patches. */
   readonly mergePatch: AccessWriter['mergePatch'] = (_, { name }, patch) => {
     const { metadata, status } = patch as {
       readonly metadata: { readonly uid: string; readonly finalizers?: readonly string[] };
@@ -98,7 +98,7 @@ export class DeclaredObjects {
   }
 }
 
-/** undefined while it is only under way: that is told step by step. */
+/** Returns undefined while work is in progress, since events report those steps. */
 function verdictOf({ kind, metadata, status }: Declared): string | undefined {
   const [ready] = status?.conditions ?? [];
   if (ready === undefined || ready.status === 'Unknown' || ready.reason === 'Changing') {
@@ -115,7 +115,7 @@ function specOf(one: Declared): string {
   return JSON.stringify({ ...one, metadata: undefined, status: undefined });
 }
 
-/** A merge patch says so of what is to go. */
+/** In a merge patch, null removes a field. */
 function withoutNulls(status: DeclaredStatus): DeclaredStatus {
   const entries = Object.entries(status).filter(([, value]) => value !== null);
   return Object.fromEntries(entries) as DeclaredStatus;
@@ -133,7 +133,7 @@ function readObjects(file: string): readonly Declared[] {
     const objects = JSON.parse(text) as readonly Declared[];
     if (Array.isArray(objects)) return objects;
   } catch {
-    // Said below.
+    // The error is thrown below.
   }
   throw new StateDamagedError(file, 'users and roles');
 }

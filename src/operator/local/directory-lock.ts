@@ -6,9 +6,9 @@ import { downCommand } from './up-arguments.ts';
 const ownerFile = 'up.pid';
 
 /**
- * One `etcd-ts up` per directory: two would start every member twice. The lock is the kernel's, by
- * way of an empty SQLite database held in an exclusive transaction, so it ends with its owner
- * however that ends. The process id beside it is for people only. Returns why not, if not.
+ * Locks the directory, or returns why it cannot: two runs would start every member twice. An
+ * exclusive transaction on an empty SQLite database holds a kernel lock, which is released however
+ * its owner ends. The process id stored beside it is only informational.
  */
 export function acquireDirectory(dir: string): { release(): void } | string {
   const lock = maybeLock(dir);
@@ -21,7 +21,7 @@ export function acquireDirectory(dir: string): { release(): void } | string {
   return lock;
 }
 
-/** The lock alone; undefined when another has it. */
+/** Takes just the lock; returns undefined if another process holds it. */
 export function maybeLock(dir: string): { release(): void } | undefined {
   const holder = new DatabaseSync(join(dir, 'up.lock'), { timeout: 0 });
   try {
@@ -35,7 +35,7 @@ export function maybeLock(dir: string): { release(): void } | undefined {
   return { release: () => holder.close() };
 }
 
-/** What the last owner wrote: no proof that it is the one. */
+/** The process id that the last owner recorded, which may be stale. */
 export function ownerOf(dir: string): string {
   try {
     return readFileSync(join(dir, ownerFile), 'utf8').trim();

@@ -20,7 +20,7 @@ function statusOf(members: readonly MemberStatus[]): EtcdClusterStatus {
   return { phase: 'Healthy', ready: '1/1', endpoints, members } as unknown as EtcdClusterStatus;
 }
 
-/** A terminal or a file that keeps what is written. */
+/** A fake terminal or file that records its output. */
 function output(isTTY: boolean, columns = 200) {
   let text = '';
   const out = {

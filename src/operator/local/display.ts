@@ -1,17 +1,17 @@
 import { printable, printableLines } from '../../base/printable.ts';
 import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
 
-/** What a person sees of `etcd-ts up`: a table that is redrawn in place and a running list of events. */
+/** The output of `etcd-ts up`: a running list of events and a table that is redrawn in place. */
 export interface Display {
   show(status: EtcdClusterStatus, pidOf: (memberName: string) => number | undefined): void;
   event(message: string): void;
-  /** The table is of processes that are gone: it goes, and `lastWords` stay. */
+  /** Erases the table, whose processes have ended, and prints `lastWords`. */
   close(lastWords: string): void;
 }
 
 const SEE_BELOW = 'see below';
 const HEADINGS = ['MEMBER', 'ROLE', 'PID', 'REVISION', 'TERM', 'HEALTH'] as const;
-/** What goes first where there is no room for all columns. */
+/** The order in which columns are dropped on a narrow terminal. */
 const DISPENSABLE: readonly number[] = [4, 3, 2];
 
 /** On a terminal the table stays below the events; elsewhere it is printed when a member changed. */
@@ -20,16 +20,16 @@ export function createDisplay(out: NodeJS.WriteStream): Display {
   let shown: readonly string[] = [];
   let summary = '';
   const erase = (): void => {
-    // A terminal that has become narrower since has wrapped them.
+    // The lines have wrapped if the terminal became narrower since they were drawn.
     const height = shown.reduce((sum, { length }) => {
       return sum + Math.max(1, Math.ceil(length / widthOf(out)));
     }, 0);
-    // A terminal writes ^C where the cursor stands.
+    // A terminal echoes ^C at the cursor, so return to the first column.
     if (height > 0) out.write(`\r\u001b[${height}A\u001b[0J`);
     shown = [];
   };
   const draw = (): void => {
-    // A line that wraps would be two to erase, and what has left the screen cannot be erased.
+    // Clip to the screen: wrapped or scrolled lines could not be erased reliably.
     const lines = table.split('\n').slice(0, -1);
     shown = lines.slice(0, heightOf(out)).map((line) => line.slice(0, widthOf(out)));
     out.write(shown.map((line) => `${line}\n`).join(''));
@@ -63,17 +63,17 @@ export function createDisplay(out: NodeJS.WriteStream): Display {
   };
 }
 
-/** A terminal that does not know its width says 0, and a file has none. */
+/** A terminal of unknown width reports 0, and a file reports nothing. */
 function widthOf(out: NodeJS.WriteStream): number {
   return (out.isTTY && out.columns) || Infinity;
 }
 
-/** One line is the cursor's. */
+/** Reserves one line for the cursor. */
 function heightOf(out: NodeJS.WriteStream): number {
   return Math.max((out.rows || Infinity) - 1, 1);
 }
 
-/** A reason that has no room in its row is whole below the table. */
+/** A reason that does not fit its row is printed in full below the table. */
 export function renderTable(
   status: EtcdClusterStatus,
   pidOf: (memberName: string) => number | undefined,
@@ -106,7 +106,7 @@ export function renderTable(
   return `${[...wrapped(first, width), ...text, ...rest].join('\n')}\n`;
 }
 
-/** Without the columns that leave no room for the last one. */
+/** Drops columns until the last one fits. */
 function fitting(
   lines: readonly (readonly string[])[],
   width: number,
@@ -128,7 +128,7 @@ function widthsOf(lines: readonly (readonly string[])[]): readonly number[] {
   );
 }
 
-/** Between words where there are any; a longer one is broken. */
+/** Wraps at spaces, and splits words that are longer than a line. */
 function wrapped(text: string, width: number): readonly string[] {
   const lines: string[] = [];
   let left = text;
@@ -141,7 +141,7 @@ function wrapped(text: string, width: number): readonly string[] {
   return [...lines, left];
 }
 
-/** Revisions move all the time; a log file only wants to know who does what. */
+/** Summarizes roles and states without revisions, which would flood a log file. */
 function summaryOf(
   status: EtcdClusterStatus,
   pidOf: (memberName: string) => number | undefined,

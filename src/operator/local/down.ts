@@ -19,7 +19,7 @@ The data stays.
 /** Members have 8 s to hand over and end before they are killed: followers first, then the leader. */
 const STOP_MS_MAX = 60_000;
 const POLL_MS = 50;
-/** From the lock to the first status. */
+/** The longest wait between a run taking the lock and writing its first status. */
 const START_MS_MAX = 5_000;
 
 /** `etcd-ts down`. Returns the exit code. */
@@ -51,8 +51,8 @@ function dirOf(argv: readonly string[]): string | undefined {
 type Outcome = { readonly exitCode: number; readonly message: string };
 
 /**
- * Ends the `etcd-ts up` that holds the directory, and nothing else: the lock says that there is
- * one, and its status file names it by id and start time.
+ * Stops only the `etcd-ts up` that holds the directory. The lock proves that one is running, and
+ * the status file identifies it by process id and start time.
  */
 async function stopRun(dir: string): Promise<Outcome> {
   if (!existsSync(join(dir, 'up.lock'))) return { exitCode: 0, message: `nothing runs in ${dir}` };
@@ -66,7 +66,7 @@ async function stopRun(dir: string): Promise<Outcome> {
     }
     const run = maybeRun(join(dir, 'status.json'));
     if (run !== undefined && isRunning(run) === true) return await stopUp(dir, run);
-    // One that has only just taken the lock writes its name in the next moment.
+    // A run that has just taken the lock is about to write its status.
     if (systemClock.monotonicMs() > untilMs) break;
     await systemClock.after(POLL_MS);
   }
@@ -89,7 +89,7 @@ async function stopUp(dir: string, run: Run): Promise<Outcome> {
   return { exitCode: 0, message };
 }
 
-/** Members of an `etcd-ts up` that was killed end by themselves; that is waited for, and hastened. */
+/** Signals and awaits the members of a killed `etcd-ts up`, which are already exiting. */
 async function stopLeftovers(dir: string): Promise<Outcome> {
   const leftovers = readdirSync(dir)
     .filter((name) => name.endsWith('.pid'))
@@ -125,7 +125,7 @@ type Run = ProcessIdentity & {
   readonly members: number;
 };
 
-/** undefined: of a version that did not say enough, or in the moment before the first status. */
+/** Returns undefined before the first status, or if an older version wrote it. */
 function maybeRun(statusFile: string): Run | undefined {
   const identity = maybeRecorded(statusFile);
   if (identity === undefined) return undefined;

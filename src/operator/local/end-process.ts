@@ -1,12 +1,12 @@
 import type { Clock } from '../../base/clock.ts';
 import { maybeRunningProcess, removeProcessRecord } from './process-record.ts';
 
-/** After SIGTERM a member hands over its leadership and ends; it is killed when it takes longer. */
+/** The time a member gets after SIGTERM to transfer leadership and exit before it is killed. */
 export const TERM_GRACE_MS = 8_000;
-/** How often a process that is not a child is looked at until it has ended. */
+/** The polling interval for the exit of a process that is not a child. */
 const POLL_MS = 20;
 
-/** Ends the process of a record, if it runs, and removes the record. Nobody else tells of its end. */
+/** Stops the recorded process and removes the record. It polls, because there is no exit event. */
 export async function endRecordedProcess(recordFile: string, clock: Clock): Promise<void> {
   const pid = maybeRunningProcess(recordFile);
   if (pid !== undefined) {
@@ -24,6 +24,6 @@ function signalProcess(pid: number, signal: 'SIGTERM' | 'SIGKILL'): void {
   try {
     process.kill(pid, signal);
   } catch {
-    // It ended in this moment.
+    // The process has just exited.
   }
 }

@@ -5,8 +5,8 @@ import { loopbackUrls } from './loopback-addresses.ts';
 type Environment = Readonly<Record<string, string | undefined>>;
 
 /**
- * Members have this program's environment, and with it etcd's variables. Why none would start with
- * them and these options; undefined when they would.
+ * Returns why members would not start with these options and the etcd variables that they inherit
+ * from this process; undefined if they would.
  */
 export function environmentProblem(
   etcdOptions: readonly string[],

@@ -8,22 +8,22 @@ export type FirstAnswer =
       readonly kind: 'serves';
       readonly clients: string;
       readonly ready: string;
-      /** What to type into a shell, before a command for the cluster. */
+      /** The shell command prefix that reaches the cluster. */
       readonly command?: string;
-      /** What is still for a person to do, in sentences. */
+      /** What the user still has to fix. */
       readonly problems?: readonly string[];
     }
-  /** `isOver`: it will not come by itself, so the run ends; otherwise it goes on trying. */
+  /** With `isOver` the failure is permanent and the run ends; otherwise it keeps trying. */
   | { readonly kind: 'fails'; readonly cause: string; readonly isOver: boolean };
 
-/** A cluster that serves has this long to get its last members before that is the answer. */
+/** How long a serving cluster may wait for its remaining members before success is reported. */
 const COMPLETE_MS = 10_000;
-/** One that replays a long log says nothing meanwhile. */
+/** The overall limit; a member is silent while it replays a long log. */
 const WAIT_MS_MAX = 300_000;
-/** A member that ended so often for itself will do it again. */
+/** A member that has exited this many times is considered to be crash-looping. */
 const ENDS_MIN = 3;
 
-/** Judges the beginning of a run, once for every pass, until there is an answer. */
+/** Evaluates each pass of a starting run until it has succeeded or failed. */
 export class FirstAnswerJudge {
   readonly #startedMs: number;
   #servesSinceMs: number | undefined;

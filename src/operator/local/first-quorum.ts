@@ -1,11 +1,11 @@
 import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
 
-/** Members that are silent for so long after their start are not merely starting. */
+/** Members that stay silent for this long no longer count as starting. */
 const START_MS_MAX = 60_000;
 
 /**
- * Members that were just started have no leader for a moment. That is no lost quorum: the cluster
- * is under way until it has had one in this run, a member has ended, or it takes too long.
+ * Hides the brief lack of a leader at startup. The cluster is shown as starting until it has had a
+ * quorum in this run, a member has exited, or the time is up.
  */
 export class FirstQuorum {
   readonly #startedMs: number;
@@ -15,7 +15,7 @@ export class FirstQuorum {
     this.#startedMs = startedMs;
   }
 
-  /** The status as people are to see it. */
+  /** Returns the status to display. */
   shown(status: EtcdClusterStatus, hasFailed: boolean, nowMs: number): EtcdClusterStatus {
     const { phase } = status;
     if (phase !== 'QuorumLost' && phase !== 'Creating') this.#hasBeen = true;

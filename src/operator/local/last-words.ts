@@ -1,13 +1,13 @@
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 
-/** As much as Kubernetes keeps of a container that ended without a message of its own. */
+/** Matches the log tail that Kubernetes keeps as a fallback termination message. */
 const BYTES_MAX = 2_048;
 
 export function sizeOf(file: number): number {
   return fstatSync(file).size;
 }
 
-/** What a process wrote last into the file that it shares with those before it, from `start` on. */
+/** Returns the tail of a process's output, which begins at `start` in a shared log file. */
 export function lastWords(path: string, start: number): string {
   let file: number;
   try {

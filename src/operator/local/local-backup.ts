@@ -6,7 +6,7 @@ import { readRestored } from '../observe/read-objects.ts';
 import { backupPlace } from '../resources/backup-place.ts';
 import { restoreFlags, sourceArguments } from '../resources/founder-restore.ts';
 
-/** The step before a founder's first start, after `etcd-ts`; undefined: it begins empty. */
+/** The `etcd-ts` arguments that restore a founder's data; undefined if it starts empty. */
 export function restoreArguments(
   plan: MemberPlan,
   dataDir: string,
@@ -18,7 +18,7 @@ export function restoreArguments(
   return ['backup', 'restore', ...backupArguments(plan.restore), ...flags];
 }
 
-/** Who may read it the process's own variables say. An EtcdBackup was refused with the manifest. */
+/** Credentials come from the environment. Manifest validation has already rejected `backupRef`. */
 export function backupArguments(source: RestoreSource): readonly string[] {
   const { place } = source;
   if ('path' in place) return sourceArguments(place.path.replace(/\/*$/, '/'), source);

@@ -21,7 +21,7 @@ import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import type { MemberPlan, VolumePlan } from '../api/member-plan.ts';
 import { LocalCluster } from './local-cluster.ts';
 
-/** Stands for `etcd-ts`: takes its arguments, says nothing and waits. */
+/** A stand-in for `etcd-ts` that ignores its arguments and waits. */
 const program = ['/bin/sh', '-c', 'trap "exit 0" TERM; while :; do sleep 0.05; done', 'etcd-ts'];
 
 function setUp(t: TestContext) {

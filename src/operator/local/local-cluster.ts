@@ -40,22 +40,21 @@ export type LocalClusterOptions = {
   readonly dir: string;
   readonly clusterName: string;
   readonly basePort: number;
-  /** As the manifest has it now; not asked for before this is built. */
+  /** Returns the current manifest's cluster. It is not called during construction. */
   readonly cluster: () => EtcdCluster;
   /** Program and leading arguments that start `etcd-ts`. */
   readonly program: readonly string[];
   readonly clock: Clock;
   readonly log: Log;
-  /** Something that a failover or the next pass could depend on has changed. */
+  /** Called on any change that could affect a failover or the next pass. */
   readonly onChange: () => void;
-  /** What was done, in a sentence. */
+  /** Reports an action to the user. */
   readonly onEvent: (message: string) => void;
 };
 
 /**
- * The embedded default's edge: the same Observed and the same Actions as in Kubernetes, with a
- * supervised process for a StatefulSet, a directory for a volume claim and a file for the API
- * server's memory.
+ * Runs a cluster on this machine with the same observations and actions as on Kubernetes. A
+ * supervised process replaces a StatefulSet, a directory a volume claim, and a file the API server.
  */
 export class LocalCluster {
   readonly #options: LocalClusterOptions;
@@ -103,8 +102,8 @@ export class LocalCluster {
   }
 
   /**
-   * Starts the members that an earlier run had. A cluster that has formed is not founded again: two
-   * members whose disks came back empty would do it before the one that has the data answers.
+   * Starts the members of an earlier run. A formed cluster is never bootstrapped again: two members
+   * with emptied disks could form a quorum before the one with the data answers.
    */
   start(): void {
     if (this.#hasFormed) this.#settle(this.#state.workloads.map(({ plan }) => plan.name));
@@ -125,8 +124,8 @@ export class LocalCluster {
   }
 
   /**
-   * Who else uses the addresses of the members that run, or that a first run begins with, and what
-   * helps. Another port does only as long as no members know each other by this one.
+   * Describes a port conflict of the current or initial members, with advice. Changing the base
+   * port helps only before the members have recorded each other's addresses.
    */
   async conflict(size: number): Promise<string | undefined> {
     const { dir, basePort, clusterName } = this.#options;
@@ -153,7 +152,7 @@ export class LocalCluster {
     return this.#state.workloads;
   }
 
-  /** A member's process has ended by itself in this run. */
+  /** Whether a member has exited unexpectedly in this run. */
   get hasFailed(): boolean {
     return [...this.#supervisors.values()].some((supervisor) => {
       const { restartCount, container } = supervisor.observed();
@@ -161,7 +160,7 @@ export class LocalCluster {
     });
   }
 
-  /** How a person starts the member by hand; undefined when there is none of that name. */
+  /** The command that starts the member manually; undefined for an unknown name. */
   commandOf(memberName: string): readonly string[] | undefined {
     const plan = this.#planOf(memberName);
     if (plan === undefined) return undefined;
@@ -177,14 +176,14 @@ export class LocalCluster {
     return this.#volumes.dataDirOf(memberName);
   }
 
-  /** What clients need to come in; undefined while everybody may. */
+  /** The credentials that clients need; undefined if the cluster is open. */
   get clientAccess(): ClientAccess | undefined {
     const plans = this.#state.workloads.map(({ plan }) => plan);
     const folderOf = (name: string) => this.#security.folderOf(name);
     return clientAccess(this.#options.cluster(), plans, this.#state.status, folderOf);
   }
 
-  /** Kept for the next pass and, except for figures that move all the time, for the next run. */
+  /** Keeps the status for the next pass, and persists it unless only volatile figures changed. */
   keepStatus(status: EtcdClusterStatus): void {
     this.#state = { ...this.#state, status };
     const lasting = lastingText(status);
@@ -193,7 +192,7 @@ export class LocalCluster {
     this.#save({ status });
   }
 
-  /** Asks every member for its view; `observe` shows what was heard last. */
+  /** Queries every member; `observe` returns the latest answers. */
   async refreshViews(): Promise<void> {
     await this.#security.readSecrets(this.#state.workloads.some(({ plan }) => plan.tls));
     const members = this.#state.workloads.flatMap(({ plan }) => {
@@ -214,7 +213,7 @@ export class LocalCluster {
     this.#streams.setTargets(
       instances.flatMap((instance) => {
         const endpoint = this.#planOf(instance.memberName)?.clientUrl;
-        // A dead instance keeps its stream: that it broke and is refused is the evidence.
+        // A dead instance keeps its stream: the break and the refused reconnect are the evidence.
         if (endpoint === undefined || instance.container.state === 'waiting') return [];
         return [{ memberName: instance.memberName, instanceUid: instance.uid, endpoint }];
       }),
@@ -303,7 +302,7 @@ export class LocalCluster {
     }
   }
 
-  /** Followers first, the leader last, so that it has somebody to hand over to until the end. */
+  /** Stops the followers first and the leader last. */
   async stop(leaderName: string | undefined): Promise<void> {
     this.#stopping = true;
     this.#streams.close();
@@ -315,12 +314,12 @@ export class LocalCluster {
     for (const client of this.#clients.values()) client.close();
   }
 
-  /** Ends all members without asking them. */
+  /** Kills all members without a graceful shutdown. */
   kill(): void {
     for (const supervisor of this.#supervisors.values()) supervisor.kill();
   }
 
-  /** etcd must not hear of a member that cannot start. */
+  /** Checks the ports first, so that a member that cannot start is never added to etcd. */
   async #requireAddress(name: string, peerUrl: string): Promise<void> {
     if (this.#supervisors.has(name)) return;
     const { basePort } = this.#options;
@@ -356,10 +355,7 @@ export class LocalCluster {
     this.#save({ objects: [...others, remembered] });
   }
 
-  /**
-   * A first member may be started on data that was put there for it; one that joins, or begins with
-   * a backup, may not.
-   */
+  /** A founding member may start on data placed there for it; a joining or restored one may not. */
   #ensureVolume({ memberName, replaces }: VolumePlan): void {
     const isGiven = !this.#hasFormed && firstData(this.#cluster) === undefined;
     const aside = this.#volumes.ensure(memberName, isGiven ? 'as-found' : 'empty', replaces);
@@ -370,13 +366,13 @@ export class LocalCluster {
   async #ensureMember(plan: MemberPlan): Promise<void> {
     const known = this.#state.workloads.find((workload) => workload.plan.name === plan.name);
     if (known !== undefined && known.plan.tls === undefined && plan.tls !== undefined) {
-      // One more port from now on. The member runs, and must not be stopped for one that is taken.
+      // The member needs one more port; do not stop it if that port is taken.
       const conflict = await addressConflict([this.#placeOf(plan)]);
       if (conflict !== undefined) throw new Error(conflict);
     }
     const workload: LocalWorkload = { uid: known?.uid ?? randomUUID(), plan };
     const others = this.#state.workloads.filter((other) => other.plan.name !== plan.name);
-    // Remembered before it runs: a run that ends in between starts it the next time.
+    // Persist before starting, so that the next run starts it after a crash in between.
     this.#save({ workloads: [...others, workload].sort(byOrdinal) });
     const supervisor = this.#supervisors.get(plan.name);
     if (supervisor === undefined) this.#supervise(plan);
@@ -404,7 +400,7 @@ export class LocalCluster {
     });
   }
 
-  /** The processes that run stay; their supervisors start the next ones with the new arguments. */
+  /** Running processes are untouched; the new arguments apply at their next start. */
   #settle(memberNames: readonly string[]): void {
     const workloads = this.#state.workloads.map((workload) => {
       const { plan } = workload;
@@ -448,7 +444,7 @@ export class LocalCluster {
     const supervisor = this.#supervisors.get(plan.name);
     if (supervisor === undefined) return;
     const view = this.#views.find(({ memberName }) => memberName === plan.name);
-    // What answers at its address is not this member.
+    // A `stranger` is another server answering at this member's address.
     supervisor.setReady(view?.kind !== 'stranger' && (await isMemberReady(plan)));
   }
 

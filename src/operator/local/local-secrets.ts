@@ -17,13 +17,12 @@ import type { ObjectName, Resource } from '../kubernetes-client/resources.ts';
 import { labelKeys } from '../resources/labels.ts';
 import { replaceFile, syncFolder } from './state-file.ts';
 
-/** Beside the files of a Secret's keys; hidden, because it is for the operator only. */
+/** Holds a Secret's annotations; hidden, because only the operator reads it. */
 const NOTES_FILE = '.annotations.json';
 
 /**
- * A folder for each Secret, with a file for each of its keys that only this user may read. The name
- * is a link to one of two folders, as kubelet does it: whoever reads sees the old Secret or the new
- * one, and so does the next run after a crash.
+ * Stores each Secret as a folder with one owner-only file per key. As with kubelet, the name is a
+ * symlink to one of two folders, so updates are atomic for readers and across crashes.
  */
 export class LocalSecrets {
   readonly #folder: string;
@@ -47,7 +46,7 @@ export class LocalSecrets {
     const secret: V1Secret = {
       metadata: {
         name,
-        // Nobody else has anything in here.
+        // Every Secret in this folder belongs to this cluster.
         labels: { [labelKeys.clusterUid]: this.#clusterUid },
         annotations: existsSync(notes)
           ? (JSON.parse(readFileSync(notes, 'utf8')) as Record<string, string>)
@@ -58,7 +57,7 @@ export class LocalSecrets {
     return Promise.resolve(secret as T);
   }
 
-  /** A message for whoever has kubectl, as it is typed here. */
+  /** Rewrites a message's kubectl advice in terms of local files. */
   asFiles(message: string): string {
     return message.replace(
       /kubectl create secret generic -n \S+ (\S+) --from-literal=(\S+)=PASSWORD/,
@@ -73,7 +72,7 @@ export class LocalSecrets {
     return Promise.resolve({ items: [], resourceVersion: '' });
   }
 
-  /** Leaves one that is there as it is. */
+  /** Does nothing if the Secret exists. */
   create(_: Resource, secret: KubernetesObject): Promise<KubernetesObject> {
     const name = secret.metadata?.name ?? '';
     if (existsSync(this.folderOf(name))) {
@@ -93,7 +92,7 @@ export class LocalSecrets {
     }
     replaceFile(join(version, NOTES_FILE), JSON.stringify(metadata?.annotations ?? {}));
     symlinkSync(basename(version), `${version}.link`);
-    // In a copy of the folder it may be no link any more.
+    // Copying the folder may have turned the symlink into a directory.
     const isFolder = lstatSync(link, { throwIfNoEntry: false })?.isDirectory() === true;
     if (isFolder) rmSync(link, { recursive: true });
     renameSync(`${version}.link`, link);

@@ -20,21 +20,21 @@ import { DeclaredObjects } from './declared-objects.ts';
 import { LocalSecrets } from './local-secrets.ts';
 
 export type LocalSecurityOptions = {
-  /** Of all Secrets. */
+  /** The folder that holds all Secrets. */
   readonly folder: string;
-  /** Remembers EtcdUsers and EtcdRoles. */
+  /** The file that persists EtcdUsers and EtcdRoles. */
   readonly declaredFile: string;
   readonly clusterUid: string;
   readonly clock: Clock;
-  /** As the manifest has it now. */
+  /** Returns the current manifest's cluster. */
   readonly cluster: () => EtcdCluster;
   readonly connections: () => KeptCluster['connections'];
   readonly onEvent: (message: string) => void;
 };
 
 /**
- * Certificates and users of a cluster on this machine, kept by the code that keeps them in
- * Kubernetes, with folders in the place of Secrets.
+ * Manages a local cluster's certificates and users with the same code as on Kubernetes, using
+ * folders as Secrets.
  */
 export class LocalSecurity {
   readonly #options: LocalSecurityOptions;
@@ -73,7 +73,7 @@ export class LocalSecurity {
     });
   }
 
-  /** Of users and roles: what only a person can mend. */
+  /** The problems with users and roles that need a manual fix. */
   get problems(): readonly string[] {
     return this.#declared.problems.map((message) => this.#secrets.asFiles(message));
   }
@@ -95,7 +95,7 @@ export class LocalSecurity {
     return this.#secrets.folderOf(secretName);
   }
 
-  /** Before members are asked: it says as whom. */
+  /** Must run before members are queried, because it supplies the credentials. */
   async readSecrets(hasSecuredMembers: boolean): Promise<void> {
     const cluster = this.#options.cluster();
     const tls = await readTlsObjects(this.#secrets, cluster, hasSecuredMembers);
@@ -104,12 +104,12 @@ export class LocalSecurity {
     await this.#keeper.identify(this.#kept, this.#declared.all);
   }
 
-  /** After members have been asked: one of them tells. */
+  /** Must run after members were queried, because it reads from one that answered. */
   async askForUsers(): Promise<void> {
     const access = await this.#keeper.observe(this.#kept, this.#declared.all);
     this.#seen = { ...this.#seen, access };
     if (access === undefined) return;
-    // A full disk remembers no status; the next pass tries again, and this one does its work.
+    // A full disk must not fail this pass; the next one writes the status again.
     await this.#keeper.tell(this.#kept, access).catch(() => undefined);
   }
 
@@ -123,14 +123,14 @@ export class LocalSecurity {
     this.#secrets.write(secretOf(this.#options.cluster(), plan));
   }
 
-  /** Throws etcd's words when it refuses. */
+  /** Throws etcd's error if the change is rejected. */
   async changeAccess(change: AccessChange): Promise<void> {
     if (await this.#keeper.execute(this.#kept, change)) return;
     const { refused } = this.#access.observed(this.#options.cluster(), this.#declared.all);
     throw new Error(refused.get(changeId(change)) ?? 'refused');
   }
 
-  /** What tells a member's process where its certificates are. */
+  /** The server flags that point to a member's certificates. */
   flagsOf(tls: MemberTls | undefined): readonly string[] {
     const cluster = this.#options.cluster();
     const names: Record<TlsSurface, string> = {

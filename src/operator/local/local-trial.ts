@@ -9,7 +9,7 @@ import { endRecordedProcess } from './end-process.ts';
 import { backupArguments } from './local-backup.ts';
 import { removeProcessRecord, writeProcessRecord } from './process-record.ts';
 
-/** As much as is told of a process that ends. */
+/** How much of a failed process's output is reported. */
 const WORDS_MAX = 2_048;
 
 export type LocalTrialOptions = {
@@ -20,8 +20,8 @@ export type LocalTrialOptions = {
 };
 
 /**
- * Restores a backup for a trial, in the place of a Kubernetes Job: a process beside the members,
- * into a folder beside theirs. Its result is not remembered between runs: the next one tries again.
+ * Runs a trial restore as a local process, in place of a Kubernetes Job. The result is not
+ * persisted, so the next run tries again.
  */
 export class LocalTrial {
   readonly #options: LocalTrialOptions;
@@ -42,7 +42,7 @@ export class LocalTrial {
     const [command = '', ...leading] = this.#options.program;
     const place = backupArguments(action.source);
     const args = [...leading, 'backup', 'restore', ...place, `--data-dir=${this.#folder}`];
-    // Ctrl-C in the terminal is for us, and we end it.
+    // Detached, so that Ctrl-C reaches only this process, which then stops the child.
     const child = spawn(command, args, { stdio: ['ignore', 'ignore', 'pipe'], detached: true });
     this.#child = child;
     if (child.pid !== undefined) writeProcessRecord(this.#recordFile, child.pid);
@@ -69,7 +69,7 @@ export class LocalTrial {
     );
   }
 
-  /** Whatever it is at: nothing needs what it makes. One that a killed run has left ends, too. */
+  /** Stops the trial, or one left by a killed run, and discards its output. */
   async end(): Promise<void> {
     this.#child = undefined;
     this.#observed = undefined;

@@ -14,9 +14,9 @@ import type { Action } from '../model/action.ts';
 import type { ObservedVolume, ReplacedVolume } from '../model/observed.ts';
 import { replaceFile, syncFolder } from './state-file.ts';
 
-/** The last file of a volume to be written and the first to be deleted: it makes a directory a volume. */
+/** Marks a directory as a volume, so it is written last and deleted first. */
 const ID_FILE = 'volume-id';
-/** Folders of what restores have replaced, one for each cluster. */
+/** The prefix of the folders that keep each replaced cluster's data. */
 const REPLACED = 'replaced-';
 
 type VolumeChange = Extract<
@@ -24,7 +24,7 @@ type VolumeChange = Extract<
   { kind: 'retain-volume' | 'delete-volume' | 'set-volume-aside' | 'take-volume-back' }
 >;
 
-/** A directory for each member, in the place of Kubernetes' volume claims. */
+/** Provides one directory per member in place of a volume claim. */
 export class LocalVolumes {
   readonly #dir: string;
 
@@ -36,7 +36,7 @@ export class LocalVolumes {
     return join(this.#folderOf(memberName), 'data');
   }
 
-  /** Beside the data: what was restored into them. */
+  /** The file that records which backup was restored into the volume. */
   resultFileOf(memberName: string): string {
     return join(this.#folderOf(memberName), 'restored.json');
   }
@@ -71,9 +71,9 @@ export class LocalVolumes {
   }
 
   /**
-   * Makes a volume unless there is one. With `empty` it holds nothing: what the directory has
-   * without being a volume is an earlier member's, whose directory was deleted under it or only by
-   * half. That is set aside, and the path returned.
+   * Creates a volume if it is missing. With `empty`, files found in an unmarked directory are moved
+   * aside and their new path is returned: they belong to an earlier member whose directory was
+   * deleted while it ran, or only in part.
    */
   ensure(
     memberName: string,
@@ -102,7 +102,7 @@ export class LocalVolumes {
     });
   }
 
-  /** One rename, so the data are in either place. */
+  /** A single rename, so a crash leaves the data complete in one place or the other. */
   #setAside(memberName: string, clusterId: string): void {
     const folder = join(this.#dir, `${REPLACED}${clusterId}`);
     mkdirSync(folder, { recursive: true, mode: 0o700 });
@@ -134,7 +134,7 @@ export class LocalVolumes {
     }
   }
 
-  /** A directory of a member that is gone is in nobody's way; its marker says whose it was. */
+  /** Leaves a removed member's directory in place, with a marker that identifies it. */
   #retain(memberName: string, volumeId: string): void {
     this.#writeId(memberName, `${volumeId} retained`);
   }

@@ -8,18 +8,18 @@ export function loopbackUrls(basePort: number, ordinal: number) {
   return { clientUrl: `http://127.0.0.1:${port}`, peerUrl: `http://127.0.0.1:${port + 1}` };
 }
 
-/** Where a secured member answers probes: plain, like a pod's, and without any key or value. */
+/** The probe URL of a TLS member. As in a pod, it is plain HTTP and exposes no keys or values. */
 export function probesUrlOf(clientUrl: string): string {
   return `http://127.0.0.1:${Number(/\d+$/.exec(clientUrl)?.[0]) + 2}`;
 }
 
-/** What a member listens on at this URL's port. */
+/** The listen URLs for this URL's port. */
 export function listenUrls(url: string, stage: TlsStage = 'plain'): string {
   const urls = { plain: [plainUrl], both: [plainUrl, securedUrl], tls: [securedUrl] }[stage];
   return urls.map((spell) => spell(url)).join(',');
 }
 
-/** Ports on loopback by ordinal: member 0 has etcd's own 2379 and 2380, the next ten higher. */
+/** Assigns loopback ports by ordinal: 2379 and 2380 by default, then ten higher per member. */
 export function loopbackAddresses(basePort: number): MemberAddresses {
   return {
     of: (_cluster: EtcdCluster, _memberName: string, ordinal: number) =>
@@ -28,9 +28,9 @@ export function loopbackAddresses(basePort: number): MemberAddresses {
   };
 }
 
-/** A member, or one that is going to be. */
+/** The addresses of an existing or planned member. */
 export type Place = Pick<MemberPlan, 'name' | 'clientUrl' | 'peerUrl'> & {
-  /** undefined: all its ports are plain. */
+  /** If undefined, no port uses TLS. */
   readonly tls?: object | undefined;
 };
 

@@ -3,15 +3,15 @@ import { type Document, isScalar, LineCounter, parseAllDocuments, visit } from '
 import { decodeText } from '../../base/decode-text.ts';
 import { clusterKind } from '../api/etcd-cluster.ts';
 
-/** Kubernetes takes no larger object, and a file that never ends must not be read to its end. */
+/** Matches Kubernetes' object size limit, and bounds the read of an endless file. */
 const MANIFEST_BYTES_MAX = 1 << 20;
 
-/** The text of a file, or of standard input for `-`. Throws a clause to put after its name. */
+/** Reads a file, or standard input for `-`. Errors are clauses that follow the file's name. */
 export function readManifestText(file: string): string {
   return decodeText(beginningOf(file));
 }
 
-/** A manifest as kubectl takes it, and the one object of it that `etcd-ts up` runs. */
+/** A kubectl-style manifest, split into the cluster to run and the other objects. */
 export type ClusterManifest = {
   readonly cluster: unknown;
   readonly others: readonly unknown[];
@@ -28,7 +28,7 @@ export function clusterManifest(text: string, name?: string): ClusterManifest {
   const [first] = objects;
   if (first === undefined) throw new Error('there is nothing in it');
   if (clusters.length === 0) {
-    // One object of another kind is judged as it is: the kind may be what is misspelt.
+    // A single object goes to the parser whatever its kind, since the kind may be misspelled.
     if (objects.length === 1) return { cluster: first, others: [] };
     throw new Error(`there is no ${clusterKind} among its ${objects.length} objects`);
   }
@@ -46,7 +46,7 @@ export function clusterManifest(text: string, name?: string): ClusterManifest {
   return { cluster, others: objects.filter((object) => object !== cluster) };
 }
 
-/** Kind and name, as a person calls it. */
+/** Formats an object's kind and name for messages. */
 export function titleOf(object: unknown): string {
   return `${textOf(fieldOf(object, 'kind'))} ${nameOf(object)}`;
 }
@@ -61,7 +61,7 @@ function textOf(value: unknown): string {
 
 function documentsOf(text: string): readonly unknown[] {
   const lineCounter = new LineCounter();
-  // The parser's own search for repeated keys compares each with all others.
+  // The parser's own duplicate key check is quadratic.
   const options = { lineCounter, uniqueKeys: false, merge: true, logLevel: 'error' } as const;
   try {
     return [...parseAllDocuments(text, options)].map((document) => {
@@ -71,13 +71,13 @@ function documentsOf(text: string): readonly unknown[] {
       return document.toJS() as unknown;
     });
   } catch (error) {
-    // The parser recurses, and may pass the stack's end on as an error of its own.
+    // The parser is recursive, and may wrap a stack overflow in its own error.
     const isTooDeep = error instanceof Error && error.message.includes('call stack');
     throw isTooDeep ? new Error('it is nested too deeply', { cause: error }) : error;
   }
 }
 
-/** Of two values for one key, one would be lost in silence. */
+/** A duplicate key would silently lose one of its values. */
 function refuseRepeatedKeys(document: Document, lines: LineCounter): void {
   visit(document, {
     Map: (_, { items }) => {
@@ -94,7 +94,7 @@ function refuseRepeatedKeys(document: Document, lines: LineCounter): void {
   });
 }
 
-/** What `kubectl get -o yaml` writes of several objects is a List. */
+/** Unwraps the List that `kubectl get -o yaml` prints for several objects. */
 function itemsOf(object: unknown): readonly unknown[] {
   if (object === null || object === undefined) return [];
   const kind = fieldOf(object, 'kind');
@@ -108,7 +108,7 @@ export function fieldOf(object: unknown, field: string): unknown {
   return (object as Readonly<Record<string, unknown>>)[field];
 }
 
-/** The whole file, if it is not too large to be a manifest. */
+/** Reads the file up to the manifest size limit. */
 function beginningOf(file: string): Uint8Array {
   const bytes = Buffer.alloc(MANIFEST_BYTES_MAX + 1);
   const descriptor = file === '-' ? 0 : openSync(file, 'r');
@@ -125,7 +125,7 @@ function beginningOf(file: string): Uint8Array {
   throw new Error(`it is larger than the ${MANIFEST_BYTES_MAX >> 20} MiB that a manifest can have`);
 }
 
-/** Standard input may have come from a program that does not wait for it, and then nor does a read. */
+/** Standard input may be inherited in non-blocking mode, so a read can fail with EAGAIN. */
 function readSome(descriptor: number, bytes: Buffer, at: number): number {
   for (;;) {
     try {

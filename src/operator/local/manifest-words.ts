@@ -1,6 +1,6 @@
 const annotateCommand = /kubectl annotate --overwrite etcdcluster -n \S+ \S+ (\S+)=(\S+)/g;
 
-/** What a status asks for by kubectl is written into the manifest here. */
+/** Rewrites a status's kubectl advice as an edit to the manifest. */
 export function inManifestWords(message: string, file: string): string {
   const place = file === '-' ? 'the manifest' : file;
   return message.replace(

@@ -1,10 +1,10 @@
 import type { MemberPlan } from '../api/member-plan.ts';
 import { probesOf } from './loopback-addresses.ts';
 
-/** A member that has not answered by then is not ready. */
+/** A member that takes longer to answer its probe is not ready. */
 const ANSWER_MS_MAX = 2_000;
 
-/** Whether it says that it is ready. */
+/** Queries the member's readiness endpoint. */
 export async function isMemberReady(plan: MemberPlan): Promise<boolean> {
   try {
     const signal = AbortSignal.timeout(ANSWER_MS_MAX);

@@ -2,7 +2,7 @@ import type { ObservedWorkload } from '../model/observed.ts';
 import { restoreHash } from '../resources/founder-restore.ts';
 import type { LocalWorkload } from './state-file.ts';
 
-/** Nobody but this program changes a member's process, and a change is made when it is planned. */
+/** A local workload never drifts: only this program changes it, and it does so at once. */
 export function observedWorkload({ uid, plan }: LocalWorkload): ObservedWorkload {
   const { name: memberName, ordinal, birth, templateHash, image, volumeId, tls, recovery } = plan;
   return {

@@ -3,11 +3,11 @@ import { createServer } from 'node:net';
 import { basename } from 'node:path';
 import { MemberClient } from '../member-client/member-client.ts';
 
-/** Of /proc/net/tcp: a socket that accepts connections. */
+/** The LISTEN state in /proc/net/tcp. */
 const LISTENING = '0A';
 const COMMAND_LENGTH_MAX = 100;
 
-/** Whether a process can listen there; it may be taken in the next moment all the same. */
+/** Whether the port is free right now; another process may still take it afterwards. */
 export function canListen(host: string, port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const server = createServer();
@@ -16,7 +16,7 @@ export function canListen(host: string, port: number): Promise<boolean> {
   });
 }
 
-/** The process that listens on a TCP port, where the system tells; others' may be hidden from us. */
+/** Finds the process that listens on a TCP port. Other users' processes may be hidden. */
 export function maybeListener(port: number): number | undefined {
   const inodes = ['/proc/net/tcp', '/proc/net/tcp6'].flatMap((file) => listeningInodes(file, port));
   if (inodes.length === 0) return undefined;
@@ -27,7 +27,7 @@ export function maybeListener(port: number): number | undefined {
     .find((pid) => listed(`/proc/${pid}/fd`).some((fd) => sockets.has(linkOf(pid, fd))));
 }
 
-/** In a few words what a process is: `etcd --name mine`, without the folders of its programs. */
+/** Returns a short command line without directories: `etcd --name mine`. */
 export function describeProcess(pid: number): string {
   const words = textOf(`/proc/${pid}/cmdline`).split('\0');
   const plain = words.map((word) => (word.startsWith('/') ? basename(word) : word)).join(' ');
@@ -37,7 +37,7 @@ export function describeProcess(pid: number): string {
     : `${printable.slice(0, COMMAND_LENGTH_MAX)}…`;
 }
 
-/** The cluster that answers at a client URL; undefined when that is no etcd. */
+/** Returns the id of the cluster at a client URL; undefined if the server is not etcd. */
 export async function maybeClusterAt(clientUrl: string): Promise<bigint | undefined> {
   const client = new MemberClient(clientUrl);
   try {

@@ -2,23 +2,23 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { identityOf, isRunning, type ProcessIdentity } from '../../base/process-identity.ts';
 
 /**
- * A process that outlives its supervisor. The file is only a hint. It may be missing (the
- * supervisor was killed between starting the process and writing it) or name a process that is long
- * gone; two processes on one data directory are prevented by the member's own lock.
+ * Records a process in case it outlives its supervisor. The file is only a hint: it may be stale,
+ * or missing after a kill just before the write. The member's own lock prevents two processes on
+ * one data directory.
  */
 export function writeProcessRecord(file: string, pid: number): void {
   writeFileSync(file, `${JSON.stringify(identityOf(pid))}\n`, { mode: 0o600 });
 }
 
-/** The process in the file, if that very process still runs. */
+/** Returns the recorded process id if that same process is still running. */
 export function maybeRunningProcess(file: string): number | undefined {
   const recorded = maybeRecorded(file);
   if (recorded === undefined || recorded.pid <= 1 || recorded.pid === process.pid) return undefined;
-  // Where the system does not tell start times, or did not in time, an id has to do.
+  // Without a start time, the process id alone has to suffice.
   return isRunning(recorded) === false ? undefined : recorded.pid;
 }
 
-/** undefined: missing or torn; then nobody is known to run. */
+/** Returns undefined if the file is missing or torn. */
 export function maybeRecorded(file: string): ProcessIdentity | undefined {
   try {
     const record = JSON.parse(readFileSync(file, 'utf8')) as Partial<ProcessIdentity> | null;

@@ -3,8 +3,8 @@ import { inShell } from '../../base/in-shell.ts';
 import type { LostQuorum } from '../model/lost-quorum.ts';
 
 /**
- * What brings the cluster back, in steps to copy. `command` starts the member by hand. The others'
- * data is of a cluster that is no more, and the next run would start it again: it goes first.
+ * Lists the shell steps that recover the cluster; `command` starts the survivor manually. The other
+ * members' data is dealt with first, or the next run would restart the old cluster.
  */
 export function quorumAdvice(quorum: LostQuorum, dir: string, command: readonly string[]): string {
   const { lost, best, others, voterCount } = quorum;

@@ -3,18 +3,18 @@ import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
 export type SecurityNews = {
   readonly type: string;
   readonly text: string;
-  /** Something is left for a person to do. */
+  /** Whether the user has to act. */
   readonly isProblem: boolean;
 };
 
-/** How TLS and authentication are, as `etcd-ts up` says it. */
+/** Describes the state of TLS and authentication for the output of `etcd-ts up`. */
 export function securityNews({
   conditions,
   clusterID,
 }: Pick<EtcdClusterStatus, 'conditions' | 'clusterID'>): readonly SecurityNews[] {
   return conditions.flatMap(({ type, status, reason, message }) => {
     if (type !== 'TLSReady' && type !== 'AuthReady') return [];
-    // What is done meanwhile is told step by step, and before that there is nothing to mend.
+    // Events report changes in progress, and an unformed cluster has nothing to fix yet.
     if (status === 'Unknown' || reason === 'Changing' || clusterID === '') return [];
     const where = message.includes('Secret ') ? ' (Secrets are folders in secrets/ here)' : '';
     const what = type === 'TLSReady' ? 'TLS' : 'authentication';

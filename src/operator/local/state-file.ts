@@ -30,7 +30,7 @@ export type LocalState = {
   readonly status: EtcdClusterStatus | undefined;
 };
 
-/** undefined when there is none yet. Throws when it cannot be understood: guessing could lose data. */
+/** Returns undefined if the file is missing. Throws if it is invalid: guessing could lose data. */
 export function readState(file: string): LocalState | undefined {
   let text: string;
   try {
@@ -43,7 +43,7 @@ export function readState(file: string): LocalState | undefined {
     const state = JSON.parse(text) as LocalState;
     if (isWhole(state)) return state;
   } catch {
-    // Said below: both are the same to whoever has to repair it.
+    // The error below covers both invalid JSON and missing fields.
   }
   throw new StateDamagedError(file);
 }
@@ -62,19 +62,19 @@ export function mismatchOf(
   return `the members in ${dir} know each other by --port ${state.basePort}, not ${basePort}`;
 }
 
-/** Of a status: what changes with every write and is observed again anyway. */
+/** Status fields that change with every write and are observed again anyway. */
 const movingFigures: ReadonlySet<string> = new Set([
   ...['revision', 'raftIndex', 'raftAppliedIndex', 'dbSize', 'dbSizeInUse'],
 ]);
 
-/** All that is worth a write when it changes. */
+/** Serializes the part of a status that is worth persisting. */
 export function lastingText(status: EtcdClusterStatus): string {
   return JSON.stringify(status, (key, value: unknown) =>
     movingFigures.has(key) ? undefined : value,
   );
 }
 
-/** What the run cannot do without; the file is only ever replaced as a whole. */
+/** Checks only the essential fields, because the file is always replaced atomically. */
 function isWhole(state: Partial<LocalState> | null): boolean {
   return (
     typeof state?.uid === 'string' &&
@@ -97,8 +97,8 @@ export class StateDamagedError extends Error {
 }
 
 /**
- * Replaces a small file: when the process dies there is the old content or the new, never a
- * mixture; with `synced` the new one outlives a power loss, with the folders that were made for it.
+ * Replaces a small file atomically. With `synced`, the file and any folders created for it survive
+ * a power loss.
  */
 export function replaceFile(
   file: string,
@@ -113,12 +113,12 @@ export function replaceFile(
   renameSync(temporary, file);
   if (!flush) return;
   syncFolder(folder);
-  // The name of a new folder is in the one above it.
+  // A new folder's entry is in its parent, which must be synced too.
   const top = firstMade === undefined ? folder : dirname(resolve(firstMade));
   for (let at = folder; at.length > top.length; at = dirname(at)) syncFolder(dirname(at));
 }
 
-/** Makes the names in it outlive a power loss. */
+/** Makes the folder's entries survive a power loss. */
 export function syncFolder(path: string): void {
   const handle = openSync(path, 'r');
   try {

@@ -13,7 +13,7 @@ const facts: RunFacts = {
   folder: '/somewhere',
 };
 
-/** One member that led when it was last looked at. */
+/** A cluster whose only member was last seen as leader. */
 function clusterOf(pid: number | undefined, phase = 'Healthy'): DescribedCluster {
   const seen = { name: 'c-0', role: 'leader', isHealthy: true, reason: '' };
   const plan = { name: 'c-0', clientUrl: 'http://127.0.0.1:1', peerUrl: 'http://127.0.0.1:2' };

@@ -5,7 +5,7 @@ import type { ClientAccess } from './client-access.ts';
 import type { LocalWorkload } from './state-file.ts';
 import { replaceFile } from './state-file.ts';
 
-/** What the file tells about; LocalCluster is one. */
+/** The source of the file's content; LocalCluster implements it. */
 export interface DescribedCluster {
   readonly status: EtcdClusterStatus | undefined;
   readonly workloads: readonly LocalWorkload[];
@@ -14,12 +14,12 @@ export interface DescribedCluster {
   dataDirOf(memberName: string): string;
 }
 
-/** Of this run, the same all the time. */
+/** Facts that are constant during a run. */
 export type RunFacts = {
   readonly cluster: string;
-  /** Who writes the file. */
+  /** The process that writes the file. */
   readonly writer: ProcessIdentity;
-  /** What brings the cluster back, as it is typed into a shell in this folder. */
+  /** The shell command that restarts the cluster from this folder. */
   readonly command: string;
   readonly folder: string;
 };
@@ -27,9 +27,9 @@ export type RunFacts = {
 export type RunState = 'starting' | 'running' | 'stopping' | 'stopped';
 
 /**
- * `status.json`, for scripts and `etcd-ts status`: where clients connect, and each member's
- * process. Written only when it says something new, and always replaced as a whole. It is true as
- * long as the process with this `pid` and `startTime` runs: a killed one writes nothing any more.
+ * Writes `status.json` for scripts and `etcd-ts status`: the endpoints and each member's process.
+ * It is replaced atomically, and only on changes. It is valid only while the process with this
+ * `pid` and `startTime` runs, because a killed process cannot update it.
  */
 export class StatusFile {
   readonly #path: string;
@@ -44,14 +44,14 @@ export class StatusFile {
   write(cluster: DescribedCluster, state: RunState): void {
     const text = `${JSON.stringify(describe(cluster, state, this.#facts), undefined, 2)}\n`;
     if (text === this.#written) return;
-    // Observed anew by every run, so it need not outlive a power loss.
+    // Every run rewrites it, so it need not survive a power loss.
     replaceFile(this.#path, text, 'not-synced');
     this.#written = text;
   }
 }
 
 function describe(cluster: DescribedCluster, state: RunState, facts: RunFacts): object {
-  // What was kept of an earlier run, or is not looked at any more, is not true of these processes.
+  // The status is stale while the run is starting or stopping.
   const status = state === 'running' ? cluster.status : undefined;
   const members = cluster.workloads.map(({ plan }) => {
     const pid = cluster.pidOf(plan.name) ?? null;
@@ -61,7 +61,7 @@ function describe(cluster: DescribedCluster, state: RunState, facts: RunFacts): 
       name: plan.name,
       pid,
       clientUrl: plan.clientUrl,
-      // The plan's is the one that the member was born with.
+      // The plan holds the member's original URL, whose scheme may have changed.
       peerUrl: isPlain ? plainUrl(plan.peerUrl) : securedUrl(plan.peerUrl),
       dataDir: cluster.dataDirOf(plan.name),
       role: (pid === null ? undefined : seen?.role) ?? 'unknown',
@@ -79,7 +79,7 @@ function describe(cluster: DescribedCluster, state: RunState, facts: RunFacts): 
     phase: phaseOf(cluster, state),
     ready: `${members.filter(({ isHealthy }) => isHealthy).length}/${members.length}`,
     endpoints: access?.endpoints ?? members.map(({ clientUrl }) => clientUrl),
-    // Left out where endpoints are enough.
+    // Omitted if clients need only the endpoints.
     client: access && { ...access, endpoints: undefined },
     leader: members.find(({ role }) => role === 'leader')?.name ?? null,
     members,

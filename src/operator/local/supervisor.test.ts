@@ -9,7 +9,7 @@ import { until } from '../../../test/support/until.ts';
 import { maybeRunningProcess, writeProcessRecord } from './process-record.ts';
 import { type ProcessPlan, Supervisor } from './supervisor.ts';
 
-/** Processes that say so and wait, or end at once. */
+/** Scripts that announce their start and wait, or exit at once. */
 const waits = 'echo started; trap "exit 0" TERM; while :; do sleep 0.05; done';
 const ends = 'exit 3';
 

@@ -12,31 +12,31 @@ import { maybeRunningProcess, removeProcessRecord, writeProcessRecord } from './
 export type ProcessPlan = {
   readonly memberName: string;
   readonly templateHash: string;
-  /** A new word restarts the process, too. */
+  /** A new recovery token also restarts the process. */
   readonly recovery?: string | undefined;
   readonly command: string;
   readonly args: readonly string[];
-  /** Arguments of what must have succeeded once before; undefined: nothing. */
+  /** The arguments of an optional init step, which must succeed once before the member starts. */
   readonly first?: readonly string[] | undefined;
   readonly logFile: string;
-  /** Remembers the running process, for a supervisor that comes after one that was killed. */
+  /** Records the running process, for the successor of a killed supervisor. */
   readonly recordFile: string;
 };
 
 export type SupervisorOptions = {
   readonly clock: Clock;
-  /** The process started or ended. */
+  /** Called when the process starts or exits. */
   readonly onChange: () => void;
-  /** Something a person wants to know, in a sentence. */
+  /** Reports an event to the user. */
   readonly onEvent: (message: string) => void;
 };
 
 /**
- * First comes the failover of the others: starting a program takes a core for a second. One that
- * ends at once again is restarted after twice the time.
+ * The restart delay lets the other members fail over first, because a start occupies a core for a
+ * second. It doubles after each quick exit.
  */
 const RESTART_MS = { first: 500, longest: 5_000 };
-/** One that ran this long has recovered: its next restart comes fast again. */
+/** A process that ran this long has recovered, and its restart delay is reset. */
 const HEALTHY_MS = 10_000;
 
 /**
@@ -51,7 +51,7 @@ export class Supervisor {
   readonly #options: SupervisorOptions;
   #plan: ProcessPlan;
   #child: ChildProcess | undefined;
-  /** Of the running process, or of the one that starts next. */
+  /** The template hash of the running process, or of the next one. */
   #runningHash: string;
   #runningRecovery: string | undefined;
   #startedMs = 0;
@@ -62,7 +62,7 @@ export class Supervisor {
   #lastWords = '';
   /** Where the running process's part of the log begins. */
   #logStart = 0;
-  /** What runs, or ran last, is the step before the member. */
+  /** Whether the current or last process is the init step. */
   #isFirst = false;
   #hasDoneFirst = false;
   #wanted = true;
@@ -88,17 +88,17 @@ export class Supervisor {
     return this.#child?.pid;
   }
 
-  /** What the readiness check last said. */
+  /** Records the latest readiness result. */
   setReady(isReady: boolean): void {
     this.#isReady = isReady && this.#child !== undefined;
   }
 
-  /** Takes over a changed plan for the next start; what runs goes on. */
+  /** Adopts a plan for the next start, without restarting the process. */
   replan(plan: ProcessPlan): void {
     this.#plan = plan;
   }
 
-  /** Takes over a changed plan; a changed template restarts the process gracefully. */
+  /** Adopts a plan; a changed template restarts the process gracefully. */
   async update(plan: ProcessPlan): Promise<void> {
     const before = this.#plan;
     this.#plan = plan;
@@ -118,7 +118,7 @@ export class Supervisor {
     this.#stopping.abort();
   }
 
-  /** Ends the process without asking it: for people who do not want to wait. */
+  /** Kills the process without a graceful shutdown. */
   kill(): void {
     this.#wanted = false;
     this.#child?.kill('SIGKILL');
@@ -163,7 +163,7 @@ export class Supervisor {
     const child = spawn(this.#plan.command, [...(this.#isFirst ? (first ?? []) : args)], {
       // The pipe is never written to: the member stops when we die and the kernel closes our end.
       stdio: ['pipe', log, log],
-      // A service manager waits for the whole, not for one member.
+      // Only `etcd-ts up` notifies the service manager; single members must not.
       env: { ...process.env, ETCDTS_STOP_WITH_STDIN: '1', NOTIFY_SOCKET: '' },
       // A group of its own: Ctrl-C in the terminal reaches us, and we stop the members in order.
       detached: true,
@@ -191,7 +191,7 @@ export class Supervisor {
     this.#options.onChange();
   }
 
-  /** `hasSaidWhy`: it ended by itself. What one wrote before a signal has nothing to do with it. */
+  /** `hasSaidWhy` is false after a signal, when the last output does not explain the exit. */
   #exited(
     child: ChildProcess,
     ended: { readonly reason: string; readonly exitCode: number },
@@ -202,7 +202,7 @@ export class Supervisor {
     this.#isReady = false;
     this.#ended = ended;
     this.#lastWords = hasSaidWhy ? lastWords(this.#plan.logFile, this.#logStart) : '';
-    // First of all: a failover may wait for this.
+    // Notify first, because a failover may be waiting for this.
     this.#options.onChange();
     removeProcessRecord(this.#plan.recordFile);
     if (!this.#wanted) return;
@@ -226,7 +226,7 @@ export class Supervisor {
     );
   }
 
-  /** The leftover is not our child: nobody tells us when it ends. */
+  /** The leftover is not a child process, so its exit has to be polled. */
   async #replace(leftover: number): Promise<void> {
     const { clock, onEvent } = this.#options;
     onEvent(`${this.#plan.memberName}: stopping process ${leftover} of an earlier run`);

@@ -4,8 +4,8 @@ import { rootSecret } from '../users/wanted-access.ts';
 import { fieldOf } from './manifest-file.ts';
 
 /**
- * What a manifest asks for and only Kubernetes has, each with what to write instead: nothing that
- * was to be secured is run with less, in silence. `manifest`: the cluster's, as it is written.
+ * Lists the fields that work only on Kubernetes, each with its alternative, so that a cluster never
+ * silently runs with less security than requested. `manifest` is the unparsed cluster.
  */
 export function unavailableFields(cluster: EtcdCluster, manifest: unknown): readonly string[] {
   const tls = fieldOf(fieldOf(manifest, 'spec'), 'tls');

@@ -25,7 +25,7 @@ A manifest for three members:
 
 export type UpOptions = {
   readonly file: string;
-  /** Of the EtcdCluster, when the file may have several. */
+  /** Selects one EtcdCluster if the file has several. */
   readonly name: string | undefined;
   readonly dir: string;
   readonly basePort: number;
@@ -40,7 +40,7 @@ type Parsed =
 
 export const defaultDir = '.etcd-ts';
 const defaultPort = 2379;
-/** Ports of the last of a hundred members must still be ports. */
+/** Leaves room for the ports of a hundred members. */
 const BASE_PORT_MAX = 64_000;
 
 const switches = new Map([
@@ -96,12 +96,12 @@ function refused(message: string): Parsed {
   return { kind: 'refused', message };
 }
 
-/** What starts this run again from the folder `from`, to be copied into a shell. */
+/** The shell command that repeats this run from the folder `from`. */
 export function upCommand(options: UpOptions, from: string): string {
   return typed(upWords(options, from), from);
 }
 
-/** What stops the run in `dir`. */
+/** The shell command that stops the run in `dir`. */
 export function downCommand(dir: string, from: string): string {
   return typed(['down', ...dirArguments(dir, from)], from);
 }
@@ -110,7 +110,7 @@ function typed(words: readonly string[], from: string): string {
   return [...typedProgram(process, from), ...words].map(inShell).join(' ');
 }
 
-/** The arguments of `etcd-ts` that mean these options. */
+/** Converts the options back into `etcd-ts` arguments. */
 export function upWords(options: UpOptions, from: string): readonly string[] {
   const { file, name, dir, basePort, failover, isDetached } = options;
   return [

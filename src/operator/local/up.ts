@@ -40,13 +40,13 @@ import { type RunState, StatusFile } from './status-file.ts';
 import { unavailableFields } from './unavailable-fields.ts';
 import { parseUpArguments, type UpOptions, upCommand, upUsage } from './up-arguments.ts';
 
-/** Between passes when nothing happens. */
+/** The interval between idle passes. */
 const PASS_STEP_MS = 500;
-/** Events about objects that nobody has here, and what is said with the file's name already. */
+/** Hidden events: those about Kubernetes objects, and those already reported for the file. */
 const kubernetesOnly: ReadonlySet<string> = new Set([
   ...['ServiceApplied', 'DisruptionBudgetApplied', 'PassedOver'],
 ]);
-/** Silence makes no sound: nobody wakes us when a leader hangs, so we look. */
+/** The polling interval for a hung leader, which causes no event. */
 const SILENCE_STEP_MS = 100;
 const SETTLE_MS = 100;
 
@@ -81,7 +81,7 @@ export async function runUp(argv: readonly string[]): Promise<number> {
   } finally {
     lock.release();
   }
-  // As it was: the next attempt may well name another directory.
+  // Remove the new directory, since the next attempt may use another one.
   if (isNew) rmSync(options.dir, { recursive: true, force: true });
   return refuse(refusal);
 }
@@ -103,7 +103,7 @@ type Manifest = {
   readonly text: string;
   readonly cluster: EtcdCluster;
   readonly declared: readonly Declared[];
-  /** What is in the file and has no effect here, in sentences. */
+  /** Notes on parts of the file that have no effect locally. */
   readonly remarks: readonly string[];
 };
 
@@ -117,7 +117,7 @@ function readManifest({ file, name }: UpOptions, uid: string): Manifest | string
     found = clusterManifest(text, name);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    // The system's and the parser's have a code; what has none is about a file that was read.
+    // System and parser errors have a code; the others concern the file's content.
     if (code === undefined) return `${shown}: ${messageOf(error)}`;
     return `cannot read ${shown}: ${fileProblems.get(code) ?? messageOf(error)}`;
   }
@@ -169,7 +169,7 @@ class Up {
   readonly #firstQuorum = new FirstQuorum(systemClock.wallMs());
   readonly #command: string;
   readonly #remarks: readonly string[];
-  /** Until whoever started this in the background has been answered. */
+  /** Set until the parent of a background run has received the startup result. */
   #judge: FirstAnswerJudge | undefined;
   #cluster: EtcdCluster;
   #declared: readonly Declared[];
@@ -177,11 +177,11 @@ class Up {
   #state: RunState = 'starting';
   #signals = 0;
   #failingOver = false;
-  /** A look for a dead leader is due as soon as all is read. */
+  /** Whether a dead-leader check is scheduled for after pending input is read. */
   #isLookedAt = false;
   /** Something changed since the last pass began. */
   #isDue = false;
-  /** Something has changed a moment ago; the next pass waits for what else does. */
+  /** Whether a change just happened; the next pass waits for related changes. */
   #isUnsettled = false;
   #wake: () => void = () => {};
   #stop: () => void = () => {};
@@ -223,10 +223,7 @@ class Up {
     this.#cluster = withIdentity(cluster, this.#local.uid);
   }
 
-  /**
-   * Why nothing may be started: the directory is another manifest's, or an address another
-   * program's.
-   */
+  /** Returns why the run cannot start: another cluster owns the directory, or a port is taken. */
   async refusal(): Promise<string | undefined> {
     return this.#local.mismatch ?? (await this.#local.conflict(this.#cluster.spec.size));
   }
@@ -237,11 +234,11 @@ class Up {
     });
     for (const name of ['SIGINT', 'SIGTERM'] as const) process.on(name, () => this.#signalled());
     process.stdout.on('error', ({ code }: NodeJS.ErrnoException) => {
-      // `up | head`: who closes the output wants an end, and an orderly one. A full disk is none.
+      // Closed output (`up | head`) requests an orderly stop; a full disk does not.
       const isClosed = code === 'EPIPE' || code === 'EIO';
       if (isClosed && this.#signals === 0) this.#signalled();
     });
-    // Before any member: what an earlier run left there is about processes that are gone.
+    // Overwrite an earlier run's stale status before any member starts.
     this.#writeStatus('starting');
     const { file, dir } = this.#options;
     const shown = file === '-' ? 'what standard input says' : file;
@@ -249,7 +246,7 @@ class Up {
     for (const remark of this.#remarks) this.#display.event(remark);
     this.#local.start();
     const stopLooking = systemClock.every(SILENCE_STEP_MS, () => this.#lookForDeadLeader());
-    // What a pass is in the middle of when the stop comes is refused or ends by itself.
+    // A pass that is interrupted by the stop fails or finishes on its own.
     await Promise.race([this.#passes(), stopAsked]);
     stopLooking();
     const leader = this.#local.status?.members.find((member) => member.isLeader);
@@ -278,7 +275,7 @@ class Up {
     try {
       this.#statusFile.write(this.#local, state);
     } catch (error) {
-      // The members may have room where they are.
+      // Keep running: the members' own disks may still have space.
       this.#refusal(`status.json is out of date: ${messageOf(error)}`);
     }
   }
@@ -288,7 +285,7 @@ class Up {
       this.#isDue = false;
       this.#readChangedManifest();
       const waitMs = await this.#pass().catch((error: unknown) => {
-        // What cannot be remembered, on a full disk for one, is not done; the members go on.
+        // Changes that cannot be persisted (a full disk) are skipped; the members keep running.
         this.#refusal(`waiting, because ${messageOf(error)}`);
         return PASS_STEP_MS;
       });
@@ -317,7 +314,7 @@ class Up {
       try {
         await this.#local.execute(action);
       } catch (error) {
-        // The next pass looks again and decides anew; every action is safe to repeat.
+        // The next pass decides again; every action is safe to repeat.
         this.#refusal(`${action.kind}: ${messageOf(error)}`);
         return PASS_STEP_MS;
       }
@@ -325,7 +322,7 @@ class Up {
     return result.requeueAfterMs;
   }
 
-  /** How TLS and authentication are, when that changes, and then what clients need. */
+  /** Reports changes of TLS and authentication, and what clients need afterwards. */
   #tellSecurity(status: EtcdClusterStatus): void {
     for (const { type, text } of securityNews(status)) {
       if (this.#lastSecurity.get(type) === text) continue;
@@ -342,7 +339,7 @@ class Up {
     return this.#local.clientAccess?.command ?? clientCommand(endpoints.members);
   }
 
-  /** Once for each cause: the other messages go on meanwhile. */
+  /** Prints the recovery advice once per cause. */
   #adviseOnQuorum({ phase }: EtcdClusterStatus): void {
     if (phase !== 'QuorumLost') return;
     const quorum = lostQuorumOf(pictureOf(this.#input()), this.#cluster);
@@ -354,7 +351,7 @@ class Up {
     this.#display.event(advice);
   }
 
-  /** Tells who started this in the background what has come of it, once. */
+  /** Sends the startup result to the parent of a background run, once. */
   #answerFirst(status: EtcdClusterStatus): void {
     const { instances } = this.#local.observe();
     const judged = this.#judge?.judge(status, instances, systemClock.wallMs());
@@ -364,7 +361,7 @@ class Up {
     const problems = [...unsafe.map(({ text }) => text), ...this.#local.security.problems];
     const answer = judged.kind === 'serves' ? { ...judged, command, problems } : judged;
     this.#judge = undefined;
-    // Nobody may listen any more.
+    // The parent may already have exited.
     process.send?.(answer, undefined, undefined, () => undefined);
     if (answer.kind === 'fails' && answer.isOver) this.#signalled();
   }
@@ -374,8 +371,8 @@ class Up {
   }
 
   /**
-   * It may be the death of a leader. Until that is decided and done, nothing else takes the
-   * processor: a pass reads certificates and users, and the survivors' answers would wait for it.
+   * Handles a change, which may be the leader's death. Failover goes first: a pass reads
+   * certificates and users, and would delay the survivors' answers.
    */
   #changed(): void {
     this.#isDue = true;
@@ -384,13 +381,13 @@ class Up {
     this.#isUnsettled = true;
     void systemClock.after(SETTLE_MS).then(() => {
       this.#isUnsettled = false;
-      // A pass may wait for a member that does not answer; who ended is known now.
+      // Report the exit now, because a pass may block on an unresponsive member.
       this.#writeStatus(this.#state);
       this.#wake();
     });
   }
 
-  /** What members have sent may prove a leader alive that has long been unheard here. */
+  /** Reads pending messages first, since they may prove that a silent leader is alive. */
   #lookForDeadLeader(): void {
     if (this.#isLookedAt) return;
     this.#isLookedAt = true;
@@ -401,8 +398,8 @@ class Up {
   }
 
   /**
-   * A stream broke or a process ended. Waiting for every member's full view would cost the time
-   * this is about, so the views of the last pass are used, and nothing but a failover is done.
+   * Runs only the failover, after a stream broke or a process exited. It uses the last pass's
+   * views, because refreshing them would delay the failover.
    */
   #failOver(): void {
     if (this.#failingOver || this.#signals > 0 || !this.#options.failover) return;
@@ -434,7 +431,7 @@ class Up {
   #readChangedManifest(): void {
     const { file } = this.#options;
     const found = file === '-' ? undefined : statSync(file, { throwIfNoEntry: false });
-    // Only a file can be read again; a pipe was empty after the first time.
+    // Only a regular file can be reread; a pipe is empty after the first read.
     const mtimeMs = found?.isFile() === true ? found.mtimeMs : 0;
     if (mtimeMs === this.#manifestMtimeMs) return;
     const isFirst = this.#manifestMtimeMs === 0;
@@ -477,7 +474,7 @@ class Up {
   }
 }
 
-/** Its members' certificates name the namespace, which means nothing here and so never changes. */
+/** The namespace is fixed: it has no meaning locally, but certificates contain it. */
 function withIdentity(cluster: EtcdCluster, uid: string): EtcdCluster {
   return { ...cluster, metadata: { ...cluster.metadata, uid, namespace: 'default' } };
 }

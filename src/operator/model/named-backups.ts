@@ -3,7 +3,7 @@ import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import type { RestoreSource } from '../api/restore-spec.ts';
 import type { StepInput } from './outcome.ts';
 
-/** The cluster with the place and name of each backup that its manifest names by an EtcdBackup. */
+/** Resolves each `backupRef` in the cluster's spec to a destination and a name. */
 export function withNamedBackups<Input extends StepInput>(input: Input): Input {
   const { spec } = input.cluster;
   const { restorable } = input.observed;
@@ -23,7 +23,7 @@ export function withNamedBackups<Input extends StepInput>(input: Input): Input {
   return { ...input, cluster };
 }
 
-/** Why there is no backup to begin with yet; undefined when it is known where one is. */
+/** Returns why a `backupRef` is unresolved; undefined if the location is known. */
 export function missingBackup(source: RestoreSource | undefined): string | undefined {
   if (source === undefined || !('backupRef' in source.place)) return undefined;
   return `EtcdBackup ${source.place.backupRef} ${source.place.why}`;

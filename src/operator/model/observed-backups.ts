@@ -1,7 +1,7 @@
 import type { EtcdBackup } from '../api/etcd-backup.ts';
 import type { EtcdBackupSchedule } from '../api/etcd-backup-schedule.ts';
 
-/** Everything that names the cluster to save it. */
+/** The backups and schedules that refer to one cluster. */
 export type ObservedBackups = {
   readonly backups: readonly EtcdBackup[];
   readonly schedules: readonly EtcdBackupSchedule[];

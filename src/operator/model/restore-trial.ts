@@ -6,10 +6,9 @@ import type { ObservedTrial } from './observed.ts';
 import type { StepInput } from './outcome.ts';
 
 /**
- * What the status is to say of a restore after this pass; until it says something, the members
- * serve and are looked after as ever. It begins with a trial that has passed. Another backup in the
- * manifest needs another trial, but only as long as a member is left that could go on: with the
- * last one stopped, waiting would only make clients wait, too.
+ * Computes `status.restoring`, which is set once a trial has passed; until then the members keep
+ * serving. A changed source needs a new trial only while an old member remains. After the last one
+ * has stopped, a trial would only prolong the outage.
  */
 export function restoringOf({ cluster, observed }: StepInput): RestoringStatus | undefined {
   const recorded = cluster.status?.clusterID ?? '';
@@ -29,7 +28,7 @@ export function restoringOf({ cluster, observed }: StepInput): RestoringStatus |
   return { replaces, source };
 }
 
-/** Of the backup that is asked for now, or why there can be none; undefined: it has not begun. */
+/** Returns the trial of the current source, or its rejection; undefined if it has not started. */
 export function trialOf({ cluster, observed }: StepInput): ObservedTrial | undefined {
   const restore = wantedRestore(cluster);
   const { trial } = observed;
@@ -37,7 +36,7 @@ export function trialOf({ cluster, observed }: StepInput): ObservedTrial | undef
   return trial.uid === '' || trial.hash === restoreHash(restore) ? trial : undefined;
 }
 
-/** Why the members go on although a restore is asked for; undefined: nothing is in its way. */
+/** Returns what blocks a requested restore, if anything. */
 export function restoreObstacle(input: StepInput): string | undefined {
   const { cluster } = input;
   const restore = wantedRestore(cluster);

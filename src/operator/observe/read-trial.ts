@@ -3,7 +3,7 @@ import type { ObservedTrial } from '../model/observed.ts';
 import { annotationKeys } from '../resources/labels.ts';
 import { containerState, lastLines, obstacleOf } from '../status/backup-status.ts';
 
-/** What a Job and its pods, the newest last, tell of the backup that they restore. */
+/** Derives a trial's state from its Job and pods, which are sorted oldest first. */
 export function readTrial(job: V1Job, pods: readonly V1Pod[]): ObservedTrial {
   const { metadata, status } = job;
   const { uid = '', annotations, namespace, name } = metadata ?? {};

@@ -18,7 +18,7 @@ import type { ReconcileResult } from '../model/outcome.ts';
 import { restoreHash } from '../resources/founder-restore.ts';
 import { reconcile } from './reconcile.ts';
 
-/** Until its backup has proved good, `spec.restore` is a question and no member hears of it. */
+/** `spec.restore` affects no member until its trial has passed. */
 
 const destination = { pvc: { claimName: 'backups' } };
 const names = ['main-0', 'main-1', 'main-2'];
@@ -64,7 +64,7 @@ test('when it has proved good that is recorded first, then the trial goes and th
   const proved = pass({ restore }, { trial });
   assert.equal(proved.requeueAfterMs, 0);
   assert.ok(proved.actions.every(({ kind }) => kind === 'emit-event'));
-  // As the API server gives it back.
+  // A JSON round trip, as through the API server.
   const restoring: unknown = JSON.parse(JSON.stringify(proved.status.restoring));
   assert.equal(doing(pass({ restore }, { trial }, { restoring })), 'end-trial trial');
   const stops = names.map((name) => `delete-member ${name}`).join(', ');
@@ -100,7 +100,7 @@ test('an EtcdBackup says where the backup is, once it is completed', () => {
   for (const [restorable, words] of rows) {
     assert.match(doing(pass({ restore: named }, { restorable })), words);
   }
-  // Deleted after the members have stopped for it: what it said is in the status.
+  // The EtcdBackup is deleted after the members stopped; the status remembers its location.
   const trial = trialOf(restore, 'passed');
   const { restoring } = pass(
     { restore: named },

@@ -42,6 +42,6 @@ test('a schedule for a secured cluster to S3 is this CronJob', () => {
   const cronJob = backupCronJob(schedule, { cluster, image, password });
   assertGolden(`${import.meta.dirname}/testdata/backup-cron-job.yaml`, yaml(cronJob));
   const { labels } = cronJob.spec?.jobTemplate.spec?.template.metadata ?? {};
-  // By this label the cluster's services choose whom to send clients to.
+  // The cluster's services select pods by this label.
   assert.equal(labels?.['etcd-ts.dev/cluster'], undefined);
 });

@@ -28,11 +28,11 @@ import { serverSecretName, tlsFiles, tlsMountPath } from './tls-names.ts';
 export type BackupSource = {
   readonly cluster: EtcdCluster;
   readonly image: string;
-  /** Where the password of etcd's root is; undefined: etcd does not ask who calls. */
+  /** The Secret key with root's password; undefined without authentication. */
   readonly password: { readonly name: string; readonly key: string } | undefined;
 };
 
-/** On a Job that a CronJob has made: the spec of the EtcdBackup that it is to have. */
+/** Annotates a CronJob's Job with the spec for its EtcdBackup. */
 export const templateAnnotation = 'etcd-ts.dev/backup-template';
 
 export function backupJob(backup: EtcdBackup, source: BackupSource): V1Job {
@@ -41,7 +41,7 @@ export function backupJob(backup: EtcdBackup, source: BackupSource): V1Job {
     apiVersion: 'batch/v1',
     kind: 'Job',
     metadata: metadataFor(backup, source),
-    // Made anew after somebody has deleted it, it finds what the first one has saved.
+    // The UID lets a recreated Job find what the first one saved.
     spec: jobSpec(backup.run, source, uid),
   };
 }
@@ -140,7 +140,7 @@ function metadataFor(owner: EtcdBackup | EtcdBackupSchedule, { cluster }: Backup
   } satisfies V1ObjectMeta;
 }
 
-/** `once` is the same for all tries, so that they make one backup together. */
+/** All attempts share `once`, so together they produce one backup. */
 function jobSpec(run: BackupRun, source: BackupSource, once: string): V1JobSpec {
   const { cluster, image } = source;
   const place = backupPlace(run.destination);
@@ -177,7 +177,7 @@ function saveFlags({ verify, retention }: BackupRun): readonly string[] {
   ];
 }
 
-/** A CronJob's template cannot name the Job that is made of it; the Job's pod can. */
+/** A CronJob's template cannot know its Job's UID, but the pod can read it from a label. */
 const jobVariable = 'JOB_UID';
 const jobIdentity: V1EnvVar = {
   name: jobVariable,
@@ -191,9 +191,9 @@ type Access = {
 };
 
 /**
- * As the members themselves: their certificate is one that each takes from a client. Members
- * are named beside the service, which leads to none when there is no quorum: the last one left has
- * what is needed most.
+ * Connects with the members' own certificate, which every member accepts from a client. Members are
+ * listed beside the service, which has no endpoints without a quorum, when a backup of the last
+ * member matters most.
  */
 function accessTo({ cluster, password }: BackupSource): Access {
   const { client = '', members = [], secret } = cluster.status?.endpoints ?? {};

@@ -21,7 +21,7 @@ export type BackupPlace = {
 
 const volumeName = 'backups';
 const mountPath = '/backups';
-/** Holds authorities as text: a Secret may lack them, and a file that is not there is an error. */
+/** Passes CA certificates as text: the Secret key is optional, and a missing file would fail. */
 const authorityVariable = 'ETCD_TS_S3_CA';
 
 export function backupPlace({ place, prefix }: BackupDestination): BackupPlace {

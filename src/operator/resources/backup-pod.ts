@@ -10,21 +10,21 @@ import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import type { BackupPlace } from './backup-place.ts';
 import { podSecurityContext } from './member-pod.ts';
 
-/** What the Jobs that save a cluster and those that try a backup have in common. */
+/** The pod shared by backup Jobs, trial restores and streams. */
 
 /**
- * On Jobs, CronJobs and their pods: the cluster that is saved. Not the label of the cluster's own
- * pods, by which its services choose whom to send clients to.
+ * Labels backup workloads and their pods with the cluster's name. It differs from the members'
+ * label, so that the cluster's services do not select these pods.
  */
 export const backupLabel = 'etcd-ts.dev/backup-of';
 
 export const backupContainer = 'backup';
 export const terminationMessagePath = '/dev/termination-log';
 
-/** Wrong settings stay wrong: the exit code for them. */
+/** The exit code for invalid settings, which a retry cannot fix. */
 const badArguments = 128;
 
-/** After four more tries it has failed; each waits longer than the one before, from ten seconds on. */
+/** Allows four retries, with a back-off that starts at ten seconds. */
 export function backupTries(activeDeadlineSeconds?: number): Omit<V1JobSpec, 'template'> {
   const onExitCodes = { containerName: backupContainer, operator: 'In', values: [badArguments] };
   return {
@@ -34,7 +34,7 @@ export function backupTries(activeDeadlineSeconds?: number): Omit<V1JobSpec, 'te
   };
 }
 
-/** Where a backup is restored for a trial. */
+/** The folder for trial restores. */
 export const scratchPath = '/tmp';
 const scratchVolume = 'scratch';
 
@@ -43,7 +43,7 @@ export type BackupWork = {
   readonly command: readonly string[];
   readonly args: readonly string[];
   readonly env?: readonly V1EnvVar[];
-  /** Of the container, as Kubernetes has them. */
+  /** The container's requests and limits. */
   readonly resources?: object | undefined;
   readonly serviceAccountName?: string | undefined;
   readonly volumes?: readonly V1Volume[];

@@ -17,7 +17,7 @@ export function clientService(cluster: EtcdCluster): V1Service {
     },
     spec: {
       type: 'ClusterIP',
-      // Where the cluster has both, members are reached over IPv4 and IPv6.
+      // On a dual-stack cluster, members are reachable over IPv4 and IPv6.
       ipFamilyPolicy: 'PreferDualStack',
       selector: { ...clusterSelector(cluster) },
       ports: [{ name: 'client', port: ports.client, targetPort: 'client', protocol: 'TCP' }],

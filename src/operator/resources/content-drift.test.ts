@@ -6,7 +6,7 @@ import { driftOf } from './content-drift.ts';
 import { disruptionBudget } from './disruption-budget.ts';
 
 const service = clientService(clusterOf({}));
-/** As the API server answers: everything that was applied, with its own additions. */
+/** The applied object with the API server's additions. */
 const answered = {
   ...service,
   metadata: { ...service.metadata, uid: 'u', labels: { ...service.metadata?.labels, theirs: 'x' } },

@@ -1,9 +1,9 @@
 import { contentHash } from './content-hash.ts';
 
 /**
- * Where an object differs from what was applied, as a path such as `spec.minAvailable`; undefined
- * when everything that was set is there. What others added (defaults, fields and list entries of
- * their own) is theirs: an apply would not take it away either.
+ * Returns the path at which an object differs from what was applied, such as `spec.minAvailable`;
+ * undefined without drift. Defaults, fields and list entries added by others are ignored, because
+ * an apply would not remove them either.
  */
 export function driftOf(present: unknown, applied: unknown, path = ''): string | undefined {
   if (isEmpty(applied) && isEmpty(present)) return undefined;
@@ -15,7 +15,7 @@ export function driftOf(present: unknown, applied: unknown, path = ''): string |
   }
   if (!isFields(applied)) return present === applied ? undefined : path;
   if (!isFields(present)) return path;
-  // A selector is one value: a label more chooses other pods.
+  // A selector is compared as a whole: an extra label selects different pods.
   if (path.endsWith('selector')) {
     return contentHash(present) === contentHash(applied) ? undefined : path;
   }
@@ -31,7 +31,7 @@ export function isFields(value: unknown): value is Readonly<Record<string, unkno
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-/** Left out of an answer, which is as good as written there. */
+/** The API server omits empty values, so their absence is not drift. */
 function isEmpty(value: unknown): boolean {
   if (value === undefined || value === null || value === false || value === '') return true;
   return typeof value === 'object' && Object.keys(value).length === 0;

@@ -27,9 +27,9 @@ export function disruptionBudget(cluster: EtcdCluster, voters: number): V1PodDis
 }
 
 /**
- * One or two voters cannot lose any and keep their quorum: an eviction interrupts them, or a drain
- * waits for ever. They are interrupted, one at a time, because a volume brings the member back. Two
- * whose data is in memory are not: the one that is left could never have a quorum again.
+ * With one or two voters any eviction breaks the quorum, but forbidding it would block drains
+ * forever. One eviction at a time is allowed, because the member returns with its volume. Two
+ * in-memory members are the exception: the survivor could never regain a quorum.
  */
 function readyMin({ spec }: EtcdCluster, voters: number): number {
   const comesBack = spec.storageSpec.medium !== 'Memory';

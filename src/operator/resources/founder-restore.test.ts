@@ -12,7 +12,7 @@ const pod = founder.spec?.template.spec;
 test('a founder restores before it starts, and never founds an empty cluster', () => {
   const [init] = pod?.initContainers ?? [];
   assert.equal(init?.args?.[0], '/backups/main/b.snapshot');
-  // Read anew at each start of the pod: a member that has settled restores nothing.
+  // The state is reread at each pod start, so a settled member restores nothing.
   assert.ok(init.args.includes('--initial-cluster-state=$(INITIAL_CLUSTER_STATE)'));
   assert.ok(pod?.containers[0]?.args?.includes('--initial-cluster-state=existing'));
 });
@@ -34,7 +34,7 @@ test('a founder that settles forgets the backup, its volume and its Secret', () 
 
 type Operation = { readonly op: string; readonly path: string; readonly value?: unknown };
 
-/** As much of JSON patch as is used. */
+/** Implements the subset of JSON patch that is used here. */
 function apply(root: Record<string, unknown>, { op, path, value }: Operation): void {
   const keys = path
     .slice(1)

@@ -6,17 +6,17 @@ import { contentHash } from './content-hash.ts';
 
 export const restoreContainerName = 'restore';
 const scratchVolume = 'restore-scratch';
-/** A person who took part in the old cluster's time has seen no revision so far ahead. */
+/** The revision bump; it puts the restored cluster ahead of what old clients have seen. */
 const revisionsAhead = 1_000_000_000;
 
-/** Tells whether a manifest has been corrected. */
+/** Identifies a source, to detect that the manifest has changed it. */
 export function restoreHash({ place, name, point }: RestoreSource): string {
   return contentHash({ place, name, point });
 }
 
 /**
- * The arguments after `etcd-ts backup restore`, with the identity of the member that starts next.
- * Safe to repeat: with data there it does nothing, and when the state is `existing`, too.
+ * The flags of `etcd-ts backup restore` that give the member its identity. The command is safe to
+ * repeat: it does nothing if data exists or the state is `existing`.
  */
 export function restoreFlags(
   { name, birth, peerUrl }: Pick<MemberPlan, 'name' | 'birth' | 'peerUrl'>,
@@ -30,7 +30,7 @@ export function restoreFlags(
     `--initial-cluster=${initialCluster.join(',')}`,
     `--initial-cluster-state=${place.state}`,
     `--initial-cluster-token=${birth.initialClusterToken}`,
-    // Whoever watches or keeps a cache sees that it is of another time, and begins anew.
+    // The bump and the compaction force watchers and caches to resync.
     `--bump-revision=${revisionsAhead}`,
     '--mark-compacted',
     `--result-file=${place.resultFile}`,
@@ -53,9 +53,8 @@ export function sourceArguments(
 }
 
 /**
- * The container that runs before the founder and what it needs. Its state is read anew each time it
- * starts: the pod of a member that has long founded the cluster may come back on an empty disk, and
- * must not bring the old data.
+ * The founder's init container and its volumes. It rereads the cluster state at each start, because
+ * a founder that later returns on an empty disk must not restore the old data.
  */
 export function restorePart(
   plan: MemberPlan,
@@ -64,7 +63,7 @@ export function restorePart(
   dataDir: string,
 ): { readonly initContainers: V1Container[]; readonly volumes: NonNullable<V1PodSpec['volumes']> } {
   const { restore } = plan;
-  // A folder is for `etcd-ts up`, and the schema of the CRD has none.
+  // A local folder is only for `etcd-ts up`; the CRD has no such field.
   if (restore === undefined || !('place' in restore.place)) {
     return { initContainers: [], volumes: [] };
   }
@@ -97,8 +96,8 @@ export function restorePart(
 }
 
 /**
- * Takes all of it out of a template again, as a JSON patch: a pod to come must not wait for the
- * backup's Secret or volume.
+ * A JSON patch that removes the init container and its volumes, so that future pods do not depend
+ * on the backup's Secret or volume.
  */
 export function withoutRestore(spec: V1PodSpec | undefined): readonly object[] {
   const containers = spec?.initContainers ?? [];
@@ -116,7 +115,7 @@ export function withoutRestore(spec: V1PodSpec | undefined): readonly object[] {
   ];
   return [
     ...removal(`/spec/template/spec/initContainers/${at}`, restoreContainerName),
-    // The last first, so that the others keep their places.
+    // Remove from the end, so that the remaining indexes stay valid.
     ...volumes
       .toReversed()
       .flatMap(({ name, index }) => removal(`/spec/template/spec/volumes/${index}`, name)),

@@ -1,9 +1,9 @@
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 
 /**
- * The image that the members are to run. `defaultImage` is the operator's own: one image holds both
- * programs. `present` is what they run already: it stays as long as it is what the manifest says,
- * so a new operator, or one from another registry, restarts no cluster by itself.
+ * Chooses the members' image. `defaultImage` is the operator's own, which holds both programs. The
+ * running image, `present`, stays while it satisfies the manifest, so upgrading or moving the
+ * operator restarts no cluster.
  */
 export function memberImage(
   cluster: EtcdCluster,
@@ -24,8 +24,8 @@ export function memberImage(
 }
 
 /**
- * What the cluster runs, as its workloads tell. In the middle of a change the larger part counts,
- * of equal parts the one with the first member: whatever is decided moves all towards one image.
+ * Returns the image that most workloads run; the first member breaks a tie. A cluster in
+ * mid-rollout thus converges on one image.
  */
 export function presentImage(
   workloads: readonly { readonly ordinal: number; readonly image: string }[],
@@ -37,7 +37,7 @@ export function presentImage(
   return images.toSorted((a, b) => count(b) - count(a))[0];
 }
 
-/** Repository and tag. A registry's port also follows a colon, but a slash follows that. */
+/** Splits repository and tag. A colon before a slash belongs to the registry's port. */
 function splitReference(image: string): readonly [string, string] {
   const [undigested = image] = image.split('@');
   const colon = undigested.lastIndexOf(':');

@@ -21,24 +21,24 @@ export const annotationKeys = Object.freeze({
   volumeId: 'etcd-ts.dev/volume-id',
   /** On a claim taken over from an earlier cluster of the same name: that cluster's UID. */
   origin: 'etcd-ts.dev/origin',
-  /** On an object that the API server keeps otherwise than asked: the hash of what was asked. */
+  /** On an object that the API server stores in modified form: the hash of what was applied. */
   overruled: 'etcd-ts.dev/overruled',
-  /** On a claim made by a restore: the id of the cluster in whose place it is. */
+  /** On a claim created by a restore: the id of the replaced cluster. */
   replaces: 'etcd-ts.dev/replaces',
-  /** On a StatefulSet that begins with a backup: a hash of where that is. */
+  /** On a StatefulSet that starts from a backup: the hash of the restore source. */
   restoreHash: 'etcd-ts.dev/restore-hash',
   /** On a StatefulSet: the image, and a hash of the command line, that the operator wrote. */
   image: 'etcd-ts.dev/image',
   commandHash: 'etcd-ts.dev/command-hash',
   /** On a StatefulSet and its pod: how the ports are secured (tls-flags.ts). */
   tls: 'etcd-ts.dev/tls',
-  /** On a StatefulSet: the word with which its member was told to go on alone. */
+  /** On a StatefulSet: the token with which its member forced a new cluster. */
   recovery: 'etcd-ts.dev/recovery',
-  /** On a StatefulSet: the bytes of the volume that the member's quota was made for. */
+  /** On a StatefulSet: the volume size from which the member's quota was computed. */
   volumeBytes: 'etcd-ts.dev/volume-bytes',
   /** `true` on a claim that the operator has made larger. */
   grown: 'etcd-ts.dev/grown',
-  /** On a claim: the size that it was refused, a space, and the API server's reason. */
+  /** On a claim: the rejected size, a space, and the API server's reason. */
   refusedSize: 'etcd-ts.dev/refused-size',
 });
 

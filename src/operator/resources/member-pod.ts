@@ -78,8 +78,8 @@ function podSpec(cluster: EtcdCluster, plan: MemberPlan): V1PodSpec {
 }
 
 /**
- * The manifest's over the restricted default. What only a container can have is left out: the API
- * server refuses a pod with it, and the member's container has the strictest of it anyway.
+ * Merges the manifest's context over the restricted default. Container-only fields are dropped: the
+ * API server rejects them on a pod, and the container already has the strictest values.
  */
 export function podSecurityContext(given: V1PodSecurityContext = {}): V1PodSecurityContext {
   const ofPod = Object.entries(given).filter(([field]) => !containerSecurityFields.includes(field));
@@ -100,7 +100,7 @@ function container(cluster: EtcdCluster, plan: MemberPlan): V1Container {
     dataDir: dataDirectory,
     listenPeerUrl: listenUrls(plan.tls?.peer, ports.peer),
     listenClientUrl: listenUrls(plan.tls?.client, ports.client),
-    // Always plain: kubelet has no certificate to ask with, and keys are not shown there.
+    // Always plain HTTP: kubelet has no client certificate, and this port exposes no keys.
     listenMetricsUrl: listenUrls('plain', ports.metrics),
   });
   const env = [
@@ -146,9 +146,9 @@ const founding = `${foundingFlag}new`;
 const stateVariable = 'INITIAL_CLUSTER_STATE';
 
 /**
- * A founder reads its state from its pod's annotation each time its container starts, so that the
- * operator can end the founding without a restart: also a node that comes back with an empty disk
- * starts the container of the pod that it had.
+ * A founder reads its state from a pod annotation at each container start. The operator can thus
+ * end the bootstrap without a restart, which matters because a node that returns with an empty disk
+ * restarts the container in the same pod.
  */
 const initialClusterState: V1EnvVar = {
   name: stateVariable,

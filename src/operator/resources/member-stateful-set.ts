@@ -59,8 +59,8 @@ export function memberStatefulSet(cluster: EtcdCluster, plan: MemberPlan): V1Sta
 }
 
 /**
- * What decides which program runs and how. All of it is text, which the API server stores as it is
- * written; other fields come back completed and normalized and cannot be compared.
+ * Hashes the fields that decide what runs. The API server stores these strings verbatim; other
+ * fields come back defaulted and normalized, and cannot be compared.
  */
 export function commandHash(container: V1Container | undefined): string {
   const { image, command, args } = container ?? {};
@@ -68,10 +68,9 @@ export function commandHash(container: V1Container | undefined): string {
 }
 
 /**
- * Makes a founder's StatefulSet one that joins. A change of the template restarts its pod, unless
- * pods are replaced on deletion only; the next template that is meant to restart it (the whole
- * object above) brings the other strategy back. Everything else stays as it is, also what an
- * earlier release rendered otherwise. Empty when there is nothing to change.
+ * Patches a founder's StatefulSet so that it joins instead of bootstrapping; empty if it already
+ * does. The OnDelete strategy avoids a restart, and the next full apply reverts it. All other
+ * fields stay, including those that an earlier release rendered differently.
  */
 export function settlingPatch({ metadata, spec }: V1StatefulSet): readonly object[] {
   const key = annotationKeys.initialClusterState;

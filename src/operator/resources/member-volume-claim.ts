@@ -6,7 +6,7 @@ import { annotationKeys, memberLabels } from './labels.ts';
 import { freeClaimName } from './names.ts';
 import { ownerReference } from './owner.ts';
 
-/** `taken`: names of claims that hold what a restore has replaced. */
+/** `taken` lists the claims that hold data replaced by a restore. */
 export function memberVolumePlan(
   cluster: EtcdCluster,
   member: string,

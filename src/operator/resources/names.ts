@@ -32,7 +32,7 @@ export function claimName(member: string): string {
   return `${dataVolumeName}-${member}-0`;
 }
 
-/** Names stay with the data that they were given to, so after a restore there are further ones. */
+/** Finds an unused claim name; after a restore the old claims keep theirs. */
 export function freeClaimName(member: string, taken: readonly string[]): string {
   let name = claimName(member);
   for (let at = 2; taken.includes(name); at += 1) name = `${claimName(member)}-${at}`;

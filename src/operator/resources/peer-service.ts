@@ -20,7 +20,7 @@ export function peerService(cluster: EtcdCluster): V1Service {
     },
     spec: {
       clusterIP: 'None',
-      // Where the cluster has both, members are reached over IPv4 and IPv6.
+      // On a dual-stack cluster, members are reachable over IPv4 and IPv6.
       ipFamilyPolicy: 'PreferDualStack',
       publishNotReadyAddresses: true,
       selector: { ...clusterSelector(cluster) },

@@ -1,4 +1,4 @@
-/** Bytes of a Kubernetes quantity, for comparing sizes; NaN for a text that is none. */
+/** Converts a Kubernetes quantity to bytes for comparisons; NaN if it is invalid. */
 export function bytesOf(quantity: string): number {
   const [, digits = '', suffix = ''] = /^([0-9.]+)([A-Za-z]*)$/.exec(quantity) ?? [];
   const factor = factors.get(suffix);

@@ -22,7 +22,7 @@ export function serverFlags(
   const { birth } = plan;
   const initialCluster = birth.initialCluster.map(({ name, peerUrl }) => `${name}=${peerUrl}`);
   const metrics = place.listenMetricsUrl;
-  // It goes on from the restored data; without them it must not found an empty cluster.
+  // `existing` keeps a restored member from founding an empty cluster if its data is missing.
   const state = plan.restore === undefined ? birth.initialClusterState : 'existing';
   return [
     ...plan.etcdOptions,

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { clusterOf, podSettings } from '../../../test/support/operator/operator-fixtures.ts';
 import { memberTemplateHash } from './template-hash.ts';
 
-/** Made by the first release; a cluster that it made must never look outdated to a later one. */
+/** The hashes come from the first release, whose clusters must never look outdated. */
 const everyField = {
   size: 3,
   version: 'v0.2.0',

@@ -3,13 +3,12 @@ import type { MemberTls } from '../api/member-plan.ts';
 import { contentHash } from './content-hash.ts';
 
 /**
- * What a cluster asks of all its members, as one word: a member whose workload has another one is
- * outdated and gets restarted. Facts of a single member (its name, address and birth) are left out.
+ * Hashes the settings shared by all members; a member with another hash is outdated and gets
+ * restarted. Per-member facts (name, address, birth) are excluded.
  *
- * The text that is hashed is frozen: the pod as the first release rendered it. What later releases
- * render otherwise (member-pod.ts) reaches a member with its next restart for another reason; were
- * that hashed, each new operator would restart every cluster that it finds. A field that is new in
- * the resource belongs here, too, left out (undefined) as long as a manifest does not set it.
+ * The hashed text is frozen as the pod that the first release rendered; otherwise every operator
+ * upgrade would restart every cluster. Later rendering changes (member-pod.ts) reach a member at
+ * its next restart. Add new resource fields here too, as undefined unless the manifest sets them.
  */
 export function memberTemplateHash(cluster: EtcdCluster, image: string, tls?: MemberTls): string {
   const { podTemplate, storageSpec } = cluster.spec;

@@ -11,7 +11,7 @@ import {
   tlsMountPath,
 } from './tls-names.ts';
 
-/** How a member's process is told about certificates; nothing at all where everything is plain. */
+/** The flags, volumes and variables that give a member its certificates; empty without TLS. */
 
 /** Both schemes on one port: the first byte of a connection decides. */
 export function listenUrls(stage: TlsStage | undefined, port: number): string {
@@ -40,8 +40,8 @@ export function tlsFlags(
     return [
       ...pair,
       ...(asks ? authority : []),
-      // An authority may sign for others, too: the name says that it is a member of this cluster.
-      // Its address says nothing, because a pod's is known to nobody for a moment.
+      // The CA may sign for others too, so the name proves membership. The address cannot, because
+      // a new pod's address is not yet in DNS.
       ...(surface === 'peer'
         ? [
             `--peer-cert-allowed-hostname=${anyMemberHost(cluster)}`,
@@ -57,13 +57,13 @@ export function tlsVolumes(cluster: EtcdCluster, tls: MemberTls | undefined): V1
     name: volumeName(surface),
     secret: {
       secretName: surface === 'peer' ? peerSecretName(cluster) : serverSecretName(cluster),
-      // For the pod's group, which is the process's.
+      // Readable by the pod's group, to which the process belongs.
       defaultMode: 0o440,
     },
   }));
 }
 
-/** Whole folders: kubelet never renews a file that is mounted by itself. */
+/** Mounts whole folders, because kubelet never refreshes a file that is mounted alone. */
 export function tlsMounts(tls: MemberTls | undefined): V1VolumeMount[] {
   return surfacesOf(tls).map((surface) => ({
     name: volumeName(surface),
@@ -72,7 +72,7 @@ export function tlsMounts(tls: MemberTls | undefined): V1VolumeMount[] {
   }));
 }
 
-/** The client in the image finds the member by itself: `kubectl exec POD -- etcd-ts ctl …`. */
+/** Lets `kubectl exec POD -- etcd-ts ctl …` reach the member without flags. */
 export function clientEnvironment(tls: MemberTls | undefined): V1EnvVar[] {
   if (tls?.client !== 'tls') return [];
   const folder = tlsMountPath('client');

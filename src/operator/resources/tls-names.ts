@@ -2,29 +2,29 @@ import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import type { TlsSurface } from '../api/tls-spec.ts';
 import { clientServiceName, peerServiceName } from './names.ts';
 
-/** Secrets of a cluster's certificates; like all names they follow from the cluster's. */
+/** The names of a cluster's certificate Secrets, derived from the cluster's name. */
 
-/** What members show to each other. Mounted into their pods. */
+/** The certificate that members present to each other; mounted into their pods. */
 export function peerSecretName({ metadata }: EtcdCluster): string {
   return `${metadata.name}-peer-tls`;
 }
 
-/** What members show to clients, and the operator to members. Mounted into their pods. */
+/** The certificate that members present to clients, and the operator to members; also mounted. */
 export function serverSecretName({ metadata }: EtcdCluster): string {
   return `${metadata.name}-server-tls`;
 }
 
-/** For applications: whom to believe, and a certificate of their own. */
+/** The trusted CAs and a client certificate for applications. */
 export function clientSecretName({ metadata }: EtcdCluster): string {
   return `${metadata.name}-client-tls`;
 }
 
-/** Certificate and key of the operator's own authority. Mounted nowhere. */
+/** The certificate and key of the operator's own CA; never mounted. */
 export function authoritySecretName({ metadata }: EtcdCluster, surface: TlsSurface): string {
   return `${metadata.name}-${surface}-ca`;
 }
 
-/** Where cert-manager writes; the operator carries it from there to the Secret that is mounted. */
+/** The Secret that cert-manager writes; the operator copies it to the mounted one. */
 export function issuedSecretName(mounted: string): string {
   return `${mounted}-issued`;
 }
@@ -41,14 +41,14 @@ export function tlsMountPath(surface: TlsSurface): string {
 }
 
 /**
- * No member has this name. A certificate that is for it is for all members that the cluster will
- * ever have: they come and go, and their certificate stays.
+ * A host name that no member has. A certificate that is valid for it covers all future members, so
+ * membership changes need no new certificate.
  */
 export function anyMemberHost(cluster: EtcdCluster): string {
   return `any-member.${peerServiceName(cluster)}.${cluster.metadata.namespace}.svc`;
 }
 
-/** What members are dialed by: names of pods and, where clients come, of the service. */
+/** The names by which members are dialed: their pods' and, for clients, the service's. */
 export function certifiedHosts(
   cluster: EtcdCluster,
   surface: TlsSurface,

@@ -18,8 +18,8 @@ export function trialName({ metadata }: EtcdCluster): string {
 }
 
 /**
- * Restores a backup as the first member of the new cluster will, from the same place and with the
- * same image, but into a folder that goes with the pod. undefined: there is no such place here.
+ * Restores a backup with the founder's source and image, but into a temporary folder. Returns
+ * undefined if the source is not a destination that a pod can reach.
  */
 export function trialJob(
   cluster: EtcdCluster,
@@ -61,12 +61,12 @@ export function trialJob(
 const sharedResources: readonly string[] = ['cpu', 'memory', 'ephemeral-storage'];
 
 /**
- * The member's own limits, which a quota may ask for. It requests nothing: the nodes may be full of
- * the members that still run.
+ * Copies the member's limits, which a quota may require. Requests are zero, because the running
+ * members may fill the nodes.
  */
 function trialResources({ spec }: EtcdCluster): object | undefined {
   const { limits = {} } = (spec.podTemplate.spec.resources ?? {}) as { readonly limits?: object };
-  // Of anything else as much must be requested as is allowed.
+  // Other resources require requests that equal their limits.
   const shared = Object.entries(limits).filter(([name]) => sharedResources.includes(name));
   if (shared.length === 0) return undefined;
   const requests = Object.fromEntries(shared.map(([name]) => [name, '0']));

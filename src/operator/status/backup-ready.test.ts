@@ -8,7 +8,7 @@ import { backupSamples } from './backup-samples.ts';
 
 const clusterID = 'cdf8';
 
-/** One that ended on this day of November. */
+/** A backup that ended on this day of November. */
 function backup(day: number, phase: BackupPhase, more: object = {}): EtcdBackup {
   const time = `2026-11-0${day}T03:00:00Z`;
   const message = phase === 'Failed' ? 'no such bucket' : 'revision 7';

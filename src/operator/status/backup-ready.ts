@@ -3,8 +3,8 @@ import type { ClusterBackups, Condition, EtcdCluster, SavedBackup } from '../api
 import type { ObservedBackups } from '../model/observed-backups.ts';
 
 /**
- * The newest good backups. They stay known when their EtcdBackups are deleted: what was saved is
- * still there, as far as the operator can tell.
+ * The newest good backups. They are remembered after their EtcdBackups are deleted, because the
+ * stored data remains.
  */
 export function clusterBackups(
   { status }: EtcdCluster,
@@ -37,7 +37,7 @@ function newest(
     .at(-1);
 }
 
-/** Left out where nothing is to save the cluster, or ever was. */
+/** Returns undefined if the cluster has no backups or schedules. */
 export function backupReady(
   cluster: EtcdCluster,
   observed: ObservedBackups | undefined,

@@ -4,12 +4,12 @@ export type BackupSample = {
   readonly namespace: string;
   readonly name: string;
   readonly isReady: boolean;
-  /** undefined: there is none. */
+  /** Undefined if there is no such backup. */
   readonly successfulAgeSeconds: number | undefined;
   readonly verifiedAgeSeconds: number | undefined;
 };
 
-/** What metrics tell of the backups of these clusters. */
+/** Computes the backup metrics of these clusters. */
 export function backupSamples(
   clusters: readonly EtcdCluster[],
   nowMs: number,

@@ -16,14 +16,14 @@ import type {
 } from '../api/etcd-backup.ts';
 import { backupContainer } from '../resources/backup-pod.ts';
 
-/** Why a backup is not there, in the words of a condition. */
+/** A backup's phase, with the reason and message for its condition. */
 export type BackupVerdict = {
   readonly phase: BackupPhase;
   readonly reason: string;
   readonly message: string;
 };
 
-/** The status of a backup that has no Job, or is to have none any more. */
+/** The status of a backup without a Job. */
 export function joblessStatus(
   backup: EtcdBackup,
   verdict: BackupVerdict,
@@ -40,7 +40,7 @@ export function joblessStatus(
   };
 }
 
-/** What its Job and the pods of that tell, the newest of them last. */
+/** Derives the status from the Job and its pods, which are sorted oldest first. */
 export function backupStatus(
   backup: EtcdBackup,
   job: V1Job,
@@ -83,7 +83,7 @@ function completed(saved: ReportedBackup): BackupVerdict {
   return { phase: 'Completed', reason: verifiedAt ? 'Verified' : 'Saved', message };
 }
 
-/** Running, or waiting for what its pod needs: which of the two only the pod knows. */
+/** Only the pod shows whether an unfinished Job is running or blocked. */
 function unfinished(
   backup: EtcdBackup,
   pods: readonly V1Pod[],
@@ -100,7 +100,7 @@ function unfinished(
   }
   const obstacle = last && obstacleOf(last);
   if (obstacle !== undefined) return { phase: 'Pending', ...obstacle };
-  // Between two pods, and between the last one and the end, what was known still holds.
+  // Keep the previous state between pods, and until the Job is marked finished.
   const before = backup.status?.conditions.find(({ type }) => type === 'Complete');
   if (backup.status?.phase === 'Running' && before !== undefined) {
     return { phase: 'Running', reason: before.reason, message: before.message };
@@ -114,7 +114,7 @@ function again(pods: readonly V1Pod[], { message }: Failure): string {
   return `${tries === 1 ? 'one try' : `${tries} tries`} failed, the last one so: ${message}`;
 }
 
-/** Why kubelet or the scheduler cannot start it; they go on trying. */
+/** Returns why kubelet or the scheduler cannot start the pod; both keep retrying. */
 export function obstacleOf(pod: V1Pod): Omit<BackupVerdict, 'phase'> | undefined {
   const scheduled = pod.status?.conditions?.find(({ type }) => type === 'PodScheduled');
   if (scheduled?.status === 'False') {
@@ -158,7 +158,7 @@ function failed(
   isSaved: boolean,
 ): BackupVerdict {
   const phase = 'Failed';
-  // A Job that ran out of time has deleted its last pod: what was in the way is known from before.
+  // A timed-out Job deletes its last pod, so the previous condition supplies the cause.
   const before = backup.status?.conditions.find(({ type }) => type === 'Complete');
   if (end.reason === 'DeadlineExceeded') {
     const why = failure?.message ?? before?.message ?? end.message;
@@ -175,7 +175,7 @@ function failed(
   return { phase, reason: 'ResultLost', message };
 }
 
-/** Of a good backup: what went wrong came after it. */
+/** The Pruned condition. Any failure after a good backup happened during pruning. */
 function pruned(failure: Failure | undefined): Omit<BackupVerdict, 'phase'> & {
   readonly type: 'Pruned';
   readonly status: 'True' | 'False';
@@ -191,7 +191,7 @@ type Told = {
   readonly report: { readonly backup?: ReportedBackup; readonly failure?: Failure };
 };
 
-/** undefined: its container has not ended. */
+/** Returns undefined while the container has not terminated. */
 function reportOf(pod: V1Pod): Told | undefined {
   const ended = containerState(pod)?.terminated;
   if (ended === undefined) return evictionOf(pod);
@@ -203,7 +203,7 @@ function reportOf(pod: V1Pod): Told | undefined {
   return { report: { ...report, failure: { at: 'container', message: text } } };
 }
 
-/** A pod that kubelet or a node's end took away may have no word of its container. */
+/** A pod that was evicted or lost its node may have no container status. */
 function evictionOf({ status }: V1Pod): Told | undefined {
   if (status?.phase !== 'Failed') return undefined;
   const { reason = 'Failed', message = 'it was taken away' } = status;
@@ -257,7 +257,7 @@ function conditionOf(
   };
 }
 
-/** A client library may have made a Date of it. */
+/** A client library may have converted it to a Date. */
 function timeOf(time: Date | string | undefined): string | undefined {
   return time === undefined ? undefined : String(time instanceof Date ? time.toISOString() : time);
 }

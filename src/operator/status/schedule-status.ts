@@ -28,13 +28,13 @@ const STREAM_START_MS = 120_000;
 type Facts = {
   readonly stream: StreamState | undefined;
   readonly verdict: ReadyVerdict;
-  /** By the CronJob. */
+  /** Taken from the CronJob's status. */
   readonly lastScheduleTime: Date | string | undefined;
   readonly isBegun: boolean;
   readonly now: string;
 };
 
-/** `backups`: its own, the one that ended last at the end. */
+/** `backups` are the schedule's own, sorted by completion time. */
 export function scheduleStatus(
   { metadata, status }: EtcdBackupSchedule,
   backups: readonly EtcdBackup[],

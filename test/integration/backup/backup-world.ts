@@ -1,4 +1,4 @@
-/** `etcd-ts backup` as a command, and what the tests do with what it makes. */
+/** Helpers that run `etcd-ts backup` and inspect its results. */
 
 import type { MemberProcess } from '../../support/processes/member-process.ts';
 import type { DbWorld } from '../../support/storage/db-world.ts';

@@ -1,4 +1,4 @@
-/** Backups in a folder: of both servers, and brought back by the tools of both. */
+/** Folder backups of etcd-ts and Go etcd, restored by the tools of both. */
 import assert from 'node:assert/strict';
 import {
   appendFileSync,
@@ -83,7 +83,7 @@ test('the leader is asked only when no follower is well', { skip }, async (t) =>
   });
 });
 
-/** A folder with one backup, of a member that has gone. */
+/** Creates a folder with one backup of a member that is then stopped. */
 async function withBackup(t: TestContext): Promise<{ world: DbWorld; place: string }> {
   const world = new DbWorld(t);
   const member = await world.member('etcd-ts', 'source');
@@ -174,7 +174,7 @@ test('verify says by its exit code and in the list whether a backup is sound', a
     assert.equal(code, 2);
     assert.equal(await state(), 'DAMAGED');
   }
-  // What is known to be damaged is no newest backup; once it is sound again, it says so.
+  // A backup marked as damaged is skipped until it verifies again.
   const { stderr } = await world.try('etcd-ts', 'backup', 'restore', place);
   assert.match(stderr, /there is no sound backup/);
   writeFileSync(note, text);
@@ -238,7 +238,7 @@ test('a save that is killed at any of its steps leaves nothing for long', async 
     assert.equal(await saving.ended(), -1, `killed at ${step}: ${saving.output}`);
     watcher.close();
   }
-  // A claim without its words is given up a moment later.
+  // An empty claim expires after a few seconds.
   const minuteAgo = Date.now() / 1_000 - 60;
   for (const name of readdirSync(place)) utimesSync(`${place}/${name}`, minuteAgo, minuteAgo);
   await world.run('etcd-ts', ...save);
@@ -262,7 +262,7 @@ test('a full disk is named, and nothing of the save stays on it', {
   const place = world.path('backups');
   mkdirSync(place);
   const save = `${repositoryRoot}/bin/etcd-ts backup save --endpoints=${member.endpoint} ${place}`;
-  // The small disk is seen by these commands alone and goes with them.
+  // The small tmpfs is private to these commands and disappears with them.
   const script = `mount -t tmpfs -o size=100k tmpfs ${place} && ${save}; ls ${place}`;
   await using command = new RunningCommand('unshare', ['--mount', 'sh', '-c', script]);
   await command.ended();

@@ -1,4 +1,4 @@
-/** Keys of one prefix as lines that people can read, and back into a cluster. */
+/** Export and import of one prefix as readable JSON lines. */
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
@@ -76,7 +76,7 @@ test('keys with any bytes go out at one revision and come back under another pre
   assert.equal(imported.code, 0, imported.stderr);
   assert.deepEqual(await keysBelow(client, '/c/'), before);
   assert.deepEqual(await keysBelow(client, '/b/'), { other: 'stays' });
-  // The same once more changes nothing.
+  // Repeating the import changes nothing.
   const { header } = await client.status();
   await backup('import', '--to-prefix=/c/', file);
   assert.equal((await client.status()).header?.revision, header?.revision);

@@ -1,4 +1,4 @@
-/** A real S3 server on loopback, and one in front of it that can fail in the middle. */
+/** A real S3 server on loopback, and a proxy that injects faults. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync } from 'node:fs';
 import { createServer, type IncomingMessage, request, type ServerResponse } from 'node:http';
@@ -30,7 +30,7 @@ export class S3Server {
   readonly port: number;
   readonly #child: ChildProcess;
 
-  /** With certificates it speaks https. */
+  /** Serves HTTPS if certificates are given. */
   static async start(t: TestContext, world: DbWorld, tls?: CertificateFiles): Promise<S3Server> {
     const folder = world.path('s3');
     mkdirSync(join(folder, bucket), { recursive: true });
@@ -66,13 +66,13 @@ export class S3Server {
     return this.#child.pid;
   }
 
-  /** Whole objects below the bucket. */
+  /** Lists the complete objects in the bucket. */
   objects(prefix: string): readonly string[] {
     const folder = join(this.folder, bucket, prefix);
     return existsSync(folder) ? readdirSync(folder).sort() : [];
   }
 
-  /** Uploads that neither ended nor were given up. */
+  /** Lists the uploads that were neither completed nor aborted. */
   uploads(): readonly string[] {
     const folder = join(this.folder, bucket, '.sgwtmp/multipart');
     if (!existsSync(folder)) return [];
@@ -89,10 +89,10 @@ function isListening(port: number): Promise<boolean> {
   });
 }
 
-/** What becomes of a request; undefined: it goes through. */
+/** Intercepts a request; returning undefined lets it through. */
 export type Fault = (request: IncomingMessage, answer: ServerResponse) => true | undefined;
 
-/** Hands requests on as they are, unless `fault` takes them. Returns its port. */
+/** Starts a proxy that forwards requests unless `fault` handles them. Returns its port. */
 export async function faultyFront(t: TestContext, server: S3Server, fault: Fault): Promise<number> {
   const front = createServer((asked, answer) => {
     asked.on('error', () => {});
@@ -116,7 +116,7 @@ export async function faultyFront(t: TestContext, server: S3Server, fault: Fault
   return port;
 }
 
-/** `etcd-ts backup` with the server's keys and without anything that this machine knows of S3. */
+/** Runs `etcd-ts backup` with the test credentials, isolated from the machine's AWS settings. */
 export function backupCommand(
   world: DbWorld,
   args: readonly string[],
@@ -127,7 +127,7 @@ export function backupCommand(
   return new RunningCommand(join(repositoryRoot, 'bin/etcd-ts'), ['backup', ...args], options);
 }
 
-/** The server's keys, and nothing that this machine knows of S3. */
+/** The test credentials, with the machine's AWS settings disabled. */
 export function s3Variables(world: DbWorld) {
   return {
     AWS_ACCESS_KEY_ID: keys.id,
@@ -141,7 +141,7 @@ export function s3Variables(world: DbWorld) {
 
 export type Ended = { readonly code: number; readonly output: string };
 
-/** Work that takes long says how far it is, which depends on the machine. */
+/** Progress lines appear only on slow machines, so they are filtered out. */
 const progress = /^[a-z ]+: (?:\d+%, )?[\d.,]+ [a-zA-Z]+(?: of .*)?\n/gm;
 
 export async function ended(command: RunningCommand): Promise<Ended> {

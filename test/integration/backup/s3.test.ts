@@ -1,4 +1,4 @@
-/** Backups in a real S3 server, which fails in every way that the test can think of. */
+/** Backups to a real S3 server, with injected faults. */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import type { ServerResponse } from 'node:http';
@@ -27,12 +27,12 @@ type World = {
   readonly world: DbWorld;
   readonly member: MemberProcess;
   readonly server: S3Server;
-  /** A command with its place and, unless it is given, the server's endpoint. */
+  /** Runs a command against the bucket, by default at the server's own port. */
   readonly backup: (args: readonly string[], port?: number, env?: Env) => Promise<Ended>;
 };
 type Env = Readonly<Record<string, string>>;
 
-/** With so many values of a mebibyte; a part of an upload has eight. */
+/** Starts a member with this many 1 MiB values; an upload part holds eight. */
 async function start(t: TestContext, values: number): Promise<World> {
   const world = new DbWorld(t);
   const [server, member] = await Promise.all([
@@ -100,7 +100,7 @@ test('a server with an authority of its own is trusted only when that is named',
   for (const command of trusting) assert.deepEqual(await ended(command), { code: 0, output: '' });
 });
 
-/** Of the second part of an upload. */
+/** Matches the request for the second part of an upload. */
 const isSecondPart = (url = ''): boolean => url.includes('partNumber=2');
 
 function refuse(answer: ServerResponse, status: number, code: string): true {
@@ -160,7 +160,7 @@ test('a server that fails in the middle harms no earlier backup', { skip }, asyn
     assert.deepEqual(await listed(s3), earlier, how);
     assert.equal(contents().length, 2);
   }
-  // A slow server is waited for.
+  // A slow server does not fail the save.
   const slow = await faultyFront(t, server, ({ socket }) => {
     socket.pause();
     setTimeout(() => socket.resume(), 300);
@@ -171,7 +171,7 @@ test('a server that fails in the middle harms no earlier backup', { skip }, asyn
   assert.match(last.output, /^removed what a killed save has left: /);
   assert.equal((await listed(s3)).length, 2);
 
-  // So does a member that dies while it sends, and of that nothing is left.
+  // A member that dies while sending fails the save and leaves nothing behind.
   const dying = await faultyFront(t, server, ({ url }) => {
     if (isSecondPart(url)) void member.kill('SIGKILL');
     return undefined;
@@ -193,7 +193,7 @@ test('a save that is killed at any of its steps leaves nothing for long', { skip
     const front = await faultyFront(t, server, () => {
       requests += 1;
       if (requests !== step) return undefined;
-      // It goes through, and the answer comes to nobody.
+      // The request succeeds, but the command is killed before the response.
       void command[Symbol.asyncDispose]();
       return undefined;
     });

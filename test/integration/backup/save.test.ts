@@ -1,4 +1,4 @@
-/** What a save does for a program that repeats it and wants to know what came of it. */
+/** `--once` and `--report`, for programs that retry a save and read its outcome. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
@@ -31,14 +31,14 @@ test('of several tries only one makes a backup, and each reports it', async (t) 
 
   const other = await save('--once=job-2', '--keep=1');
   assert.notEqual(other.backup?.name, first.backup.name);
-  // The only one that was proved stays beside the newest.
+  // The only verified backup is kept beside the newest.
   assert.equal((await listed(world, place)).length, 2);
   const proved = await save('--once=job-2', '--keep=1', '--verify');
   assert.equal(proved.backup?.name, other.backup?.name);
   assert.equal((await listed(world, place)).length, 1);
 
   await member.kill('SIGKILL');
-  // What was made before needs no cluster.
+  // A retry finds the earlier backup without contacting the cluster.
   assert.equal((await save('--once=job-2')).backup?.name, other.backup?.name);
   const args = ['save', `--endpoints=${member.endpoint}`, `--report=${file}`, place] as const;
   const { code, stderr } = await world.try('etcd-ts', 'backup', ...args);

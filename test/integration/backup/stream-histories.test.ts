@@ -1,4 +1,4 @@
-/** Streams that cannot simply go on: compacted history, restored clusters, a second stream. */
+/** Streams that cannot simply resume: compacted history, restored clusters, a second stream. */
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';
@@ -95,7 +95,7 @@ test('a cluster that was restored begins another history, and both can be had', 
   const badTime = lastTime(place);
   await member.kill('SIGKILL');
 
-  // In the place of the former member, so with all its ids.
+  // The restored member replaces the former one and has the same ids.
   const restored = await world.member('etcd-ts', 'again', { like: member });
   const flags = world.restoreFlags(restored);
   await world.run('etcd-ts', 'backup', 'restore', place, `--to-time=${goodTime}`, ...flags);

@@ -1,4 +1,4 @@
-/** Changes in a real S3 server that refuses them for a while. */
+/** Streaming to a real S3 server that rejects writes for a while. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { EtcdClient } from '../../support/etcd-client.ts';

@@ -1,4 +1,4 @@
-/** A cluster that is written to at random, a stream of its changes, and restores that are compared. */
+/** Helpers for random writes, streams, and comparing restores with the source. */
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync } from 'node:fs';
 import type { Random } from '../../../src/base/random.ts';
@@ -19,7 +19,7 @@ import type { DbWorld } from '../../support/storage/db-world.ts';
 import { until } from '../../support/until.ts';
 import { patience } from './backup-world.ts';
 
-/** What the cluster itself says of one revision. */
+/** The source cluster's state at one revision. */
 export type Truth = {
   readonly revision: number;
   readonly compactRevision: number;
@@ -36,7 +36,7 @@ export function startStream(
   return new RunningCommand(`${repositoryRoot}/bin/etcd-ts`, args);
 }
 
-/** The last revision that is in files; 0 without any. */
+/** The last stored revision; 0 if there are no files. */
 export function writtenRevision(place: string): number {
   const names = existsSync(place) ? readdirSync(place) : [];
   return Math.max(0, ...names.map((name) => Number(/\.\d+-(\d+)\..*\.gz$/.exec(name)?.[1] ?? 0)));
@@ -85,7 +85,7 @@ export async function grant(client: EtcdClient, TTL: number): Promise<bigint> {
   return ID;
 }
 
-/** Puts and deletions of keys that do not meet, as etcd asks of a transaction. */
+/** Generates puts and deletes on distinct keys, as etcd requires within a transaction. */
 export function randomChanges(random: Random, lease: bigint): RequestOpInit[] {
   const operations: RequestOpInit[] = [];
   const keys = Array.from({ length: 40 }, (_, i) => i).filter(() => random.below(12) === 0);
@@ -102,7 +102,7 @@ export function randomChanges(random: Random, lease: bigint): RequestOpInit[] {
   return operations;
 }
 
-/** Restores the revision and compares all that a client can see, and HashKV where it can be had. */
+/** Restores the revision and compares all keys, and HashKV if it is comparable. */
 export async function assertRestores(
   world: DbWorld,
   place: string,
@@ -121,7 +121,7 @@ export async function assertRestores(
       await compact(client, truth.compactRevision);
     }
     const after = await truthAt(world, member, truth.revision);
-    // A snapshot may have been compacted later than the cluster when it was asked.
+    // The snapshot may include a compaction that came after the expected hash was taken.
     if (after.compactRevision === truth.compactRevision) assert.equal(after.hash, truth.hash);
   } finally {
     client.close();
@@ -129,7 +129,7 @@ export async function assertRestores(
   }
 }
 
-/** When the last change that is in files was received. */
+/** Returns when the last stored change was received. */
 export function lastTime(place: string): string {
   const times = readdirSync(place).map((name) => /\.(\d+-\d+-\d+T)(\d\d)(\d\d)(.*Z)\./.exec(name));
   const texts = times.flatMap((found) => {

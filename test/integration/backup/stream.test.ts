@@ -1,4 +1,4 @@
-/** Changes that are kept between backups: restored to any revision, whatever fails meanwhile. */
+/** Streamed changes restore to any revision despite failures. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { seededRandom } from '../../../src/base/random.ts';
@@ -26,7 +26,7 @@ import {
 
 const skip = missingPeers('etcd', 'etcdctl');
 
-/** Asks one running member after the other: some are being killed. */
+/** Tries each running member in turn, because some are being killed. */
 async function withAny<T>(
   cluster: ProcessCluster,
   what: string,
@@ -71,7 +71,7 @@ test('any revision comes back, though streams and members are killed at any mome
         await member.kill('SIGKILL');
         await cluster.restart(member);
       } else if (dice < 21) {
-        // What is not in its place yet must stay, or there is a gap, which is another test.
+        // Compact only what is already stored; another test covers gaps.
         const written = writtenRevision(place);
         const to = Math.max(1, written - 1 - random.below(20));
         await withAny(cluster, 'a compaction', async (client) => {

@@ -8,13 +8,12 @@ import type { PlanInput } from '../../model/step.ts';
 import { event, waitFor } from '../member-changes.ts';
 
 /**
- * `spec.restore`, once its backup has proved good (try-restore.ts), and as far as it ends the
- * cluster that there is: every member stops, then every volume is set aside. The steps of a new
- * cluster do the rest, which begins with the backup. All members at once, because a quorum that
- * goes on would acknowledge writes that are given up.
+ * Shuts down the old cluster once the trial of `spec.restore` has passed (try-restore.ts): it stops
+ * every member, then sets every volume aside. The bootstrap steps do the rest. All members stop at
+ * once, because a remaining quorum would acknowledge writes that are about to be discarded.
  *
- * An operator that ends anywhere leaves the recorded id as it was, so the next one goes on here.
- * Which members and volumes are the successor's, they say themselves.
+ * The recorded cluster id does not change here, so a restarted operator resumes this step. Members
+ * and volumes carry marks that show whether they belong to the new cluster.
  */
 export function replaceCluster(input: PlanInput): StepOutcome {
   const { cluster, observed } = input;
@@ -51,7 +50,7 @@ export function replaceCluster(input: PlanInput): StepOutcome {
   };
 }
 
-/** undefined when none of them is left, nor any process. */
+/** Returns undefined once the workloads and their processes are gone. */
 function stop(
   { observed }: PlanInput,
   workloads: readonly ObservedWorkload[],
@@ -74,9 +73,9 @@ function stop(
 }
 
 /**
- * The manifest does not ask for the restore any more, and the successor has not formed: the wrong
- * backup, or a change of mind. The cluster goes on with the data that were set aside. Not so when
- * the successor may have served: what it acknowledged must not be lost for a line in a manifest.
+ * Rolls back a restore that was removed from the manifest before the new cluster formed: the old
+ * cluster resumes on its own volumes. It refuses if the new cluster may have served, because
+ * acknowledged writes must not be lost.
  */
 function takeBack(input: PlanInput): StepOutcome {
   const { cluster, observed } = input;

@@ -7,9 +7,9 @@ import type { PlanInput } from '../../model/step.ts';
 import { waitFor } from '../member-changes.ts';
 
 /**
- * Before `spec.restore` stops anything its backup is restored for a trial. Nothing waits for that
- * here: the members serve meanwhile, and all other steps look after them. A trial that nobody asks
- * for any more is removed, also the one whose result the status has.
+ * Runs a trial restore before `spec.restore` stops any member. This step does not block, so the
+ * cluster keeps serving and being reconciled. A trial is removed once it is no longer wanted or its
+ * result is in the status.
  */
 export function tryRestore(input: PlanInput): StepOutcome {
   const { cluster, observed, picture } = input;
@@ -31,7 +31,7 @@ export function tryRestore(input: PlanInput): StepOutcome {
   return { then: 'act', reason: 'Restoring', actions };
 }
 
-/** Says how far the restore is, when there is nothing else to say of the cluster. */
+/** Reports the trial's progress when no other step has anything to report. */
 export function awaitTrial(input: PlanInput): StepOutcome {
   const { cluster } = input;
   const restore = wantedRestore(cluster);
