@@ -37,6 +37,9 @@ spec:
   clusterRef: quickstart
   schedule: "0 3 * * *"
   timeZone: Europe/Berlin
+  # Also stream every change, so that a restore can reach any revision or time.
+  continuous:
+    maxLagSeconds: 10
   template:
     destination:
       s3:

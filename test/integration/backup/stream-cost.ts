@@ -1,16 +1,19 @@
 /**
- * What a stream costs the cluster, and how late changes are in their place:
+ * Measures what a stream and a snapshot cost the leader's writes, and the stream's lag:
  *
  *     node test/integration/backup/stream-cost.ts [rounds]
  *
- * The leader of three is written to by 50 clients, in turns without and with a stream, so that a
- * machine that gets slower or faster does so for both. Prints the medians.
+ * Fifty clients write to the leader of three members. The cases alternate, so that a change in the
+ * machine's speed affects them equally. Prints the medians.
  */
+import { execFile } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { promisify } from 'node:util';
 import { EtcdClient } from '../../support/etcd-client.ts';
+import { repositoryRoot } from '../../support/processes/peers.ts';
 import { ProcessCluster } from '../../support/processes/process-cluster.ts';
 import { startStream, writtenRevision } from './stream-world.ts';
 
@@ -24,18 +27,22 @@ const cluster = await ProcessCluster.start({ size: 3 });
 const leader = new EtcdClient((await cluster.leader()).endpoint);
 
 /** Writes per second, and the last revision. */
-async function write(): Promise<{ rate: number; revision: number }> {
-  const endMs = performance.now() + turnMs;
+async function write(
+  until: Promise<unknown> = sleep(turnMs),
+): Promise<{ rate: number; revision: number }> {
+  const startMs = performance.now();
+  const over = new AbortController();
+  const ended = until.finally(() => over.abort());
   let [count, revision] = [0, 0];
   const one = async (client: number): Promise<void> => {
-    while (performance.now() < endMs) {
+    while (!over.signal.aborted) {
       const { header } = await leader.put(`${client}/${count % 1_000}`, value);
       revision = Math.max(revision, header?.revision ?? 0);
       count += 1;
     }
   };
-  await Promise.all(Array.from({ length: clients }, (_, client) => one(client)));
-  return { rate: (count * 1_000) / turnMs, revision };
+  await Promise.all([ended, ...Array.from({ length: clients }, (_, client) => one(client))]);
+  return { rate: (count * 1_000) / (performance.now() - startMs), revision };
 }
 
 const median = (values: readonly number[]): number =>
@@ -43,11 +50,14 @@ const median = (values: readonly number[]): number =>
 
 const without: number[] = [];
 const withStream: number[] = [];
+const withSave: number[] = [];
 const lags: number[] = [];
 try {
   await write(); // So that both begin warm.
   for (let turn = 0; turn < turns; turn += 1) {
     without.push((await write()).rate);
+    const save = ['backup', 'save', `--endpoints=${cluster.endpoints}`, join(folder, 'saved')];
+    withSave.push((await write(promisify(execFile)(`${repositoryRoot}/bin/etcd-ts`, save))).rate);
     const place = join(folder, String(turn));
     const stream = startStream(cluster.endpoints, place, '--max-lag=10s');
     const hasSnapshot = (): boolean =>
@@ -72,5 +82,6 @@ const lag = (median(lags) / 1_000).toFixed(1);
 const worst = (Math.max(...lags) / 1_000).toFixed(1);
 process.stdout.write(
   `writes per second: ${before.toFixed(0)} without a stream, ${after.toFixed(0)} with one ` +
-    `(${change}%); the last change was in its place after ${lag} s, at worst ${worst} s\n`,
+    `(${change}%), ${median(withSave).toFixed(0)} during a save; ` +
+    `the last change was stored after ${lag} s, at worst ${worst} s\n`,
 );
