@@ -42,7 +42,7 @@ export type BucketExport = {
   }[];
 };
 
-/** etcd's buckets as a bbolt file has them. */
+/** etcd's buckets, read from a bbolt file. */
 export interface BucketImport {
   buckets(): readonly string[];
   /** In ascending key order. */
@@ -131,12 +131,12 @@ function entriesOf(txn: ReadTxn, bucket: Bucket): Iterable<Entry> {
   return hasNames(bucket) ? authRecords(txn, bucket) : txn.range(bucket, emptyBytes, undefined);
 }
 
-/** Names may be longer than keys may be here. */
+/** True for buckets keyed by names, which can exceed the backend's key length. */
 function hasNames(bucket: Bucket): bucket is 'authUsers' | 'authRoles' {
   return bucket === 'authUsers' || bucket === 'authRoles';
 }
 
-/** etcd writes the first revision when it starts for the first time, we when it changes. */
+/** Adds the initial auth revision: etcd writes it on first start, etcd-ts only when it changes. */
 function* exportAuth(txn: ReadTxn): Iterable<Entry> {
   yield* txn.range('auth', emptyBytes, undefined);
   if (txn.get('auth', authRevisionKey) === undefined) yield [authRevisionKey, firstAuthRevision];
@@ -149,8 +149,8 @@ function* exportHistory(txn: ReadTxn): Iterable<readonly [Uint8Array, Uint8Array
 }
 
 /**
- * Fills an empty backend from etcd's buckets and makes it durable. It is done in many transactions:
- * after a crash in between the backend is worthless, so fill one beside the live one and swap.
+ * Fills an empty backend from etcd's buckets and makes it durable. This takes many transactions and
+ * a crash leaves the backend unusable, so fill a second backend and then swap it in.
  */
 export async function importBuckets(
   backend: Backend,
@@ -171,12 +171,12 @@ export async function importBuckets(
   await backend.checkpoint();
 }
 
-/** How much is put in one transaction. */
+/** The size of one import transaction. */
 export type ImportStep = { readonly records: number; readonly bytes: number };
 
 type PutEntry = (txn: WriteTxn, key: Uint8Array, value: Uint8Array) => void;
 
-/** A damaged entry must be found again by whoever has the file. */
+/** Adds the bucket and key to an error, so that the damaged entry can be found in the file. */
 function putOrName(
   bucket: string,
   put: PutEntry,
@@ -192,7 +192,7 @@ function putOrName(
   }
 }
 
-/** undefined for buckets that no version of etcd that we know writes. */
+/** Returns undefined for an unknown bucket. */
 function copierFor(name: string): PutEntry | undefined {
   const bucket = sameBuckets.find((same) => same === name);
   if (bucket === undefined) return undefined;
@@ -257,7 +257,7 @@ function importRecord(
   );
   record.set(keyValue, start);
   txn.append('history', historyKey(main, sub), record.subarray(0, start + keyValue.length));
-  // `etcdutl snapshot restore --bump-revision` writes a record without a key: nobody can read it.
+  // `etcdutl snapshot restore --bump-revision` writes a keyless record, which is not indexed.
   if (key.length === 0) return;
   const newLease = tombstone ? 0n : lease;
   state.tombstone = tombstone;

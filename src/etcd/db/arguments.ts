@@ -12,8 +12,8 @@ export type DbArguments =
     };
 
 /**
- * A command's flags and operands in any order, as etcdutl takes them: `--name=x`, `--name x`,
- * `-w x`, `-wx`; `--` ends the flags. Refusals are in etcdutl's words.
+ * Parses flags and operands in any order, like etcdutl: `--name=x`, `--name x`, `-w x`, `-wx`; `--`
+ * ends the flags. Errors use etcdutl's messages.
  */
 export function parseDbArguments(command: DbCommand, argv: readonly string[]): DbArguments {
   const reader = new ArgumentReader(command);

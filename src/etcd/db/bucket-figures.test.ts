@@ -39,7 +39,7 @@ test('the figures of the buckets are what a member says of them', async (t) => {
       const applied = machine.apply(randomRequest(random, currentRevision));
       await applied.compaction?.done;
     }
-    // A running one remembers the hashes of its last compactions and answers those.
+    // Restart, because a running member answers with the cached hashes of recent compactions.
     await machine.restart();
     const { store } = machine.state;
     const pin = backend.pin();

@@ -8,13 +8,13 @@ import type { BboltSource } from '../snap/bbolt-writer.ts';
 import { DbRefusal } from './command.ts';
 import { KeyTable } from './key-table.ts';
 
-/** What `etcdutl snapshot status` says of a database, except for its size. */
+/** The figures of `etcdutl snapshot status`, except for the size. */
 export type BucketFigures = {
   readonly hash: number;
-  /** Of the last record. */
+  /** The revision of the last record. */
   readonly revision: number;
   readonly totalKey: number;
-  /** Empty below 3.6. */
+  /** Empty before etcd 3.6. */
   readonly version: string;
 };
 
@@ -48,16 +48,16 @@ export type HashKvFigures = {
 };
 
 /**
- * etcd's HashKV of a database; revision 0 is the newest one. Records at and below the compacted
- * revision count only while they are alive at the revision, so that members agree however far their
- * deletion of old records got; when nothing at all is alive, all of them count.
+ * Computes etcd's HashKV; revision 0 means the newest. Records up to the compacted revision count
+ * only if they are live at the requested revision, so members agree however far their compaction
+ * has progressed. If no key is live, all records count.
  */
 export function hashKvOfBuckets(source: BboltSource, wanted: number): HashKvFigures {
   const compactRevision = compactRevisionOf(source);
   if (wanted > 0 && wanted < compactRevision) {
     throw new DbRefusal(bareMessage('Compacted'));
   }
-  // Without a compaction nothing is left out, and the records need not be known beforehand.
+  // Without a compaction every record counts, so no first pass is needed.
   const keys = compactRevision < 0 ? undefined : keysAt(source, wanted);
   const isAlive = (record: Record): boolean =>
     keys === undefined ||
@@ -77,7 +77,7 @@ export function hashKvOfBuckets(source: BboltSource, wanted: number): HashKvFigu
   return { hash: feed.sum(), hashRevision: wanted === 0 ? current : wanted, compactRevision };
 }
 
-/** As a member has it after its start, which goes on with a compaction that had not ended. */
+/** The compacted revision after the next start, which resumes an unfinished compaction. */
 function compactRevisionOf(source: BboltSource): number {
   let newest = -1;
   for (const [key, value] of entriesOf(source, 'meta')) {
@@ -122,7 +122,7 @@ function parsedRevision(bucketName: string, key: Uint8Array, bytes: Uint8Array):
   }
 }
 
-/** Whoever opened the file says which one it is. */
+/** The caller adds the file name. */
 function damagedEntry(bucketName: string, key: Uint8Array, cause: unknown): Error {
   const at = Buffer.from(key).toString('hex');
   return new Error(`bucket ${bucketName}, entry ${at} cannot be read`, { cause });

@@ -18,7 +18,7 @@ export type KeysFigures = {
   readonly lastRevision: number;
 };
 
-/** A record of the history as far as it can be read. */
+/** A parsed history record. */
 type HistoryRecord = {
   readonly tombstone: boolean;
   readonly fields: KeyValueFields;
@@ -28,8 +28,8 @@ type HistoryRecord = {
 };
 
 /**
- * Compares the key index with the history in both directions, and with the graves and the keys of
- * leases. One pass over each table with look-ups in the others: memory does not grow with them.
+ * Cross-checks the key index against the history, the graves and the lease keys. Makes one pass per
+ * table with lookups in the others, so memory use is constant.
  */
 export function checkKeys(
   reads: LmdbReads,
@@ -48,7 +48,7 @@ class KeysCheck {
   readonly #findings: Findings;
   readonly #progress: Progress;
   readonly #index: KeyIndex;
-  /** Keys of leases that the index confirmed; all others are left over. */
+  /** The number of lease keys confirmed by the index; any others are stale. */
   #attached = 0;
 
   constructor(reads: LmdbReads, compactRevision: number, findings: Findings, progress: Progress) {
@@ -203,7 +203,7 @@ class KeysCheck {
     if (main < at.main || (main === at.main && sub < at.sub)) {
       return bad('history-index', `the index ends at ${main}.${sub}`);
     }
-    // What the compacted revision still shows stays, and so does all that came later.
+    // Compaction keeps the version visible at the compacted revision, and all later ones.
     if (at.main <= this.#compactRevision) return;
     const mayBeGone = previousIsTombstone && (previous?.main ?? 0) < this.#compactRevision;
     if (previous !== undefined && !mayBeGone) this.#checkOlder(previous, fields.key, bad);
@@ -263,7 +263,7 @@ class KeysCheck {
     }
   }
 
-  /** What the index has of a key. Long keys that cannot be read were told by `longKeys`. */
+  /** The key's index record. `longKeys` has already reported unreadable long keys. */
   #newest(key: Uint8Array): Uint8Array | 'unreadable' | undefined {
     try {
       return this.#index.get(this.#reads, key);
@@ -296,21 +296,21 @@ class KeysCheck {
   }
 }
 
-/** Above this a lease's entry has a hash of the key (backend/lease-keys.ts). */
+/** Longer keys are hashed in their lease's entry (backend/lease-keys.ts). */
 const attachedKeyBytesMax = 1_900;
 
-/** What can be read must be what is written of it; leaves it in `update`. */
+/** Checks that the record re-encodes to the same bytes. Leaves it decoded in `update`. */
 function indexRecordProblem(bytes: Uint8Array): string | undefined {
   try {
     update.read(bytes);
     if (update.main > 0 && equalBytes(update.encode(), bytes)) return undefined;
   } catch {
-    // Said below.
+    // Reported below.
   }
   return `its record ${printable(bytes)} cannot be read`;
 }
 
-/** The record, or why it cannot be one. May throw, too. */
+/** Returns the record, or the reason why it is invalid. May also throw. */
 export function parseHistoryRecord(bytes: Uint8Array, main: number): HistoryRecord | string {
   const start = bytes[0] ?? 0;
   if (start < 2 || start > bytes.length) return 'its header is cut short';
@@ -339,8 +339,8 @@ export function parseHistoryRecord(bytes: Uint8Array, main: number): HistoryReco
 }
 
 /**
- * The keys of `index_long` with their records, in order. An entry that cannot be read is told, and
- * those behind it are read all the same: nothing leads from one to the next.
+ * Yields the keys of `index_long` with their records, in order. An unreadable entry is reported and
+ * skipped, since entries are independent.
  */
 function* longKeys(
   reads: LmdbReads,

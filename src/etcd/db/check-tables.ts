@@ -21,7 +21,9 @@ export type TablesFigures = KeysFigures & {
   readonly members: readonly string[];
 };
 
-/** Compares all tables of a store with each other. What is unreadable was found by the structure. */
+/**
+ * Cross-checks all tables of a store. The structure check has already reported unreadable pages.
+ */
 export function checkTables(
   reads: LmdbReads,
   findings: Findings,
@@ -51,7 +53,7 @@ export function checkTables(
   return { ...keys, compactRevision, appliedIndex: index, appliedTerm: term, members };
 }
 
-/** Calls `look` for every entry; what it throws is the damage of that entry. */
+/** Calls `look` for every entry, and reports an exception as damage to that entry. */
 function checkEach(
   reads: LmdbReads,
   table: Bucket,
@@ -129,7 +131,7 @@ function checkAuth(reads: LmdbReads, findings: Findings): void {
       throw new Error(`it is of ${printable(user.name)}`);
     }
     const missing = user.roles.find((role) => !roles.has(role));
-    // etcd takes a deleted role from its users.
+    // etcd revokes a deleted role from its users.
     if (missing !== undefined) throw new Error(`it has the role ${missing}, which does not exist`);
   });
   checkEach(reads, 'auth', findings, (key, value) => {

@@ -12,16 +12,16 @@ import type { Findings, Place } from './findings.ts';
 export type WalFigures = {
   readonly segments: number;
   readonly records: number;
-  /** From here on the log has every entry; 0: it has none. */
+  /** The log is complete from this index on; 0 if it is empty. */
   readonly firstIndex: number;
   readonly lastIndex: number;
   readonly commit: number;
-  /** The newest snapshot marker that counts. */
+  /** The index of the newest valid snapshot marker. */
   readonly markerIndex: number;
   readonly memberId: string;
 };
 
-/** Reads every segment with its chain of checksums, one after the other. */
+/** Reads every segment in order and verifies the checksum chain. */
 export async function checkWal(dir: string, disk: Disk, findings: Findings): Promise<WalFigures> {
   const segments = segmentsAmong(await disk.list(dir));
   const log = new WalCheck(findings);
@@ -40,7 +40,7 @@ export async function checkWal(dir: string, disk: Disk, findings: Findings): Pro
   return log.figures(segments);
 }
 
-/** Returns the checksum that the next segment has to continue; 0: it may begin with any. */
+/** Returns the checksum that the next segment must continue, or 0 if any is acceptable. */
 async function readSegment(
   path: string,
   disk: Disk,
@@ -97,7 +97,7 @@ class WalCheck {
   #commit = 0;
   #memberId = '';
   readonly #markers: number[] = [];
-  /** Something before is missing: the next entry may have any index. */
+  /** True after a gap, when the next entry may have any index. */
   #isInterrupted = true;
 
   constructor(findings: Findings) {
@@ -164,7 +164,7 @@ class WalCheck {
   #snapshot(index: number): void {
     this.#markers.push(index);
     if (index <= this.#lastIndex) return;
-    // From the leader: it stands for everything before.
+    // A snapshot from the leader replaces all earlier entries.
     this.#lastIndex = index;
     this.#firstIndex = index + 1;
   }
@@ -178,7 +178,7 @@ class WalCheck {
   }
 }
 
-/** Whether state and log belong together: together they have to reach from nothing to the end. */
+/** Checks that the store and the log together cover every entry, without a gap. */
 export function checkAppliedAgainstWal(
   state: { readonly appliedIndex: number; readonly members: readonly string[] },
   wal: WalFigures,

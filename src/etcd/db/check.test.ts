@@ -38,7 +38,7 @@ function copyOfSample(): string {
   return dir;
 }
 
-/** Writes over one page of a copy. */
+/** Overwrites one page in a copy of the sample. */
 function withPage(number: number, change: (page: Buffer, file: Buffer) => void): string {
   const dir = copyOfSample();
   const bytes = readFileSync(data(dir));
@@ -84,7 +84,7 @@ const damages: readonly [string, (page: Buffer, random: Random, file: Buffer) =>
   ],
 ];
 
-/** lmdb has no checksums: a value's own bytes are nobody's business here. */
+/** lmdb has no checksums, so damage inside a value can go undetected. */
 const alwaysSeen = new Set(['zeroed', 'scribbled over']);
 
 for (const [how, damage] of damages) {
@@ -201,7 +201,7 @@ const newest = (txn: ReadTxn): Entry => {
   return entry as Entry;
 };
 
-/** What does not fit together, written by lmdb itself: every page is whole. */
+/** Inconsistencies between tables, written through lmdb so that every page is valid. */
 const contradictions: readonly [string, string, (txn: WriteTxn) => void][] = [
   [
     'a key missing in the index',
@@ -317,7 +317,7 @@ test('lists of long keys that cannot be read are told one by one, and hide nothi
     }
   });
   assert.ok(lists > 1, `seed ${seed}`);
-  // Neither the history nor the leases of their keys are accused of it.
+  // The damage is not blamed on the history or the leases of those keys.
   assert.deepEqual([...counts], [['index-record', lists]], `seed ${seed}`);
   const { described } = await change((txn) => {
     const [last] = [...txn.range('index', none, undefined)].at(-1) as Entry;

@@ -23,7 +23,7 @@ import {
   parseMetaChoice,
 } from './store-dir.ts';
 
-/** Everything that `db check` says. */
+/** The result of `db check`. */
 export type CheckReport = {
   readonly findings: Findings;
   readonly file: string;
@@ -32,7 +32,7 @@ export type CheckReport = {
   readonly structure: StructureFigures | undefined;
   readonly tables: TablesFigures | undefined;
   readonly wal: WalFigures | undefined;
-  /** The state before the newest one, when that is damaged: whether `revert-meta` would help. */
+  /** The previous state, if the newest is damaged. Shows whether `revert-meta` would help. */
   readonly previous: { readonly transaction: number; readonly isWhole: boolean } | undefined;
 };
 
@@ -54,7 +54,7 @@ export const checkCommand: DbCommand = {
   },
 };
 
-/** Changes nothing. Refuses what is no store or is in use; everything else is a finding. */
+/** Read-only. Throws if the path is not a store or is in use; other problems become findings. */
 export async function checkDir(
   path: string,
   walDir: string,
@@ -97,7 +97,7 @@ function checkState(
   }
   const structure = checkStructure(file, newest, findings, progress);
   const isWhole = !findings.isDamaged;
-  // Whatever is damaged was said by then; the tables are compared as far as they can be read.
+  // Damaged pages are already reported, so the table checks skip them.
   const reads = new LmdbReads(file, newest, { onDamage: () => {} });
   return {
     transaction: newest.transaction,

@@ -2,10 +2,10 @@ import type { Log } from '../../base/log.ts';
 import type { Progress } from '../../base/progress.ts';
 import type { Result } from './output.ts';
 
-/** What `etcd-ts db` offers under one name; one file each. */
+/** A subcommand of `etcd-ts db`. */
 export type DbCommand = {
   readonly name: string;
-  /** What follows the name: `SNAPSHOT`. */
+  /** The operands in the usage line, such as `SNAPSHOT`. */
   readonly operands: string;
   readonly summary: string;
   readonly operandCount: number;
@@ -35,14 +35,14 @@ export const skipHashCheckFlag: DbFlag = {
 export type DbCall = {
   readonly operands: readonly string[];
   readonly flags: DbFlagValues;
-  /** On standard output, in the format that `-w` says. */
+  /** Prints to standard output, in the format chosen by `-w`. */
   readonly printResult: (result: Result) => void;
   readonly log: Log;
-  /** On standard error, where somebody can see it. */
+  /** Reports on standard error, unless that is a pipe. */
   readonly progress: Progress;
 };
 
-/** Every flag of the command has a value; asking for another one is a mistake in the program. */
+/** Every declared flag has a value; reading an undeclared one is a bug. */
 export interface DbFlagValues {
   text(name: string): string;
   isOn(name: string): boolean;
@@ -52,7 +52,7 @@ export interface DbFlagValues {
 /** etcdutl's exit codes, and one of ours: `check` found damage. */
 export const ExitCode = { failed: 1, damaged: 2, badFormat: 4, badArguments: 128 } as const;
 
-/** Ends a command with these words alone; any other error gets the name of the file it is about. */
+/** Ends a command with exactly this message. Other errors are prefixed with the file name. */
 export class DbRefusal extends Error {
   override readonly name = 'DbRefusal';
   readonly exitCode: number;

@@ -35,7 +35,7 @@ function freshRandom(t: TestContext): Random {
   return seededRandom(seed);
 }
 
-/** Some bytes become others, mostly where a file says how it is built. */
+/** Corrupts a few bytes, mostly in the file's structural fields. */
 function damaged(bytes: Buffer, random: Random): Buffer {
   const copy = Buffer.from(bytes);
   for (let count = 1 + random.below(3); count > 0; count -= 1) {
@@ -74,7 +74,7 @@ test('a damaged snapshot is read or refused with a reason, and leaves nothing be
       ['status', path],
       ['hash', path],
     ];
-    // What is written is synced, which takes its time.
+    // Commands that write also sync, which is slow, so only some rounds run them.
     const writes = round % 6 < rounds(2) ? [round % 2 ? restore : import_] : [];
     for (const argv of [...reads, ...writes]) {
       const { code, err } = await db(...argv);

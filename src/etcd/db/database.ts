@@ -11,25 +11,25 @@ import { readTail } from './replay-log.ts';
 import { withStoppedMember } from './stopped-member.ts';
 import { nearbyDataDir } from './store-dir.ts';
 
-/** etcd's buckets of something on disk, to be read and never changed. */
+/** A read-only view of a file or data directory as etcd's buckets. */
 export type OpenDatabase = {
   readonly source: BboltSource;
-  /** Of the database as a file of bbolt. */
+  /** The size of the database as a bbolt file. */
   readonly sizeBytes: () => number;
 };
 
 export type DataPlace =
   | { readonly kind: 'file'; readonly path: string }
   | { readonly kind: 'member'; readonly dataDir: string }
-  /** Of Go etcd. */
+  /** A data directory of Go etcd. */
   | { readonly kind: 'etcd'; readonly dataDir: string; readonly database: string };
 
 export const walDirFlag = textFlag('wal-dir', "the member's --wal-dir, if it has one");
 
 /**
- * Opens the command's first operand, FILE or DIR, for as long as `use` runs. Of a Go etcd's
- * directory that is its database alone, as for etcdutl: what only its log has is told by a warning,
- * or is a reason to refuse for whoever `needsAll`.
+ * Opens the command's first operand, FILE or DIR, while `use` runs. Like etcdutl, it reads only the
+ * database of a Go etcd directory. Entries that exist only in the log cause a warning, or an error
+ * with `needsAll`.
  */
 export async function withDatabase<T>(
   call: DbCall,
@@ -64,7 +64,7 @@ export async function placeOf(path: string): Promise<DataPlace> {
   throw new DbRefusal(`${path} is no data directory: ${why}${await nearbyDataDir(path)}`);
 }
 
-/** Why a Go etcd's database may not have all of its data; undefined: it has. */
+/** Explains why a Go etcd's database may be incomplete; undefined if it is complete. */
 async function missingFrom(
   { dataDir, database }: DataPlace & { readonly kind: 'etcd' },
   walDir: string,
@@ -81,7 +81,7 @@ async function missingFrom(
   }
 }
 
-/** A file of bbolt: a snapshot, or the database of a Go etcd that does not run. */
+/** Opens a bbolt file: a snapshot, or the database of a stopped Go etcd. */
 async function withFile<T>(
   path: string,
   use: (database: OpenDatabase) => T | Promise<T>,
@@ -91,7 +91,7 @@ async function withFile<T>(
   );
 }
 
-/** Opens the file for as long as `use` runs. What is wrong in it is said with its name. */
+/** Opens the file while `use` runs, and adds its name to errors. */
 export async function withBbolt<T>(
   path: string,
   use: (file: BboltFile) => T | Promise<T>,
@@ -117,7 +117,7 @@ function sourceOf(file: BboltFile): BboltSource {
   };
 }
 
-/** In etcdutl's words for a file that is not there. */
+/** Throws etcdutl's message if the path is not a file. */
 export async function assertFile(path: string): Promise<void> {
   if (!(await nodeDisk.exists(path))) {
     throw new DbRefusal(`open ${path}: no such file or directory`);

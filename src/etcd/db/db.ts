@@ -32,7 +32,7 @@ export type DbStreams = {
   readonly err: ErrorOutput;
 };
 
-/** `etcd-ts db COMMAND`: work on data that no member uses at the time. Returns the exit code. */
+/** Runs `etcd-ts db COMMAND` on data that no member is using. Returns the exit code. */
 export async function runDb(argv: readonly string[], streams: DbStreams): Promise<number> {
   const { name, rest } = commandName(argv);
   if (name === undefined || isHelp(name)) {
@@ -95,7 +95,7 @@ async function runCommand(
   return 0;
 }
 
-/** What a member would log as a warning: damage that was passed over, a log that ends torn. */
+/** A log that prints warnings, such as skipped damage or a torn log tail. */
 function warningsTo(err: DbStreams['err'], progress: Progress): Log {
   const warn = (message: string, fields: LogFields = {}): void => {
     progress.hide();

@@ -9,7 +9,7 @@ import { type DbCommand, DbRefusal, operand } from './command.ts';
 import { placeOf } from './database.ts';
 import { lockMember } from './stopped-member.ts';
 
-/** The steps and what a kill in each of them leaves: docs/adr/0012-defragmentation.md. */
+/** docs/adr/0012-defragmentation.md describes the steps, and what a kill leaves at each. */
 export const defragCommand: DbCommand = {
   name: 'defrag',
   operands: 'DIR',
@@ -41,7 +41,7 @@ export const defragCommand: DbCommand = {
   },
 };
 
-/** The log stays out of it: it begins where it began, and a start replays as much as before. */
+/** The log is not touched, so the next start replays the same entries as before. */
 async function defragment(dataDir: string): Promise<{ before: number; after: number }> {
   const state = await LiveState.open({
     dir: new DataDir(dataDir, ''),

@@ -7,7 +7,7 @@ import { withTrailer, writeChunks } from '../snap/snapshot-file.ts';
 import { type DbCommand, DbRefusal, operand } from './command.ts';
 import { type OpenDatabase, walDirFlag, withDatabase } from './database.ts';
 
-/** The file that `etcdctl snapshot save` would get from the member, had it gone on running. */
+/** Writes the file that `etcdctl snapshot save` would get if the member were running. */
 export const exportCommand: DbCommand = {
   name: 'export',
   operands: 'DIR FILE',
@@ -57,7 +57,7 @@ function* countedChunks(chunks: Iterable<Uint8Array>, progress: Progress): Itera
   }
 }
 
-/** Before the work, not after it. */
+/** Rejects an unusable target before the slow work starts. */
 async function refuseFolder(path: string): Promise<void> {
   const found = await stat(path).catch(() => undefined);
   if (path === '' || found?.isDirectory() === true) {

@@ -1,16 +1,16 @@
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 
-/** SQLite's results, without the bits of their extended codes. */
+/** SQLite's primary result codes. */
 const SQLITE_BUSY = 5;
 
 /**
- * Whether another process holds a lock on the file, as a running Go etcd does: flock on its
- * database, record locks on its log. Node has calls for neither.
+ * Whether another process holds a lock on the file. A running Go etcd holds a flock on its database
+ * and record locks on its log; Node has no API for either.
  *
- * Record locks, also of processes in other containers, are found by asking SQLite for its own
- * shared lock in the file, opened for reading only: it asks before it finds that the file is no
- * database of its kind. The locks of flock are in the kernel's list, as far as it shows them.
+ * Record locks, even from other containers, are detected by opening the file read-only with SQLite,
+ * which takes a shared lock before it notices that the file is not its own. Flocks are looked up in
+ * the kernel's lock list, which may not show all of them.
  */
 export function isLockedByAnother(path: string): boolean {
   if (!existsSync(path)) return false;
@@ -24,7 +24,7 @@ function hasRecordLock(path: string): boolean {
     file.exec('SELECT 1 FROM sqlite_master');
     return false;
   } catch (error) {
-    // Whoever cannot open it at all hears why when it is read.
+    // If the file cannot be opened at all, the later read reports why.
     const code = (error as { errcode?: unknown }).errcode;
     return typeof code === 'number' && (code & 0xff) === SQLITE_BUSY;
   } finally {
@@ -40,7 +40,7 @@ function readLockList(): string {
   }
 }
 
-/** Lines like `1: FLOCK  ADVISORY  WRITE 23868 fe:00:9979001 0 EOF`; numbers of devices are hex. */
+/** Parses lines like `1: FLOCK ADVISORY WRITE 23868 fe:00:9979001 0 EOF` (device in hex). */
 export function isInLockList(path: string, list: string): boolean {
   const { dev, ino } = statSync(path, { bigint: true });
   const major = ((dev >> 8n) & 0xfffn) | ((dev >> 32n) & 0xfffff000n);

@@ -4,7 +4,7 @@ import type { LmdbBackend } from '../backend/lmdb-backend.ts';
 import { mainOf } from '../mvcc/revision.ts';
 import type { BboltFile } from '../snap/bbolt-reader.ts';
 
-/** The last entry of the log that a database of etcd has in it. Below 3.5 the term is 0. */
+/** The last log entry applied to an etcd database. The term is 0 before etcd 3.5. */
 export function positionOf(file: BboltFile): Applied {
   return { index: numberIn(file, 'consistent_index'), term: numberIn(file, 'term') };
 }

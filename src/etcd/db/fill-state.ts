@@ -21,9 +21,8 @@ export type FillOptions = {
 };
 
 /**
- * Makes a state of etcd's buckets, durable when it resolves; `change` runs last. Until then it is
- * worth nothing, so it reaches the disk once: when the store that was filled is opened again. A
- * checkpoint in between only lets pages be used again.
+ * Builds a durable store from etcd's buckets, then runs `change`. A partial store is useless, so it
+ * is synced only once, when it is reopened. Checkpoints before that only make pages reusable.
  */
 export async function fillState<T>(
   { path, disk, log }: FillOptions,
@@ -48,13 +47,15 @@ export async function fillState<T>(
   }
 }
 
-/** Where the log goes on behind the state. */
+/** Records the log position that the store corresponds to. */
 export function writePosition(txn: WriteTxn, applied: Applied, confState: ConfState): void {
   writeApplied(txn, applied);
   txn.put('meta', confStateKey, utf8Bytes(confStateJson(confState)));
 }
 
-/** What a start reads: an alarm or a user that cannot be read must not come to light only then. */
+/**
+ * Loads the state as a member would, so an unreadable alarm or user fails now and not at startup.
+ */
 function assertLoads(backend: LmdbBackend): void {
   const tokens = new SimpleTokens({ ttlMs: 1, tokensMax: 1 });
   loadState(backend, { leaseTtlSecondsMin: 1, yieldToLoop, tokens });

@@ -1,30 +1,30 @@
-/** Where something is wrong, as far as it can be said. */
+/** The location of a problem, as far as it is known. */
 export type Place = {
   readonly file?: string;
   readonly page?: number;
   readonly table?: string;
-  /** A key of the table, or of the store, printable. */
+  /** A table key or client key, in printable form. */
   readonly key?: string;
 };
 
 /**
- * `damage`: something is lost or would be answered wrongly. `waste`: nothing is lost, but room is
- * given away or a file is left over.
+ * `damage`: data is lost or would be served incorrectly. `waste`: no data is lost, but space is
+ * leaked or a file is left over.
  */
 export type Severity = 'damage' | 'waste';
 
 export type Finding = {
   readonly severity: Severity;
-  /** The same word for everything of one kind; what is counted. */
+  /** The category by which findings are counted. */
   readonly kind: string;
   readonly place: Place;
   readonly message: string;
 };
 
-/** What is described of each kind; the others are counted. */
+/** Further findings of the same kind are only counted. */
 const describedPerKindMax = 20;
 
-/** Everything a check found, in its order. Memory is bounded however much it is. */
+/** Collects the findings of a check in order, in bounded memory. */
 export class Findings {
   readonly described: Finding[] = [];
   readonly counts = new Map<string, number>();
@@ -64,7 +64,7 @@ export function placeText({ file, page, table, key }: Place): string {
   return parts.filter((part) => part !== undefined).join(', ');
 }
 
-/** Bytes for people: text where it is text, else hexadecimal; long ones are cut. */
+/** Formats bytes as text if printable, otherwise as hex. Long values are truncated. */
 export function printable(bytes: Uint8Array): string {
   const shown = bytes.subarray(0, 80);
   const rest = bytes.length > shown.length ? `… (${bytes.length} bytes)` : '';

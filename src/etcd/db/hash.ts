@@ -2,7 +2,7 @@ import { hashKvOfBuckets } from './bucket-figures.ts';
 import type { DbCommand } from './command.ts';
 import { walDirFlag, withDatabase } from './database.ts';
 
-/** The HashKV that a member with this data answers, and what `etcdutl hashkv` says. */
+/** Prints the HashKV of a member with this data, like `etcdutl hashkv`. */
 export const hashCommand: DbCommand = {
   name: 'hash',
   operands: 'FILE|DIR',

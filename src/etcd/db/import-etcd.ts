@@ -23,7 +23,7 @@ import { withProgress } from './import-progress.ts';
 import { mendMembers } from './mend-members.ts';
 import { readTail, replayLog } from './replay-log.ts';
 
-/** The members of the cluster are read from the database from this version on. */
+/** The first etcd version that reads the cluster's members from its database. */
 const firstWithGoodMembers: EtcdVersion = { major: 3, minor: 6 };
 
 export type Imported = {
@@ -33,7 +33,7 @@ export type Imported = {
   readonly appliedIndex: number;
 };
 
-/** Where the log's copy and the state go; a data directory in the making has both. */
+/** The destinations of the copied log and the store; `NewDataDir` provides both. */
 export type ImportTarget = {
   readonly walPath: string;
   statePath(index: number): string;
@@ -41,9 +41,9 @@ export type ImportTarget = {
 
 export type EtcdSource = {
   readonly dataDir: string;
-  /** Empty: below the data directory. */
+  /** Empty if the log is inside the data directory. */
   readonly walDir: string;
-  /** The flag that says it, for whoever gave a wrong one. */
+  /** The name of the flag that sets `walDir`, for error messages. */
   readonly walDirFlag: string;
   readonly leaseTtlSecondsMin: number;
   readonly log: Log;
@@ -51,9 +51,9 @@ export type EtcdSource = {
 };
 
 /**
- * A stopped Go etcd's database and log. The log is taken over as it is, and what it has behind the
- * database is applied, so that nothing that was acknowledged is missing: etcd commits its database
- * every 100 ms, and a killed one has the rest in its log only.
+ * Imports a stopped Go etcd's database and log. The log is copied unchanged, and entries newer than
+ * the database are applied so that no acknowledged write is lost: etcd commits its database every
+ * 100 ms, and after a kill the rest is only in the log.
  */
 export async function importEtcd(source: EtcdSource, target: ImportTarget): Promise<Imported> {
   const walDir = source.walDir === '' ? join(source.dataDir, 'member', 'wal') : source.walDir;
@@ -91,8 +91,8 @@ async function segmentsOf(walDir: string, flag: string): Promise<readonly string
 }
 
 /**
- * The database of the member, or the one that it got from a leader and had not put in its place
- * when it ended, as etcd chooses: the log has a snapshot that the first one has not reached.
+ * Chooses the database as etcd does: the member's own, unless the log has a newer snapshot. In that
+ * case the member had received a database from the leader but not yet installed it.
  */
 async function databaseFor({ dataDir }: EtcdSource, walDir: string): Promise<string> {
   const snap = join(dataDir, 'member', 'snap');
@@ -118,7 +118,9 @@ async function fingerprint(files: readonly string[]): Promise<string> {
   return stats.map(({ size, mtimeNs, ino }) => `${ino} ${size} ${mtimeNs}`).join('\n');
 }
 
-/** Torn ends come along: the member's start repairs them, with a copy of what it cuts off. */
+/**
+ * Torn tails are copied too. The member repairs them at startup and keeps a copy of the original.
+ */
 async function copySegments(
   walDir: string,
   segments: readonly string[],

@@ -4,7 +4,7 @@ import { type Progress, shownProgress } from '../../base/progress.ts';
 import type { BucketImport } from '../apply/state-transfer.ts';
 import type { BboltFile } from '../snap/bbolt-reader.ts';
 
-/** The same buckets; while they are read, `progress` says how many of the file's pages are. */
+/** Wraps the buckets so that reading them reports progress, in pages of the file. */
 export function withProgress(
   file: BboltFile,
   source: BucketImport,
@@ -25,7 +25,7 @@ export function withProgress(
   return { buckets: () => source.buckets(), entries };
 }
 
-/** A line of a member's log every few seconds. */
+/** Reports progress in the member's log every few seconds. */
 export function loggedProgress(clock: Clock, log: Log): Progress {
   return shownProgress(clock, {
     firstMs: 5_000,

@@ -37,9 +37,9 @@ type Found = {
 };
 
 /**
- * A member goes on from a snapshot of its cluster as from one that a leader sent: its log begins
- * behind it. What the snapshot does not have is lost, so this is for the only member of a cluster;
- * of several, the others must not have gone on.
+ * Resumes a member from a snapshot of its cluster as if a leader had sent it: the log starts after
+ * the snapshot. Later writes are lost, so this is safe only for a single-member cluster, or if the
+ * other members have not advanced.
  */
 export async function importSnapshot(source: SnapshotSource, dir: NewDataDir): Promise<Imported> {
   await assertFile(source.path);

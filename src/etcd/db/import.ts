@@ -34,7 +34,7 @@ const flags: readonly DbFlag[] = [
   skipHashCheckFlag,
 ];
 
-/** The same member of the same cluster goes on, with its data in our form. */
+/** Converts a member's data to the etcd-ts format, keeping its member and cluster ids. */
 export const importCommand: DbCommand = {
   name: 'import',
   operands: 'SOURCE',

@@ -24,12 +24,12 @@ export class KeyTable {
   #count = 0;
   #live = 0;
 
-  /** Keys whose newest record is no deletion. */
+  /** The number of keys whose newest record is not a deletion. */
   get liveCount(): number {
     return this.#live;
   }
 
-  /** Records come in the order of their revisions. */
+  /** Must be called in revision order. */
   note(key: Uint8Array, { main, sub }: Revision, isDeleted: boolean): void {
     const hash = crc32c(key);
     const slot = this.#slotOf(key, hash);
@@ -56,7 +56,7 @@ export class KeyTable {
     return high * TWO_32 + low === main && fields[at + Field.sub] === sub;
   }
 
-  /** Where the key is, or where it would go. */
+  /** The key's slot, or the free slot where it belongs. */
   #slotOf(key: Uint8Array, hash: number): number {
     const mask = this.#slots.length - 1;
     for (let slot = hash & mask; ; slot = (slot + 1) & mask) {
@@ -82,7 +82,7 @@ export class KeyTable {
       grown.set(this.#fields);
       this.#fields = grown;
     }
-    // An empty key is in no store, but can be in a damaged file, and there even the first.
+    // A damaged file can contain an empty key, even as its first key.
     if (this.#chunks.length === 0 || this.#used + key.length > chunkBytes) {
       this.#chunks.push(Buffer.allocUnsafeSlow(Math.max(chunkBytes, key.length)));
       this.#used = 0;

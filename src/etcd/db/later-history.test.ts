@@ -38,7 +38,7 @@ function historyOf(changes: readonly HistoryChange[], more: Partial<LaterHistory
 
 type Entries = readonly (readonly [Uint8Array, Uint8Array])[];
 
-/** The records that etcd has of the changes up to a revision. */
+/** The records that etcd would store for the changes up to a revision. */
 function snapshotOf(changes: readonly HistoryChange[], toRevision: number): Entries {
   return [...withLaterHistory([], historyOf(changes, { toRevision, savedRevision: 1 }))];
 }

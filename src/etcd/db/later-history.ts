@@ -6,7 +6,7 @@ import { etcdRevisionKey, parseEtcdRevisionKey } from '../mvcc/revision.ts';
 import { encodeLease } from '../proto/generated/leasepb.ts';
 import { DbRefusal } from './command.ts';
 
-/** A change as a watch tells it. Of a deletion all but the first three are empty. */
+/** A change as a watch reports it. A deletion uses only the first three fields. */
 export type HistoryChange = {
   readonly key: Uint8Array;
   readonly modRevision: number;
@@ -17,30 +17,30 @@ export type HistoryChange = {
   readonly lease: bigint;
 };
 
-/** Where the restored history ends: before or behind the end of the snapshot. */
+/** Moves the end of the restored history to before or after the end of the snapshot. */
 export type LaterHistory = {
   readonly toRevision: number;
   /** The snapshot has everything up to here, and perhaps more. */
   readonly savedRevision: number;
-  /** Below it the snapshot lacks what was compacted. */
+  /** The snapshot lacks compacted records up to this revision. */
   readonly compactRevision: number;
   /**
-   * All changes from a revision on that the snapshot has too, as they were made: the common part
-   * proves that both are of one history. None when the snapshot only is to end earlier.
+   * All changes in order, starting at a revision that the snapshot also has. The overlap proves
+   * that both share one history. Empty when the snapshot is only being truncated.
    */
   readonly changes: Iterable<HistoryChange>;
-  /** The first revision whose changes are there; Infinity without any. */
+  /** The first revision in `changes`; Infinity if it is empty. */
   readonly fromRevision: number;
-  /** Of that first revision some may be missing: they were compacted. */
+  /** True if compaction may have removed some changes of the first revision. */
   readonly isFirstPartial: boolean;
-  /** In seconds, of all leases that the changes name, once these have been read; 0: not known. */
+  /** TTLs in seconds of the leases in `changes`, filled as those are read; 0 if unknown. */
   readonly leaseTtls: ReadonlyMap<bigint, number>;
 };
 
-/** Snapshot and changes tell of different pasts: perhaps the cluster was restored between them. */
+/** The snapshot and the changes disagree, perhaps because the cluster was restored in between. */
 export class OtherHistory extends DbRefusal {}
 
-/** Of etcd's bucket `key`. */
+/** An entry of etcd's bucket `key`. */
 type Entry = readonly [Uint8Array, Uint8Array];
 type Record = { readonly main: number; readonly sub: number; readonly entry: Entry };
 
@@ -62,11 +62,11 @@ export function* withLaterHistory(
   yield* changes.behind(Math.max(latest, savedRevision));
 }
 
-/** The changes with the numbers that they have in the store, one after the other. */
+/** Steps through the changes, numbered with their store revisions. */
 class Changes {
   readonly #history: LaterHistory;
   readonly #records: Iterator<Record, unknown>;
-  /** Of a first revision that is partial, by key: their numbers are not known. */
+  /** The changes of a partial first revision, by key, because their sub revisions are unknown. */
   readonly #first = new Map<string, Entry>();
   #next: Record | undefined;
 
@@ -82,7 +82,7 @@ class Changes {
     }
   }
 
-  /** Throws OtherHistory when the snapshot's record is not what the changes say. */
+  /** Throws OtherHistory if the snapshot's record differs from the matching change. */
   compare({ main, sub, entry }: Record): void {
     const { fromRevision, isFirstPartial } = this.#history;
     if (main < fromRevision) return;
@@ -101,7 +101,7 @@ class Changes {
     this.#advance();
   }
 
-  /** What is to follow a snapshot that ends at `saved`. */
+  /** Yields the entries that follow a snapshot ending at `saved`. */
   *behind(saved: number): Iterable<Entry> {
     const { toRevision } = this.#history;
     this.#skipCompacted((next) => next.main <= Math.min(saved, toRevision));
@@ -116,7 +116,7 @@ class Changes {
     if (latest < toRevision) throw missingRevisions(latest + 1, toRevision);
   }
 
-  /** The snapshot lacks them, as it may what was compacted. */
+  /** Skips changes that the snapshot lacks, which is valid only if they were compacted. */
   #skipCompacted(isPassed: (next: Record) => boolean): void {
     while (this.#next !== undefined && isPassed(this.#next)) {
       if (this.#next.main > this.#history.compactRevision) throw otherHistory(this.#next.main);
@@ -140,7 +140,7 @@ function* numbered(changes: Iterable<HistoryChange>): Iterable<Record> {
   }
 }
 
-/** As etcd stores it. */
+/** Encodes the change as etcd stores it. */
 function keyValueOf(change: HistoryChange): Uint8Array {
   const { key, value, createRevision, modRevision, version, lease, isDeleted } = change;
   const bytes = Buffer.allocUnsafe(key.length + value.length + keyValueOverheadBytesMax);
@@ -165,10 +165,10 @@ function missingRevisions(first: number, last: number): DbRefusal {
   return new DbRefusal(`the changes of ${which} are missing`);
 }
 
-/** What a lease lives whose TTL is not known: it had ended when it was asked for. */
+/** The TTL for a lease that had already expired when its TTL was queried. */
 const unknownTtlSeconds = 60;
 
-/** Grants anew the leases that the changes name and keys still have: nobody else could end them. */
+/** Recreates the leases in the changes that still have keys; otherwise those would never expire. */
 export function grantLeases(txn: WriteTxn, leaseTtls: ReadonlyMap<bigint, number>): void {
   for (const [id, ttl] of leaseTtls) {
     const key = leaseIdBytes(id);

@@ -2,12 +2,12 @@ import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { type KeyBounds, type Meta, readMeta } from '../backend/lmdb-page.ts';
 import { metaBytes, pageBytes } from '../backend/prepare-file.ts';
 
-/** A page that is not what it is referred to as. */
+/** A page does not match the reference that leads to it. */
 export class DamagedPage extends Error {
   override readonly name = 'DamagedPage';
   readonly page: number;
   readonly reason: string;
-  /** Between which keys what it should hold lies, where that is known. */
+  /** The key range that the page should hold, if known. */
   readonly bounds: KeyBounds | undefined;
 
   constructor(page: number, reason: string, bounds?: KeyBounds) {
@@ -21,11 +21,11 @@ export class DamagedPage extends Error {
 /** Pages kept in memory: 64 MiB, in two generations. */
 const cachedPagesMax = 8_192;
 
-/** An lmdb file read page by page, without lmdb: nothing in it can crash the process or hang it. */
+/** Reads an lmdb file page by page without lmdb, so damage cannot crash or hang the process. */
 export class LmdbFile {
   readonly path: string;
   readonly sizeBytes: number;
-  /** Both meta records that can be read, the newer one first. */
+  /** The readable meta records, newest first. */
   readonly metas: readonly Meta[];
   readonly metaProblems: readonly string[];
   readonly #fd: number;
@@ -33,7 +33,7 @@ export class LmdbFile {
   #young = new Map<number, Buffer>();
   #old = new Map<number, Buffer>();
 
-  /** `metaPages`: those of a checkpoint, instead of the file's own. */
+  /** Pass a checkpoint's `metaPages` to use them instead of the file's own. */
   constructor(path: string, metaPages?: Uint8Array) {
     this.path = path;
     this.#fd = openSync(path, 'r');
@@ -57,7 +57,7 @@ export class LmdbFile {
     return this.#metaPages.subarray(slot * pageBytes, (slot + 1) * pageBytes);
   }
 
-  /** A view of the page; it must not be changed. Throws `DamagedPage` for one that is not there. */
+  /** Returns a cached page, which must not be modified. Throws `DamagedPage` if it is missing. */
   page(number: number): Buffer {
     const known = this.#young.get(number);
     if (known !== undefined) return known;
@@ -70,7 +70,7 @@ export class LmdbFile {
     return page;
   }
 
-  /** Pages that follow each other, not kept. */
+  /** Reads consecutive pages without caching them. */
   pages(first: number, count: number): Buffer {
     return this.#read(first, count);
   }

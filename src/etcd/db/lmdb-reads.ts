@@ -31,13 +31,13 @@ export const depthMax = 32;
 export const tablesName = 'table of tables';
 
 export type ReadsOptions = {
-  /** Called for what cannot be read, which is then left out; without it `DamagedPage` is thrown. */
+  /** Called for unreadable data, which is then skipped. Without it `DamagedPage` is thrown. */
   readonly onDamage?: (damage: DamagedPage, table: string) => void;
-  /** What is to be left out though it may be readable. */
+  /** Data to skip even if it is readable. */
   readonly cut?: Cut | undefined;
 };
 
-/** A page, or some elements of a branch or leaf. Leaving out a page is damage as any other. */
+/** A page, or some elements of a branch or leaf. A skipped page is reported as damage. */
 export type Cut = {
   readonly page: number;
   readonly elements: { readonly from: number; readonly to: number } | undefined;
@@ -48,12 +48,12 @@ export type Below = KeyBounds & { readonly number: number; readonly depth: numbe
 
 type Leaf = { readonly number: number; readonly page: Buffer };
 
-/** The tables of one state of an lmdb file, read by our own code. Memory does not grow with them. */
+/** Reads the tables of one state of an lmdb file, without lmdb and in bounded memory. */
 export class LmdbReads implements ReadTxn {
   readonly #file: LmdbFile;
   readonly #options: ReadsOptions;
   readonly #roots: ReadonlyMap<string, TreeRoot>;
-  /** Pages in memory that are known to be readable. */
+  /** Cached pages that have been validated. */
   readonly #looked = new WeakSet<Buffer>();
 
   constructor(file: LmdbFile, meta: Meta, options: ReadsOptions = {}) {
@@ -62,7 +62,7 @@ export class LmdbReads implements ReadTxn {
     this.#roots = this.#readRoots(meta);
   }
 
-  /** The names of all tables that are there. */
+  /** The names of all tables in the file. */
   get tables(): readonly string[] {
     return [...this.#roots.keys()];
   }
@@ -113,7 +113,7 @@ export class LmdbReads implements ReadTxn {
     return count;
   }
 
-  /** Leaves with something of the range, in order. */
+  /** Yields the leaves that overlap the range, in order. */
   *#leaves(
     table: string,
     root: TreeRoot,
@@ -239,7 +239,7 @@ export class LmdbReads implements ReadTxn {
   }
 }
 
-/** A value in overflow pages, of a node that says so. */
+/** Reads the value of a `bigData` node from its overflow pages. */
 export function readOverflow(file: LmdbFile, page: Buffer, node: number): Uint8Array {
   const length = valueLengthAt(page, node);
   const ref = overflowAt(page, node);
@@ -248,7 +248,7 @@ export function readOverflow(file: LmdbFile, page: Buffer, node: number): Uint8A
   return file.pages(ref.page, ref.pages).subarray(headerBytes, headerBytes + length);
 }
 
-/** The last element whose key is not above this one; −1: all are. A branch's first has no key. */
+/** The last element with a key ≤ `key`, or −1. The first element of a branch has no key. */
 function lastNotAbove(page: Buffer, key: Uint8Array): number {
   let low = isLeaf(page) ? 0 : 1;
   let high = keyCountOf(page) - 1;

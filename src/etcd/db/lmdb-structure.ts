@@ -30,23 +30,23 @@ import { type Below, depthMax, readOverflow, tablesName } from './lmdb-reads.ts'
 
 const freeListName = 'free list';
 
-/** What each page of the file is for, as far as it is known. */
+/** The marks for a page's use. */
 const used = 1;
 const free = 2;
 
 export type StructureFigures = {
-  /** Up to the last page of this state. */
+  /** The number of pages in this state. */
   readonly pages: number;
   readonly usedPages: number;
   readonly freePages: number;
-  /** Neither used nor free: lost until the store is written anew. */
+  /** Pages that are neither used nor free; they are lost until the store is rewritten. */
   readonly leakedPages: number;
   readonly entries: number;
 };
 
 /**
- * Walks every page of one state of an lmdb file: trees with their order, depth and counts, values
- * in overflow pages, the free list, and that each page is exactly one of used and free.
+ * Walks every page of one state of an lmdb file. Checks each tree's order, depth and counts, the
+ * overflow pages, the free list, and that each page is either used or free.
  */
 export function checkStructure(
   file: LmdbFile,
@@ -57,7 +57,7 @@ export function checkStructure(
   return new StructureCheck(file, meta, findings, progress).run();
 }
 
-/** The pages that a whole state uses, besides the meta pages. */
+/** The pages that an intact state uses, apart from the meta pages. */
 export function usedPages(file: LmdbFile, meta: Meta): readonly number[] {
   const check = new StructureCheck(file, meta, new Findings());
   check.run();
@@ -113,7 +113,7 @@ class StructureCheck {
   #checkEnd(): void {
     const { lastPage } = this.#meta;
     if (lastPage < this.#file.pageCount) return;
-    // Free pages at the end need not be there; used ones are missed when they are read.
+    // Trailing free pages may be absent; missing used pages are reported when they are read.
     const message = `the file ends at page ${this.#file.pageCount - 1}, the state at ${lastPage}`;
     this.#findings.waste('file-cut', { page: lastPage }, message);
   }
@@ -144,7 +144,7 @@ class StructureCheck {
     if (isWhole) this.#compareCounts(name, root, counts);
   }
 
-  /** undefined: something is wrong with it, which is noted; nothing below it is looked at. */
+  /** Reports an invalid page and returns undefined; its subtree is then skipped. */
   #nodePage(name: string, root: TreeRoot, at: Below, order: KeyOrder): Buffer | undefined {
     const place = { page: at.number, table: name };
     if (!this.#use(at.number, 1, place)) return undefined;
@@ -179,7 +179,7 @@ class StructureCheck {
     return isWhole;
   }
 
-  /** Returns how many pages it has; 0: something is wrong with it. */
+  /** Returns the value's page count, or 0 if it is damaged. */
   #overflow(page: Buffer, node: number, place: Place & { readonly element: number }): number {
     const ref = overflowAt(page, node);
     const at = { table: place.table ?? '', page: ref.page };
@@ -194,7 +194,7 @@ class StructureCheck {
     return 0;
   }
 
-  /** Marks pages as used; false when there are no such pages or somebody else uses them. */
+  /** Marks pages as used. Returns false if they do not exist or are already in use. */
   #use(first: number, count: number, place: Place, from?: string): boolean {
     const by = from === undefined ? '' : ` (value of ${from})`;
     if (!(first >= 2 && count >= 1 && first + count <= this.#pages.length)) {
@@ -229,7 +229,7 @@ class StructureCheck {
     }
   }
 
-  /** A write that this state does not know of went to one of its pages. */
+  /** Detects a page that a later transaction has overwritten. */
   #ageProblem(page: Buffer): string | undefined {
     const { transaction } = this.#meta;
     const found = transactionOf(page);
@@ -259,9 +259,9 @@ class StructureCheck {
     }
   };
 
-  /*
-   * An entry of the free list: transaction u64 → { count u64 | { page i64 }… }. A 0 is nothing; a
-   * negative number −n says that the page behind it is the first of n.
+  /**
+   * A free list entry: transaction u64 → { count u64 | { page i64 }… }. A 0 is ignored; a negative
+   * number −n means that the next page starts a run of n.
    */
   #freeEntry(page: Buffer, node: number, place: Place): void {
     const key = keyAt(page, node);

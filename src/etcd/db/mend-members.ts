@@ -30,10 +30,10 @@ export type MendParts = {
 };
 
 /**
- * Until 3.5.19 etcd wrote the promotion of a learner to its old store alone, and some of its tools
- * left removed members in the new one; 3.5 does not notice, as it reads the old one. Going by the
- * new one, voters would be missing from the quorum. What counts is raft's own configuration: the
- * one that the log's newest snapshot was taken with, and the changes since.
+ * Corrects the member list from raft's configuration: that of the log's newest snapshot, plus later
+ * changes. Until 3.5.19 etcd wrote a learner's promotion only to its v2 store, and some of its
+ * tools left removed members in the v3 store. 3.5 reads the v2 store and is unaffected, but
+ * trusting the v3 store would leave voters out of the quorum.
  */
 export async function mendMembers(parts: MendParts, backend: LmdbBackend): Promise<void> {
   const roles = await rolesAt(parts, readApplied(backend.latest).index);
@@ -79,7 +79,7 @@ async function rolesAt(
   return [...roles.values()].includes('voter') ? roles : undefined;
 }
 
-/** From a marker of etcd 3.4, which has none, by way of the snapshot file that it stands for. */
+/** Markers of etcd 3.4 have no configuration, so it is read from their snapshot file. */
 async function confStateOf(
   { dataDir }: MendParts,
   { index, term, confState }: WalSnapshot,
@@ -91,7 +91,7 @@ async function confStateOf(
   return 'reason' in parsed ? undefined : parsed.snapshot.metadata?.confState;
 }
 
-/** As raft takes it. Changes that etcd refused when it applied them change nothing. */
+/** Applies a configuration change as raft does. Changes that etcd rejected have no effect. */
 function change(roles: Map<bigint, Role>, entry: Entry): void {
   if (entry.type !== confChangeEntry || entry.data.length === 0) return;
   const { type, nodeId, context } = decodeConfChange(entry.data);

@@ -15,7 +15,7 @@ async function newDisk(): Promise<MemoryDisk> {
   return disk;
 }
 
-/** State and log as the commands make them, each durable by itself. */
+/** Writes a durable state and log, as the commands do. */
 async function fill(disk: Disk, walDir: string): Promise<void> {
   const dir = await NewDataDir.begin(disk, '/data/m', walDir);
   const state = dir.statePath(3);
@@ -49,7 +49,7 @@ for (const [where, walDir] of [
         const random = seededRandom(seed);
         await fill(new CrashingDisk(disk, crashAt, random), walDir).catch(() => undefined);
         disk.crash(random);
-        // A member is there at once, or the same command makes it; nothing has to be cleaned up.
+        // Either the member exists, or repeating the command creates it without any cleanup.
         if (!(await disk.exists('/data/m/member'))) await fill(disk, walDir);
         assert.equal(await contents(disk, walDir), 'the state, the log', note);
         disk.crash();

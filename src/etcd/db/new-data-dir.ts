@@ -11,7 +11,7 @@ import {
 } from '../io/disk.ts';
 import { DbRefusal } from './command.ts';
 
-/** In the staging folder: the log's folder, when that is elsewhere and has been put in its place. */
+/** A note in the staging folder that names the external log folder this attempt has created. */
 const madeWalName = 'made-wal-dir';
 
 /**
@@ -26,13 +26,13 @@ const madeWalName = 'made-wal-dir';
 export class NewDataDir {
   readonly #disk: Disk;
   readonly #root: string;
-  /** Undefined: below the data directory. */
+  /** Undefined if the log is inside the data directory. */
   readonly #walDir: string | undefined;
   readonly #lock: DiskLock;
-  /** Folders made for this, whose names must reach the disk too. */
+  /** Newly created folders, whose names must also be synced. */
   readonly #made: readonly string[];
 
-  /** Refuses a folder that holds anything, in etcdutl's words and with the names. */
+  /** Rejects a non-empty folder with etcdutl's message, followed by its contents. */
   static async begin(disk: Disk, dataDir: string, walDir: string): Promise<NewDataDir> {
     const root = resolve(dataDir);
     const standardWal = join(root, 'member', 'wal');
@@ -77,17 +77,17 @@ export class NewDataDir {
     return join(this.#root, stagingName);
   }
 
-  /** Where the state is to be filled that was made from this log index. */
+  /** The folder to fill with the state at this log index. */
   statePath(index: number): string {
     return join(this.#staging, 'state', stateFolderName(index));
   }
 
-  /** Where the log is to be made. */
+  /** The folder in which to create the log. */
   get walPath(): string {
     return this.#walDir === undefined ? join(this.#staging, 'wal') : stagingOf(this.#walDir);
   }
 
-  /** State and log are closed and durable. After it resolves the directory survives a power loss. */
+  /** Publishes the directory durably. The state and the log must already be closed and synced. */
   async finish(): Promise<void> {
     const disk = this.#disk;
     const staging = this.#staging;
@@ -101,7 +101,7 @@ export class NewDataDir {
     await this.#lock.release();
   }
 
-  /** Takes back what was made. */
+  /** Removes everything that this attempt created. */
   async abandon(): Promise<void> {
     const disk = this.#disk;
     await this.#removeWal();
@@ -113,13 +113,13 @@ export class NewDataDir {
     }
   }
 
-  /** The data directory, what is directly in it, and its parents as far as they are new. */
+  /** Syncs the data directory and the parents of all new folders. */
   async #syncNames(): Promise<void> {
     await this.#disk.syncDir(this.#root);
     for (const folder of this.#made) await this.#disk.syncDir(dirname(folder));
   }
 
-  /** The note comes first: whoever finds it knows that the log is one of an unfinished directory. */
+  /** Writes the note first: it tells a later attempt that this log is a leftover. */
   async #placeWal(walDir: string): Promise<void> {
     const disk = this.#disk;
     await replaceFile(disk, this.#staging, madeWalName, utf8Bytes(walDir));
@@ -146,7 +146,7 @@ export class NewDataDir {
     if (!(await disk.exists(note))) return;
     if (utf8Text(await readWholeFile(disk, note)) === this.#walDir) {
       await disk.removeDir(this.#walDir);
-      // The note may go only when the log is gone for good.
+      // The log's removal must be durable before the note is removed.
       await disk.syncDir(dirname(this.#walDir));
     }
   }
@@ -160,7 +160,7 @@ function isBelow(path: string, ...folders: readonly string[]): boolean {
   return folders.some((folder) => path === folder || path.startsWith(`${folder}/`));
 }
 
-/** `ours`: what a killed attempt may have left of a log directly in the data directory. */
+/** `ours` lists log folders that a killed attempt may have left in the data directory. */
 async function refuseContents(
   disk: Disk,
   root: string,
@@ -179,7 +179,7 @@ async function refuseContents(
   throw new DbRefusal(`${refusal}: it has ${shown.join(', ')}${more}`);
 }
 
-/** Every new volume of ext4 has it, for the use of its repair. */
+/** Every new ext4 volume has this folder, for fsck. */
 const volumeFolder = 'lost+found';
 
 const shownNamesMax = 5;

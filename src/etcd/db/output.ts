@@ -5,18 +5,18 @@ import { formatId } from '../proto/ids.ts';
 export const outputFormats = ['simple', 'table', 'json', 'fields'] as const;
 export type OutputFormat = (typeof outputFormats)[number];
 
-/** One result, in the forms that etcdutl has for it. */
+/** A result in each of etcdutl's output formats. */
 export type Result = {
-  /** For `simple` and `table`: a heading and its value as people read it. */
+  /** For `simple` and `table`: headings with human-readable values. */
   readonly columns: readonly (readonly [heading: string, value: string])[];
   /** For `fields`: names and exact values. */
   readonly fields: readonly (readonly [name: string, value: string | number | boolean])[];
   readonly json: Readonly<Record<string, unknown>>;
-  /** For `simple`, where one line of the columns would say too little. */
+  /** For `simple`: replaces the columns when one line is not enough. */
   readonly text?: string;
 };
 
-/** Without a line end behind the last line. */
+/** The returned text has no trailing newline. */
 export function formatResult(result: Result, format: OutputFormat): string {
   switch (format) {
     case 'simple':
@@ -33,14 +33,14 @@ export function formatResult(result: Result, format: OutputFormat): string {
   }
 }
 
-/** What `restore` and `import` say of the data directory that they made. */
+/** The result of `restore` and `import`: a description of the new data directory. */
 export function memberResult(
   dataDir: string,
   made: {
     readonly memberId: bigint;
     readonly clusterId: bigint;
     readonly revision: number;
-    /** Of a member that goes on with a log. */
+    /** Set when the member continues an existing log. */
     readonly appliedIndex?: number;
   },
 ): Result {

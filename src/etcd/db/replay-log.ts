@@ -11,26 +11,26 @@ import type { Entry } from '../proto/generated/raftpb.ts';
 import { Wal } from '../wal/wal.ts';
 import { DbRefusal } from './command.ts';
 
-/** What a stopped member's log says behind its state. */
+/** The part of a stopped member's log that is newer than its store. */
 export type LogTail = {
-  /** Who wrote the log: encoded ids of the member and its cluster. */
+  /** The encoded member and cluster ids. */
   readonly metadata: Uint8Array;
   readonly commit: number;
-  /** Behind the state's own index, without a gap. */
+  /** Consecutive entries after the store's applied index. */
   readonly entries: readonly Entry[];
 };
 
 /** etcd's `--election-timeout`. */
 export const electionTimeoutMsDefault = 1_000;
 
-/** The shortest lease that a member with this election timeout grants, as etcd has it. */
+/** The shortest lease that etcd grants with this election timeout. */
 export function leaseTtlSecondsMin(electionTimeoutMs: number): number {
   return Math.ceil((1.5 * electionTimeoutMs) / 1_000);
 }
 
 /**
- * What the log has behind the state; nothing when the state came from a leader's snapshot and is
- * ahead of it. Changes nothing.
+ * Reads the entries after the applied index, without changing the log. The tail is empty if the
+ * store came from a leader's snapshot and is ahead of the log.
  */
 export async function readTail(walDir: string, applied: Applied, disk: Disk): Promise<LogTail> {
   if (!(await Wal.exists(walDir, disk))) {
@@ -44,13 +44,13 @@ export async function readTail(walDir: string, applied: Applied, disk: Disk): Pr
   return { metadata, commit: hardState.commit, entries: isAhead ? [] : entries.slice(at) };
 }
 
-/** Tokens live in a member's memory: whoever replays a log needs none of them. */
+/** Tokens exist only in a running member's memory; a replay does not need them. */
 const tokenOptions = { ttlMs: 1, tokensMax: 1 };
 
 /**
- * Applies what is surely committed, as a start of the member would. The log's commit index may lag
- * behind what was acknowledged, because it is not synced by itself; a member that is the only voter
- * needs nobody's consent, so of its log all is committed.
+ * Applies the entries known to be committed, as a starting member would. The log's commit index is
+ * not synced on its own, so it can lag behind acknowledged writes. A sole voter needs no other
+ * vote, so its whole log is committed.
  */
 export async function replayLog(
   backend: Backend,
@@ -75,7 +75,7 @@ export async function replayLog(
   }
 }
 
-/** How many entries from `at` on may be applied together; 0 when the rest is not surely committed. */
+/** The number of entries from `at` to apply together; 0 if the rest may be uncommitted. */
 function nextBatch(
   entries: readonly Entry[],
   at: number,
@@ -87,7 +87,7 @@ function nextBatch(
   const committed = commit - (entries[at] as Entry).index + 1;
   if (committed > 0) return Math.min(left, committed, limits.raftApplyEntriesMax);
   const { voters } = state.membership.confState();
-  // One by one: each may add a voter.
+  // Apply one at a time, because each entry may add a voter.
   return voters.length === 1 && voters[0] === memberId ? 1 : 0;
 }
 

@@ -61,7 +61,7 @@ const flags: readonly DbFlag[] = [
   },
 ];
 
-/** As `etcdutl snapshot restore`: the same data in the first member of a new cluster. */
+/** Creates a member of a new cluster from a snapshot, like `etcdutl snapshot restore`. */
 export const restoreCommand: DbCommand = {
   name: 'restore',
   operands: 'SNAPSHOT',
@@ -71,7 +71,7 @@ export const restoreCommand: DbCommand = {
   run: (call) => restoreSnapshot(call),
 };
 
-/** With `history` the keys are those of another revision than the snapshot's last. */
+/** With `history`, restores the keys at a revision other than the snapshot's last. */
 export async function restoreSnapshot(call: DbCall, history?: LaterHistory): Promise<void> {
   const wanted = readFlags(call);
   const path = operand(call, 0);
@@ -128,7 +128,7 @@ function readFlags({ flags: given }: DbCall): Wanted {
   };
 }
 
-/** Of the member and the cluster that these flags make, whether they are there already or not. */
+/** The member and cluster ids that a restore with these flags produces. */
 export async function restoredIdentity(given: Pick<DbCall['flags'], 'text'>): Promise<Identity> {
   return await identityOf({
     name: given.text('name'),
@@ -159,7 +159,7 @@ async function identityOf({
   return newClusterIdentity(settings);
 }
 
-/** The snapshot's own cluster was made with the same URLs and token, for one member at least. */
+/** Whether a new member id also occurs in the snapshot, which means the same URLs and token. */
 async function hasMemberOf(path: string, { members }: Identity): Promise<boolean> {
   const ids = new Set(members.map(({ id }) => idHex(id)));
   return await withBbolt(path, (file) =>
@@ -167,7 +167,7 @@ async function hasMemberOf(path: string, { members }: Identity): Promise<boolean
   );
 }
 
-/** Refuses a file without its hash, or with a wrong one, in etcdutl's words. */
+/** Rejects a file with a missing or wrong hash, using etcdutl's messages. */
 export async function checkHash(path: string, progress: Progress): Promise<void> {
   const check = await checkTrailer(nodeDisk, path, progress);
   switch (check.kind) {
@@ -213,12 +213,12 @@ async function fill(
   });
 }
 
-/** The file's buckets without its cluster's members and, if wanted, with a later revision. */
+/** The file's buckets without the old members, and optionally with a bumped revision. */
 class RestoredBuckets implements BucketImport {
   readonly #file: BboltFile;
   readonly #bump: number;
   readonly #history: LaterHistory | undefined;
-  /** Known when the keys have been read. */
+  /** The last revision; valid once the keys have been read. */
   latest = 0;
 
   constructor(file: BboltFile, { bump, history }: KeyChanges) {
@@ -272,7 +272,7 @@ function confStateOf(members: Identity['members']): ConfState {
   return { voters, learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
 }
 
-/** As Go prints an array of bytes. */
+/** Formats bytes as Go prints a byte slice. */
 function goBytes(hex: string): string {
   return `[${[...Buffer.from(hex, 'hex')].join(' ')}]`;
 }

@@ -12,33 +12,33 @@ import { printable } from './findings.ts';
 import type { LmdbFile } from './lmdb-file.ts';
 import { type Cut, LmdbReads } from './lmdb-reads.ts';
 
-/** Something that a copy does not have. */
+/** Data that is missing from the copy. */
 export type Loss = {
   readonly table: string;
   readonly page: number | undefined;
   readonly message: string;
 };
 
-/** Losses that are described; beyond it they are counted. */
+/** Further losses are only counted. */
 const lossesDescribedMax = 100;
 const entriesPerStep = 500;
 
-/** What can be made of the history alone. */
+/** Tables that can be rebuilt from the history. */
 export const derivedTables: readonly Bucket[] = ['index', 'index_long', 'graves', 'lease_keys'];
 
 export type SalvagePlan = {
-  /** These stay empty. */
+  /** Tables to leave empty. */
   readonly cleared: readonly Bucket[];
   readonly cut: Cut | undefined;
-  /** History is written anew, with the tables that follow from it. */
+  /** Whether to rewrite the history and rebuild the derived tables. */
   readonly rebuilds: boolean;
 };
 
 export type Salvaged = {
   readonly losses: readonly Loss[];
-  /** Pages and records that could not be read though nobody asked to clear them. */
+  /** The number of unreadable pages and records, excluding those cleared on request. */
   readonly unreadable: number;
-  /** Entries that a table's root promises and the copy does not have. */
+  /** Per table, how many entries its root counts that the copy lacks. */
   readonly lostEntries: Readonly<Record<string, number>>;
 };
 
@@ -47,7 +47,7 @@ export type SalvageCourse = {
   readonly progress: Progress;
 };
 
-/** Copies what can be read of a state into an empty backend, entry by entry, and makes it durable. */
+/** Copies every readable entry of a state into an empty backend, and makes it durable. */
 export async function salvage(
   file: LmdbFile,
   meta: Meta,
@@ -66,7 +66,7 @@ class Salvage {
   readonly #reads: LmdbReads;
   readonly #losses: Loss[] = [];
   readonly #lostEntries: Record<string, number> = {};
-  /** A page is met again by every look-up that leads to it. */
+  /** Pages already reported; many lookups can lead to the same one. */
   readonly #knownPages = new Set<number>();
   #unreadable = 0;
 
@@ -170,7 +170,7 @@ class Salvage {
     this.#lost('history', this.#reads.root('history')?.entries ?? 0, copied);
   }
 
-  /** The history as etcd has it in its bucket `key`. */
+  /** Yields the history in the format of etcd's bucket `key`. */
   *#records(copied: () => void): Iterable<readonly [Uint8Array, Uint8Array]> {
     for (const [key, record] of this.#reads.range('history', new Uint8Array(0), undefined)) {
       this.#course.progress.advance(1);

@@ -24,13 +24,13 @@ export type StoppedMember = {
   readonly log: Log;
 };
 
-/** Without somebody who listens they end the process without its leaving things tidy. */
+/** Without a handler these signals end the process before it can clean up. */
 const endSignals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 /**
- * The buckets that the member would have after its next start, with the log's committed entries in
- * them. The member's own files stay as they are: what has to be restored or replayed first is done
- * in a copy below the system's folder for temporary files (TMPDIR), removed in the end.
+ * Provides the buckets that the member would have after its next start, including the log's
+ * committed entries. The member's files are not changed: any rollback or replay happens in a
+ * temporary copy under TMPDIR.
  */
 export async function withStoppedMember<T>(
   member: StoppedMember,
@@ -55,7 +55,7 @@ export async function withStoppedMember<T>(
   }
 }
 
-/** The lock that a running member holds. */
+/** Takes the lock that a running member holds. */
 export async function lockMember(dataDir: string, disk: Disk): Promise<DiskLock> {
   try {
     return await disk.lock(join(dataDir, 'member', 'lock'));
@@ -65,7 +65,7 @@ export async function lockMember(dataDir: string, disk: Disk): Promise<DiskLock>
   }
 }
 
-/** Whether the file may be opened as it is; otherwise a start goes back to the checkpoint first. */
+/** Whether the file matches its checkpoint. If not, it must be rolled back before it is read. */
 async function isReadable(disk: Disk, path: string): Promise<boolean> {
   const checkpoint = await readCheckpoint(disk, join(path, checkpointName));
   if (!(await disk.exists(join(path, dataName)))) return false;

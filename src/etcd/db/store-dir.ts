@@ -12,18 +12,18 @@ import type { Findings } from './findings.ts';
 import { LmdbFile } from './lmdb-file.ts';
 import { lockMember } from './stopped-member.ts';
 
-/** A data directory, or only its state, that nobody uses meanwhile. */
+/** A data directory, or just its state folder, that no member is using. */
 export type StoreDir = {
-  /** What was named. */
+  /** The path as the user gave it. */
   readonly path: string;
   /** The folder of the state that the next start would open. */
   readonly state: string;
-  /** undefined: only a state was named. */
+  /** Undefined if the path is a state folder. */
   readonly member: DataDir | undefined;
   release(): Promise<void>;
 };
 
-/** `metaChoices`: `auto` is what the next start takes. */
+/** Which meta pages to read; `auto` picks those that the next start would use. */
 export const metaChoices = ['auto', 'file', 'checkpoint'] as const;
 export const metaFlag = textFlag(
   'meta',
@@ -33,8 +33,8 @@ export const metaFlag = textFlag(
 export type MetaChoice = (typeof metaChoices)[number];
 
 /**
- * Takes a data directory, or a folder with a state in it. The lock of a data directory is held, so
- * that no member starts in it meanwhile; one that runs is a reason to refuse.
+ * Opens a data directory or a state folder. Holds the data directory's lock so that no member can
+ * start in it, and throws if one is running.
  */
 export async function openStoreDir(path: string, walDir: string): Promise<StoreDir> {
   if ((await maybeStat(path))?.isFile() === true) {
@@ -71,20 +71,20 @@ export async function openStoreDir(path: string, walDir: string): Promise<StoreD
   }
 }
 
-/** Of a state in its usual place, DATA_DIR/member/state/INDEX. */
+/** Assumes that the state is in its usual place, DATA_DIR/member/state/INDEX. */
 function memberOf(state: string): string {
   return dirname(dirname(dirname(resolve(state))));
 }
 
-/** A copy of a data directory may have none. */
+/** A copied data directory may have no lock file. */
 async function maybeLock(dataDir: string): Promise<DiskLock | undefined> {
   if (!(await isThere(join(dataDir, 'member', 'lock')))) return undefined;
   return await lockMember(dataDir, nodeDisk);
 }
 
 /**
- * The state's file with the meta pages that count. After a restart of the machine, or on another
- * one, those are the checkpoint's, as for the next start of the member.
+ * Opens the state's file with the chosen meta pages: by default the checkpoint's, which the
+ * member's next start would use.
  */
 export async function openStateFile(
   state: string,
@@ -134,8 +134,8 @@ async function maybeStat(path: string): Promise<Stats | undefined> {
 }
 
 /**
- * Words behind "PATH is no data directory": `etcd-ts up` and the operator keep a member's data one
- * folder further down.
+ * A hint for a path that is not a data directory: `etcd-ts up` and the operator keep a member's
+ * data one folder further down.
  */
 export async function nearbyDataDir(path: string): Promise<string> {
   const dir = join(path, 'data');

@@ -214,7 +214,7 @@ test('clear-page leaves out one page and says between which keys', async () => {
   const file = new LmdbFile(data(sample));
   const [meta] = file.metas;
   assert.ok(meta);
-  // Not just any leaf: one of the free list has nothing that could be lost.
+  // Pick a history leaf, because a free list leaf holds no data to lose.
   const [leaf] = leavesBelow(file, rootOf(sample, 'history')).filter(
     (page) => keyCountOf(file.page(page)) > 1,
   );
@@ -224,7 +224,7 @@ test('clear-page leaves out one page and says between which keys', async () => {
   const { out } = await surgery('clear-page', sample, String(leaf), '--output', output);
   assert.match(out, new RegExp(`lost: table .*, page ${leaf}: keys from .* to .*: cleared`));
   assert.match(out, /entries lost: \d+ of /);
-  // Of the free list nothing is copied anyway.
+  // The free list is never copied.
   assert.ok(meta.freeList.page !== undefined);
   const none = newDir();
   const { err } = await surgery('clear-page', sample, `${meta.freeList.page}`, '--output', none);

@@ -176,7 +176,7 @@ function isEmpty(record: Readonly<Record<string, number>>): boolean {
   return Object.keys(record).length === 0;
 }
 
-/** Copies everything but the state, lets `write` make that, and checks the whole. */
+/** Copies everything but the state, lets `write` create the state, and checks the result. */
 async function operate(
   call: DbCall,
   choice: 'auto' | 'file' | 'checkpoint',
@@ -205,8 +205,8 @@ async function operate(
 }
 
 /**
- * Returns the folder for the state, which is empty. No member starts beside the staging folder, and
- * nobody takes it for a state, should this be the end.
+ * Returns the empty folder for the state. A crash here is safe: no member starts next to the
+ * staging folder, and it is never mistaken for a state.
  */
 async function copyRest({ member, state }: StoreDir, staging: string): Promise<string> {
   await mkdir(staging, { recursive: true, mode: 0o700 });
@@ -223,7 +223,7 @@ async function putInPlace({ member }: StoreDir, output: string): Promise<void> {
   await syncFolder(staging);
   if (member !== undefined) await nodeDisk.rename(staging, join(output, 'member'));
   else {
-    // A state without a checkpoint is none: that comes last.
+    // Rename the checkpoint last: without it the directory is not a valid store.
     const names = (await readdir(staging)).filter((name) => name !== checkpointName);
     for (const name of [...names, checkpointName]) {
       await nodeDisk.rename(join(staging, name), join(output, name));
@@ -234,12 +234,12 @@ async function putInPlace({ member }: StoreDir, output: string): Promise<void> {
   await nodeDisk.syncDir(dirname(output));
 }
 
-/** The only one that is left counts, too. */
+/** If only one meta record is readable, it counts as the previous one. */
 function previousOf(file: LmdbFile): Meta | undefined {
   return file.metas.length === 1 ? file.metas[0] : file.metas[1];
 }
 
-/** Both meta pages become the one that counts, and the checkpoint. */
+/** Writes `meta` to both meta pages and to the checkpoint. */
 async function revertTo(file: LmdbFile, meta: Meta, state: string): Promise<void> {
   const path = join(state, dataName);
   const metaPages = Buffer.alloc(metaBytes);

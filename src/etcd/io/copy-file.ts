@@ -3,8 +3,8 @@ import type { Disk } from './disk.ts';
 const STEP_BYTES = 1024 * 1024;
 
 /**
- * Copies what can be read, durably. The system's own copy may share blocks with the original, and
- * those hold what the disk has: after a failed write that is less than what can be read.
+ * Copies a file durably, by reading and writing it. The system's copy may share disk blocks with
+ * the original, and after a failed write those hold less than the page cache does.
  */
 export async function copyFile(disk: Disk, from: string, to: string): Promise<void> {
   const source = await disk.open(from, 'read');

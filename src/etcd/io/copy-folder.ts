@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { copyFile } from './copy-file.ts';
 import { nodeDisk } from './node-disk.ts';
 
-/** Copies a folder with all that is in it, except these names at its top. */
+/** Copies a folder recursively, except for the given top-level names. */
 export async function copyFolder(
   from: string,
   to: string,
@@ -18,7 +18,7 @@ export async function copyFolder(
   }
 }
 
-/** Every file and every name in the folder survives a power loss from then on. */
+/** Syncs a folder recursively, so that every file and name in it survives a power loss. */
 export async function syncFolder(dir: string): Promise<void> {
   for (const entry of await readdir(dir, { withFileTypes: true })) {
     const path = join(dir, entry.name);

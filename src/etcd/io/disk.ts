@@ -1,48 +1,42 @@
 /**
- * The file system as the server needs it: small enough to be played in memory, where a test can
- * cut the power between any two calls.
+ * The file system operations that the server needs. The interface is small enough to simulate in
+ * memory, where a test can cut the power between any two calls.
  *
- * Promises of every implementation: nothing blocks the event loop; a resolved `write` is visible
- * to later reads of this process but survives a power loss only after `sync` of the file, a
- * resolved `writeDurably` survives it at once; a name that was made, renamed or removed survives it
- * only after `syncDir` of its folder.
+ * Every implementation guarantees that no call blocks the event loop. A resolved `write` is visible
+ * to this process but survives a power loss only after `sync`; a resolved `writeDurably` survives
+ * it immediately. Creating, renaming or removing a name is durable only after `syncDir`.
  */
 export interface Disk {
   /** Names in a folder, sorted. A folder that does not exist is an error. */
   list(dir: string): Promise<readonly string[]>;
   exists(path: string): Promise<boolean>;
-  /** Makes the folder and its parents, mode 0700. Existing is fine. */
+  /** Creates the folder and its parents with mode 0700, unless they exist. */
   makeDir(path: string): Promise<void>;
   rename(from: string, to: string): Promise<void>;
-  /** Removes a file. Missing is fine. */
+  /** Removes a file if it exists. */
   remove(path: string): Promise<void>;
-  /** Removes a folder and what is in it. Missing is fine. */
+  /** Removes a folder recursively if it exists. */
   removeDir(path: string): Promise<void>;
   syncDir(path: string): Promise<void>;
   open(path: string, mode: OpenMode): Promise<DiskFile>;
   /**
-   * Takes the path for this process alone, or throws `DiskLockedError` at once. The kernel gives
-   * it back when the process ends, however it ends: there is no stale lock to clean up.
+   * Takes an exclusive lock, or throws `DiskLockedError` without waiting. The kernel releases the
+   * lock however the process ends, so it never goes stale.
    */
   lock(path: string): Promise<DiskLock>;
 }
 
-/**
- * `read`: must exist. `write`: must exist; read and write. `create`: made or emptied, mode 0600.
- */
+/** `read` and `write` (read-write) need an existing file; `create` creates (0600) or truncates. */
 export type OpenMode = 'read' | 'write' | 'create';
 
 /** An open file. It stays the same file when its name or its folder is renamed. */
 export interface DiskFile {
   size(): Promise<number>;
-  /** Fills as much of `into` as the file has from `position`; returns how much. */
+  /** Reads from `position` until `into` is full or the file ends. Returns the byte count. */
   read(into: Uint8Array, position: number): Promise<number>;
   /** Writes all of `bytes`, which the caller leaves unchanged until the promise settles. */
   write(bytes: Uint8Array, position: number): Promise<void>;
-  /**
-   * As `write` and then `sync`, in one trip, but only for these bytes: what an earlier `write` left
-   * in the cache is still at risk.
-   */
+  /** Writes and syncs these bytes in one call. Bytes from an earlier `write` are not synced. */
   writeDurably(bytes: Uint8Array, position: number): Promise<void>;
   truncate(size: number): Promise<void>;
   /** fdatasync: contents and size. */
@@ -75,8 +69,8 @@ export async function readWholeFile(disk: Disk, path: string): Promise<Uint8Arra
 }
 
 /**
- * Puts a file in place whole or not at all: written and synced under another name, then renamed,
- * then the folder synced. A crash leaves the old file, or the new one, and at most `path.tmp`.
+ * Replaces a file atomically: writes and syncs a temporary file, renames it, and syncs the folder.
+ * A crash leaves the old or the new file, and possibly `path.tmp`.
  */
 export async function replaceFile(
   disk: Disk,

@@ -1,9 +1,9 @@
 import fs from 'node:fs';
 
-/** Bytes at positions, read at once: for tools and restores that walk a file page by page. */
+/** Synchronous random access, for tools and restores that walk a file page by page. */
 export interface ByteSource {
   readonly sizeBytes: number;
-  /** Fills `into` whole; the caller stays inside `sizeBytes`. */
+  /** Fills `into` completely; the range must lie within `sizeBytes`. */
   read(into: Uint8Array, position: number): void;
   close(): void;
 }

@@ -9,7 +9,7 @@ import { MemoryDisk } from '../../../test/support/storage/memory-disk.ts';
 import { type Disk, readWholeFile, replaceFile } from './disk.ts';
 import { nodeDisk } from './node-disk.ts';
 
-/** One contract, kept by the real disk and by the one tests run on. */
+/** The real disk and the simulated one must meet the same contract. */
 const disks: { name: string; make: (t: TestContext) => { disk: Disk; dir: string } }[] = [
   { name: 'real', make: (t) => ({ disk: nodeDisk, dir: folder(t) }) },
   { name: 'memory', make: () => ({ disk: new MemoryDisk(), dir: '/d' }) },

@@ -5,14 +5,13 @@ import { type Disk, type DiskFile, type DiskLock, DiskLockedError, type OpenMode
 
 const flags: Record<OpenMode, string> = { read: 'r', write: 'r+', create: 'w+' };
 /**
- * Elsewhere the flag is missing (Windows) or ends at the drive's cache (macOS, where libuv's
- * fdatasync goes further).
+ * O_DSYNC is missing on Windows. On macOS it stops at the drive's cache, unlike libuv's fdatasync.
  */
 const hasDurableWrites = process.platform === 'linux';
 
 /**
- * The real disk. Callback calls on plain descriptors, not FileHandle: an append is a thread pool
- * trip on the path of every write, and the wrapper objects cost more than the calls.
+ * The real disk. It uses callbacks on plain descriptors because every write appends to the log, and
+ * FileHandle's wrapper objects cost more than the calls.
  */
 export const nodeDisk: Disk = {
   list: async (dir) => (await fs.promises.readdir(dir)).sort(),
@@ -51,7 +50,7 @@ export const nodeDisk: Disk = {
   lock: lockFile,
 };
 
-/** Not by Node's own `recursive`: where a folder refuses with ENOENT, as /proc does, it never ends. */
+/** Avoids Node's `recursive` option, which loops forever where mkdir gives ENOENT, as in /proc. */
 async function makeDirs(path: string): Promise<void> {
   if (await isMade(path)) return;
   const parent = dirname(path);
@@ -82,7 +81,9 @@ function openDescriptor(path: string, flag: string | number): Promise<number> {
 
 class NodeDiskFile implements DiskFile {
   readonly #fd: number;
-  /** The same file once more: a write through it (O_DSYNC) ends when the bytes are on the disk. */
+  /**
+   * A second descriptor, opened with O_DSYNC, so its writes complete only once they are durable.
+   */
   readonly #durableFd: number | undefined;
   readonly #path: string;
 
@@ -166,7 +167,7 @@ class NodeDiskFile implements DiskFile {
     });
   }
 
-  /** Calls on a descriptor fail without a name; "no space left on device" alone helps nobody. */
+  /** Adds the file name, which errors from calls on a descriptor lack. */
   #named(error: NodeJS.ErrnoException): Error {
     error.path = this.#path;
     error.message = `${error.message} '${this.#path}'`;
@@ -175,11 +176,10 @@ class NodeDiskFile implements DiskFile {
 }
 
 /**
- * Node has no flock. SQLite has the kernel's record locks and comes with Node, so the lock file is
- * an empty SQLite database held in an exclusive transaction: nothing is ever written to it. Unlike
- * a file with a process id in it, this also works between containers (each has its own ids, and
- * after a restart the same one) and needs no judgement about what is stale.
- * Nothing else may open the lock file: closing any other descriptor of it drops a record lock.
+ * Locks a file through SQLite, because Node has no flock but ships SQLite, which uses the kernel's
+ * record locks. The lock file is an empty database held in an exclusive transaction. Unlike a pid
+ * file, this works across containers and never goes stale. Nothing else in the process may open the
+ * file: closing any descriptor of it drops the lock.
  */
 async function lockFile(path: string): Promise<DiskLock> {
   const holder = await openLockFile(path);

@@ -1,9 +1,6 @@
 import type { Disk, DiskFile } from './disk.ts';
 
-/**
- * A disk that keeps none of its promises about power losses: etcd's `--unsafe-no-fsync`, for tests
- * and for data that may be lost.
- */
+/** A disk that never syncs: etcd's `--unsafe-no-fsync`, for tests and disposable data. */
 export function unsyncedDisk(disk: Disk): Disk {
   return {
     list: (dir) => disk.list(dir),

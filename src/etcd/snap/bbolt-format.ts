@@ -20,7 +20,7 @@ export const BUCKET_HEADER_BYTES = 16;
 export const META_BYTES = 64;
 export const META_PAGES = 2;
 export const KEY_BYTES_MAX = 32_768;
-/** A bucket whose only page is not larger than this stands inside its parent, as in bbolt. */
+/** A bucket up to this size is stored inline in its parent, as in bbolt. */
 export const INLINE_BYTES_MAX = PAGE_BYTES / 4;
 
 export const PageFlag = { branch: 0x01, leaf: 0x02, meta: 0x04, freelist: 0x10 } as const;
@@ -28,7 +28,7 @@ export const BUCKET_ELEMENT = 1;
 
 const MAGIC = 0xed0c_daed;
 const VERSION = 2;
-/** In place of a freelist page: "find the free pages by looking". etcd writes the same. */
+/** Tells bbolt to find free pages by scanning the file. etcd writes the same marker. */
 const NO_FREELIST = 0xffff_ffff_ffff_ffffn;
 
 export type Meta = {
@@ -55,7 +55,7 @@ export function writeMetaPage(page: Buffer, id: number, meta: Meta): void {
   body.writeBigUInt64LE(fnv1a64(body.subarray(0, 56)), 56);
 }
 
-/** The meta behind a page header, or undefined when it is not a valid one. */
+/** Parses the meta record that follows a page header; undefined if it is invalid. */
 export function maybeReadMeta(body: Buffer): Meta | undefined {
   if (body.length < META_BYTES) return undefined;
   if (body.readUInt32LE(0) !== MAGIC || body.readUInt32LE(4) !== VERSION) return undefined;

@@ -19,15 +19,14 @@ export class BboltCorruptError extends Error {
 }
 
 /**
- * Reads a bbolt file that nobody writes at the time. Every step is checked against the file's own
- * bounds and no page is visited twice in one walk, so a damaged file ends in an error that names
- * the page and never in a loop or a wild allocation.
+ * Reads a bbolt file that is not being written. Every step is bounds-checked and no walk visits a
+ * page twice, so damage causes an error that names the page, never a loop or a huge allocation.
  */
 export class BboltFile {
   readonly #source: ByteSource;
   readonly #meta: Meta;
   readonly #buckets = new Map<string, Buffer>();
-  /** By all walks together: how far a long one is. */
+  /** Counted across all walks, for progress reports. */
   leafPagesRead = 0;
 
   constructor(source: ByteSource) {
@@ -81,7 +80,7 @@ export class BboltFile {
     }
   }
 
-  /** How many leaf pages a bucket has, found without reading them: all are equally deep. */
+  /** Counts a bucket's leaf pages without reading them, since all leaves are at the same depth. */
   leafPages(bucket: string): number {
     const root = Number(this.#buckets.get(bucket)?.readBigUInt64LE(0) ?? 0);
     const visited = new Uint8Array(Math.ceil(this.#meta.highWater / 8));

@@ -18,8 +18,8 @@ import {
 } from './bbolt-format.ts';
 
 /**
- * What becomes a bbolt file. It is read twice, once to plan and once to stream, and must say the
- * same both times: read it through one pinned transaction. Keys of a bucket ascend.
+ * The contents of a bbolt file, with ascending keys per bucket. They are read twice, to plan and to
+ * stream, and must not change in between: use one pinned transaction.
  */
 export type BboltSource = {
   readonly buckets: readonly {
@@ -43,7 +43,7 @@ export function planBbolt(source: BboltSource): BboltPlan {
   }
 }
 
-/** The same, giving the event loop a turn (`nextTurn`) every so many entries, or when `isLate`. */
+/** Like `planBbolt`, but awaits `nextTurn` at regular intervals and when `isLate`. */
 export async function planBboltInTurns(
   source: BboltSource,
   nextTurn: () => Promise<void>,
@@ -91,7 +91,7 @@ function planOf(pages: { readonly nextPage: number }, rootPage: number): BboltPl
   return { sizeBytes: pages.nextPage * PAGE_BYTES, rootPage };
 }
 
-/** Yields after every entry, so that whoever drives it can stop to send, or to let others run. */
+/** Yields after every entry, so that the caller can send a chunk or let other work run. */
 function* packDatabase(source: BboltSource, sink: PageSink): Generator<void, number> {
   const buckets = source.buckets.map((bucket) => ({ bucket, name: utf8Bytes(bucket.name) }));
   buckets.sort((a, b) => compareBytes(a.name, b.name));
@@ -239,7 +239,7 @@ class TreePacker {
     this.#leaf.clear();
   }
 
-  /** Every branch page gets at least two children: the last one never stays alone. */
+  /** Builds the next level of branch pages, each with at least two children. */
   #levelAbove(children: ChildList): ChildList {
     const above = new ChildList();
     let from = 0;

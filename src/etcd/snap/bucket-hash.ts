@@ -4,7 +4,7 @@ import { IterableCursor } from '../../base/cursor.ts';
 import { limits } from '../config/limits.ts';
 import type { BboltSource } from './bbolt-writer.ts';
 
-/** Keys of bucket `meta` that differ between members that agree. */
+/** Keys of bucket `meta` that can differ between consistent members. */
 const ignoredByMaintenance = new Set(['consistent_index', 'term', 'storageVersion']);
 
 /**

@@ -42,7 +42,7 @@ test('a file written by etcd is read, and written again it has the same name and
   assert.ok('snapshot' in parsed);
   const { metadata } = parsed.snapshot;
   assert.equal(snapFileName(metadata?.term ?? 0, metadata?.index ?? 0), golden.fileName);
-  // Not the same bytes: 3.7 leaves out a false auto_leave, 3.6 and we write it.
+  // The bytes differ: 3.7 omits a false auto_leave, while 3.6 and etcd-ts write it.
   assert.deepEqual(parseSnapFileBytes(encodeSnapFileBytes(parsed.snapshot)), parsed);
 });
 
@@ -56,7 +56,7 @@ test('every cut and every flipped bit of a file is noticed, or changes nothing',
     const damaged = Buffer.from(bytes);
     damaged[at] = (damaged[at] as number) ^ 0x10;
     const parsed = parseSnapFileBytes(damaged);
-    // The CRC's varint has bits above the 32 that count.
+    // The CRC's varint has unused bits above the lower 32.
     if (!('reason' in parsed)) assert.deepEqual(parsed, whole, `byte ${at}`);
   }
 });
@@ -125,7 +125,7 @@ test('the body has a started learner, a removed member and the cluster version w
   assert.equal(top.version.Value, '3.7.0');
 });
 
-/** Nobody reads the store's own counters any more; ours are zero. */
+/** The v2 store's counters are no longer read, so etcd-ts writes zeros. */
 function withoutIndexes(node: unknown): unknown {
   return JSON.parse(JSON.stringify(node), (name, value: unknown) =>
     name === 'CreatedIndex' || name === 'ModifiedIndex' ? 0 : value,

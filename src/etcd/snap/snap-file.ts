@@ -14,8 +14,8 @@ import {
 } from '../proto/generated/snappb.ts';
 
 /**
- * etcd's `.snap` file: a raft snapshot (membership and position, not the keys) behind its
- * CRC-32C, named `<term>-<index>.snap` as two times 16 hexadecimal digits.
+ * etcd's `.snap` file holds a CRC-32C and a raft snapshot (membership and position, not the keys).
+ * Its name is `<term>-<index>.snap`, with 16 hex digits each.
  */
 const namePattern = /^([0-9a-f]{16})-([0-9a-f]{16})\.snap$/;
 
@@ -29,7 +29,7 @@ export function encodeSnapFileBytes(snapshot: SnapshotInit): Uint8Array {
   return encodeSnapFile({ crc: crc32c(data), data });
 }
 
-/** The snapshot in the file, or why there is none. */
+/** Returns the file's snapshot, or the reason why it is invalid. */
 export function parseSnapFileBytes(
   bytes: Uint8Array,
 ): { readonly snapshot: Snapshot } | { readonly reason: string } {
@@ -43,7 +43,7 @@ export function parseSnapFileBytes(
   }
 }
 
-/** Durable when it resolves; a crash before leaves no `.snap` file of that name. */
+/** The file is durable on return; an earlier crash leaves no partial `.snap` file. */
 export async function writeSnapFile(
   dir: string,
   snapshot: SnapshotInit,

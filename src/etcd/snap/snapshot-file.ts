@@ -28,8 +28,8 @@ export async function* withTrailer(chunks: Chunks): AsyncGenerator<Uint8Array> {
 }
 
 /**
- * Writes chunks to a file that has its name only when it is whole and durable. A crash leaves at
- * most `<path>.part`. `syncing` is called before the sync; what it returns, after it.
+ * Writes chunks to a file that gets its name only once it is complete and durable. A crash leaves
+ * at most `<path>.part`. `syncing` is called before the sync, and its result after it.
  */
 export async function writeChunks(
   disk: Disk,
@@ -38,7 +38,7 @@ export async function writeChunks(
   syncing: () => () => void = () => () => {},
 ): Promise<number> {
   const temporary = `${path}.part`;
-  // Never through a link or into a file that somebody else put there, with its permissions.
+  // Never write through a planted link, or inherit the permissions of an existing file.
   await disk.remove(temporary);
   const file = await disk.open(temporary, 'create');
   let size = 0;
@@ -52,7 +52,7 @@ export async function writeChunks(
     synced();
     await file.close();
   } catch (error) {
-    // The sender died, or the disk is full: half a database serves nobody.
+    // The sender died or the disk is full; a partial database is useless.
     await file.close();
     await disk.remove(temporary);
     throw error;

@@ -80,7 +80,7 @@ function value(path: string, text: string): Node {
   };
 }
 
-/** What surrounds the tree: a watcher's history nobody reads any more, and counters. */
+/** Adds the fields around the tree: an unused watch history, and counters. */
 function storeAround(root: Node): unknown {
   const counters = ['gets', 'sets', 'delete', 'update', 'create', 'compareAndSwap']
     .concat('compareAndDelete')

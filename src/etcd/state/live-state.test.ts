@@ -74,7 +74,7 @@ function get(state: LiveState, key: string): string | undefined {
   return kv === undefined ? undefined : Buffer.from(decodeKeyValue(kv).value).toString();
 }
 
-/** Sends the state of one member to another, which has received it then. */
+/** Writes one member's state into another's directory as a received snapshot. */
 async function transfer(from: LiveState, to: DataDir): Promise<number> {
   const database = await from.openDatabase();
   try {

@@ -34,7 +34,7 @@ export type OpenState = State & {
 export type LiveStateOptions = {
   readonly dir: DataDir;
   readonly disk: Disk;
-  /** False: nothing waits for the disk, and a power loss may cost everything. */
+  /** False disables syncing, so a power loss can destroy all data. */
   readonly isSynced?: boolean;
   readonly clock: Clock;
   readonly log: Log;
@@ -44,23 +44,23 @@ export type LiveStateOptions = {
   readonly waitsForDisk?: () => boolean;
   readonly quotaBytes: number | undefined;
   readonly learnersMax: number;
-  /** Of the process: they outlive a state that a snapshot replaces. */
+  /** Tokens belong to the process, so they survive when a snapshot replaces the state. */
   readonly tokens: SimpleTokens;
   readonly meter?: StateMeter;
 };
 
-/** The part of a container's memory that lists may be kept in: 12 of 192 MiB. */
+/** The list cache may use this fraction of a container's memory: 12 of 192 MiB. */
 const listCacheMemoryShare = 16;
 
 /**
- * The state machine of this moment. A snapshot from the leader replaces all of it at once, so
- * nobody keeps a part of it: everybody asks `current`.
+ * Holds the current state machine. A snapshot from the leader replaces all of it at once, so
+ * callers must read `current` each time instead of keeping a part of it.
  */
 export class LiveState {
   readonly #options: LiveStateOptions;
   #memberId = 0n;
   #current: OpenState;
-  /** How to close the databases that are being read. */
+  /** The close functions of running snapshots and hashes. */
   readonly #reading = new Set<() => void>();
 
   static async open(options: LiveStateOptions): Promise<LiveState> {
@@ -76,8 +76,8 @@ export class LiveState {
   }
 
   /**
-   * Must be called before anything is applied: which member this is stands in the log, and which
-   * part of the log to read follows from this state's position.
+   * Sets the member id; call it before applying entries. The id is not known at `open`: it is
+   * stored in the log, and reading the log needs this state's position.
    */
   identify(memberId: bigint): void {
     this.#memberId = memberId;
@@ -98,8 +98,8 @@ export class LiveState {
   }
 
   /**
-   * The state of this moment as a bbolt file. Holds on to old pages until closed. For a client it
-   * leaves time to those who write; a member that lags must not get it slower than the log grows.
+   * Streams the current state as a bbolt file, pinning old pages until closed. A client's stream is
+   * paced to favour writes. A member's is not, because it must outrun the growing log.
    */
   async openDatabase(reader: 'member' | 'client' = 'member'): Promise<OpenedDatabase> {
     const { backend, membership, store } = this.#current;
@@ -150,8 +150,7 @@ export class LiveState {
   }
 
   /**
-   * Of the state of this moment; rejects when it is replaced or closed meanwhile, or when nobody
-   * waits any more.
+   * Hashes the current state. Rejects if the state is replaced or closed, or the call is aborted.
    */
   async hash(signal?: AbortSignal): Promise<{ readonly hash: number; readonly revision: number }> {
     const { backend, store } = this.#current;
@@ -177,9 +176,9 @@ export class LiveState {
   }
 
   /**
-   * Makes a received database the state: filled beside the old one, durable, then renamed. A crash
-   * before the rename leaves the old state, after it the new one. `replaced` is called while the
-   * old one can still be read, for who keeps a part of it after all.
+   * Installs a received database: imports it into a new folder, syncs it, and renames it. A crash
+   * before the rename leaves the old state, and after it the new one. `replaced` runs while the old
+   * state is still readable, so that its holders can switch over.
    */
   async replace(index: number, replaced: () => void = () => {}): Promise<AppliedPosition> {
     const { dir, disk } = this.#options;
@@ -200,7 +199,7 @@ export class LiveState {
     const old = this.#current;
     this.#current = await openState(this.#options, path, this.#memberId);
     replaced();
-    // A compaction of the old state must not go on in files that are about to be closed.
+    // Stop the old state's compaction before its files are closed.
     await old.store.stop();
     this.#endReading();
     await old.backend.close();
@@ -210,8 +209,8 @@ export class LiveState {
   }
 
   /**
-   * Rejects when the disk has no room for a copy, or the state was replaced or closed meanwhile;
-   * nothing is lost then. Old revisions that are being deleted stay until it has ended.
+   * Defragments the store, pausing compaction meanwhile. Rejects without losing data if the disk
+   * has no room for a copy, or if the state is replaced or closed.
    */
   async defragment(): Promise<void> {
     const { log, meter } = this.#options;
@@ -232,7 +231,7 @@ export class LiveState {
     }
   }
 
-  /** etcd's clearing up at a start: worth its time once that much could be given back. */
+  /** etcd's defragmentation at startup: runs only if it would free at least `thresholdBytes`. */
   async defragmentAbove(thresholdBytes: number): Promise<void> {
     const { backend } = this.#current;
     const freeBytes = backend.sizeBytes() - backend.sizeInUseBytes();
@@ -244,7 +243,7 @@ export class LiveState {
     });
   }
 
-  /** A last checkpoint, then the files are closed. What a compaction leaves, the next start resumes. */
+  /** Checkpoints and closes the files. The next start resumes an unfinished compaction. */
   async close(): Promise<void> {
     await this.#current.store.stop();
     this.#endReading();
@@ -267,13 +266,13 @@ export class LiveState {
     return { close, assertOpen };
   }
 
-  /** Who reads a database of files that go away is told at the next chunk. */
+  /** Closes all running snapshots and hashes; each fails at its next step. */
   #endReading(): void {
     for (const close of [...this.#reading]) close();
   }
 }
 
-/** `isLate` says that the turn which `nextTurn` began has taken too long. */
+/** `isLate` is true once the work since the last `nextTurn` has taken too long. */
 function shortTurns(
   clock: Clock,
   turn: () => Promise<void>,
@@ -319,7 +318,7 @@ async function openState(
   return withApplier(state, options, memberId);
 }
 
-/** A small container's memory is for other things first. */
+/** Shrinks the list cache in a small container. */
 function listCacheBounds(): BlockCacheBounds {
   const { listCache } = limits;
   const memoryBytes = process.constrainedMemory();

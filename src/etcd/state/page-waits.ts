@@ -2,9 +2,9 @@ import type { Clock } from '../../base/clock.ts';
 import { limits } from '../config/limits.ts';
 
 /**
- * Whether the store is read from the disk rather than from memory, as one that is larger than it.
- * lmdb's file is mapped: reading a page that is not in memory lasts until the disk has
- * brought it, and only the system can tell how often that was. At a start most of it is not.
+ * Detects that the store is being read from disk, as happens when it is larger than memory. lmdb's
+ * file is mapped, so reading an absent page blocks, and only the kernel's count of major faults
+ * shows it. Most pages are assumed absent at startup.
  */
 export class PageWaits {
   readonly #clock: Clock;
@@ -21,7 +21,7 @@ export class PageWaits {
     this.#slowUntilMs = this.#sampledMs + limits.pageWaits.keptMs;
   }
 
-  /** Stays for a while after the last ones. Looks anew also within a long turn of the event loop. */
+  /** Stays true for a while after the last faults. Resamples even within one event-loop turn. */
   get areFrequent(): boolean {
     const nowMs = this.#clock.monotonicMs();
     const { sampleMs, faultsMin, keptMs } = limits.pageWaits;

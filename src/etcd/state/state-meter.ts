@@ -6,7 +6,7 @@ import { LeaseCounts } from '../lease/lessor.ts';
 import type { EtcdMetrics } from '../metrics/etcd-metrics.ts';
 import { StoreCounts } from '../mvcc/store.ts';
 
-/** What the state machine and its files report for metrics; it outlives a state that is replaced. */
+/** Records the metrics of the state machine and its files, across replacements of the state. */
 export class StateMeter {
   readonly commits: CommitMeter;
   readonly stateOptions: Pick<StateOptions, 'counts' | 'compactionMeter' | 'leaseMeter'>;
@@ -24,7 +24,7 @@ export class StateMeter {
     this.stateOptions = {
       counts: new StoreCounts(),
       compactionMeter: {
-        // Whole milliseconds, as etcd's.
+        // etcd reports whole milliseconds.
         paused: (ms) => store.compactionPauseMs.observe(Math.trunc(ms)),
         ended: (ms, deletedCount) => {
           store.compactionMs.observe(Math.trunc(ms));
@@ -39,7 +39,7 @@ export class StateMeter {
     };
   }
 
-  /** Returns what to call when it has ended. */
+  /** Returns a function to call when the defragmentation ends. */
   defragmentStarted(): () => void {
     const { defragInflight, defragSeconds } = this.#metrics.disk;
     defragInflight.set(1);
@@ -59,13 +59,13 @@ export class StateMeter {
     this.#metrics.store.hashRevisionSeconds.observe(seconds);
   }
 
-  /** The whole state is being read out; returns what to call when that has ended. */
+  /** Returns a function to call when the snapshot ends. */
   snapshotStarted(): () => void {
     const seconds = this.#secondsSince();
     return () => this.#metrics.disk.backendSnapshotSeconds.observe(seconds());
   }
 
-  /** The state is being forced to the disk. */
+  /** Times a sync of the state. */
   async synced(work: Promise<void>): Promise<void> {
     const { snapFsyncSeconds, snapSaveSeconds } = this.#metrics.disk;
     const seconds = this.#secondsSince();
@@ -74,7 +74,7 @@ export class StateMeter {
     snapSaveSeconds.observe(seconds());
   }
 
-  /** A leader's state arrives in a file; `store` calls what it is given around the file's sync. */
+  /** Times the receipt of a leader's snapshot; `store` uses `syncing` to time the file's sync. */
   async received(store: (syncing: () => () => void) => Promise<unknown>): Promise<void> {
     const { snapDbSaveSeconds, snapDbFsyncSeconds } = this.#metrics.disk;
     const whole = this.#secondsSince();
@@ -85,7 +85,7 @@ export class StateMeter {
     snapDbSaveSeconds.observe(whole());
   }
 
-  /** A received state takes the place of the old one. */
+  /** Tracks the installation of a received snapshot. */
   async replacing<T>(work: Promise<T>): Promise<T> {
     const { snapshotApplying } = this.#metrics.server;
     snapshotApplying.inc();
@@ -102,7 +102,7 @@ export class StateMeter {
   }
 }
 
-/** Open files of this process and how many it may have; undefined where the system does not say. */
+/** The process's open file count and limit; undefined if the system does not report them. */
 export function fileDescriptors(): { readonly used: number; readonly limit: number } | undefined {
   try {
     const limits = readFileSync('/proc/self/limits', 'utf8');

@@ -1,4 +1,4 @@
-/** Users, roles and permissions: the same programs on Go etcd and on ours, every answer equal. */
+/** Go etcd and etcd-ts must answer the same programs on users, roles and permissions alike. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { StatusObject } from '@grpc/grpc-js';
@@ -34,7 +34,7 @@ test('what needs root, a user or nobody is the same for every call', { skip }, a
     const early = { etcd: 'aaaaaaaaaaaaaaaa.3', ours: 'aaaaaaaaaaaaaaaa.3' };
     const root = await run.login('root', 'p');
     const plain = await run.login('ann', 'p');
-    // A leader to be observed, and a key to be read.
+    // Set up a leader to observe and a key to read.
     await run.same('/etcdserverpb.KV/Put', { key: utf8Bytes('b/1') }, root);
     for (const tokens of [none, garbage, early, plain, root]) {
       for (const [path, request] of everyCall) await run.sameGate(path, request, tokens);
@@ -122,7 +122,7 @@ const everyCall: readonly (readonly [path: string, request: object])[] = [
   ['/etcdserverpb.Maintenance/MoveLeader', { targetID: 1n }],
 ];
 
-/** The same of methods that answer with a stream. */
+/** Like `everyCall`, for streaming methods. */
 const everyStream: readonly (readonly [path: string, request: object])[] = [
   ['/etcdserverpb.KV/RangeStream', { key: utf8Bytes('a') }],
   ['/etcdserverpb.KV/RangeStream', { key: utf8Bytes('b'), serializable: true }],
@@ -193,7 +193,7 @@ class Run {
   }
 }
 
-/** The first response to a create request, as far as two servers can have it in common. */
+/** The comparable part of the first response to a create request. */
 function watchReply(
   twin: Twin,
   key: Uint8Array,
@@ -217,7 +217,7 @@ function watchReply(
   });
 }
 
-/** Who is let in gets something; others get a status, or the end. */
+/** An authorised call gets a response; any other gets a status or the end of the stream. */
 function streamGate(
   twin: Twin,
   path: string,

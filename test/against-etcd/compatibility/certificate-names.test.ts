@@ -1,4 +1,4 @@
-/** Whom a certificate names: random ones, read by Go's library and by ours. */
+/** Go's library and etcd-ts must read the same names from random certificates. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';

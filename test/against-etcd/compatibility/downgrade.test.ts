@@ -1,4 +1,4 @@
-/** The way to the minor version before, on Go etcd and etcd-ts: answers, errors and effects. */
+/** Compares a downgrade to the previous minor version with Go etcd: answers, errors and effects. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { utf8Bytes } from '../../../src/base/bytes.ts';
@@ -18,7 +18,7 @@ const validate = 0;
 const enable = 1;
 const cancel = 2;
 
-/** What a member says about versions, without its server's patch level. */
+/** The versions that a member reports, without the server's patch level. */
 async function versions(twin: Twin): Promise<object> {
   const answer = (await twin.ask('grpc', '/etcdserverpb.Maintenance/Status', {})) as { ok: Status };
   const said = (await (await fetch(`${twin.url}/version`)).json()) as Record<string, string>;
@@ -45,7 +45,7 @@ async function sameVersions(twins: Twins, what: string): Promise<void> {
   assert.deepEqual(ours, theirs, what);
 }
 
-/** Both decide within seconds of each other: whoever is slower is waited for. */
+/** Waits for both servers, which can reach the version seconds apart. */
 async function reach(twins: Twins, version: string): Promise<void> {
   for (const twin of [twins.etcd, twins.ours]) {
     await until(`${twin.name} has storage version ${version}`, async () => {

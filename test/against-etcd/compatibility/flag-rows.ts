@@ -12,7 +12,7 @@ function file(text: string, ...argv: readonly string[]): CommandLine {
   return { argv, file: text };
 }
 
-/** Every kind of number with what it does not take, besides a value that it takes. */
+/** Valid and invalid values for each kind of numeric flag. */
 const values: Readonly<Record<string, readonly string[]>> = {
   'snapshot-count': ['x', '-1', '0x10', '1_0', ''],
   'heartbeat-interval': ['x', '-1'],
@@ -210,7 +210,7 @@ const fileTexts: readonly string[] = [
   ...['auto-compaction-retention: "1"', 'experimental-corrupt-check-time: 5'],
 ];
 
-/** Taken or refused before a server does anything. */
+/** Command lines that a server accepts or rejects before it does anything else. */
 export const rows: readonly CommandLine[] = [
   ...flagRows,
   ...variableRows,
@@ -218,7 +218,7 @@ export const rows: readonly CommandLine[] = [
   file('name: a', '--name=b', '--election-timeout=1'),
 ];
 
-/** Files that are no YAML: every parser has its own words for why. */
+/** Files with invalid YAML; the error message depends on the parser. */
 export const brokenFiles: readonly string[] = [
   ...['name: [1', 'name: a\n\ttab: x', 'a: b: c', 'name: "a'],
 ];

@@ -1,4 +1,4 @@
-/** The same command lines, variables and configuration files for etcd and for us. */
+/** Gives etcd and etcd-ts the same command lines, variables and configuration files. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -49,7 +49,7 @@ test('what is no YAML is refused by both, each with its own reason', { skip }, a
 
 type Listed = { readonly group: string; readonly byDefault: string };
 
-/** `Group:` and below it `  --flag 'default'`. */
+/** Parses help text: `Group:` lines, each followed by indented `--flag 'default'` lines. */
 function listedIn(help: string): ReadonlyMap<string, Listed> {
   const listed = new Map<string, Listed>();
   let group = '';
@@ -61,7 +61,7 @@ function listedIn(help: string): ReadonlyMap<string, Listed> {
   return listed;
 }
 
-/** etcd's help names flags of version 2 that etcd itself does not know any more. */
+/** etcd's help still lists these v2 flags, although it no longer accepts them. */
 const goneFromEtcd: ReadonlySet<string> = new Set(['discovery', 'discovery-proxy']);
 
 /** Flags whose default etcd's help leaves out or writes in another way. */

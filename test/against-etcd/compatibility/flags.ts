@@ -11,10 +11,10 @@ export type CommandLine = {
   readonly file?: string;
 };
 
-/** What a server says to a command line before it does anything. */
+/** A server's response to a command line, before it does anything else. */
 export type Verdict = {
   readonly exitCode: number;
-  /** Empty when the command line is taken. */
+  /** Empty if the command line is accepted. */
   readonly message: string;
 };
 
@@ -22,8 +22,8 @@ const fileName = 'config.yaml';
 const accepted: Verdict = { exitCode: 0, message: '' };
 
 /**
- * etcd's verdict. Its data directories, by every name that rows use, hold what stops etcd with
- * these words when the flags are right and before it listens anywhere.
+ * The error that shows etcd accepted its flags. Every data directory that the rows name is prepared
+ * to cause it, which stops etcd before it listens.
  */
 const stopWords = 'invalid datadir; both member and proxy directories exist';
 
@@ -63,7 +63,7 @@ function argumentsOf(folder: string, { argv, file }: CommandLine): string[] {
   return [`--config-file=${fileName}`, ...argv];
 }
 
-/** Errors of flags stand alone before the usage, all others in the last line of the log. */
+/** A flag error is printed before the usage text; any other is in the last log line. */
 function messageIn(stderr: string): string {
   const lines = stderr.split('\n').filter((line) => line !== '');
   const logged = lines.findLast((line) => line.startsWith('{'));

@@ -1,4 +1,4 @@
-/** Large responses of a watch against Go etcd: cut into the same fragments. */
+/** Go etcd and etcd-ts must split large watch responses into the same fragments. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { utf8Bytes } from '../../../src/base/bytes.ts';
@@ -65,7 +65,7 @@ test('a delete of many large keys comes in the same fragments, or in one piece',
         assert.deepEqual(ours, theirs);
         assert.equal(theirs.length > 1, fragment, theirs.join('\n'));
       }
-      // Fragments are cut at this many bytes, and half a megabyte more.
+      // The fragment size is this limit plus half a megabyte.
     },
     ['--max-request-bytes=100000'],
   );

@@ -1,4 +1,4 @@
-/** Raw answers of the JSON gateway: status, headers and body of Go etcd and of ours, side by side. */
+/** Compares the JSON gateway's raw status, headers and body with Go etcd's. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { request as plainRequest } from 'node:http';
@@ -27,7 +27,7 @@ type Asked = {
   readonly headers?: Readonly<Record<string, string>>;
 };
 
-/** Of the connection and the moment, not of the answer. */
+/** Headers that depend on the connection or the time. */
 const incidental = /^(date|connection|keep-alive|content-length|transfer-encoding)$/;
 
 function ask(port: number, { method = 'POST', path, body, headers = {} }: Asked): Promise<Answer> {
@@ -54,8 +54,8 @@ const identity = /"(cluster_id|member_id|raft_term|leader|ID|raftTerm|memberID)"
 const amount = /"(raftIndex|raftAppliedIndex|dbSize|dbSizeInUse|remaining_bytes|TTL)":"\d+"/g;
 
 /**
- * Without what two clusters cannot share, and without the places that protojson names in its
- * complaints; whitespace outside of texts is protojson's dice.
+ * Removes cluster-specific values, the positions in protojson's errors, and the whitespace that
+ * protojson adds at random.
  */
 function comparable(answer: Answer): Answer {
   const lines = answer.body.split('\n').map((line) => {
@@ -121,7 +121,7 @@ async function withPair(body: (pair: Pair) => Promise<void>): Promise<void> {
 }
 
 const routes = services.flatMap(({ methods }) => methods.flatMap(({ routes: of }) => of));
-/** They wait, break the cluster up, or are asked for below with more to say. */
+/** These methods block, break up the cluster, or are tested in more detail below. */
 const apart =
   /(watch|observe|campaign|lock\/lock|snapshot|auth\/enable|compaction|hashkv|member\/|downgrade|transfer)/;
 
@@ -193,7 +193,7 @@ test('answers and errors of the store, leases and members', { skip }, async () =
     await pair.post('/v3/cluster/member/update', {});
     await pair.post('/v3/maintenance/alarm', { action: 'GET' });
     for (const headers of [
-      // No call begins in a nanosecond; no number is no timeout, and a large one wraps.
+      // A nanosecond always expires, a non-number is not a timeout, and a large number wraps.
       ...['1n', '-5S', '99999999H', '0n', '+50S', '0000000050S', '9223372036854775808n', '5x'].map(
         (timeout) => ({ 'grpc-timeout': timeout }),
       ),

@@ -1,4 +1,4 @@
-/** gRPC's health service, as load balancers and probes ask it. */
+/** gRPC's health service, as load balancers and probes use it. */
 import { test } from 'node:test';
 import { missingPeers } from '../../support/processes/peers.ts';
 import { withTwins } from '../differential/twins.ts';

@@ -1,4 +1,4 @@
-/** Who may ask over HTTP, and where: the same requests on Go etcd and on ours. */
+/** Compares HTTP access rules with Go etcd: which clients may reach which paths. */
 import assert from 'node:assert/strict';
 import { request } from 'node:http';
 import { test } from 'node:test';

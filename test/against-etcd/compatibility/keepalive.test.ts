@@ -1,4 +1,4 @@
-/** How etcd and etcd-ts treat clients that say nothing, and clients that ask too often. */
+/** Compares how etcd and etcd-ts treat silent clients, and clients that ping too often. */
 import assert from 'node:assert/strict';
 import { connect, constants } from 'node:http2';
 import { connect as connectTcp } from 'node:net';
@@ -7,13 +7,13 @@ import { missingPeers } from '../../support/processes/peers.ts';
 import { withCluster } from '../../support/processes/process-cluster.ts';
 
 const skip = missingPeers('etcd');
-/** Types of frames. */
+/** HTTP/2 frame types. */
 const settings = 4;
 const ping = 6;
 
 const kinds = ['etcd', 'etcd-ts'] as const;
 
-/** Pings one after the other until the server has had enough. */
+/** Pings repeatedly until the server closes the connection. */
 function pingUntilCut(port: number): Promise<{ code: number; words: string; pings: number }> {
   const session = connect(`http://127.0.0.1:${port}`);
   return new Promise((resolve, reject) => {
@@ -32,7 +32,7 @@ function pingUntilCut(port: number): Promise<{ code: number; words: string; ping
   });
 }
 
-/** Types of the frames that come until the server closes, to a client that only says hello. */
+/** The frame types that a client receives when it stays silent after its preface. */
 async function framesToSilence(port: number): Promise<number[]> {
   const socket = connectTcp(port, '127.0.0.1');
   socket.write('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');

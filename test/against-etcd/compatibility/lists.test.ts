@@ -1,6 +1,6 @@
 /**
- * Long lists against Go etcd: asked twice, since the second one comes from what the first has read,
- * between changes of single keys.
+ * Compares long lists with Go etcd while single keys change. Each list is requested twice, because
+ * the second response comes from the cache.
  */
 import { test } from 'node:test';
 import { utf8Bytes } from '../../../src/base/bytes.ts';
@@ -15,7 +15,7 @@ const steps = Number(process.env['STEPS'] ?? 250);
 const rangePath = '/etcdserverpb.KV/Range';
 const keyAt = (i: number): Uint8Array => utf8Bytes(`list/${String(i).padStart(5, '0')}`);
 
-/** No two alike: etcd leaves open how equal ones are ordered. */
+/** Values are unique, because etcd leaves the order of equal ones undefined. */
 function put(twins: Twins, i: number, bytes: number): Promise<unknown> {
   const value = utf8Bytes(`${twins.revision} ${i} `.padEnd(bytes, 'v'));
   return twins.same('/etcdserverpb.KV/Put', { key: keyAt(i), value });
@@ -47,7 +47,7 @@ function anyList(random: Random, current: number): RangeRequestInit {
     revision: random.below(3) === 0 ? current - random.below(50) : 0,
     limit: random.below(2) === 0 ? random.below(200) : 0,
     sortOrder: random.below(3),
-    // By key, creation, change or value: versions are equal too often.
+    // Never sort by version, which has too many ties.
     sortTarget: [0, 0, 2, 3, 4][random.below(5)] as number,
     keysOnly: random.below(4) === 0,
     countOnly: random.below(6) === 0,

@@ -1,4 +1,4 @@
-/** The Lock and Election services: the same calls on Go etcd and on ours, waiting ones included. */
+/** Compares the Lock and Election services with Go etcd, including blocking calls. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { utf8Bytes } from '../../../src/base/bytes.ts';
@@ -17,7 +17,7 @@ async function grant(twins: Twins, ID: bigint): Promise<void> {
 
 type Waiting = { readonly name: Uint8Array; readonly lease: bigint; readonly value?: Uint8Array };
 
-/** One call on both that has to wait for what `meanwhile` does, once both are in the queue. */
+/** Makes a blocking call on both servers, and runs `meanwhile` once both calls are queued. */
 async function waits(
   twins: Twins,
   path: string,
@@ -110,7 +110,7 @@ test('a negative lease has its own key, and a leader without lease gets a new on
       await twins.same(of, { name, lease: -0x44n });
     }
     await twins.same('/etcdserverpb.KV/Range', { key: b('\0'), rangeEnd: b('\0') });
-    // Whatever the proposal changes: its session has a lease of the server's choice.
+    // The proposal's effect is not compared: its session has a lease that the server chooses.
     const leader = { name: b('e'), key: b('e/-44'), rev: 77 };
     await twins.same(`${election}/Proclaim`, { leader, value: b('x') });
     await twins.same(`${election}/Resign`, { leader });
@@ -130,7 +130,7 @@ test('an observer sees the leader, its new values and the next leader', { skip }
     const observers = [twins.etcd, twins.ours].map(observe);
     const name = b('e');
     await twins.same(`${election}/Campaign`, { name, lease: 0x11n, value: b('one') });
-    // Whenever its observation began: from here on it sees everything.
+    // Once an observer has seen the leader, it sees every later change.
     for (const { seen } of observers) await until('the leader is seen', () => seen.length > 0);
     const leader = { name, key: b('e/11'), rev: 2, lease: 0x11n };
     await twins.same(`${election}/Proclaim`, { leader, value: b('two') });

@@ -19,7 +19,7 @@ const corrupt = 2;
 
 const put = (key: string) => ({ requestPut: { key: b(key), value: b('1') } });
 
-/** What an alarm may refuse, and what it may not. */
+/** Requests that an alarm may block, and requests that it must not. */
 const rows: readonly (readonly [path: string, request: object])[] = [
   [`${kv}/Put`, { key: b('a'), value: b('1') }],
   [`${kv}/Range`, { key: b('a') }],
@@ -47,7 +47,7 @@ const rows: readonly (readonly [path: string, request: object])[] = [
   ['/etcdserverpb.Cluster/MemberAdd', { peerURLs: ['http://127.0.0.1:1'], isLearner: true }],
 ];
 
-/** Of answers that name members or sizes only the alarms are compared, or that there was one. */
+/** Where a response contains members or sizes, only its alarms or its success are compared. */
 async function same(twins: Twins, path: string, request: object, what: string): Promise<void> {
   const isComparable = !path.endsWith('/Status') && !path.includes('.Cluster/');
   if (isComparable) {

@@ -20,10 +20,10 @@ type Family = {
   readonly bounds: Set<string>;
 };
 
-/** With the reason of each in docs/compatibility.md; a test there compares the list. */
+/** Metrics that only etcd has; docs/compatibility.md gives the reasons. */
 const notOurs =
   /^(go_|etcd_grpc_proxy_|etcd_debugging_store_|etcd_debugging_disk_backend_commit_|etcd_debugging_server_watch_send_loop_|etcd_debugging_snap_save_marshalling_|etcd_debugging_mvcc_index_compaction_|etcd_server_go_version|process_network_|process_virtual_memory_max_)/;
-/** Ours are there before they have counted anything, or there was nothing to count. */
+/** Metrics that etcd-ts exports before their first count, or that had nothing to count. */
 const notTheirs =
   /^(nodejs_|process_|etcd_ts_|etcd_network_(snapshot|server_stream|peer_((sent|received)_fail|round_trip)|disconnected)|etcd_debugging_server_alarms|etcd_server_learner_promote_failures)/;
 
@@ -36,7 +36,7 @@ function familiesOf(text: string): ReadonlyMap<string, Family> {
     const family = families.get(series) ?? families.get(series.replace(/_(bucket|sum|count)$/, ''));
     assert.ok(family !== undefined, series);
     const bound = /le="([^"]+)"/.exec(labels)?.[1];
-    // As text, which is what a query compares.
+    // Bounds are compared as text, as queries do.
     if (bound !== undefined) family.bounds.add(bound);
     const names = [...labels.matchAll(/(\w+)="/g)].map(([, name = '']) => name);
     family.labels.add(
@@ -55,7 +55,7 @@ async function scrape(cluster: ProcessCluster): Promise<readonly string[]> {
   );
 }
 
-/** Sums of all members of the samples whose name matches. */
+/** Sums the matching samples over all members. */
 function sums(texts: readonly string[], wanted: RegExp): ReadonlyMap<string, number> {
   const found = new Map<string, number>();
   for (const text of texts) {
@@ -70,7 +70,7 @@ function sums(texts: readonly string[], wanted: RegExp): ReadonlyMap<string, num
   return found;
 }
 
-/** Follow from the requests alone, whichever member leads. */
+/** Metrics that depend only on the requests, whichever member leads. */
 const deterministic =
   /^(etcd_server_(apply|request|range)_duration_seconds_count|grpc_server_(started|handled|msg_received|msg_sent)_total|grpc_server_handling_seconds_count|etcd_server_client_requests_total|etcd_mvcc_(put|delete|txn|range)_total|etcd_debugging_mvcc_(keys_total|events_total|total_put_size_in_bytes|db_compaction_keys_total|watcher_total|watch_stream_total)|etcd_debugging_lease_(granted_total|revoked_total|ttl_total_(count|sum))|etcd_server_health_success|etcd_server_healthchecks_total)$/;
 
@@ -122,7 +122,7 @@ async function observe(kind: 'etcd' | 'etcd-ts') {
   const twin = new Twin(kind, cluster);
   try {
     await cluster.leader();
-    // Of the start itself: publishing, cluster version.
+    // Wait for the startup proposals: member attributes and the cluster version.
     const settled = async () => {
       const texts = await scrape(cluster);
       const isSettled = texts.every((text) => text.includes('etcd_cluster_version{'));
@@ -136,7 +136,7 @@ async function observe(kind: 'etcd' | 'etcd-ts') {
     };
     const before = await until('the cluster is settled', settled);
     await work(twin);
-    // A linearizable read waits until its member has applied what is committed: all of it.
+    // A linearizable read waits until its member has applied everything committed.
     for (const member of cluster.members) await cluster.client(member).get('x');
     const after = await until('all members have compacted', async () => {
       const texts = await scrape(cluster);

@@ -1,6 +1,6 @@
 /**
- * Streams, good and broken ones: what Go etcd and etcd-ts count of them must be equal. Whole
- * messages are not enough for that, so the calls are written by hand.
+ * Go etcd and etcd-ts must count good and broken streams alike. The calls use raw HTTP/2, because
+ * some of them send partial messages.
  */
 import assert from 'node:assert/strict';
 import { type ClientHttp2Stream, connect } from 'node:http2';
@@ -97,7 +97,7 @@ async function sameCounts(calls: (url: string) => Promise<void>): Promise<void> 
         .filter(([, theirs, ours]) => theirs !== ours);
       return wrong.length === 0;
     };
-    // A stream's handler may hear of its end a moment after the client.
+    // A handler may see its stream end slightly later than the client does.
     await until('the counts are the same', isSame).catch(() => {});
     assert.deepEqual(wrong, [], 'name, etcd, ours');
   });
@@ -158,7 +158,7 @@ test('unary calls that are none are not counted', { skip }, async () => {
 });
 
 const all = { key: b('k'), rangeEnd: b('l') };
-// No more than ten keys with a sort target: of more we read the first ones twice.
+// Sorted ranges have at most ten keys; with more, etcd-ts reads the first ones twice.
 const ranges: readonly RangeRequestInit[] = [
   all,
   { ...all, limit: 5 },

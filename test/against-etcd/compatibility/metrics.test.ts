@@ -19,7 +19,7 @@ async function samples(twin: Twin): Promise<ReadonlyMap<string, number>> {
   );
 }
 
-/** Grow by the same numbers. */
+/** These must increase by the same amounts. */
 const counters = [
   'etcd_mvcc_put_total',
   'etcd_mvcc_delete_total',
@@ -32,7 +32,7 @@ const counters = [
   'etcd_server_read_indexes_failed_total',
 ];
 
-/** Are the same afterwards. */
+/** These must end with the same values. */
 const gauges = [
   'etcd_server_has_leader',
   'etcd_server_is_leader',

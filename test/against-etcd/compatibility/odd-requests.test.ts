@@ -1,4 +1,4 @@
-/** Requests that no good client sends: refused with the same code and, where it is etcd's, words. */
+/** Malformed requests must get the same code, and the same message where etcd defines it. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { utf8Bytes } from '../../../src/base/bytes.ts';
@@ -81,7 +81,7 @@ test('odd requests are answered alike through gRPC', { skip }, async () => {
 test('odd requests are answered alike through JSON', { skip }, async () => {
   await withTwins(async (twins) => {
     for (const [path, request] of rows) {
-      // The gateways' own limits have other words.
+      // The gateways report their own size limits with different messages.
       if (toJsonText(methodOf(path).request, request).length > 1_400_000) continue;
       await twins.same(path, request, 'json');
     }
@@ -135,7 +135,7 @@ const bodies: readonly (readonly [route: string, body: string])[] = [
   ['/v2/keys', ''],
 ];
 
-/** The parser's own words differ; code, HTTP status and everything of a good answer do not. */
+/** Compares the code, the HTTP status and any successful body, but not the parser's message. */
 async function sameBody(twins: Twins, route: string, body: string): Promise<void> {
   const [theirs, ours] = await Promise.all(
     [twins.etcd, twins.ours].map(async (twin) => {

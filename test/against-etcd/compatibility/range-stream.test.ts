@@ -1,4 +1,4 @@
-/** RangeStream against Go etcd: the same pieces, the same counts, the same refusals. */
+/** Compares RangeStream with Go etcd: pages, counts and errors. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { utf8Bytes } from '../../../src/base/bytes.ts';
@@ -12,7 +12,7 @@ const skip = missingPeers('etcd');
 const b = utf8Bytes;
 const all = { key: b('k'), rangeEnd: b('l') };
 
-/** All pieces and how it ended, with the code and words of a refusal. */
+/** Collects all pages and the final status. */
 const stream = (twin: Twin, request: RangeRequestInit): Promise<Streamed> =>
   askStream(twin, 'grpc', '/etcdserverpb.KV/RangeStream', [request], undefined);
 
@@ -44,7 +44,7 @@ const requests: readonly RangeRequestInit[] = [
   { key: b('z'), rangeEnd: b('a') },
   { key: b('\0'), rangeEnd: b('\0') },
   {},
-  // What is not known is refused as such, before what is not supported.
+  // An unknown value is rejected before an unsupported one.
   { ...all, sortOrder: -1 },
   { ...all, sortOrder: 4, minModRevision: 3 },
   { ...all, sortTarget: 7 },
@@ -62,7 +62,7 @@ test('pieces, counts and refusals are those of etcd', { skip }, async () => {
         stream(twins.etcd, request),
         stream(twins.ours, request),
       ]);
-      // Not by deepEqual: its report of a large difference is no report.
+      // deepEqual's report of a large difference would be unreadable.
       assert.equal(firstDifference(theirs, ours), undefined, JSON.stringify(request));
     }
   });

@@ -1,4 +1,4 @@
-/** Sizes and counts that etcd bounds by flags: the same requests refused, with the same words. */
+/** Limits on sizes and counts must reject the same requests as in etcd, with the same messages. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { utf8Bytes } from '../../../src/base/bytes.ts';
@@ -16,7 +16,7 @@ test('requests up to --max-request-bytes are taken, and larger ones refused in t
 }, async () => {
   const flags = ['--max-request-bytes=10000'];
   await withTwins(async (twins) => {
-    // An entry of the log has an id in it whose length is chance: nothing within 40 bytes of it.
+    // Sizes stay 40 bytes away from the limit, because a log entry's id varies in length.
     const sizes = [1, 9_900, 10_040, 20_000, 500_000, 534_000, 534_400, 1_600_000];
     for (const size of sizes) {
       const value = new Uint8Array(size).fill(97);
@@ -50,7 +50,7 @@ test('--max-txn-ops bounds each list of a transaction', { skip }, async () => {
   );
 });
 
-/** An error as it is; of an answer only that it was one. */
+/** Returns an error in full, and a success without its contents. */
 async function addLearner(twin: Twin, port: number): Promise<Answer> {
   const request = { peerURLs: [`http://127.0.0.1:${port}`], isLearner: true };
   const answer = await twin.ask('grpc', `${cluster}/MemberAdd`, request);
@@ -70,7 +70,7 @@ test('--max-learners bounds learners, also those that are there at a start', { s
         both.map(async (twin) => {
           const [member] = twin.cluster.members;
           assert.ok(member !== undefined);
-          // In good order: what is in the log alone is counted when it is applied again.
+          // Stop cleanly, because entries that are only in the log are counted again on replay.
           await member.stop();
           const { logPath, flags } = member.config;
           const strict = new MemberProcess({

@@ -1,4 +1,4 @@
-/** Flags that are right one by one, and with which no server can start. */
+/** Flags that are valid individually, but keep a server from starting. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -18,7 +18,7 @@ function folderOf(t: TestContext): string {
   return folder;
 }
 
-/** Where to listen; later flags of the same names win. */
+/** The listen flags; a later flag with the same name overrides them. */
 async function addresses(scheme = 'http'): Promise<readonly string[]> {
   const [client, peer] = [await freePort(), await freePort()];
   const peerUrl = `http://127.0.0.1:${peer}`;
@@ -40,7 +40,7 @@ async function endOf(kind: ServerKind, flags: readonly string[], cwd: string): P
   const lines = server.output.split('\n').filter((line) => line.startsWith('{'));
   const said = lines.map((line) => JSON.parse(line) as { error?: string; level: string });
   const errors = said.filter(({ error }) => error !== undefined);
-  // A warning may come after the reason: a server that ends cannot publish itself any more.
+  // A warning may follow the error, because a stopping server fails to publish itself.
   const last = errors.findLast(({ level }) => level !== 'warn') ?? errors.at(-1);
   return { code, error: last?.error ?? server.output };
 }
@@ -67,7 +67,7 @@ for (const [scheme, ...flags] of rows) {
       await endOf('etcd-ts', [...common, ...flags], folderOf(t)),
     ];
     assert.equal(ours.code, etcd.code);
-    // Ours may say more: which address or file it was, and the system's own words.
+    // etcd-ts may add the address or file, and the system's message.
     assert.ok(ours.error.includes(etcd.error), `etcd: ${etcd.error}\nours: ${ours.error}`);
   });
 }

@@ -72,8 +72,8 @@ class Traced {
   }
 
   /**
-   * Waits for the span of a last request: what ended before it has come, too. A stream ends at the
-   * server when it hears of it, which may be later, so these are waited for by name.
+   * Waits for the span of a final request, which arrives after all that ended earlier. A stream can
+   * end later on the server, so its span is awaited by name.
    */
   async spans(streams: readonly string[] = []): Promise<readonly ReceivedSpan[]> {
     const isLast = ({ attributes }: ReceivedSpan): boolean => attributes['range_begin'] === 'last';

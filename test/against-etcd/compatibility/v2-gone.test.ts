@@ -1,4 +1,4 @@
-/** What is left of etcd's second version: the same refusals from Go etcd and from etcd-ts. */
+/** Go etcd and etcd-ts must reject the remains of etcd v2 in the same way. */
 import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -17,7 +17,7 @@ let made = 0;
 
 type Prepared = { readonly dataDir: string; readonly flags: readonly string[] };
 
-/** A data directory in which these folders already are, and the flags of a member on it. */
+/** Creates a data directory with these folders, and returns a member's flags for it. */
 async function prepare(
   kind: ServerKind,
   extra: readonly string[],
@@ -41,7 +41,7 @@ async function prepare(
   return { dataDir, flags };
 }
 
-/** How it ended, and the reason that it gave. */
+/** Returns how the server exited and the reason that it gave. */
 async function endOf(kind: ServerKind, flags: readonly string[]): Promise<string> {
   await using server = runServer(kind, flags);
   const code = await server.ended();

@@ -1,4 +1,4 @@
-/** Random requests of several users, with their tokens, about users, roles and what those allow. */
+/** Generates requests from several users that manage users and roles, or depend on permissions. */
 import { utf8Bytes } from '../../../src/base/bytes.ts';
 import type { Random } from '../../../src/base/random.ts';
 import type {
@@ -9,7 +9,7 @@ import type { Actor, Operation, Program, Way } from './operation.ts';
 
 const users = ['root', 'ann', 'bob', 'cy', 'ü', ''];
 const roles = ['root', 'r1', 'r2', 'r3', ''];
-/** Mostly the right one. */
+/** Weighted towards the correct password. */
 const passwords = [...Array(12).fill('p'), 'q', '', 'x'.repeat(72), 'x'.repeat(73)] as string[];
 const keys = ['a', 'b', 'b1', 'c', 'd', 'e'];
 const leases = [1n, 2n, 3n, 99n];
@@ -20,7 +20,7 @@ const lease = '/etcdserverpb.Lease';
 const cluster = '/etcdserverpb.Cluster';
 const maintenance = '/etcdserverpb.Maintenance';
 
-/** Users with password p and some permissions (ann may read b to c); then they are needed. */
+/** Creates users with password p and some permissions (ann may read b to c), then enables auth. */
 export const enableAuth: Program = [
   ...setUp([
     ['UserAdd', { name: 'root', password: 'p' }],
@@ -69,7 +69,7 @@ export class AuthRequests {
   readonly #random: Random;
   readonly #sharesTokens: boolean;
 
-  /** `sharesTokens`: each server takes the tokens of the other. */
+  /** With `sharesTokens`, each server accepts the other's tokens. */
   constructor(random: Random, sharesTokens: boolean) {
     this.#random = random;
     this.#sharesTokens = sharesTokens;
@@ -114,7 +114,7 @@ export class AuthRequests {
     return call(this.#gated());
   }
 
-  /** Often root, so that something happens; also old tokens and none. */
+  /** Often picks root, so that requests succeed; sometimes a stale token or no token. */
   #actor(): Actor | undefined {
     if (this.chance(10)) return undefined;
     if (this.chance(2)) return { user: '', token: 'garbage' };
@@ -273,7 +273,7 @@ export class AuthRequests {
     return utf8Bytes(this.pick(keys));
   }
 
-  /** Empty for one key, without end, or a later key: a range that ends before it starts is rare. */
+  /** A range end: empty, unbounded, or a later key. Inverted ranges are rare. */
   #end(): Uint8Array {
     if (this.chance(45)) return utf8Bytes('');
     return utf8Bytes(this.chance(20) ? '\0' : this.pick(['b', 'b2', 'c', 'd', 'f', 'z']));

@@ -1,4 +1,4 @@
-/** Many programs, several pairs of servers at a time, until enough operations have run. */
+/** Runs programs on several server pairs in parallel, until enough operations have run. */
 import { generate, type Setting, settingOf } from './generate.ts';
 import type { Program } from './operation.ts';
 import { type Difference, Run, type Tamper } from './run.ts';
@@ -10,16 +10,16 @@ export type Finding = {
   readonly nth: number;
   readonly setting: Setting;
   readonly difference: Difference;
-  /** As it was generated. */
+  /** The program before shrinking. */
   readonly program: Program;
-  /** The shortest found, and where that differs; undefined when it does not differ on its own. */
+  /** The shortest failing program and its difference; undefined if it does not reproduce. */
   readonly shrunk: { readonly program: Program; readonly difference: Difference } | undefined;
 };
 
 export type CampaignOptions = {
   readonly seed: number;
   readonly operations: number;
-  /** How many pairs of servers at a time. */
+  /** The number of server pairs that run in parallel. */
   readonly pairs: number;
   readonly findingsMax: number;
   readonly budget: ShrinkBudget;
@@ -28,7 +28,7 @@ export type CampaignOptions = {
   readonly onFinding?: (finding: Finding) => void;
 };
 
-/** How many programs before one that does not differ alone are tried along with it. */
+/** The number of earlier programs to replay when a failure does not reproduce alone. */
 const earlierMax = 8;
 
 export class Campaign {
@@ -104,7 +104,7 @@ export class Campaign {
     const { tamper, budget } = this.#options;
     const shrink = (candidate: Program): Promise<Finding['shrunk']> =>
       shrinkOnServers(setting, candidate, difference, tamper, budget);
-    // What programs before it have left in the history may belong to it.
+    // The failure may depend on history that earlier programs left.
     const shrunk = (await shrink(program)) ?? (await shrink(this.#withEarlier(group, nth)));
     const finding = { group, nth, setting, difference, program, shrunk };
     this.findings.push(finding);
@@ -120,7 +120,7 @@ export class Campaign {
   }
 }
 
-/** Every try begins on servers without keys, leases and alarms; after a difference on new ones. */
+/** Each attempt starts without keys, leases or alarms, and on new servers after a difference. */
 async function shrinkOnServers(
   setting: Setting,
   program: Program,
@@ -147,7 +147,7 @@ async function shrinkOnServers(
   }
 }
 
-/** Servers of one setting, and the run that goes on on them. */
+/** A server pair with one setting, and its current run. */
 class RunningPair {
   readonly #twins: Twins;
   readonly #run: Run;
