@@ -1,4 +1,4 @@
-/** Data directories that are not what the member left: it says so, or comes back whole. */
+/** A member whose data directory was altered either reports that or recovers completely. */
 import assert from 'node:assert/strict';
 import { cpSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -28,7 +28,7 @@ async function putMany(
   await Promise.all(lanes);
 }
 
-/** Starts the member, which must end by itself, and returns what it logged last. */
+/** Starts the member, expects it to exit, and returns the end of its log. */
 async function refusal(cluster: ProcessCluster, member: MemberProcess): Promise<string> {
   member.start(cluster.initialCluster(), 'new');
   await assert.rejects(member.ready(), /ended/);
@@ -54,7 +54,7 @@ test('state without its log is refused, and nothing is founded anew over it', as
   await withCluster(t, { size: 1 }, async (cluster) => {
     const member = cluster.member(0);
     await putMany(cluster, member, 'k', 5);
-    // An orderly end leaves a checkpoint; a member that is killed in its first second has none.
+    // A clean stop leaves a checkpoint; a kill within the first second does not.
     await member.kill('SIGTERM');
     const kept = join(cluster.folder, 'kept');
     cpSync(folderOf(member, 'wal'), kept, { recursive: true });
@@ -83,7 +83,7 @@ test('a log that is whole brings lost or older state back', async (t) => {
         cpSync(replacement, folderOf(member, 'state'), { recursive: true });
       }
       await cluster.restart(member);
-      // Linearizable, so that the log has been replayed; HashKV asks whatever is there.
+      // A linearizable read waits for the log replay; HashKV would not.
       assert.equal(await cluster.client(member).get('b29'), 'value 29');
       const after = await cluster.client(member).hashKv(0);
       assert.equal(after.hash, before.hash);
@@ -123,8 +123,8 @@ test('a member with an older log than its state goes on behind the state', async
     cpSync(folderOf(member, 'wal'), older, { recursive: true });
     await cluster.restart(member);
     await putMany(cluster, member, 'b', 30);
-    // In order, so that the state has all of it; a killed member's may be as old as the older log,
-    // and a member that has lost entries it acknowledged stops, as etcd's does.
+    // Stop cleanly, so that the store has every entry. After a kill it may be as old as the older
+    // log, and a member that has lost acknowledged entries stops, as in etcd.
     await member.stop();
     rmSync(folderOf(member, 'wal'), { recursive: true });
     cpSync(older, folderOf(member, 'wal'), { recursive: true });

@@ -1,4 +1,4 @@
-/** A full disk: the member stops and says why; with space again it comes back with everything. */
+/** On a full disk a member stops and reports why. Given space, it recovers all its data. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
@@ -13,7 +13,7 @@ import { faultRandom, faultRounds } from './rounds.ts';
 
 const skip = cannotMount();
 
-/** Whichever file met the full disk first: the store, its checkpoint, the log or a snapshot. */
+/** Any file can fail first: the store, its checkpoint, the log or a snapshot. */
 const saysWhatFailed = /cannot write to .*(state\.lmdb|checkpoint)|ENOSPC.*member\//;
 
 /** Mounting needs root, and some containers refuse it even then. */
@@ -32,7 +32,7 @@ function cannotMount(): string | false {
   }
 }
 
-/** Runs `body` with a small file system under the data of a member that is down. */
+/** Runs `body` with a stopped member's data on a small file system. */
 async function onSmallDisk(
   member: MemberProcess,
   megabytes: number,
@@ -42,7 +42,7 @@ async function onSmallDisk(
   mkdirSync(dataDir, { mode: 0o700, recursive: true });
   const options = `size=${megabytes}m,mode=0700`;
   execFileSync('mount', ['-t', 'tmpfs', '-o', options, 'tmpfs', dataDir]);
-  // Lazily: the member may be running, and the folder has to go in any case.
+  // Unmount lazily, because the member may still be running.
   const unmount = (): void => void execFileSync('umount', ['--lazy', dataDir]);
   process.once('exit', unmount);
   try {
@@ -98,7 +98,7 @@ test('a member whose disk is full stops with a clear message and comes back with
         const log = member.logTail(8);
         assert.match(log, saysWhatFailed);
         assert.match(log, /the member has to stop/);
-        // Without space it may refuse to start, but must not hurt anything.
+        // Without space the member may refuse to start, but must not damage its data.
         member.start(cluster.initialCluster(), 'new');
         const how = await Promise.race([member.ready().catch(() => 'ended'), member.exited()]);
         if (member.isRunning) await member.kill('SIGKILL');

@@ -1,6 +1,6 @@
 /**
- * A real disk that fails once under a member and is well again. After a failed write the kernel
- * shows bytes that the disk never got and calls them clean, until they leave its cache.
+ * A real disk fails once under a member and then recovers. After a failed write the kernel marks
+ * the pages clean, and serves bytes that never reached the disk until they are evicted.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -42,7 +42,7 @@ async function assertKept(cluster: ProcessCluster, ledger: Ledger): Promise<void
   assert.deepEqual(complaints.slice(0, 5), []);
 }
 
-/** Starts again on the same boot, takes writes, is killed, and the machine is restarted. */
+/** Restarts the member without a reboot, writes, kills it, and then simulates a reboot. */
 async function goOnAndRestart(
   t: TestContext,
   cluster: ProcessCluster,
@@ -97,7 +97,7 @@ const failures: readonly Failure[] = [
   { name: 'leaves under load and comes back', fail: (disk) => disk.leave() },
 ];
 
-/** The disk fails while clients write; the member ends by itself, and goes on when it is well. */
+/** Fails the disk under load. The member must exit, and resume once the disk has recovered. */
 async function failUnderLoad(
   t: TestContext,
   kind: ServerKind,
@@ -131,7 +131,7 @@ for (const failure of failures) {
     await failUnderLoad(t, 'etcd-ts', failure);
   });
 
-  // No claim: Go etcd believes the page cache, and some rounds end its database or its log.
+  // Informational only: Go etcd trusts the page cache, and some rounds corrupt its files.
   test(`Go etcd beside it: a disk that ${failure.name}`, { skip: skipGo }, async (t) => {
     const end = await failUnderLoad(t, 'etcd', failure).then(
       () => 'lost nothing',

@@ -2,14 +2,14 @@ import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import type { MemberProcess } from '../support/processes/member-process.ts';
 
-/** Nobody asked in time to keep the lease alive, so that it may be gone: nothing is known then. */
+/** The test renewed the lease too late, so its expiry proves nothing. */
 class TooLate extends Error {}
 
 const attemptsMax = 20;
-/** One that was passed on to a leader that stands still is given up in time for another. */
+/** A renewal forwarded to a stalled leader times out early enough for another attempt. */
 const keepAliveTimeoutMs = 2_000;
 
-/** Repeats what a slow machine has interrupted, until a lease was kept alive in time all along. */
+/** Repeats a scenario that a slow machine interrupted, until every renewal was on time. */
 export async function whileInTime(
   t: TestContext,
   run: (attempt: number) => Promise<void>,
@@ -25,7 +25,7 @@ export async function whileInTime(
   }
 }
 
-/** A lease with a key, kept alive through the JSON gateway of whichever member is named. */
+/** A lease with a key, kept alive through a given member's JSON gateway. */
 export class HeldLease {
   readonly id: string;
   readonly #ttlMs: number;
@@ -66,12 +66,12 @@ export class HeldLease {
     });
   }
 
-  /** `value` is what was read of the key. */
+  /** `value` is the result of reading the lease's key. */
   assertHeld(value: string | undefined): void {
     if (value !== 'here') this.#lost(`its key holds ${value}`);
   }
 
-  /** It is renewed after it was asked for, and lives at least so long. */
+  /** The lease must live for at least its TTL after the last successful renewal was sent. */
   #lost(how: string): never {
     const sinceMs = Math.round(performance.now() - this.#renewedAtMs);
     const words = `the lease is gone ${sinceMs} ms after it was renewed: ${how}`;

@@ -13,15 +13,15 @@ const megabyte = 1024 * 1024;
 const keyCount = 12_000;
 const valueBytes = 16_000;
 const readsPerSecond = 100;
-/** Each member has one client, which sends so many requests at once. */
+/** The number of concurrent requests from each member's client. */
 const together = 300;
 const answersPerRound = 1_500;
-/** So long that a slow machine by itself makes no election. */
+/** The timeout is long enough that a slow machine alone causes no election. */
 const flags = ['--election-timeout=3000', '--quota-backend-bytes=8589934592'];
 
 const keyAt = (i: number): string => `key/${String(i).padStart(6, '0')}`;
 
-/** Pages that this process' event loop had to wait for. */
+/** The number of major page faults of the process's event loop. */
 function waitsOfLoop({ pid }: MemberProcess): number {
   const stat = readFileSync(`/proc/${pid}/task/${pid}/stat`, 'utf8');
   return Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[9]);
@@ -55,7 +55,7 @@ test('a leader whose store is larger than memory keeps leading at 100 disk reads
           await (random.below(4) === 0 ? own.put(key, value) : own.get(key));
           answered += 1;
         };
-        // Refused or too late is no matter here: the disk is slow.
+        // Rejections and timeouts are expected, because the disk is slow.
         while (!isOver) await Promise.allSettled(Array.from({ length: together }, ask));
         own.close();
       };

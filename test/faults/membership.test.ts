@@ -1,4 +1,4 @@
-/** Leaders handed around and members added while clients write. */
+/** Transfers leadership and adds members while clients write. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { utf8Bytes } from '../../src/base/bytes.ts';
@@ -18,7 +18,7 @@ import { faultRandom, faultRounds } from './rounds.ts';
 
 const skip = missingPeers('etcdctl');
 
-/** etcd's words for a write that met a change of leaders; anything else would be new to clients. */
+/** etcd's errors for a write during a leader change; clients expect no others. */
 const leaderChangeWords =
   /leader changed|no leader|previous leader failure|timed out|deadline exceeded/i;
 
@@ -80,14 +80,14 @@ test('leadership handed around under load loses nothing, and clients see only et
 
 const keyCount = 50_000;
 
-/** Many small keys, quickly: 100 in a transaction. */
+/** Writes many small keys, 100 per transaction. */
 async function fill(cluster: ProcessCluster): Promise<void> {
   const client = cluster.client(await cluster.leader());
   for (let from = 0; from < keyCount; from += 100) {
     const success = Array.from({ length: 100 }, (_, i) => ({
       requestPut: { key: utf8Bytes(`many/${from + i}`), value: utf8Bytes('x'.repeat(100)) },
     }));
-    // Repeated, because the leader may change meanwhile; putting a value twice does no harm.
+    // Retry, because the leader may change; a repeated put is harmless.
     await until('a hundred keys are put', () =>
       client.call('/etcdserverpb.KV/Txn', encodeTxnRequest({ success }), decodeTxnResponse),
     );

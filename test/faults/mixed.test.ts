@@ -1,4 +1,4 @@
-/** Go etcd and ours in one cluster under load, killed in turn: one state in the end. */
+/** A mixed cluster of Go etcd and etcd-ts must converge after its members are killed under load. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -13,7 +13,7 @@ import { faultRandom, faultRounds } from './rounds.ts';
 
 const skip = missingPeers('etcd', 'etcdctl');
 
-/** Snapshots between the two kinds too, in both directions. */
+/** Forces snapshots between the two servers, in both directions. */
 const flags = ['--snapshot-count=50', '--snapshot-catchup-entries=10'];
 
 for (const kinds of [
@@ -46,7 +46,7 @@ for (const kinds of [
       for (const client of clients) client.close();
       await registers.assertLinearizable(t, cluster.member(0));
       for (const member of cluster.members) {
-        // Linearizable at each, so that each has applied everything before it is compared.
+        // Linearizable reads make each member apply everything before the comparison.
         const complaints = await ledger.complaints(cluster.client(member));
         assert.deepEqual(complaints.slice(0, 5), [], member.name);
       }

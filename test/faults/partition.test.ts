@@ -1,4 +1,4 @@
-/** Members that cannot hear each other: the minority serves nothing that is not true any more. */
+/** In a network partition the minority must not serve stale data. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -65,13 +65,13 @@ async function makeNode(
     logPath: join(folder, `${name}.log`),
     clientPort: await freePort(),
     peerPort: port.advertised,
-    // The last one wins: advertised is the proxy.
+    // The last flag wins, so the member listens here but advertises the proxy.
     flags: [`--listen-peer-urls=http://127.0.0.1:${port.real}`, ...flags],
   });
   return { member, port, client: new EtcdClient(member.endpoint, 4_000) };
 }
 
-/** Waits until exactly these agree on a leader among them. */
+/** Waits until these members agree that one of them leads. */
 async function leaderAmong(nodes: readonly Node[]): Promise<Node> {
   return await until('they agree on a leader among them', async () => {
     const statuses = await Promise.all(nodes.map(({ client }) => client.status()));
@@ -113,7 +113,7 @@ test('a leader cut off steps down and reads nothing stale; healed, all agree', a
   });
 });
 
-/** The check itself is checked: reads of the lagging member, passed off as linearizable. */
+/** Tests the checker: it must reject stale reads that are recorded as linearizable. */
 async function assertCanaryIsFound(load: RegisterLoad, lagging: Node): Promise<void> {
   const canary = [...load.history];
   for (let i = 0; i < 4; i += 1) {
@@ -133,7 +133,7 @@ async function assertCanaryIsFound(load: RegisterLoad, lagging: Node): Promise<v
 
 test('a follower cut off disturbs nobody when it comes back', async (t) => {
   faultRandom(t);
-  // So long that a slow machine by itself makes no election.
+  // The timeout is long enough that a slow machine alone causes no election.
   await withNetwork(t, ['--election-timeout=4000'], async (nodes, network) => {
     const leader = await leaderAmong(nodes);
     const follower = nodes.find((node) => node !== leader) as Node;

@@ -1,4 +1,4 @@
-/** A leader that stands still: its successor's decisions hold when it wakes up. */
+/** A paused leader must respect its successor's decisions when it resumes. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -13,7 +13,7 @@ import { HeldLease, whileInTime } from './held-lease.ts';
 import { RegisterLoad } from './register-load.ts';
 import { faultRandom, faultRounds } from './rounds.ts';
 
-/** Longer than the election timeout, shorter than the patience of requests. */
+/** Longer than the election timeout, shorter than the request timeout. */
 const pauseMs = 3_000;
 
 test('a leader paused for three seconds under load loses nothing and serves nothing stale', async (t) => {
@@ -21,7 +21,7 @@ test('a leader paused for three seconds under load loses nothing and serves noth
   await withCluster(t, { size: 3 }, async (cluster) => {
     const registers = new RegisterLoad({ random }).start(t, cluster.members);
     const ledger = new Ledger('w/');
-    // Clients of their own: the paused member's would otherwise take a shared connection down.
+    // Use separate clients, so that the paused member cannot break a shared connection.
     const clients = cluster.members.map((member) => new EtcdClient(member.endpoint, 4_000));
     const load = new Load(ledger, () => clients, random);
     load.start(4);
@@ -52,7 +52,8 @@ test('a lease kept alive at the new leader survives the old one waking up (etcd 
         const key = `held/${round}/${attempt}`;
         const lease = await HeldLease.grant(other, 2, key);
         await paused.kill('SIGSTOP');
-        // Its clocks say "expired" when it wakes; the new leader's clocks are renewed meanwhile.
+        // The old leader's lease timers expire during the pause, while the new leader's are
+        // renewed.
         const wakeAtMs = performance.now() + pauseMs;
         try {
           while (performance.now() < wakeAtMs) {
@@ -79,7 +80,7 @@ test('an operator that stands still calls no healthy leader dead', async () => {
   try {
     for (let round = 0; round < 5 * faultRounds; round += 1) {
       process.kill(up.pid ?? 0, 'SIGSTOP');
-      // Longer than the silence that counts as death; what members say meanwhile lies unread.
+      // Longer than the silence that counts as death; the members' messages queue up unread.
       await sleep(700);
       process.kill(up.pid ?? 0, 'SIGCONT');
       await sleep(500);

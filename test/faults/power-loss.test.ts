@@ -1,6 +1,6 @@
 /**
- * A power cut, played on a real member's files: of the pages that lmdb wrote since its last
- * checkpoint a random half is missing.
+ * Simulates a power cut on a real member's files by dropping a random half of the pages that lmdb
+ * wrote since its last checkpoint.
  */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -29,7 +29,7 @@ function stateFolder(member: MemberProcess): string {
   return join(folder, name);
 }
 
-/** What the kernel has of the store, of one moment: the member stands still meanwhile. */
+/** Copies the store's files while the member is paused. */
 async function look(member: MemberProcess): Promise<Files> {
   const folder = stateFolder(member);
   await member.kill('SIGSTOP');
@@ -41,7 +41,7 @@ async function look(member: MemberProcess): Promise<Files> {
   }
 }
 
-/** Kills the member some time after a look at it, with writes but no checkpoint in between. */
+/** Copies the files and later kills the member, with writes but no checkpoint in between. */
 async function lookAndKill(
   member: MemberProcess,
   random: Random,
@@ -58,7 +58,7 @@ async function lookAndKill(
     }
     const data = readFileSync(join(folder, 'state.lmdb'));
     if (data.equals(before.data)) {
-      // Nothing was written in between: many batches are committed together.
+      // The file has not changed yet, because many batches are committed together.
       await member.kill('SIGCONT');
       return undefined;
     }
@@ -69,11 +69,11 @@ async function lookAndKill(
 
 type Cut = {
   readonly lost: number;
-  /** The store says that it is further than its checkpoint. Both meta pages can be old by chance. */
+  /** Whether the store is ahead of its checkpoint. By chance both meta pages can be old. */
   readonly isAhead: boolean;
 };
 
-/** Each page as it was at one look or the other. */
+/** Takes each page at random from one of the two copies. */
 function cutThePower(member: MemberProcess, looks: readonly [Files, Files], random: Random): Cut {
   const [before, after] = looks;
   const mixed = Buffer.from(after.data);

@@ -1,4 +1,4 @@
-/** What runs short around a member, file descriptors and readers of its log, costs it nothing else. */
+/** A member keeps working when file descriptors run out or its log output is not read. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { closeSync, constants, mkdtempSync, openSync, readSync, rmSync, writeSync } from 'node:fs';
@@ -32,7 +32,7 @@ test('clients cannot take the file descriptors that a member needs', async (t) =
     await until('who came too late is cut off', () => closed >= asked - 50);
     assert.equal(closed, asked - (descriptors - 150 - 1));
     await client.put('a', '2');
-    // New files: the copy of a store, and a snapshot's.
+    // These calls open new files: a copy of the store, and a snapshot.
     await client.call('/etcdserverpb.Maintenance/Defragment', new Uint8Array(0), () => {});
     assert.equal((await fetch(`${metricsUrl}/health`)).status, 200);
     assert.match(member.logText(), /connections are refused/);

@@ -17,18 +17,18 @@ import { until } from '../support/until.ts';
 export type RegisterLoadOptions = {
   readonly random: Random;
   readonly clientsPerMember?: number;
-  /** True makes every read serializable although it is noted as linearizable: the canary. */
+  /** The canary: sends serializable reads but records them as linearizable. */
   readonly serializable?: boolean;
 };
 
-/** Few, so that reads and swaps meet fresh writes. */
+/** Few keys, so that reads and swaps hit fresh writes. */
 const keyCount = 4;
-/** Longer than an election, shorter than a test's patience with a paused member. */
+/** Longer than an election, shorter than a test waits for a paused member. */
 const requestTimeoutMs = 4_000;
 
 /**
- * Clients that put unique values, read and compare-and-swap a few keys, each at one member through
- * all its faults, and note what they saw. `assertLinearizable` judges the notes.
+ * Clients that put unique values, read and compare-and-swap a few keys. Each stays with one member
+ * through all faults and records its history, which `assertLinearizable` checks.
  */
 export class RegisterLoad {
   readonly history: Operation[] = [];
@@ -44,7 +44,7 @@ export class RegisterLoad {
     this.#options = options;
   }
 
-  /** Ends with the test, whatever the test's end is. */
+  /** The load stops when the test ends, even if it fails. */
   start(t: TestContext, members: readonly MemberProcess[]): this {
     t.after(() => this.stop());
     for (const member of members) {
@@ -71,9 +71,7 @@ export class RegisterLoad {
     for (const client of this.#clients) client.close();
   }
 
-  /**
-   * Reads every key once more through `member`, so that lost writes show, and judges everything.
-   */
+  /** Reads every key again through `member` to expose lost writes, then checks the history. */
   async assertLinearizable(t: TestContext, member: MemberProcess): Promise<void> {
     await this.stop();
     const client = new EtcdClient(member.endpoint);
@@ -92,7 +90,7 @@ export class RegisterLoad {
   }
 
   async #run(client: EtcdClient): Promise<void> {
-    /** What this client last saw of each key: what its swaps expect. */
+    /** The revision that this client last saw for each key, which its swaps expect. */
     const seen = new Map<string, number>();
     while (!this.#isStopping) {
       const key = `r/${this.#random.below(keyCount)}`;
@@ -101,7 +99,7 @@ export class RegisterLoad {
         if (choice < 4) seen.set(key, await this.#read(client, key));
         else if (choice < 7) seen.set(key, await this.#put(client, key));
         else seen.set(key, await this.#swap(client, key, seen.get(key) ?? 0));
-        // The check is about order, not throughput: leave the machine to the servers.
+        // Leave CPU to the servers: this checks order, not throughput.
         await sleep(1);
       } catch {
         await sleep(20);

@@ -7,7 +7,7 @@ export const faultRounds = Number(process.env['FAULT_ROUNDS'] ?? 1);
 
 const seed = testSeed();
 
-/** Moments and victims; `SEED=…` repeats a choice. */
+/** Chooses moments and victims; `SEED=…` repeats a run. */
 export function faultRandom(t: TestContext): Random {
   t.diagnostic(`SEED=${seed}`);
   return seededRandom(seed);

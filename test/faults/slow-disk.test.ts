@@ -1,4 +1,4 @@
-/** A disk that hangs under the log: the member goes on hearing, reading and leading meanwhile. */
+/** A member keeps receiving, serving reads and leading while the disk under its log hangs. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
@@ -13,10 +13,10 @@ import { HeldLease, whileInTime } from './held-lease.ts';
 import { RegisterLoad } from './register-load.ts';
 import { faultRandom, faultRounds } from './rounds.ts';
 
-/** Three election timeouts, which are so long that a slow machine by itself makes no election. */
+/** Three election timeouts, each long enough that a slow machine alone causes no election. */
 const hangMs = 9_000;
 const flags = ['--election-timeout=3000'];
-/** Longer than a lease lives, and than the election timeout of the cluster it is in. */
+/** Longer than the lease's TTL and its cluster's election timeout. */
 const expiryMs = 3_000;
 
 /** Loop devices and freezing need root, and some containers refuse them even then. */
@@ -35,7 +35,7 @@ function cannotFreeze(): string | false {
   }
 }
 
-/** An ext4 of its own whose writes and syncs can be made to hang. */
+/** A separate ext4 file system whose writes and syncs can be made to hang. */
 class HangingDisk {
   readonly #path: string;
   readonly #closeOnExit = (): void => this.close();
@@ -64,7 +64,7 @@ class HangingDisk {
     execFileSync('fsfreeze', ['--unfreeze', this.#path], { stdio: 'ignore' });
   }
 
-  /** Thawed first: a process that hangs in it could not even be killed. */
+  /** Thaws first, because a process blocked on a frozen file system cannot be killed. */
   close(): void {
     process.off('exit', this.#closeOnExit);
     this.thaw();
@@ -74,7 +74,7 @@ class HangingDisk {
 
 const skip = cannotFreeze();
 
-/** Moves the log of a member that is down to a disk that can hang, at the same path. */
+/** Moves a stopped member's log to a disk that can hang, keeping its path. */
 function moveLog(member: MemberProcess): HangingDisk {
   const wal = join(member.config.dataDir, 'member/wal');
   execFileSync('mv', [wal, `${wal}.moved`]);
@@ -111,7 +111,7 @@ test('a leader whose log hangs for three election timeouts keeps leading, readin
           await sleep(50);
         }
         disk.thaw();
-        // Others made entries meanwhile: too far behind them it refuses more, as etcd does.
+        // Like etcd, the leader rejects writes while it is too far behind in applying entries.
         await until('the leader has applied what its log had to wait for', async () => {
           await client.put(`after/${round}`, 'the disk hung');
           return true;
@@ -151,11 +151,11 @@ test('a lease kept alive elsewhere survives a deposed leader whose log hangs (et
           };
           disk.freeze();
           await cluster.lead(successor);
-          // Longer than the lease lives by the clock of the leader that was.
+          // Wait until the lease has expired by the former leader's clock.
           await holdFor(expiryMs);
           disk.thaw();
           await holdFor(1_000);
-          // It leads again, with whatever it thought in its first term.
+          // The former leader leads again, with any state left from its first term.
           await cluster.lead(stalled);
           await holdFor(expiryMs);
           await until('nobody keeps the lease alive, and it goes', async () =>

@@ -1,4 +1,4 @@
-/** Little memory and a disk that reads slowly, made of control groups and a loop device. */
+/** Simulates little memory and a slow disk, with control groups and a loop device. */
 import { execFileSync } from 'node:child_process';
 import {
   existsSync,
@@ -16,14 +16,14 @@ import { basename, join } from 'node:path';
 import { until } from '../support/until.ts';
 
 const groups = '/sys/fs/cgroup';
-/** Linux's own for disks; some virtual ones read much more for each page that is asked for. */
+/** Linux's default; some virtual disks read much further ahead. */
 const readAheadKilobytes = '128';
 
-/** Version 2 has one tree of groups, version 1 one for each kind of limit. */
+/** cgroup v2 has one hierarchy; v1 has one per controller. */
 type Limits = {
   readonly folders: readonly string[];
   readonly memory: string;
-  /** A line with the bytes of memory that no file has. */
+  /** Matches the line with the bytes of anonymous memory. */
   readonly anonymous: RegExp;
   readonly reads: string;
   readonly readsLine: (device: string, perSecond: number) => string;
@@ -50,7 +50,7 @@ function limitsOf(name: string): Limits {
   };
 }
 
-/** Needs root; `close` comes after the end of everything that runs on it. */
+/** Needs root. Call `close` after all its processes have exited. */
 export class SlowMachine {
   /** Where the disk is mounted. */
   readonly folder: string;
@@ -73,13 +73,13 @@ export class SlowMachine {
     for (const path of this.#limits.folders) mkdirSync(path);
   }
 
-  /** For `runBy`: what it starts is on this machine. */
+  /** A command prefix that runs a process under these limits. */
   get runBy(): readonly [string, ...string[]] {
     const enter = this.#limits.folders.map((path) => `echo $$ >${path}/cgroup.procs`);
     return ['sh', '-c', `${enter.join(' && ')} && exec "$0" "$@"`];
   }
 
-  /** From now on files have so much memory, and the disk gives so many pieces of them a second. */
+  /** Limits the page cache and the disk's reads per second. */
   slowDown(fileBytes: number, readsPerSecond: number): void {
     const { folders, memory, anonymous, reads, readsLine } = this.#limits;
     const used = anonymous.exec(readFileSync(`${folders[0]}/memory.stat`, 'utf8'))?.[1];
@@ -97,7 +97,7 @@ export class SlowMachine {
     return `${(dev >> 8) & 0xfff}:${dev & 0xff}`;
   }
 
-  /** Groups stay for a moment after their last process. */
+  /** A group stays busy for a moment after its last process exits. */
   #remove(): boolean {
     try {
       for (const path of this.#limits.folders) if (existsSync(path)) rmdirSync(path);
@@ -113,7 +113,7 @@ export class SlowMachine {
   }
 }
 
-/** False: a test may make one; otherwise why not. */
+/** The reason why a slow machine cannot be created here, or false. */
 export function cannotSlowDown(): string | false {
   if (process.platform !== 'linux' || process.getuid?.() !== 0) return 'needs root on Linux';
   let machine: SlowMachine | undefined;

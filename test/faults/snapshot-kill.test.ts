@@ -1,4 +1,4 @@
-/** Members that die while a snapshot travels, is installed, or while the log is cut behind one. */
+/** Kills members while a snapshot is sent or installed, or while the log is truncated after one. */
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,19 +15,19 @@ import { faultRandom, faultRounds } from './rounds.ts';
 /** A snapshot every 50 entries; the log in memory is cut in steps of 1000. */
 const flags = ['--snapshot-count=50', '--snapshot-catchup-entries=10', '--max-wals=1'];
 
-/** Enough that a snapshot takes a while to travel and to be installed. */
+/** Large enough that a snapshot takes a while to send and install. */
 const largeValue = 'x'.repeat(20_000);
 const largeCount = 200;
 
-/** Fills the store and leaves `follower`, which is down, further behind than the log reaches. */
+/** Fills the store until the stopped `follower` can no longer catch up from the log. */
 async function leaveBehind(cluster: ProcessCluster, follower: MemberProcess): Promise<void> {
   const others = cluster.members.filter((member) => member !== follower);
   const client = new EtcdClient((others[0] as MemberProcess).endpoint, 20_000);
   const lanes = Array.from({ length: 16 }, async (_, lane) => {
     for (let i = lane; i < 1_400; i += 16) {
-      // Small ones in the middle: the log is to be long, not large.
+      // The middle values are small: the log needs many entries, not many bytes.
       const value = i < largeCount || i >= 1_200 ? largeValue : `small ${i}`;
-      // Repeated, because the leader may change meanwhile; putting a value twice does no harm.
+      // Retry, because the leader may change; a repeated put is harmless.
       await until('a value is put', () => client.put(`large/${i % largeCount}`, value));
     }
   });
@@ -41,7 +41,7 @@ function countIn(member: MemberProcess, words: string): number {
   return member.logText().split(words).length - 1;
 }
 
-/** The only file that stays there is the text that keeps etcd from starting on this directory. */
+/** Only one file belongs there: the marker that keeps etcd from starting on this directory. */
 function snapLeftovers(member: MemberProcess): string[] {
   return readdirSync(join(member.config.dataDir, 'member/snap')).filter((name) => name !== 'db');
 }
@@ -99,7 +99,7 @@ test('a member killed while it receives and installs snapshots catches up in the
       await snapshotOrCaughtUp(cluster, follower, before);
       await sleep(random.below(300));
       await follower.kill('SIGKILL');
-      // Installed already: behind again, so that the next round has one to receive.
+      // If the snapshot was installed, fall behind again so that the next round needs another.
       if (countIn(follower, 'applied snapshot') > 0) await leaveBehind(cluster, follower);
     }
     await cluster.restart(follower);
@@ -119,7 +119,7 @@ test('a sender killed while it sends a snapshot is replaced by the next leader',
       follower.start(cluster.initialCluster(), 'new');
       const isSender = (member: MemberProcess, i: number): boolean =>
         countIn(member, sending) > (counts[i] ?? 0);
-      // Whoever leads by then, unless the follower catches up from the log this time.
+      // Any member may lead by now, and the follower may catch up from the log instead.
       await until('somebody sends a snapshot, or none is needed', async () => {
         return cluster.members.some(isSender) || hasCaughtUp(cluster, follower);
       });

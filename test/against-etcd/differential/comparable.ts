@@ -1,6 +1,6 @@
-/** Answers as plain values that two servers must have in common. */
+/** Reduces answers to the plain values that must be equal on both servers. */
 
-/** What is one server's own (ids, addresses), under the name that both have for it. */
+/** Maps server-specific values (ids, addresses) to names that both servers share. */
 export class Names {
   readonly #names = new Map<string, string>();
 
@@ -8,21 +8,21 @@ export class Names {
     this.#names.set(String(own), name);
   }
 
-  /** The text itself when nothing is known under it. */
+  /** Returns the text unchanged if it has no shared name. */
   of(own: string): string {
     return this.#names.get(own) ?? own;
   }
 }
 
-/** A term grows with elections, which the clock decides. */
+/** Terms depend on the timing of elections. */
 const terms = new Set(['raftTerm', 'raft_term']);
 
-/** What has no common name when nobody has learned the ids: whether they are set. */
+/** Id fields. Without shared names, only their presence is compared. */
 const identities = new Set(['clusterId', 'memberId', 'memberID']);
 
 /**
- * A decoded message, or parsed JSON, with its bytes as text and its ids under common names. Without
- * names only whether an id is set remains.
+ * Normalises a decoded message or parsed JSON: bytes become text, and ids become shared names or,
+ * without `names`, just their presence.
  */
 export function comparable(value: unknown, names?: Names): unknown {
   if (typeof value === 'string') return names?.of(value) ?? value;
@@ -40,29 +40,29 @@ export function comparable(value: unknown, names?: Names): unknown {
   return withoutChance(Object.fromEntries(entries), names);
 }
 
-/** Of a member's status: sizes of files, and the release, of which docs/compatibility.md speaks. */
+/** Status fields that differ by design: file sizes and the release (docs/compatibility.md). */
 const ownStatus = ['version', 'dbSize', 'dbSizeInUse'];
 
 function withoutChance(answer: Record<string, unknown>, names: Names | undefined): object {
   const sorted = (list: unknown): unknown =>
     Array.isArray(list) ? list.map((item) => JSON.stringify(item)).sort() : list;
-  // In the order of a Go map.
+  // etcd lists alarms in Go's map order.
   if ('alarms' in answer) return { ...answer, alarms: sorted(answer['alarms']) };
-  // By time left, which is equal for leases of one millisecond.
+  // etcd sorts leases by time left, which ties for leases granted in the same millisecond.
   if ('leases' in answer) return { ...answer, leases: sorted(answer['leases']) };
-  // By id, which each cluster makes for itself.
+  // Members are sorted by id, and each cluster has its own ids.
   if ('members' in answer) return { ...answer, members: sorted(answer['members']) };
   if ('token' in answer) return { ...answer, token: tokenForm(String(answer['token'])) };
   if ('dbSize' in answer) {
     const own = Object.fromEntries(ownStatus.map((name) => [name, 'own']));
-    // Go's prototext puts one space or two between fields, by a hash of the program.
+    // Go's prototext puts one or two spaces between fields, depending on a hash of the binary.
     const errors = JSON.stringify(answer['errors'] ?? [])
       .replaceAll(/ +/g, ' ')
       .replaceAll(/\d+/g, (id) => names?.of(id) ?? id);
     return { ...answer, ...own, errors: sorted(JSON.parse(errors)) };
   }
   if (!('grantedTTL' in answer)) return answer;
-  // Time passes; the keys are in the order of a Go map.
+  // The TTL depends on timing, and the keys come in Go's map order.
   const TTL = Number(answer['TTL']) > 0 ? 'some' : answer['TTL'];
   return { ...answer, TTL, keys: sorted(answer['keys']) };
 }
@@ -77,7 +77,7 @@ function tokenForm(token: string): string {
   return JSON.stringify({ ...head, ...said, exp: 'a while' });
 }
 
-/** Where two values first differ, with both sides cut short; undefined when they are equal. */
+/** Describes the first difference between two values, truncated; undefined if they are equal. */
 export function firstDifference(theirs: unknown, ours: unknown, at = ''): string | undefined {
   if (Object.is(theirs, ours)) return undefined;
   const bothObjects = typeof theirs === 'object' && typeof ours === 'object';

@@ -1,6 +1,6 @@
 /**
- * A small form of `make differential` on fixed seeds, and proof that it would find something: a
- * wrong answer of ours, made up here, is found and its program becomes short.
+ * A short `make differential` with fixed seeds. It also tests the harness: an injected wrong answer
+ * must be found and its program shrunk.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -16,7 +16,7 @@ import type { Tamper } from './run.ts';
 const skip = missingPeers('etcd');
 const seed = testSeed(20261126);
 const operations = 2_000;
-// The tries are the bound: time must not decide.
+// The number of tries is the real bound, so that timing cannot decide the result.
 const budget = { tries: 120, milliseconds: 600_000 };
 const base: CampaignOptions = { seed, operations, pairs: 2, findingsMax: 1, budget };
 
@@ -37,10 +37,7 @@ test('the same seed gives the same programs', () => {
   }
 });
 
-/**
- * Operations that meet the tampering, among forty that do not matter; none of which may keep the
- * others from having their effect.
- */
+/** Hides the operations that trigger the tampering among forty that do not interfere with them. */
 function hidden(core: Program): Program {
   const noise = generate(seed, 0, 0).filter(
     (operation) =>
@@ -50,7 +47,7 @@ function hidden(core: Program): Program {
   return core.flatMap((operation, i) => [...noise.slice(i * spread, (i + 1) * spread), operation]);
 }
 
-/** What is left of the program when the difference is found. */
+/** Finds the difference and returns the shrunk program. */
 async function shrunk(core: Program, tamper: Tamper): Promise<{ program: Program; what: string }> {
   const result = await runAlone(settingOf(0), hidden(core), budget, tamper);
   assert.ok(result !== 'equal' && result !== undefined, 'it was not found');

@@ -1,7 +1,7 @@
 /**
- * `make differential`: OPS operations (100000) of the programs of SEED on Go etcd and on etcd-ts.
- * PROGRAM=GROUP.NTH repeats one of them, with the ones before it on the same servers if it does not
- * differ alone; PROGRAM=FILE runs one that was shrunk and written down.
+ * `make differential` runs OPS operations (100000), generated from SEED, on Go etcd and etcd-ts.
+ * PROGRAM=GROUP.NTH repeats one program, after its predecessors if it passes alone. PROGRAM=FILE
+ * runs a saved, shrunk program.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { Campaign, runAlone } from './campaign.ts';
@@ -11,9 +11,9 @@ import { describe, reportOf } from './report.ts';
 import { seed } from './twins.ts';
 
 const env = process.env;
-// What is compared does not depend on a disk, so nobody should wait for one.
+// The comparison does not depend on a disk, so use memory for speed.
 if (existsSync('/dev/shm')) env['TMPDIR'] ??= '/dev/shm';
-// Each running member listens for the end of this process.
+// Each running member adds an exit listener.
 process.setMaxListeners(200);
 const operations = Number(env['OPS'] ?? 100_000);
 const pairs = Number(env['PAIRS'] ?? 3);

@@ -8,17 +8,17 @@ import { KvRequests } from './kv-requests.ts';
 import { OddRequests } from './odd-requests.ts';
 import { type Leave, type Operation, type Program, symbol, type Way } from './operation.ts';
 
-/** Servers and what they are asked; programs of one setting share a pair of servers for a while. */
+/** A server configuration and its kind of requests. Consecutive programs share a server pair. */
 export type Setting = {
   readonly name: 'plain' | 'small limits' | 'own lease ids' | 'auth' | 'auth with JWT';
   readonly flags: readonly string[];
   readonly limits: { readonly txnOpsMax: number; readonly requestBytesMax: number };
-  /** How many programs, one after the other, before the servers are replaced. */
+  /** The number of programs to run before the servers are replaced. */
   readonly programsPerPair: number;
 };
 
 const flags = ['--bcrypt-cost=4'];
-/** One key for both, so that each takes the tokens of the other. */
+/** Both servers use this key, so each accepts the other's tokens. */
 const jwtKey = fileURLToPath(new URL('testdata/jwt-hmac.key', import.meta.url));
 const jwtFlag = `--auth-token=jwt,sign-method=HS256,priv-key=${jwtKey}`;
 const limits = { txnOpsMax: 128, requestBytesMax: 1_572_864 };
@@ -33,7 +33,7 @@ const settings: readonly Setting[] = [
   },
   plain,
   { ...plain, name: 'own lease ids' },
-  // What was enabled cannot be undone by just anybody, so every program has servers of its own.
+  // A reset may lack the rights to disable auth, so every program gets new servers.
   { ...plain, name: 'auth', programsPerPair: 1 },
   { ...plain, name: 'auth with JWT', flags: [...flags, jwtFlag], programsPerPair: 1 },
 ];
@@ -124,7 +124,7 @@ class Programs {
     return this.#random.below(3) === 0 ? 'json' : 'grpc';
   }
 
-  /** A lease whose id the server chooses, and what is done with it. */
+  /** Grants or uses a lease whose id the server chooses. */
   #ownLease(): Operation {
     const label = `lease ${this.#random.below(this.#made + 1)}`;
     const lease = symbol<bigint>({ $: 'made', label });
@@ -180,7 +180,7 @@ class Programs {
     };
   }
 
-  /** It shows the marker by which the comparison knows that everything was shown. */
+  /** The watch includes the marker, which tells the comparison that all events have arrived. */
   #jsonWatch(): WatchRequestInit {
     const createRequest = {
       key: utf8Bytes('\0'),
@@ -211,7 +211,7 @@ class Programs {
     return { kind: 'keep-alive', requests, way: this.#way() };
   }
 
-  /** Learners that never start, and what is refused. */
+  /** Membership requests: learners that never start, and requests that are rejected. */
   #cluster(): { path: string; request: object; label?: string } {
     const learner = symbol<bigint>({ $: 'made', label: 'a learner' });
     const self = symbol<bigint>({ $: 'self' });
@@ -234,7 +234,7 @@ class Programs {
           label: 'a learner',
         };
       case 1: {
-        // A voter that never starts would take the only other one's majority.
+        // Adding a voter that never starts would cost the cluster its quorum.
         return {
           path: `${of}/MemberAdd`,
           request: { peerURLs, isLearner: true },
@@ -244,7 +244,7 @@ class Programs {
       case 2:
         return { path: `${of}/MemberRemove`, request: { ID } };
       case 3:
-        // With addresses that are none etcd breaks when there is such a member.
+        // Invalid addresses crash etcd if the member exists.
         return ID === learner
           ? { path: `${of}/MemberUpdate`, request: { ID, peerURLs: ['http://127.0.0.1:3'] } }
           : { path: `${of}/MemberUpdate`, request: { ID, peerURLs } };
@@ -264,7 +264,7 @@ class Programs {
     const memberID = this.#pick([self, 7n, 8n, 0n]);
     switch (this.#random.below(11)) {
       case 10: {
-        // One that is enabled goes on by itself, so none is.
+        // Never enable a downgrade here, because it would continue in the background.
         const action = this.#pick([0, 0, 0, 2, 9]);
         const version = this.#pick(['3.6', '3.6.0', '3.7', '3.5', '3.8', '4.0', '', 'x', '3.6.1']);
         return { path: `${of}/Downgrade`, request: { action, version } };
@@ -299,7 +299,7 @@ class Programs {
     return { kind: 'queue', of, name: utf8Bytes('queue'), leases, leave, way: this.#way() };
   }
 
-  /** Requests that are answered at once, whoever holds what. */
+  /** Lock and election requests that never block. */
   #lock(): { path: string; request: object } {
     const name = utf8Bytes(this.#pick(['a', 'nothing', '']));
     const key = utf8Bytes(this.#pick(['a', 'foo/1', 'nothing', '']));
@@ -317,7 +317,7 @@ class Programs {
     ]);
   }
 
-  /** Many keys with large values, which a fragmented watch shows in pieces when they go. */
+  /** Puts many large values, so that their deletion needs several watch fragments. */
   #bulk(): Operation {
     const bytes = Math.min(100_000, Math.floor(this.#requestBytesMax / 10));
     const value = new Uint8Array(bytes).fill(98);

@@ -1,4 +1,4 @@
-/** Messages as JSON, in any of the ways in which a client may write them. */
+/** Encodes messages as JSON, in any of the notations that a client may use. */
 import { seededRandom } from '../../../src/base/random.ts';
 import type { FieldDescriptor } from '../../../src/etcd/proto/descriptor.ts';
 import { enums, messages } from '../../../src/etcd/proto/generated/descriptors.ts';

@@ -1,4 +1,4 @@
-/** Random requests for keys, leases and maintenance, from a small world so that they meet. */
+/** Generates key, lease and maintenance requests over few keys and ids, so that they interact. */
 import { utf8Bytes } from '../../../src/base/bytes.ts';
 import type { Random } from '../../../src/base/random.ts';
 import type {
@@ -18,7 +18,7 @@ export type Request = { readonly path: string; readonly request: object };
 
 const latin1 = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text, 'latin1'));
 
-/** Two keys of more than 1900 bytes that begin alike, and some above 2000: a store may cut there. */
+/** Includes keys with a common prefix of 1900 bytes, and keys over 2000, near the store's limit. */
 const keys: readonly Uint8Array[] = [
   ...['a', 'b', 'c', 'd', 'e', 'ab', 'abc', 'ac', 'b\0', 'a\0', 'a\0\0', '\0', '\0\0'],
   ...['\xff', '\xff\xff', '\xfe', 'foo/1', 'foo/2', 'foo/10', 'foo', 'fop', '\x7f', '\x80'],
@@ -37,9 +37,9 @@ const leases: readonly bigint[] = [1n, 2n, 3n, 77n, -5n, 2n ** 63n - 1n, -(2n **
 
 export class KvRequests {
   readonly #random: Random;
-  /** The most operations of a transaction that the server takes. */
+  /** The server's limit on operations per transaction. */
   readonly #txnOpsMax: number;
-  /** The largest request that the server takes. */
+  /** The server's limit on the size of a request. */
   readonly #requestBytesMax: number;
 
   constructor(random: Random, limits: { txnOpsMax: number; requestBytesMax: number }) {
@@ -71,7 +71,7 @@ export class KvRequests {
     throw new Error('weights');
   }
 
-  /** A text of mixed length: empty, short, long. */
+  /** An empty, short or long value. */
   #value(): Uint8Array {
     const length = this.#pick([0, 0, 1, 3, 20, 200, 5_000]);
     return utf8Bytes(String(this.#random.below(1_000)).padStart(length, 'v').slice(0, length));
@@ -82,7 +82,7 @@ export class KvRequests {
     return this.#pick(keys);
   }
 
-  /** Every form: none, up to the end, a prefix's end, before the key, equal to the key. */
+  /** Picks a range end: empty, unbounded, a prefix's end, before the key, or equal to it. */
   #rangeEnd(key: Uint8Array): Uint8Array {
     switch (this.#random.below(7)) {
       case 0:
@@ -114,7 +114,7 @@ export class KvRequests {
     ]);
   }
 
-  /** One that is neither compacted nor in the future. */
+  /** A revision that is neither compacted nor in the future. */
   #past(): number {
     return symbol({ $: 'between', permille: this.#random.below(1_001) });
   }
@@ -239,8 +239,8 @@ export class KvRequests {
   }
 
   /**
-   * About as large as the server takes, or as gRPC takes, which is half a megabyte more. Not to the
-   * byte for the server: it adds an id, which is as long as it happens to be.
+   * A request near the server's size limit, or near gRPC's, which is half a megabyte higher. It
+   * avoids the server's exact limit, because the server adds an id of varying length.
    */
   #tooLarge(): Request {
     const grpcBytes = this.#requestBytesMax + 512 * 1024;
@@ -265,8 +265,8 @@ export class KvRequests {
 }
 
 /**
- * A put that keeps something of its key, after a delete without end in the same transaction, ends
- * Go etcd for good (docs/compatibility.md).
+ * Avoids a sequence that crashes Go etcd permanently (docs/compatibility.md): an unbounded delete,
+ * then a put that keeps its key's value or lease, in one transaction.
  */
 function withoutFatal(txn: TxnRequestInit): TxnRequestInit {
   const branches = [txn.success ?? [], txn.failure ?? []];

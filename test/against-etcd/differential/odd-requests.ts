@@ -1,4 +1,4 @@
-/** What no good client sends: JSON that is not quite that of a message, and broken protobuf. */
+/** Generates malformed requests: almost valid JSON, and broken protobuf. */
 import type { Random } from '../../../src/base/random.ts';
 import { services } from '../../../src/etcd/proto/generated/descriptors.ts';
 import { toJsonText } from './json-request.ts';
@@ -7,9 +7,8 @@ import type { Operation } from './operation.ts';
 import { methodOf } from './twins.ts';
 
 /**
- * Methods whose request may be anything. Not a grant: a lease of a few seconds ends when it likes.
- * Not a compaction: what watches show of compacted history depends on when they look, and the run
- * has them look before it knows of one.
+ * Methods whose requests are never corrupted. A short lease would expire at an unpredictable time.
+ * A compaction needs all watches synced first, which the run does only when it expects one.
  */
 const notOdd = ['LeaseGrant', 'AuthEnable', 'Compact'];
 const anyRequest = services
@@ -42,7 +41,7 @@ export class OddRequests {
     this.#random = random;
   }
 
-  /** `good` is spoiled, unless it is one of those that must be as they are. */
+  /** Corrupts `good`, unless its method is in `notOdd`. */
   next(good: Request): Operation {
     const isAllowed = anyRequest.includes(good.path);
     const { path, request } = isAllowed ? good : { path: this.#pick(anyRequest), request: {} };
@@ -107,7 +106,7 @@ export class OddRequests {
     }
   }
 
-  /** One value in it, at any depth, becomes something else. */
+  /** Replaces one value, at any depth. */
   #spoilJson(json: string): string {
     const all = JSON.parse(json) as unknown;
     const count = countValues(all);
@@ -132,7 +131,7 @@ function countValues(value: unknown): number {
   return 1 + Object.values(value).reduce((sum: number, field) => sum + countValues(field), 0);
 }
 
-/** A spoiled request names no revision of the moment. */
+/** A corrupted request cannot refer to values that are resolved at run time. */
 function withoutSymbols(value: unknown): unknown {
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return value;
   if (Array.isArray(value)) return value.map(withoutSymbols);

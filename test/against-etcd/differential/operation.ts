@@ -1,12 +1,12 @@
-/** One step of a program, as plain data: it can be left out, made smaller, printed and read back. */
+/** One step of a program, as plain data that can be dropped, shrunk, printed and parsed. */
 
-/** How a request travels. */
+/** The transport of a request. */
 export type Way = 'grpc' | 'json';
 
-/** Whose token comes with a request: the last one that a login of that user got, or an odd one. */
+/** Chooses a request's token: the user's latest, or an unusual one. */
 export type Actor = { readonly user: string; readonly token?: TokenKind };
 
-/** `other`: the one that the other server made for the same login. */
+/** `other` is the token that the other server issued for the same login. */
 export type TokenKind = 'oldest' | 'garbage' | 'other';
 
 type Asked = { readonly as?: Actor | undefined };
@@ -18,16 +18,16 @@ export type Operation = Asked &
         readonly path: string;
         readonly request: object;
         readonly way: Way;
-        /** Which of JSON's ways to write the same message; a seed. */
+        /** A seed that picks the JSON notation. */
         readonly style?: number;
-        /** Later requests name what the servers chose here (a lease, a member) by this. */
+        /** The name by which later requests refer to the lease or member id chosen here. */
         readonly label?: string;
       }
-    /** A JSON body as it is, for what no encoder would write. */
+    /** A raw JSON body, for input that no encoder would produce. */
     | { readonly kind: 'body'; readonly route: string; readonly body: string }
-    /** A gRPC message as it is. */
+    /** A raw gRPC message. */
     | { readonly kind: 'bytes'; readonly path: string; readonly bytes: Uint8Array }
-    /** A method that answers with a stream which ends. */
+    /** A call with a finite response stream. */
     | {
         readonly kind: 'stream';
         readonly path: string;
@@ -37,8 +37,8 @@ export type Operation = Asked &
     | { readonly kind: 'keep-alive'; readonly requests: readonly object[]; readonly way: Way }
     | { readonly kind: 'login'; readonly name: string; readonly password: string }
     /**
-     * Requests on a watch stream, which is opened when there is none of that number; one that goes
-     * through JSON takes requests only when it is opened.
+     * Requests on the numbered watch stream, which is opened on first use. A JSON stream accepts
+     * requests only when it is opened.
      */
     | {
         readonly kind: 'watch';
@@ -46,13 +46,13 @@ export type Operation = Asked &
         readonly requests: readonly object[];
         readonly way: Way;
       }
-    /** Every watch has shown everything there is. */
+    /** Waits until every watch has delivered all its events. */
     | { readonly kind: 'sync' }
-    /** What is left between two programs: no keys, leases, learners, alarms and open streams. */
+    /** Removes all keys, leases, learners, alarms and streams between two programs. */
     | { readonly kind: 'reset' }
-    /** Both servers end, with or without notice, and come back on their data. */
+    /** Stops or kills both servers, and restarts them on their data. */
     | { readonly kind: 'restart'; readonly signal: 'SIGKILL' | 'SIGTERM' }
-    /** A lease that ends by itself, and keys that go with it. */
+    /** A lease expires, together with its keys. */
     | {
         readonly kind: 'expiry';
         readonly ID: bigint;
@@ -62,7 +62,7 @@ export type Operation = Asked &
       }
     /** A downgrade is enabled, takes effect, and is cancelled. */
     | { readonly kind: 'downgrade'; readonly version: string; readonly way: Way }
-    /** Leases that want one lock or to lead, one after the other, and in which order they go. */
+    /** Leases queue for one lock or election, and then leave in a given order. */
     | {
         readonly kind: 'queue';
         readonly of: 'lock' | 'election';
@@ -73,26 +73,26 @@ export type Operation = Asked &
       }
   );
 
-/** `nth` of a queue's leases goes: it gives back what it has, or its lease is revoked. */
+/** The queue's `nth` lease leaves, by releasing what it holds or by being revoked. */
 export type Leave = { readonly nth: number; readonly how: 'release' | 'revoke' };
 
 export type Program = readonly Operation[];
 
 /**
- * A value known only when the operation runs, so that a program stays what it is when operations
- * before are left out.
+ * A value that is resolved at run time, so that a program keeps its meaning when earlier operations
+ * are dropped.
  */
 export type Symbolic =
-  /** The current revision, the one compacted last, or one between the two, and a bit more or less. */
+  /** The current revision, the compacted one, or one between them, with an offset. */
   | { readonly $: 'now' | 'compacted'; readonly plus: number }
   | { readonly $: 'between'; readonly permille: number }
-  /** An id of the server's choice: this member, or what a call with that label made. */
+  /** An id that the server chose: this member's, or the result of the labelled call. */
   | { readonly $: 'self' }
   | { readonly $: 'made'; readonly label: string }
   /** The member's own peer URL. */
   | { readonly $: 'peer-url' };
 
-/** In place of a number, an id or a URL in a request. */
+/** A placeholder for a number, id or URL in a request. */
 export function symbol<T>(value: Symbolic): T {
   return value as unknown as T;
 }
@@ -105,10 +105,10 @@ export type Known = {
   readonly made: ReadonlyMap<string, bigint>;
 };
 
-/** Nobody has this id. */
+/** No lease or member has this id. */
 const unknownId = 4_242n;
 
-/** The request for one of the servers. */
+/** Resolves the request's placeholders for one server. */
 export function resolve<T>(value: T, known: Known): T {
   return resolved(value, known) as T;
 }
@@ -153,7 +153,7 @@ export function lineOf(value: unknown): string {
   });
 }
 
-/** One byte many times is written as that: values near a limit are. */
+/** Run-length encodes a repeated byte, which is what values near a limit consist of. */
 function bytesJson(bytes: Uint8Array): object {
   const first = bytes.subarray(0, 1);
   const isUniform = bytes.length > 100 && bytes.every((byte) => byte === first[0]);

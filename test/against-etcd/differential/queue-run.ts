@@ -1,4 +1,4 @@
-/** Several leases that want one lock, or to lead, in turn: who gets it, when, and with what answer. */
+/** Queues several leases for a lock or an election, and compares the order and the answers. */
 
 import { utf8Bytes } from '../../../src/base/bytes.ts';
 import { until } from '../../support/until.ts';
@@ -36,17 +36,17 @@ export class QueueRun {
       await this.#same('/etcdserverpb.Lease/LeaseGrant', { ID: lease, TTL: ttlSeconds });
     }
     for (const lease of leases) {
-      // Nobody can see whether one that waits already has asked a second time.
+      // A second request from a lease that is already waiting would be unobservable.
       const isWaiting = this.#waiters.some((each) => each.lease === lease && !each.isAnswered);
       if (!isWaiting) await this.#enter(lease);
     }
-    // Everybody leaves in the end, so that nobody waits for ever.
+    // All leases leave in the end, so that no call blocks forever.
     const rest = leases.map((_, nth) => ({ nth, how: 'release' }) as const);
     for (const { nth, how } of [...leave, ...rest]) {
       const waiter = this.#waiters[nth];
       if (waiter === undefined || waiter.isGone) continue;
       if (how === 'revoke') await this.#revoke(waiter.lease);
-      // Who still waits has nothing to give back.
+      // A lease that is still waiting has nothing to release.
       else if (waiter.isAnswered) await this.#release(waiter);
       await this.#answered();
     }
@@ -68,7 +68,7 @@ export class QueueRun {
       isGone: false,
       isAnswered: false,
     };
-    // Nobody comes after one whose key is not there: the order would be chance.
+    // The next lease must wait until this one's key exists, or their order would be random.
     const isRefused = await this.#hasEnteredOrFailed(waiter);
     this.#waiters.push(waiter);
     if (isRefused) waiter.isGone = true;
@@ -80,7 +80,7 @@ export class QueueRun {
     let isSettled = false;
     void waiter.answers.then(() => (isSettled = true));
     return await until('the waiter is in the queue', async () => {
-      // In this order: who was answered before the look and is not seen was refused.
+      // Read this first: a call that settled before the lookup and has no key was rejected.
       const wasSettled = isSettled;
       const found = await this.#ask('/etcdserverpb.KV/Range', { key: waiter.key }, 'grpc');
       const isThere = found.every((answer) => 'ok' in answer && count(answer.ok) > 0);
@@ -113,7 +113,7 @@ export class QueueRun {
     for (const waiter of this.#waiters) if (waiter.lease === lease) waiter.isGone = true;
   }
 
-  /** Whoever has nobody else alive before them is answered now, and alike. */
+  /** A waiter with no live predecessor must be answered now, identically by both servers. */
   async #answered(): Promise<void> {
     let holder: bigint | undefined;
     for (const waiter of this.#waiters) {
@@ -144,7 +144,7 @@ export class QueueRun {
   }
 }
 
-/** As etcd names the key of a lease in a queue. */
+/** etcd's key for a lease in a queue. */
 function keyOf(name: Uint8Array, lease: bigint): Uint8Array {
   return Uint8Array.from([...name, ...utf8Bytes(`/${lease.toString(16)}`)]);
 }

@@ -1,4 +1,4 @@
-/** Findings as text to read and to repeat. */
+/** Formats findings, with instructions to reproduce them. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { repositoryRoot } from '../../support/processes/peers.ts';

@@ -25,14 +25,14 @@ import { runDowngrade, runExpiry } from './waiting-run.ts';
 import { type Moment, markerKey, type ResponseTamper, WatchPair } from './watch-streams.ts';
 
 export type Difference = {
-  /** Of the operation; the program's length when the state differs at its end. */
+  /** The operation's index, or the program's length if only the final state differs. */
   readonly index: number;
   readonly what: string;
-  /** The same for two programs that differ in the same way, as far as can be told. */
+  /** A signature that is equal for programs that appear to fail in the same way. */
   readonly kind: string;
 };
 
-/** Changes what etcd-ts answered: how the comparison itself is tested. */
+/** Alters etcd-ts's answers, to test the comparison itself. */
 export type Tamper = {
   readonly answer?: (operation: Operation, answer: Answer) => Answer;
   readonly watch?: ResponseTamper;
@@ -49,11 +49,11 @@ type Pair<T> = readonly [theirs: T, ours: T];
 
 class Differs extends Error {}
 
-/** The state that a pair of servers has in common, from one program to the next. */
+/** Tracks the shared state of a server pair across programs. */
 export class Run {
   readonly #twins: Twins;
   readonly #options: RunOptions;
-  /** By user: the last one is current, the ones before may be over. */
+  /** Tokens by user. The last is current; earlier ones may be invalid. */
   readonly #tokens = new Map<string, TokenPair[]>();
   readonly #made: Pair<Map<string, bigint>> = [new Map(), new Map()];
   readonly #watches = new Map<number, WatchPair>();
@@ -61,9 +61,9 @@ export class Run {
   #compacted = -1;
   #wasZeroCompacted = false;
   #wasRestarted = false;
-  /** Entries that nobody asked for are in it. */
+  /** True once the log has entries that the servers proposed on their own. */
   #isLogOfItsOwn = false;
-  /** Only what a program asks is tampered with. */
+  /** Applies only to a program's own requests. */
   #tamper: Tamper | undefined;
   operations = 0;
 
@@ -93,7 +93,7 @@ export class Run {
     this.#watches.clear();
   }
 
-  /** Removes what one program leaves to the next, apart from history; checks that it is gone. */
+  /** Removes everything but history that a program left behind, and checks that it is gone. */
   async reset(): Promise<Difference | undefined> {
     try {
       await this.#reset();
@@ -116,7 +116,7 @@ export class Run {
 
   async #disarm(): Promise<void> {
     const path = '/etcdserverpb.Maintenance/Alarm';
-    // Both, since each question is an entry of the log.
+    // Ask both servers, because each alarm query adds a log entry.
     const raised = await this.#both((twin) => twin.raw(path, new Uint8Array(0)), undefined);
     const isRaised = raised.some(
       (answer) => !('ok' in answer) || (answer.ok as AlarmResponse).alarms.length > 0,
@@ -139,7 +139,7 @@ export class Run {
     await this.#call('/etcdserverpb.KV/Range', { key, rangeEnd: key }, as);
     await this.#call('/etcdserverpb.Lease/LeaseLeases', {}, as);
     await this.#call('/etcdserverpb.Maintenance/Alarm', {}, as);
-    // By its number: "the current one" is something else after Compact(0) (docs/compatibility.md).
+    // Name the revision: 0 does not mean the current one after Compact(0) (docs/compatibility.md).
     const revision = symbol<number>({ $: 'now', plus: 0 });
     await this.#call('/etcdserverpb.Maintenance/HashKV', { revision }, as);
   }
@@ -199,14 +199,14 @@ export class Run {
         await runExpiry(this.#twins, operation, this.#tokensOf(operation));
         break;
       case 'downgrade':
-        // Versions that cannot be asked for are waited for in vain.
+        // Remove learners first, or the leader would wait forever for their versions.
         await Promise.all([this.#twins.etcd, this.#twins.ours].map(removeLearners));
         await runDowngrade(this.#twins, operation, this.#tokensOf(operation));
         this.#isLogOfItsOwn = true;
         break;
       case 'queue':
         await new QueueRun(this.#twins, operation, this.#tokensOf(operation)).run();
-        // What it has written moves the revision.
+        // Refresh the known revision after those writes.
         await this.#call('/etcdserverpb.KV/Range', { key: markerKey }, { user: 'root' });
         break;
     }
@@ -214,7 +214,7 @@ export class Run {
 
   async #compareCall(operation: Call): Promise<void> {
     const { path, way, style } = operation;
-    // What a watch still finds of compacted history depends on when it looks, so all look first.
+    // Sync the watches first, because what they see of compacted history depends on timing.
     if (path.endsWith('/Compact')) await this.#sync();
     const requests: Pair<object> = [
       this.#resolve(operation.request, 0),
@@ -248,8 +248,8 @@ export class Run {
   }
 
   /**
-   * At the revision compacted last the answer changes when the compaction, which goes on behind its
-   * own answer, is through: asked again while the two differ, for a while.
+   * Retries for a while as long as the answers differ. A compaction continues after its response,
+   * and the answer at the compacted revision changes when it finishes.
    */
   async #afterCompaction(
     first: Pair<Answer>,
@@ -263,7 +263,7 @@ export class Run {
     return pair;
   }
 
-  /** An id of the server's choice gets a name before answers with it are compared. */
+  /** Gives a server-chosen id its shared name before the answers are compared. */
   async #make(
     label: string,
     twin: Twin,
@@ -285,15 +285,15 @@ export class Run {
     if (!('ok' in answer)) return answer;
     if (path.endsWith('/Status')) {
       const { raftIndex: _, raftAppliedIndex: __, ...rest } = answer.ok as Record<string, unknown>;
-      // As many as its server likes, and when it likes.
+      // Each server proposes its own entries, in its own number and time.
       return this.#isLogOfItsOwn ? rest : answer;
     }
     if (path.endsWith('/HashKV')) {
       const { header, ...hashed } = answer.ok as { header: unknown; hash: unknown };
-      // After a compaction of revision 0 etcd answers with that one (docs/compatibility.md).
+      // After Compact(0) etcd answers for revision 0 (docs/compatibility.md).
       const revision = revisionIn(request);
       if (revision === 0 && this.#wasZeroCompacted) return { header };
-      // A compaction leaves a hash of its own behind once it is through, unless a start cut it off.
+      // A finished compaction caches its own hash, unless a restart interrupted it.
       const { areHashesComparable } = this.#options;
       const isStable = areHashesComparable && !this.#wasRestarted;
       if (revision === this.#compacted && !isStable) return { header };
@@ -318,7 +318,7 @@ export class Run {
     if (tokens !== undefined) this.#tokens.set(name, [...(this.#tokens.get(name) ?? []), tokens]);
   }
 
-  /** One request after the other: what each does depends on what the ones before have shown. */
+  /** Sends requests one at a time, because each depends on the responses to earlier ones. */
   async #watch(operation: Extract<Operation, { kind: 'watch' }>): Promise<void> {
     const { stream, way } = operation;
     for (const request of operation.requests as readonly WatchRequestInit[]) {
@@ -331,14 +331,14 @@ export class Run {
         const tokens = this.#tokensOf(operation);
         await opened.open(pair, [tokens?.etcd, tokens?.ours], this.#moment);
       } else if (open.way === 'grpc') {
-        // A cancel may be answered before events that are on their way, which then never come.
+        // A cancel can overtake pending events, which are then never delivered.
         if (request.cancelRequest !== undefined) await this.#sync();
         await open.send(pair, this.#moment);
       }
     }
   }
 
-  /** Streams end with it; what they have shown until then is compared. */
+  /** A restart ends all streams, so their events are compared first. */
   async #restart(signal: 'SIGKILL' | 'SIGTERM'): Promise<void> {
     await this.#sync();
     this.#closeWatches();
@@ -349,7 +349,7 @@ export class Run {
     this.#isLogOfItsOwn = true;
   }
 
-  /** All watches show all there is, and it is compared. */
+  /** Waits for all watches to catch up, and compares their events. */
   async #sync(): Promise<void> {
     const watches = [...this.#watches.values()];
     if (watches.length === 0) return;
@@ -359,7 +359,7 @@ export class Run {
     for (let i = 0; i < 200; i += 1) {
       const before = this.#twins.revision;
       await this.#call('/etcdserverpb.KV/Put', { key: markerKey }, { user: 'root' });
-      // An alarm, or no right to.
+      // An alarm or a missing permission can block the marker.
       isMarkerRefused = this.#twins.revision === before;
       if (isMarkerRefused) break;
       for (const watch of watches) watch.markerWritten();
@@ -370,7 +370,7 @@ export class Run {
       const difference = watch.firstDifference();
       if (difference !== undefined) throw new Differs(`watch stream: ${difference}`);
       if (!isMarkerRefused || !watch.isBlind(this.#twins.revision)) continue;
-      // A compaction, or a cancel, could now overtake what it has to show.
+      // A compaction or a cancel could now overtake the pending events.
       watch.close();
       this.#watches.delete(number);
     }
@@ -428,7 +428,7 @@ function differenceOf(operation: Operation | undefined, index: number, error: Er
   return { index, what, kind: `${operation?.kind ?? 'state'} ${path} ${place}` };
 }
 
-/** What the parsers say of broken JSON or protobuf is theirs alone (docs/compatibility.md). */
+/** Drops parser messages, which differ by design (docs/compatibility.md). */
 function withoutParserWords(answer: Answer): unknown {
   if ('ok' in answer) return answer;
   const { code, message, http } = answer;
@@ -436,7 +436,7 @@ function withoutParserWords(answer: Answer): unknown {
   return isParser ? { code, http } : answer;
 }
 
-/** Leases and learners, each server its own. */
+/** Removes a server's leases and learners. */
 async function removeOwn(twin: Twin): Promise<void> {
   const ask = asker(twin);
   const leases = (await ask('/etcdserverpb.Lease/LeaseLeases', {})) as LeaseLeasesResponse;

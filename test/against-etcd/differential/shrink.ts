@@ -48,7 +48,7 @@ class Shrinker {
     await this.#try(this.best.slice(0, this.bestDifference.index + 1));
     await this.#dropOperations();
     await this.#simplifyOperations();
-    // What a smaller operation no longer needs.
+    // Smaller operations may have made others unnecessary.
     await this.#dropOperations();
   }
 
@@ -60,14 +60,14 @@ class Shrinker {
     if (this.#isSpent || candidate.length === 0) return false;
     this.tries += 1;
     const difference = await this.#differs(candidate);
-    // Another difference is another finding.
+    // A different kind of failure is a separate finding.
     if (difference?.kind !== this.bestDifference.kind) return false;
     this.best = candidate.slice(0, difference.index + 1);
     this.bestDifference = difference;
     return true;
   }
 
-  /** Ever smaller pieces, from the end: what comes late depends on what comes early. */
+  /** Drops ever smaller batches, starting at the end because later operations depend on earlier. */
   async #dropOperations(): Promise<void> {
     for (let size = Math.ceil(this.best.length / 2); size >= 1; size = Math.floor(size / 2)) {
       let end = this.best.length;
@@ -86,7 +86,7 @@ class Shrinker {
         const smaller = [...smallerThan(this.best[at])][skip];
         if (smaller === undefined) break;
         const candidate = this.best.with(at, smaller as Operation);
-        // The others before were tried already and did not show it.
+        // Skip the candidates that have already failed to reproduce the difference.
         if (!(await this.#try(candidate))) skip += 1;
         if (at >= this.best.length) return;
       }
@@ -94,7 +94,7 @@ class Shrinker {
   }
 }
 
-/** What makes an operation what it is: without these it would not run. */
+/** Fields without which an operation cannot run. */
 const essential = new Set(['kind', 'path', 'way', 'route', 'body', 'stream', 'of', 'name', '$']);
 
 /** The same value without one of its parts, at any depth; large parts first. */
@@ -110,7 +110,7 @@ export function* smallerThan(value: unknown): Generator<unknown> {
   if ('$' in value) return;
   for (const [name, field] of Object.entries(value)) {
     if (essential.has(name)) continue;
-    // A list can be empty, a request too, but both must be there.
+    // Lists and requests may become empty, but must remain present.
     const isNeeded = ['request', 'requests', 'createRequest', 'leases', 'leave', 'bytes'].includes(
       name,
     );

@@ -1,4 +1,4 @@
-/** Calls that are answered with a stream which ends, as one comparable answer. */
+/** Collects a finite response stream into one comparable answer. */
 import type { StatusObject } from '@grpc/grpc-js';
 import { comparable } from './comparable.ts';
 import { toJsonText } from './json-request.ts';
@@ -7,7 +7,7 @@ import { methodOf, type Twin, withToken } from './twins.ts';
 
 const timeoutMs = 60_000;
 
-/** Every message in order, then how it ended. */
+/** The messages in order, and the final status. */
 export type Streamed = { readonly messages: readonly unknown[]; readonly end: unknown };
 
 export async function askStream(
@@ -27,7 +27,7 @@ export async function askStream(
   return path.endsWith('/Snapshot') ? withoutSnapshot(streamed) : streamed;
 }
 
-/** Two stores' files have nothing in common. */
+/** Drops the snapshot's bytes, which always differ between the two servers. */
 function withoutSnapshot({ messages, end }: Streamed): Streamed {
   return { messages: messages.length > 0 ? ['a file'] : [], end };
 }

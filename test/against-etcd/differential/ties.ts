@@ -1,10 +1,9 @@
 /**
- * Lists sorted by something that several keys have in common. Go's sort keeps the order of equal
- * ones up to twelve elements; above that their order is chance of its algorithm, so it is not
- * compared, nor which of them a limit cuts off.
+ * Normalises ties in sorted lists. Go's sort is stable only up to twelve elements, so in longer
+ * lists the order of ties is not compared, nor which of them a limit cuts off.
  */
 
-/** As in RangeRequest.SortTarget, with both names that an answer may have for it. */
+/** The field of each RangeRequest.SortTarget, in both spellings. */
 const sortedBy: Readonly<Record<number, readonly string[]>> = {
   1: ['version'],
   2: ['createRevision', 'create_revision'],
@@ -16,7 +15,7 @@ const stableUpTo = 12;
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** The answer to a Range or Txn with equal elements in an order of their own. */
+/** Puts the ties of a Range or Txn answer into a canonical order. */
 export function withoutTies(path: string, request: object, answer: unknown): unknown {
   if (typeof answer !== 'object' || answer === null) return answer;
   if (path.endsWith('/Range')) return rangeAnswer(request as Fields, answer as Fields);
@@ -53,7 +52,7 @@ function rangeAnswer(request: Fields, answer: Fields): Fields {
   if (names === undefined || kvs === undefined || Number(answer['count']) <= stableUpTo) {
     return answer;
   }
-  // Sorted by values that are not sent along.
+  // The list is sorted by values that the answer omits.
   const isBlind = request['keysOnly'] === true && names[0] === 'value';
   const targetOf = (kv: Fields | undefined): string =>
     isBlind ? '' : String(names.map((name) => kv?.[name]).find((each) => each !== undefined) ?? '');

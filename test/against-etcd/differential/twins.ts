@@ -1,4 +1,4 @@
-/** One member of Go etcd and one of ours that are asked the same; every answer must be equal. */
+/** A Go etcd member and an etcd-ts member that get the same requests and must answer alike. */
 import assert from 'node:assert/strict';
 import { Agent, request as httpRequest, type IncomingMessage } from 'node:http';
 import { Client, credentials, Metadata, type ServiceError } from '@grpc/grpc-js';
@@ -36,7 +36,7 @@ export type HttpAnswer = {
   readonly text: string;
 };
 
-/** Of an answer that never comes, on a slow machine too. */
+/** Long enough that only a missing answer times out, even on a slow machine. */
 const answerTimeoutMs = 60_000;
 
 export class Twin {
@@ -54,18 +54,18 @@ export class Twin {
     return twin;
   }
 
-  /** The leader decides the versions of the cluster and of the store a moment after it serves. */
+  /** The leader sets the cluster and storage versions shortly after it starts serving. */
   async #hasVersions(): Promise<void> {
     await until(`${this.name} has its versions`, async () => {
       const version = await fetch(`${this.url}/version`);
       if ((await version.text()).includes('not_decided')) return false;
       const status = await this.raw('/etcdserverpb.Maintenance/Status', new Uint8Array(0));
-      // With users it is refused; then the store has had its version long before.
+      // With auth enabled the call is rejected, but by then the version is long set.
       return 'ok' in status ? (status.ok as StatusResponse).storageVersion === '3.7.0' : true;
     });
   }
 
-  /** A cluster that runs already; without `start` its ids have no common names. */
+  /** Wraps a running cluster. Its ids get shared names only through `start`. */
   constructor(name: string, cluster: ProcessCluster) {
     this.name = name;
     this.cluster = cluster;
@@ -90,7 +90,7 @@ export class Twin {
     this.names.add(this.cluster.member(0).peerUrl, 'peer URL');
   }
 
-  /** A member's answer in comparable form. `style` is one of JSON's ways to write the request. */
+  /** Returns the member's answer in comparable form. `style` picks the JSON notation. */
   async ask(
     way: Way,
     path: string,
@@ -104,7 +104,7 @@ export class Twin {
     return this.jsonAnswer(await this.post(method.routes[0] ?? '', body, token));
   }
 
-  /** The same for bytes as they are, for what no client would send. */
+  /** Like `ask`, for raw and possibly malformed bytes. */
   async askBytes(path: string, bytes: Uint8Array, token?: string): Promise<Answer> {
     const answer = await this.raw(path, bytes, token);
     return 'ok' in answer ? { ok: comparable(answer.ok, this.names) } : answer;
@@ -148,7 +148,7 @@ export class Twin {
     return { status: answer.statusCode ?? 0, type, text };
   }
 
-  /** The answer once its head is there, to be read as it comes. */
+  /** Resolves when the response headers arrive; the body can then be streamed. */
   open(
     route: string,
     body: string,
@@ -166,7 +166,7 @@ export class Twin {
     });
   }
 
-  /** Ends the member and starts it again on its data, until it answers. */
+  /** Restarts the member on its data, and waits until it answers. */
   async restart(signal: 'SIGKILL' | 'SIGTERM'): Promise<void> {
     const member = this.cluster.member(0);
     await member.kill(signal);
@@ -200,7 +200,7 @@ export function withToken(token: string | undefined): Metadata {
 export class Twins {
   readonly etcd: Twin;
   readonly ours: Twin;
-  /** The newest revision both have named. */
+  /** The newest revision that both servers have reported. */
   revision = 1;
 
   static async start(flags: readonly string[] = []): Promise<Twins> {
@@ -216,7 +216,7 @@ export class Twins {
     this.ours = ours;
   }
 
-  /** Fails unless both answer alike; says what. */
+  /** Asserts that both servers give the same answer, and returns it. */
   async same(
     path: string,
     request: object,
@@ -229,7 +229,7 @@ export class Twins {
       this.ours.ask(way, path, request, tokens?.ours),
     ]);
     const difference = firstDifference(theirs, ours);
-    // Not by deepEqual: its report of a deep difference takes minutes.
+    // deepEqual would take minutes to report a deep difference.
     if (difference !== undefined) {
       assert.fail(`${what} ${way} ${path} ${shown(request)}: ${difference}`);
     }
@@ -237,7 +237,7 @@ export class Twins {
     return theirs;
   }
 
-  /** Both answers in comparable form, and the tokens when both let the user in. */
+  /** Returns both answers in comparable form, and the tokens if both logins succeeded. */
   async login(
     name: string,
     password: string,
@@ -265,7 +265,7 @@ function tokenOf(answer: unknown): string {
   return (answer as AuthenticateResponse).token;
 }
 
-/** 0 when the answer names none. */
+/** Returns 0 if the answer has no revision. */
 export function revisionOf(answer: Answer): number {
   if (!('ok' in answer)) return 0;
   const { header } = answer.ok as { readonly header?: { readonly revision?: number | string } };

@@ -1,4 +1,4 @@
-/** What happens by itself after a while, on both servers: waited for, then compared as any answer. */
+/** Waits for background effects on both servers, and then compares them. */
 import assert from 'node:assert/strict';
 import type {
   LeaseTimeToLiveResponse,
@@ -15,14 +15,14 @@ type Downgrade = Extract<Operation, { readonly kind: 'downgrade' }>;
 const lease = '/etcdserverpb.Lease';
 const downgrade = '/etcdserverpb.Maintenance/Downgrade';
 
-/** A lease of the shortest kind with keys: it ends by itself, and the keys with it. */
+/** Grants the shortest possible lease with keys, and waits for both to expire. */
 export async function runExpiry(
   twins: Twins,
   { ID, TTL, keys, way }: Expiry,
   tokens: TokenPair | undefined,
 ): Promise<void> {
   const granted = await twins.same(`${lease}/LeaseGrant`, { ID, TTL }, way, '', tokens);
-  // Somebody has the id, or an alarm forbids it.
+  // The id is taken, or an alarm blocks the grant.
   if (!('ok' in granted)) return;
   for (const key of keys) {
     await twins.same('/etcdserverpb.KV/Put', { key, lease: ID, prevKv: true }, way, '', tokens);
@@ -52,7 +52,7 @@ const validate = 0;
 const enable = 1;
 const cancel = 2;
 
-/** Down to the minor version before and back: the leader moves the versions when it looks next. */
+/** Downgrades to the previous minor version and back, waiting for the leader's version monitor. */
 export async function runDowngrade(
   twins: Twins,
   { version, way }: Downgrade,

@@ -1,4 +1,4 @@
-/** One watch stream on each of the two servers: what they show, made comparable. */
+/** Opens a watch stream on each server, and makes their responses comparable. */
 import type { ClientDuplexStream, ServiceError } from '@grpc/grpc-js';
 import { utf8Bytes } from '../../../src/base/bytes.ts';
 import {
@@ -18,10 +18,10 @@ export const markerKey = utf8Bytes('\0marker');
 const markerBase64 = Buffer.from(markerKey).toString('base64');
 const marker = { key: markerKey, watchId: 1_000_000n };
 
-/** Refused at once by every server, whatever the stream's state: what was asked before is done. */
+/** A request that is always rejected at once; its response shows that earlier ones are done. */
 const barrier: WatchRequestInit = { createRequest: { startRevision: -1 } };
 
-/** What the comparison needs to know of a response, whichever way it came. */
+/** The fields of a response that the comparison needs, for either transport. */
 type Response = {
   readonly revision: number;
   readonly watchId: string;
@@ -33,7 +33,7 @@ type Response = {
     readonly isMarker: boolean;
     readonly seen: unknown;
   }[];
-  /** All of it, comparable. */
+  /** The whole response in comparable form. */
   readonly seen: unknown;
 };
 
@@ -42,7 +42,7 @@ export type ResponseTamper = (response: WatchResponse) => WatchResponse;
 const answerTimeoutMs = 60_000;
 const pollMs = 20;
 
-/** When a watch request is sent: the current revision, and the one compacted last. */
+/** The current and the compacted revision at the time of a watch request. */
 export type Moment = { readonly revision: number; readonly compacted: number };
 
 /** What one server has sent on one stream since the last comparison. */
@@ -52,10 +52,10 @@ class Side {
   readonly #onChange: () => void;
   readonly #tamper: ResponseTamper | undefined;
   readonly #abort = new AbortController();
-  /** Starts of the watches that are asked for, in order. */
+  /** The start revisions of the requested watches, in order. */
   readonly #asked: number[] = [];
   #farthestStart = 0;
-  /** Of the latest request. */
+  /** The current revision at the time of the latest request. */
   #current = 0;
   #compacted = 0;
   #refusals = 0;
@@ -68,7 +68,7 @@ class Side {
   /** All watches have seen everything up to this revision. */
   #progress = 0;
   #end: unknown;
-  /** A response that no server may send. */
+  /** Describes a response that violates the protocol. */
   #wrong: string | undefined;
 
   constructor(twin: Twin, way: Way, onChange: () => void, tamper?: ResponseTamper) {
@@ -85,7 +85,7 @@ class Side {
   expect(requests: readonly WatchRequestInit[], { compacted, revision }: Moment): void {
     this.#compacted = compacted;
     this.#current = revision;
-    // What was reported before says nothing about a new watch.
+    // Earlier progress does not cover a new watch.
     this.#progress = 0;
     for (const { createRequest } of requests) {
       if (createRequest === undefined) continue;
@@ -101,10 +101,10 @@ class Side {
   }
 
   /**
-   * By its progress, or by the marker where none can be asked for. Who may not watch the marker
-   * has no watches, or at least none that can be waited for. etcd reports no progress any more
-   * once a watch of the stream was compacted (docs/compatibility.md), and neither does while one
-   * has yet to start, so there the counts alone decide.
+   * Decides by progress responses, or by the marker where progress cannot be requested. A user
+   * without access to the marker has no watches to wait for. Only the counts decide where progress
+   * is not reported: in etcd after a watch of the stream was compacted (docs/compatibility.md), and
+   * in both servers while a watch has yet to start.
    */
   hasShown(revision: number, markers: number, kind: 'etcd' | 'etcd-ts'): boolean {
     if (this.#end !== undefined) return true;
@@ -170,13 +170,13 @@ class Side {
     this.#abort.abort();
   }
 
-  /** How much each watch has shown. */
+  /** The number of events that each watch has delivered. */
   counts(): string {
     const shown = [...this.#events].map(([id, events]) => `${id}:${events.length}`);
     return shown.sort().join(' ');
   }
 
-  /** What was shown since the last time. */
+  /** Returns everything received since the last call. */
   takeSeen(): object {
     const replies = this.#replies;
     const events = Object.fromEntries([...this.#events].toSorted(([a], [b]) => (a < b ? -1 : 1)));
@@ -205,7 +205,7 @@ class Side {
       return;
     }
     if (response.compacted) {
-      // Comes when the server gets to it, so it has its place among the watch's events only.
+      // Its timing varies, so it is ordered only relative to this watch's events.
       this.#compactions += 1;
       this.#listOf(watchId).push(response.seen);
       return;
@@ -218,7 +218,7 @@ class Side {
       return;
     }
     if (events.length === 0) {
-      // Not asked for by a watch but by the comparison, which asks until it is there.
+      // Only the comparison requests progress, repeatedly until the stream has caught up.
       if (watchId !== '-1') this.#wrong ??= `progress of watch ${watchId} that nobody asked for`;
       this.#progress = Math.max(this.#progress, revision);
       return;
@@ -227,9 +227,8 @@ class Side {
   }
 
   /**
-   * The events, and that no header is behind them. How many revisions one response has, and in how
-   * many fragments those come, depends on how far the server is with watches that began in the
-   * past, and on how fast the client reads.
+   * Records the events, and checks that the header is not older than them. Their grouping into
+   * responses and fragments is ignored: it depends on the speed of the server and the client.
    */
   #takeEvents({ revision, watchId, events }: Response): void {
     const list = this.#listOf(watchId);
@@ -296,10 +295,10 @@ function ofJson(response: JsonResponse): Response {
   };
 }
 
-/** The same stream on both. */
+/** The same stream on both servers. */
 export class WatchPair {
   readonly way: Way;
-  /** No watch of it starts later. */
+  /** The highest start revision of its watches. */
   farthestStart = 0;
   readonly #theirs: Side;
   readonly #ours: Side;
@@ -318,9 +317,9 @@ export class WatchPair {
   }
 
   /**
-   * With its first request; `requests` and `tokens` are those for each of the two servers. Through
-   * JSON there is only that one: Go's HTTP/1 server may give up the rest of the body once it
-   * answers. It has to show the marker.
+   * Opens the stream with its first request; `requests` and `tokens` have one entry per server. A
+   * JSON stream gets no further requests, because Go's HTTP/1 server may drop the rest of the body
+   * once it responds. Its watch must therefore include the marker.
    */
   async open(
     requests: readonly [WatchRequestInit, WatchRequestInit],
@@ -349,14 +348,14 @@ export class WatchPair {
     await this.#answered(requests[0]);
   }
 
-  /** The next write must come after every "from now on" and every refusal of compacted history. */
+  /** Waits until a watch is created or reported as compacted, which must precede the next write. */
   async #answered({ createRequest }: WatchRequestInit): Promise<void> {
     this.farthestStart = Math.max(this.farthestStart, createRequest?.startRevision ?? 0);
     const [theirs, ours] = this.#sides;
     await this.#until('requests are answered', () => theirs.hasAnswered && ours.hasAnswered);
   }
 
-  /** No marker can be written: what is on its way cannot be waited for. */
+  /** Whether pending events cannot be awaited when no marker can be written. */
   isBlind(revision: number): boolean {
     return this.way === 'json' || this.farthestStart > revision;
   }
@@ -365,7 +364,7 @@ export class WatchPair {
     this.#markers += 1;
   }
 
-  /** Waits until both have shown everything up to that revision. */
+  /** Waits until both servers have delivered all events up to the revision. */
   async settle(revision: number): Promise<void> {
     const [theirs, ours] = this.#sides;
     await this.#until(`all is shown up to ${revision}`, () => {
@@ -375,14 +374,14 @@ export class WatchPair {
     });
   }
 
-  /** Looks whenever something has come, and asks for progress from time to time. */
+  /** Checks `isDone` after every response, and requests progress periodically. */
   async #until(what: string, isDone: () => boolean): Promise<void> {
     let shown = '';
     let deadlineMs = 0;
     let askedMs = 0;
     while (!isDone()) {
       const nowMs = performance.now();
-      // A hundred megabytes of history take their time: late is who shows nothing more.
+      // A long history takes time, so only a stream that stops delivering times out.
       const counts = `${this.#theirs.counts()} ${this.#ours.counts()}`;
       if (counts !== shown || deadlineMs === 0) deadlineMs = nowMs + answerTimeoutMs;
       shown = counts;

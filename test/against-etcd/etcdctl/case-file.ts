@@ -47,7 +47,7 @@ export type CaseFile = {
   readonly cases: readonly Case[];
 };
 
-/** As `etcdctl options` lists them, and the two that are chosen by another flag as well. */
+/** The formats that `etcdctl options` lists, and two that need an additional flag. */
 export const forms: readonly (readonly string[])[] = [
   ['-w=simple'],
   ['-w=fields'],
@@ -88,7 +88,7 @@ export function parseCaseFile(name: string, text: string): CaseFile {
   };
 }
 
-/** All commands that the files run, for what wants to know what is covered. */
+/** All commands that the files run, for the coverage test. */
 export function invocationsOf(files: readonly CaseFile[]): Invocation[] {
   const steps = files.flatMap(({ cases }) => cases.map(({ step }) => step));
   return steps.flatMap((step) => ('invocation' in step ? [step.invocation] : []));
@@ -152,7 +152,7 @@ function invocationOf(words: readonly string[], at: string): Invocation {
 const wordPattern = /'[^']*'|"(?:[^"\\]|\\.)*"|[^\s'"#]+|#.*|\s+|./g;
 const escapes: Readonly<Record<string, string>> = { n: '\n', t: '\t', '0': '\0' };
 
-/** Words as a shell has them; quoted and unquoted pieces without a space between are one. */
+/** Splits a line into words as a shell does, joining adjacent quoted and unquoted fragments. */
 function wordsOf(line: string, at: string): string[] {
   const words: string[] = [];
   let word: string | undefined;

@@ -1,4 +1,4 @@
-/** A run of `etcd-ts ctl` within this process: a start of Node.js takes longer than most commands. */
+/** Runs `etcd-ts ctl` in this process, because starting Node.js takes longer than most commands. */
 import { runCtlIn } from '../../../src/ctl/ctl.ts';
 import { textOf } from '../../../src/ctl/go-text.ts';
 import type { Input } from '../../../src/ctl/input.ts';

@@ -1,4 +1,4 @@
-/** One run of a client: its input, its output as bytes, how it ended. */
+/** One run of a client, with its input, output and exit status. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { peerProgram } from '../../support/processes/peers.ts';
 
@@ -10,7 +10,7 @@ export type Outcome = {
 };
 
 export interface RunningCommand {
-  /** What was printed so far, to both outputs. */
+  /** The output so far, from both streams. */
   readonly printed: string;
   type(text: string): void;
   endInput(text?: string): void;
@@ -29,10 +29,10 @@ export type CommandOptions = {
   readonly cwd: string;
 };
 
-/** No command of etcdctl runs longer than `check perf`: sixty seconds, and then it tidies up. */
+/** The slowest command is `check perf`: sixty seconds, plus its cleanup. */
 const timeoutMs = 300_000;
 
-/** Killed with this process. */
+/** Children to kill when this process exits. */
 const running = new Set<ChildProcess>();
 process.on('exit', () => {
   for (const child of running) child.kill('SIGKILL');
@@ -45,7 +45,7 @@ export class Command implements RunningCommand {
   readonly #closed: Promise<string>;
   #isLate = false;
 
-  /** `program` with what stands before the arguments. */
+  /** `program` is the executable with its leading arguments. */
   constructor(
     [program, ...before]: readonly [string, ...string[]],
     { args, env, cwd }: CommandOptions,

@@ -1,6 +1,6 @@
 /**
- * What etcdctl's own help text names is in the case files: every command in every output form,
- * every flag, and every option as a variable of the environment. A newer etcdctl fails here first.
+ * The case files must cover etcdctl's help text: every command in every output format, every flag,
+ * and every option as an environment variable. A newer etcdctl fails here first.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -19,7 +19,7 @@ const excludedFlags: Readonly<Record<string, string>> = {
   'insecure-discovery': 'as above',
 };
 
-/** Commands that know one output form only: they print lines of their own. */
+/** Commands that ignore the output format. */
 const oneForm: Readonly<Record<string, string>> = {
   'auth enable': 'a line of text in every form',
   'auth disable': 'a line of text in every form',
@@ -40,7 +40,7 @@ const oneForm: Readonly<Record<string, string>> = {
 const commands = skip ? [] : commandsInHelp();
 const invocations = invocationsOf(readCaseFiles());
 
-/** `-w` as `write-out`, without values. */
+/** The long names of the flags used, such as `write-out` for `-w`. */
 function flagsOf(args: readonly string[], shorthands: ReadonlyMap<string, string>): string[] {
   const beforeDashes = args.slice(0, args.includes('--') ? args.indexOf('--') : args.length);
   return beforeDashes.flatMap((arg) => {

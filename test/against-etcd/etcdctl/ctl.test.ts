@@ -20,14 +20,14 @@ import { commandOf, type Shown } from './side.ts';
 const skip = missingPeers('etcdctl', ...(kindUnderTest === 'etcd' ? (['etcd'] as const) : []));
 const wanted = process.env['CASES']?.split(',');
 
-/** They run until a signal or run programs, which print for themselves. */
+/** These commands wait for a signal, or start programs that print their own output. */
 const processesOfTheirOwn: readonly string[] = [
   ...['watch', 'lock', 'elect', 'lease keep-alive', 'make-mirror'],
 ];
 
 const etcdTsCtl: Client = (options) => {
   const command = commandOf(options.args);
-  // What ours does not have is done by etcdctl, so that what follows finds the same data.
+  // etcdctl runs the commands that `ctl` lacks, so that later cases see the same data.
   if (isMissing(command)) return etcdctl(options);
   return processesOfTheirOwn.includes(command)
     ? new Command([join(repositoryRoot, 'bin/etcd-ts'), 'ctl'], options)
@@ -45,7 +45,7 @@ type Difference = {
   readonly to: string;
 };
 
-/** Where ours says the same in other words. All else must be equal. */
+/** Known differences in wording. Everything else must be equal. */
 const differences: readonly Difference[] = [
   {
     why: 'etcdctl shows the log of its client library; ours says in a line of text what is wrong',
@@ -103,7 +103,7 @@ const comparison: Comparison = {
     { kind: kindUnderTest, client: etcdTsCtl },
   ],
   common(shown: Shown) {
-    // Where etcdctl breaks down, ours need not.
+    // `ctl` need not reproduce etcdctl's crashes.
     if (/^panic: |marshal unsupported for type/m.test(shown.stderr)) return undefined;
     const texts = { stdout: shown.stdout, stderr: shown.stderr };
     for (const { part, pattern, to } of differences) texts[part] = texts[part].replace(pattern, to);
@@ -111,7 +111,7 @@ const comparison: Comparison = {
   },
 };
 
-/** About commands that ours does not have. */
+/** These files only test commands that `ctl` lacks. */
 const isOfNoUse = (file: CaseFile): boolean => ['check', 'check-perf'].includes(file.name);
 
 describe('etcd-ts ctl prints what etcdctl prints', { concurrency: 2 }, () => {

@@ -9,7 +9,7 @@ const skip = missingPeers('etcd', 'etcdctl');
 /** `CASES=auth,leases` runs only these files. */
 const wanted = process.env['CASES']?.split(',');
 
-/** `check datascale` writes as fast as it can: beside it a slow disk leaves the others no time. */
+/** `check datascale` saturates a slow disk, which would starve concurrent cases. */
 const isHog = (file: CaseFile): boolean => file.name === 'check';
 
 function compare(files: readonly CaseFile[]): void {
@@ -23,7 +23,7 @@ function compare(files: readonly CaseFile[]): void {
   }
 }
 
-// Most of the time one side waits for the other, or both for the minute of `check perf`.
+// Files run concurrently because they mostly wait, for the other side or for `check perf`.
 describe('etcdctl prints the same', { concurrency: 3 }, () => {
   compare(readCaseFiles().filter((file) => !isHog(file)));
 });

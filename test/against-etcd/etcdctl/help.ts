@@ -3,13 +3,13 @@ import { execFileSync } from 'node:child_process';
 import { peerProgram } from '../../support/processes/peers.ts';
 
 export type HelpCommand = {
-  /** `lease grant`; empty for the flags of all commands. */
+  /** For example `lease grant`; empty for the global flags. */
   readonly name: string;
   readonly flags: readonly string[];
   readonly shorthands: ReadonlyMap<string, string>;
 };
 
-/** The commands that do something, each with its flags. */
+/** The leaf commands, each with its flags. */
 export function commandsInHelp(): HelpCommand[] {
   return commandsBelow([]);
 }
@@ -29,7 +29,7 @@ function commandsBelow(path: readonly string[], inherited: readonly string[] = [
   const text = help([...path, '--help']);
   const { flags, shorthands } = flagsIn(text);
   const below = subcommandsIn(text);
-  // Those of a command that only groups others belong to them.
+  // Subcommands inherit the flags of their group.
   const all = [...new Set([...inherited, ...flags])];
   if (below.length === 0) return [{ name: path.join(' '), flags: all, shorthands }];
   return below.flatMap((name) => commandsBelow([...path, name], all));

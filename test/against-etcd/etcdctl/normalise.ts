@@ -1,13 +1,13 @@
 /**
- * What two clusters cannot have in common, taken out of etcdctl's outputs. This file is the whole
- * list; what it leaves alone must be equal to the last character.
+ * Removes cluster-specific values from etcdctl's output. This file has all such rules; everything
+ * else must match exactly.
  */
 
 import { decodeResponseHeader } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
 import { methodOf } from '../differential/twins.ts';
 import type { Outcome } from './command.ts';
 
-/** Values of one side with the name that both sides have in common, like a member's id. */
+/** Maps one side's values, such as a member id, to names that both sides share. */
 export type Names = ReadonlyMap<string, string>;
 
 type Rule = {
@@ -136,7 +136,7 @@ const statusColumns: readonly string[] = [
   ...['RAFT TERM', 'RAFT INDEX', 'RAFT APPLIED INDEX', 'TOOK'],
 ];
 
-/** The same by position, where there are no titles. */
+/** The positions of those columns, for output without headings. */
 const statusPositions: readonly number[] = [2, 4, 5, 6, 10, 11, 12];
 
 /** The call whose answer a command prints with `-w protobuf`. */
@@ -174,12 +174,12 @@ const protobufOf: Readonly<Record<string, string>> = {
   'role revoke-permission': 'Auth/RoleRevokePermission',
 };
 
-/** Of these the client library's answer is printed, which as a message is its header. */
+/** These commands print the client library's result, which encodes as just its header. */
 const printsHeader: readonly string[] = ['grant', 'timetolive', 'list', 'keep-alive'];
 
 /**
- * A call's time goes to the server with it, and when it is up, both say so; on a busy machine the
- * server's word can be there before the client looks. For cases whose time is to be up.
+ * For cases that are meant to time out. Client and server both report the deadline, and on a busy
+ * machine the server's message can arrive first.
  */
 export function withoutServersTimeout(stderr: string): string {
   return stderr
@@ -190,7 +190,7 @@ export function withoutServersTimeout(stderr: string): string {
     .replace(/code = Unavailable desc = context/g, 'code = DeadlineExceeded desc = context');
 }
 
-/** The outcome of a command as text that both sides must have in common. */
+/** A command's outcome as text that must be equal on both sides. */
 export function normalised(outcome: Outcome, command: string, isProtobuf: boolean, names: Names) {
   const stdout = isProtobuf
     ? protobufText(outcome.stdout, command)
@@ -205,7 +205,7 @@ export function normalised(outcome: Outcome, command: string, isProtobuf: boolea
 
 function printedText(text: string, command: string): string {
   let lines = text.split('\n');
-  // A count every thirty seconds.
+  // make-mirror prints a count every thirty seconds.
   if (command === 'make-mirror') lines = lines.filter((line) => !/^\d+$/.test(line));
   if (text.startsWith('┌')) lines = tableLines(lines);
   else if (command === 'endpoint status') lines = lines.map(statusLine);
@@ -213,8 +213,8 @@ function printedText(text: string, command: string): string {
 }
 
 /**
- * The endpoints whose health is asked for stand in the order of their answers, and members in that
- * of their ids, so that a new one can be anywhere.
+ * Sorts output whose order varies: health results come in the order of the responses, and members
+ * in the order of their ids.
  */
 function inOrder(text: string, command: string): string {
   const isByChance = command === 'endpoint health' || text.includes('<NEW>');
@@ -240,7 +240,7 @@ function statusLine(line: string): string {
   return cells.map((cell, i) => (statusPositions.includes(i) ? '<n>' : cell)).join(', ');
 }
 
-/** Cells without the blanks and lines whose lengths follow the longest value. */
+/** Removes table padding and borders, whose widths depend on the longest value. */
 function tableLines(lines: readonly string[]): string[] {
   let titles: readonly string[] = [];
   return lines.map((line) => {
@@ -284,7 +284,7 @@ function byRules(text: string): string {
   );
 }
 
-/** Keys as `-w json` and `--hex` print them, readable where `isWanted` says so. */
+/** Decodes the keys printed by `-w json` and `--hex` that `isWanted` selects. */
 export function readable(text: string, isWanted: (key: string) => boolean): string {
   return text.replace(/"[A-Za-z0-9+/]{16,}={0,2}"|(?:\\x[0-9a-f]{2}){16,}/g, (found) => {
     const bytes = found.startsWith('"')

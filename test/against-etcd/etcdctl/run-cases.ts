@@ -12,13 +12,13 @@ import { type Shown, Side, type SideOptions } from './side.ts';
 export type Result = { readonly ran: number; readonly differences: readonly string[] };
 
 export type Comparison = {
-  /** Theirs and ours. */
+  /** The reference first, then etcd-ts. */
   readonly sides: readonly [SideOptions, SideOptions];
-  /** What both must have in common of an outcome; undefined when there is nothing to compare. */
+  /** The part of an outcome that must be equal; undefined if there is nothing to compare. */
   readonly common: (shown: Shown, one: Case) => Shown | undefined;
 };
 
-/** The real etcdctl on both sides: the servers are compared. */
+/** Compares the servers, using the real etcdctl on both sides. */
 export const serversCompared: Comparison = {
   sides: [
     { kind: 'etcd', client: etcdctl },
@@ -58,20 +58,20 @@ async function runOn(
       const difference = firstDifference(theirs, ours);
       if (difference !== undefined) differences.push(`${one.at}: ${shownCase(one)}\n${difference}`);
     } catch (error) {
-      // What follows builds on it.
+      // Stop here, because later cases depend on this one.
       throw new Error([...differences, `${one.at}: ${one.text}`].join('\n'), { cause: error });
     }
   }
   return { ran, differences };
 }
 
-/** What the step gives to compare, if anything. */
+/** Runs the step and returns its outcome, if it has one to compare. */
 async function take(side: Side, { step }: Case): Promise<Shown | undefined> {
   switch (step.kind) {
     case 'run':
       return await until(`${side.kind} is healthy enough`, async () => {
         const shown = await side.run(step.invocation, step.capture);
-        // Until all have been connected for five seconds, which a stall of the machine begins anew.
+        // Rejected until all members have been connected for five seconds; a stall resets that.
         const isRefused = shown.stderr.includes('etcdserver: unhealthy cluster');
         const isPassing = isRefused && side.isWhole && step.invocation.args.includes('member');
         return isPassing ? undefined : shown;
@@ -80,7 +80,7 @@ async function take(side: Side, { step }: Case): Promise<Shown | undefined> {
       return await until(`${side.kind} prints ${JSON.stringify(step.text)}`, async () => {
         const shown = await side.run(step.invocation);
         if (step.text === '' ? shown.stdout === '' : shown.stdout.includes(step.text)) return shown;
-        // Leaves the machine to what is waited for: a start of etcdctl takes more than an answer.
+        // Pause between polls, because starting etcdctl takes CPU from the servers.
         await sleep(100);
         throw new Error(JSON.stringify(shown));
       });

@@ -1,4 +1,4 @@
-/** One of two clusters with the client that talks to it, and the names of what only it has. */
+/** One side of a comparison: a cluster, its client, and names for its specific values. */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { decodeMemberAddResponse } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
@@ -12,7 +12,7 @@ import type { CaseFile, Invocation } from './case-file.ts';
 import type { Client, Outcome, RunningCommand } from './command.ts';
 import { normalised, readable, withoutServersTimeout } from './normalise.ts';
 
-/** An outcome in the form that both sides have in common. */
+/** A normalised outcome. */
 export type Shown = ReturnType<typeof normalised>;
 
 export type SideOptions = { readonly kind: ServerKind; readonly client: Client };
@@ -23,9 +23,9 @@ export class Side {
   readonly kind: ServerKind;
   readonly cluster: ProcessCluster;
   readonly #client: Client;
-  /** What `$NAME` stands for in a case. */
+  /** The values of `$NAME` in cases. */
   readonly #variables = new Map<string, string>();
-  /** What is printed as `<NAME>`, because the other side has another value. */
+  /** Values that are printed as `<NAME>` because they differ between the sides. */
   readonly #names = new Map<string, string>();
   readonly #members: MemberProcess[] = [];
   readonly #started = new Map<string, Started>();
@@ -53,7 +53,7 @@ export class Side {
     this.#client = client;
   }
 
-  /** In the order of ids. */
+  /** Members are indexed in id order. */
   member(index: number): MemberProcess {
     const member = this.#members[index];
     if (member === undefined) throw new Error(`no member ${index + 1}`);
@@ -65,7 +65,7 @@ export class Side {
     return this.#members.every((member) => member.isRunning);
   }
 
-  /** Runs to the end; an id in the answer gets the name `capture`. */
+  /** Runs a command to completion, and stores an id in its answer as `capture`. */
   async run(invocation: Invocation, capture?: string): Promise<Shown> {
     const command = this.#command(invocation);
     command.endInput(this.#filled(invocation.stdin));
@@ -157,7 +157,7 @@ export class Side {
     return (await Promise.all(all)).sort((a, b) => (a.id < b.id ? -1 : 1));
   }
 
-  /** A member's status, once the store has the version that the monitor of versions gives it. */
+  /** Returns a member's status once the version monitor has set the storage version. */
   #settled(member: MemberProcess) {
     return until(`${member.name} has the version of its store`, async () => {
       const status = await this.cluster.client(member).status();
@@ -172,7 +172,7 @@ export class Side {
     const filled = Object.entries(env).map(([name, value]) => [name, this.#filled(value)]);
     return this.#client({
       args: [...endpoints, ...args.map((arg) => this.#filled(arg))],
-      // Where a case names no timeouts it is about the answer, not about how fast this machine is.
+      // Cases without their own timeouts get generous ones, so machine speed does not matter.
       env: { ...etcdctlPatience(args), ...Object.fromEntries(filled) },
       cwd: this.cluster.folder,
     });
@@ -187,7 +187,7 @@ export class Side {
 
   #capture(name: string, { stdout }: Outcome, { args }: Invocation): void {
     const isProtobuf = args.includes('-w=protobuf');
-    // Of leases only the header is printed in this form.
+    // Lease commands print only their header in this format.
     if (isProtobuf && commandOf(args) !== 'member add') return;
     const added = isProtobuf ? decodeMemberAddResponse(stdout).member?.ID : undefined;
     const text = added === undefined ? stdout.toString() : `"ID":${added}`;
@@ -230,7 +230,7 @@ const idPatterns = [
   /"ID" ?: ?"?([0-9a-f]+)/,
 ];
 
-/** `lease grant` of its arguments: the words before the first that no command is named by. */
+/** The command's name, such as `lease grant`, from its leading arguments. */
 export function commandOf(args: readonly string[]): string {
   const words = args.filter((arg) => !arg.startsWith('-'));
   const [first = '', second = ''] = words;

@@ -1,4 +1,4 @@
-/** `etcd-ts status` on real members: what it says and with which exit code it ends. */
+/** The output and exit code of `etcd-ts status` on real members. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';

@@ -9,14 +9,13 @@ import { until } from '../../support/until.ts';
 const everyKey = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
 
 /**
- * A watch of the whole key space that outlives the members it is served by, as clientv3's does: it
- * goes on at another member from the revision after the last it saw. Only writes make revisions, so
- * a history without gaps has each number exactly once, and that is checked as the events come.
+ * Watches all keys and, like clientv3, resumes at another member after the last revision seen. Only
+ * writes create revisions, so it checks that each revision arrives exactly once.
  */
 export class GaplessWatch {
   /** "key@revision" of every put seen. */
   readonly puts = new Set<string>();
-  /** How often it went on at another member. */
+  /** The number of times that it resumed at another member. */
   moves = -1;
   readonly #pick: () => MemberProcess;
   readonly #first: number;
@@ -26,7 +25,7 @@ export class GaplessWatch {
   #running: Promise<void> = Promise.resolve();
   #complaint: Error | undefined;
 
-  /** @param pick the member to be served by, asked anew whenever a stream has ended. */
+  /** @param pick chooses the member; called again whenever a stream ends. */
   constructor(pick: () => MemberProcess, firstRevision: number) {
     this.#pick = pick;
     this.#first = firstRevision;
@@ -46,7 +45,7 @@ export class GaplessWatch {
     return this;
   }
 
-  /** Waits until everything up to `revision` was seen; throws what was wrong with the events. */
+  /** Waits for all events up to `revision`, and throws if any were wrong. */
   async seen(revision: number): Promise<void> {
     await until(`the watch has seen revision ${revision}, not only ${this.#last}`, () => {
       return this.#complaint !== undefined || this.#last >= revision;

@@ -1,4 +1,4 @@
-/** A living cluster moved from Go etcd to etcd-ts and back, while clients write, read and watch. */
+/** Moves a running cluster from Go etcd to etcd-ts and back while clients write, read and watch. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -24,7 +24,7 @@ const leaseTtlSeconds = 40;
 /** An empty store is at revision 1. */
 const firstRevision = 2;
 
-/** What clients do all the time, and what they may expect of a store that only changes its servers. */
+/** The continuous client load, and the guarantees that it checks during the move. */
 class Clients {
   readonly #cluster: ProcessCluster;
   readonly #ledger = new Ledger('w/');
@@ -49,7 +49,7 @@ class Clients {
     this.#load = new Load(this.#ledger, () => this.#clientsOfNow(), random);
     this.#registers = new RegisterLoad({ random, clientsPerMember: 1 });
     this.#registers.start(t, cluster.members);
-    // One is served by whoever has been there longest, so that its members keep leaving.
+    // One watch always uses the oldest member, which is the next to leave.
     this.#watches = [
       new GaplessWatch(() => cluster.member(0), firstRevision).start(),
       new GaplessWatch(
@@ -62,7 +62,7 @@ class Clients {
     t.after(() => this.#stop());
   }
 
-  /** A member that serves from now on gets its share of the reads and swaps. */
+  /** Gives a new member its share of the reads and swaps. */
   use(t: TestContext, member: MemberProcess): void {
     this.#registers.start(t, [member]);
   }
@@ -72,7 +72,7 @@ class Clients {
     return Math.min(...this.#watches.map((watch) => watch.lastRevision));
   }
 
-  /** Ends the load and says what was wrong: nothing lost, nothing twice, nothing out of order. */
+  /** Stops the load, and checks that nothing was lost, duplicated or reordered. */
   async judge(t: TestContext): Promise<void> {
     const [first] = this.#cluster.members;
     assert.ok(first !== undefined);
@@ -126,7 +126,7 @@ class Clients {
   }
 }
 
-/** At one revision, whatever is written meanwhile: HashKV of every member is the same. */
+/** Asserts that all members have the same HashKV at one revision, while writes continue. */
 async function assertSameHash(cluster: ProcessCluster): Promise<void> {
   const leader = cluster.client(await cluster.leader());
   const revision = (await leader.range({ key: Uint8Array.of(1) })).header?.revision ?? 0;
@@ -174,7 +174,7 @@ async function moveTo(
   t.diagnostic(`three members of ${kind} lead and serve`);
 }
 
-/** Made at the first members; nobody is asked for a password while clients without one are at work. */
+/** Creates users on the first members. Auth stays off because the load has no credentials. */
 async function makeUsers(cluster: ProcessCluster): Promise<void> {
   await cluster.etcdctl('user', 'add', 'root:root');
   await cluster.etcdctl('user', 'grant-role', 'root', 'root');
@@ -184,7 +184,7 @@ async function makeUsers(cluster: ProcessCluster): Promise<void> {
   await cluster.etcdctl('user', 'grant-role', 'app', 'reader');
 }
 
-/** The last members know the users, hashes and permissions that the first were given. */
+/** Asserts that the final members have the original users, password hashes and permissions. */
 async function assertUsers(cluster: ProcessCluster): Promise<void> {
   await cluster.etcdctl('auth', 'enable');
   for (const member of cluster.members) {

@@ -31,7 +31,7 @@ const quietMs = 4_000;
 
 type Measured = {
   readonly seconds: number;
-  /** Of all its threads, until shortly before its end. */
+  /** CPU time of all threads, at the last sample before the process exited. */
   readonly cpuSeconds: number;
   readonly anonymousMb: number;
   readonly out: string;
@@ -42,7 +42,7 @@ const folder = mkdtempSync(join(tmpdir(), 'round-trip-'));
 process.on('exit', () => rmSync(folder, { recursive: true, force: true }));
 const at = (name: string): string => join(folder, name);
 
-/** Memory that is the process's own: pages of files that are mapped can be given back any time. */
+/** Runs a tool. Only anonymous memory counts, because the kernel can reclaim mapped file pages. */
 async function measure(tool: Tool, ...args: readonly string[]): Promise<Measured> {
   const program = tool === 'etcd-ts' ? join(repositoryRoot, 'bin/etcd-ts') : peerProgram(tool);
   const startMs = performance.now();
@@ -73,7 +73,7 @@ function anonymousKb(pid: number): number {
   }
 }
 
-/** User and system time stand behind the name in parentheses, in hundredths of a second. */
+/** User and system time follow the name in parentheses, in hundredths of a second. */
 function cpuSecondsOf(pid: number): number {
   try {
     const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ').at(-1)?.split(' ') ?? [];

@@ -1,6 +1,6 @@
 /**
- * `make crash`: members killed with -9 at random moments under load. CRASH_KILLS says how many in
- * all (default 200), SEED repeats a choice of moments and victims.
+ * `make crash` kills members with -9 at random moments under load. CRASH_KILLS sets the total
+ * (default 200), and SEED repeats the moments and victims.
  */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
@@ -71,7 +71,7 @@ async function killMany(
       for (const victim of victims) victim.start(cluster.initialCluster(), 'new');
     }
     await Promise.all(victims.map((victim) => victim.ready()));
-    // Whatever the machine: a kill is of interest when there is something to lose.
+    // Wait for new writes, so that the next kill has something to lose.
     await until('writes go on', () => {
       return ledger.acknowledgedCount > before + 4 * victims.length;
     });

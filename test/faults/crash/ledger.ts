@@ -2,9 +2,8 @@ import { utf8Bytes, utf8Text } from '../../../src/base/bytes.ts';
 import type { EtcdClient } from '../../support/etcd-client.ts';
 
 /**
- * Every write that was acknowledged, with the revision the answer named. Keys are never written
- * twice, so whatever happens to writes without an answer, an acknowledged one must be there for
- * ever, at that very revision.
+ * Records every acknowledged write with its revision. Each key is written only once, so an
+ * acknowledged write must stay at that revision, whatever happens to unanswered ones.
  */
 export class Ledger {
   readonly #prefix: string;
@@ -28,7 +27,7 @@ export class Ledger {
     return Array.from(this.#acknowledged, ([key, revision]) => `${key}@${revision}`);
   }
 
-  /** Writes the next key; throws what the client throws, and then nothing is known of the key. */
+  /** Writes the next key. If the client throws, the key's state is unknown. */
   async writeNext(client: EtcdClient, valueBytes: number): Promise<void> {
     const number = this.#issuedCount;
     this.#issuedCount += 1;
@@ -37,7 +36,7 @@ export class Ledger {
     this.#acknowledged.set(key, answer.header?.revision ?? -1);
   }
 
-  /** What the store lost or changed of the acknowledged writes; empty when all is well. */
+  /** Lists the acknowledged writes that the store has lost or changed. */
   async complaints(client: EtcdClient): Promise<string[]> {
     const found = await this.#readAll(client);
     const complaints: string[] = [];
@@ -69,7 +68,7 @@ export class Ledger {
   }
 }
 
-/** The key again and again: a value that came to the wrong key is seen. */
+/** Repeats the key, so that a value stored under the wrong key is detected. */
 function valueOf(key: string, bytes: number): string {
   return key.repeat(Math.ceil(bytes / key.length)).slice(0, bytes);
 }

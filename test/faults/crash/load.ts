@@ -3,7 +3,7 @@ import type { Random } from '../../../src/base/random.ts';
 import type { EtcdClient } from '../../support/etcd-client.ts';
 import type { Ledger } from './ledger.ts';
 
-/** Writers that go on through errors until they are stopped. */
+/** Writers that ignore errors and run until they are stopped. */
 export class Load {
   readonly #ledger: Ledger;
   readonly #clients: () => readonly EtcdClient[];

@@ -1,4 +1,4 @@
-/** Damaged logs, as a machine leaves them behind: a torn tail is repaired, anything else refused. */
+/** A member repairs a torn log tail, and refuses to start on any other damage. */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -48,7 +48,7 @@ test('a record torn by a crash is cut off, and all before it is there', async (t
     const last = readFrames(segment).at(-1);
     assert.ok(last !== undefined);
     const end = last.offset + last.length;
-    // A length that promises 2000 bytes, of which the disk got the first sector only.
+    // A record of 2000 bytes, of which only the first sector reached the disk.
     const torn = Buffer.alloc(512 - (end % 512), 0x55);
     torn.writeBigUInt64LE(2_000n, 0);
     writeFileSync(path, Buffer.concat([segment.subarray(0, end), torn, Buffer.alloc(4_096)]));
@@ -81,7 +81,7 @@ test('a flipped bit in the middle stops the start, with the file and the place',
       assert.ok(log.includes(path), 'the message names the file');
       assert.match(log, new RegExp(`\\b${middle.offset}\\b`), 'the message names the offset');
     }
-    // Restored, the log is whole again: nothing was written over it.
+    // Undoing the damage makes the log valid again, so the failed start did not change it.
     segment[at] = (segment[at] ?? 0) ^ 0x10;
     writeFileSync(path, segment);
     await cluster.restart(member);

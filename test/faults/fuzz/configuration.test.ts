@@ -1,6 +1,6 @@
 /**
- * Command lines, environments, YAML files and manifests, random and damaged: a configuration or a
- * refusal with words and an exit code, never an exception.
+ * Random and damaged command lines, environments, YAML files and manifests must yield either a
+ * configuration or an error message with an exit code, never an exception.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -31,7 +31,7 @@ const values = fc.oneof(
   fc.integer().map(String),
 );
 
-/** `undefined …` is how etcd calls a mode that is missing. */
+/** etcd's own message for a missing mode contains the word `undefined`. */
 const leak = /undefined(?! auto-compaction-mode)|\[object/;
 
 const argument = fc.oneof(

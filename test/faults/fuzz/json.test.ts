@@ -1,4 +1,4 @@
-/** Bodies of the JSON gateway, and the JSON that members keep about each other, damaged and random. */
+/** Fuzzes the JSON gateway's bodies and the JSON of member records. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
@@ -67,7 +67,7 @@ function survive(type: string, text: string): void {
     );
     return;
   }
-  // What a handler gets can be encoded, as it goes into the log.
+  // A parsed request must be encodable, because it goes into the log.
   const codec = etcdserverpb as unknown as Record<string, (value: unknown) => Uint8Array>;
   const short = type.slice('etcdserverpb.'.length);
   const bytes = codec[`encode${short}`]?.(message) as Uint8Array;
@@ -131,7 +131,7 @@ test('streams of bodies, in pieces of any size', hangAfter, () => {
       } catch (error) {
         assert.ok(error instanceof StatusError && error.message !== '', String(error));
       }
-      // A byte that is not UTF-8 becomes a replacement of three.
+      // An invalid UTF-8 byte becomes a three-byte replacement character.
       assert.ok(taken <= bytes.length * 3);
     }),
     { ...parameters, numRuns: parameters.numRuns * 5 },

@@ -1,7 +1,7 @@
 /**
- * What all fuzz suites share: the seed and the number of runs, and bytes that were right once.
+ * Shared by all fuzz suites: the seed, the number of runs, and mutations of valid input.
  *
- * RUNS=… tries per claim; SEED=… repeats a run, which is printed.
+ * RUNS=… sets the tries per test; SEED=… repeats a run with its printed seed.
  */
 import fc from 'fast-check';
 import { testSeed } from '../../support/seed.ts';
@@ -11,19 +11,19 @@ export const seed = testSeed();
 console.log(`SEED=${seed} RUNS=${runs}`);
 export const parameters = { seed, numRuns: runs, endOnFailure: true };
 
-/** Whoever needs longer for one claim hangs; the slowest takes seconds. */
+/** A test that takes this long is hanging; the slowest needs seconds. */
 export const hangAfter = { timeout: 300_000 };
 
 export type Mutation = {
   readonly kind: 'flip' | 'drop' | 'repeat' | 'insert' | 'splice' | 'cut';
-  /** Where, as a part of the whole. */
+  /** The position, as a fraction of the length. */
   readonly at: number;
   readonly length: number;
   readonly byte: number;
   readonly other: number;
 };
 
-/** @param bytes values that a flipped byte takes: all, or those that mean something to the format */
+/** @param bytes the replacement values: any byte, or those significant to the format */
 export function mutations(
   most: number,
   bytes: fc.Arbitrary<number> = fc.nat(255),
@@ -38,7 +38,7 @@ export function mutations(
   return fc.array(mutation, { minLength: 1, maxLength: most });
 }
 
-/** `samples` are what a splice goes on with, from the same place on. */
+/** A splice continues with one of the `samples`, from the same offset. */
 export function mutate(
   bytes: Uint8Array,
   { kind, at, length, byte, other }: Mutation,

@@ -1,6 +1,6 @@
 /**
- * Every generated decoder on damaged and random bytes: a message or a DecodeError that says where,
- * in a time that goes with the length. What was read once is read the same again after encoding.
+ * Fuzzes every generated decoder. It must return a message or throw a DecodeError with a position,
+ * in linear time, and a decoded message must survive a round trip.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -47,7 +47,7 @@ function codecsOf(module: Readonly<Record<string, unknown>>): Codec[] {
   });
 }
 
-/** Fields as the wire knows them, nested a little, whatever message they are read as. */
+/** Well-formed, slightly nested wire fields that belong to no particular message. */
 const wireBytes: fc.Arbitrary<Buffer> = fc.letrec<{ message: Buffer; field: Buffer }>((tie) => ({
   message: fc.array(tie('field'), { maxLength: 6 }).map((fields) => Buffer.concat(fields)),
   field: fc
@@ -134,7 +134,7 @@ test('messages with damage', hangAfter, () => {
 });
 
 test('nesting and lengths that lie cost no more than their bytes', hangAfter, () => {
-  // A transaction in a transaction, as deep as a request may be long.
+  // Nest transactions as deeply as the request size allows.
   let nested: Buffer = Buffer.alloc(0);
   for (let depth = 0; depth < 3_000; depth += 1) {
     nested = Buffer.concat([Buffer.of(0x12), lengthDelimited(nested)]);

@@ -1,7 +1,7 @@
 /**
- * What comes off a disk or from another member: the write-ahead log, raft's snapshot files, bbolt
- * files with and without their checksum, streams of peers. Damaged anywhere they end in an error of
- * their own that names the place; what is still read is what was written.
+ * Fuzzes input from disks and peers: the write-ahead log, raft's snapshot files, bbolt files with
+ * and without a checksum, and peer streams. Damage must cause the format's own error with a
+ * position, and anything that is still read must match what was written.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -42,7 +42,7 @@ const walOptions = { segmentBytes: 2048 };
 const start = { index: 0, term: 0 };
 const lastIndex = 60;
 
-/** A log of several segments, as the files that make it. */
+/** Returns the files of a log with several segments. */
 async function writeLog(): Promise<ReadonlyMap<string, Buffer>> {
   const disk = new MemoryDisk();
   await disk.makeDir('/member');
@@ -103,7 +103,7 @@ test('snapshot files of raft with damage are right or refused with a reason', ha
     fc.property(damaged([right]), (bytes) => {
       const parsed = parseSnapFileBytes(bytes);
       if ('reason' in parsed) assert.notEqual(parsed.reason, '');
-      // A checksum of 32 bits: what passes it is what was written.
+      // Data that passes the 32-bit checksum must match what was written.
       else assert.deepEqual(parsed, expected);
     }),
     { ...parameters, numRuns: parameters.numRuns * 10 },
@@ -120,7 +120,7 @@ const snapshotFile = gunzipSync(Buffer.from(golden.fileGzipBase64, 'base64'));
 const bbolt = snapshotFile.subarray(0, golden.totalSize);
 
 test('bbolt files with damage end, and name the page', hangAfter, () => {
-  // Ids, counts and flags: where a page lies about others.
+  // Plausible ids, counts and flags, which make a page refer wrongly to others.
   const telling = fc.oneof(fc.constantFrom(0, 1, 2, 3, 4, 16, 255), fc.nat(255));
   let readCount = 0;
   const survive = (bytes: Buffer): void => {
@@ -135,7 +135,7 @@ test('bbolt files with damage end, and name the page', hangAfter, () => {
   survive(bbolt);
   assert.ok(readCount > 10);
   fc.assert(fc.property(damaged([bbolt], 4, telling), survive), parameters);
-  // Heads of pages and elements are a small part of a file, and the interesting one.
+  // Aim at page headers and elements, which are a small but critical part of the file.
   const heads = fc.array(
     fc.record({ page: fc.nat(bbolt.length / 4096 - 1), at: fc.nat(80), byte: telling }),
     { minLength: 1, maxLength: 5 },

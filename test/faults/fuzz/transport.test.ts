@@ -1,7 +1,7 @@
 /**
- * Broken clients against our HTTP/2: random frames, and recordings of real connections with bytes
- * flipped, dropped, repeated and exchanged. Whatever arrives, the server keeps running and serves
- * others, what it says is well-formed, and it says goodbye before it hangs up.
+ * Fuzzes the HTTP/2 server with random frames, and with recorded connections whose bytes are
+ * flipped, dropped, repeated and swapped. The server must keep serving other clients, send only
+ * well-formed frames, and send GOAWAY before it closes a connection.
  */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -17,7 +17,7 @@ import type { Rpc, RpcKind } from '../../../src/etcd/transport/rpc.ts';
 import { Http2Peer, StillClock } from '../../support/network/http2-peer.ts';
 import { damaged, parameters, runs } from './mutation.ts';
 
-/** More than this after all runs means that connections leave something behind. */
+/** More growth than this over all runs indicates a leak. */
 const memoryGrowthBytesMax = 200 * 1024 * 1024;
 
 const folder = join(import.meta.dirname, 'testdata/connections');
@@ -34,7 +34,7 @@ const methods: Readonly<Record<string, RpcKind>> = {
 };
 
 const rpcs = Object.entries(methods).map(([path, kind]): Rpc => {
-  // Half of the unary methods answer later, as those do that wait for the disk.
+  // Half of the unary methods answer asynchronously, like those that wait for the disk.
   if (kind === 'unary') {
     const isLater = path.endsWith('Put') || path.endsWith('Txn');
     return { kind, path, handle: (request) => (isLater ? later(request) : request) };
@@ -65,7 +65,7 @@ after(async () => {
   assert.ok(grown < memoryGrowthBytesMax, `${grown} bytes more than before`);
 });
 
-/** Sends the pieces on a connection of their own and checks what holds for every connection. */
+/** Sends the chunks on a new connection, and checks the invariants of every connection. */
 async function survive(pieces: readonly Uint8Array[]): Promise<void> {
   const peer = new Http2Peer();
   server.accept(peer.serverSide);

@@ -1,8 +1,8 @@
 /**
- * `make power-loss`: power cuts under the state machine. Of the pages written since the last sync
- * each is found in any of the states it had since then, whatever the order of the writes was. The
- * store must come back not older than its last checkpoint, and the log brings it to where a machine
- * is that never lost power. POWER_LOSS_CUTS says how many, SEED repeats them.
+ * `make power-loss` cuts the power under the state machine. Each page written since the last sync
+ * ends up in any of its states since then, regardless of write order. The store must recover at
+ * least its last checkpoint, and after the log replay equal a store that never lost power.
+ * POWER_LOSS_CUTS sets the number of cuts; SEED repeats them.
  */
 import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -29,7 +29,7 @@ const cuts = Number(process.env['POWER_LOSS_CUTS'] ?? 10);
 const seed = testSeed();
 const pageBytes = 4_096;
 
-/** Requests of every kind that changes something, on keys that meet. */
+/** Generates every kind of write, on overlapping keys. */
 class Requests {
   readonly #random: Random;
   #revision = 1;
@@ -59,7 +59,7 @@ class Requests {
 
   #put() {
     const random = this.#random;
-    // Some larger than a page, so that they have pages of their own.
+    // Some values are large enough to need overflow pages.
     const value = new Uint8Array(random.below(10) === 0 ? 9_000 : random.below(400));
     const lease = random.below(8) === 0 ? this.#lease() : 0n;
     return { key: this.#key(), value: value.fill(random.below(256)), lease };
@@ -77,7 +77,7 @@ class Requests {
 /** One folder of the store on a disk that loses power. */
 type Folder = { durable: Buffer; readonly images: Buffer[]; checkpoint: Buffer };
 
-/** Remembers in which states each page has been since it was last surely on the disk. */
+/** Records every state of each page since it was last synced. */
 class Pages {
   readonly #root: string;
   readonly #folders = new Map<string, Folder>();
@@ -101,7 +101,7 @@ class Pages {
     }
   }
 
-  /** A checkpoint has ended and nothing was written since: all there is, is on the disk. */
+  /** Call after a checkpoint with no later writes, when everything is durable. */
   synced(): void {
     this.look();
     for (const [name, folder] of this.#folders) {
@@ -116,7 +116,7 @@ class Pages {
     }
   }
 
-  /** Returns how many pages were not as they were last. */
+  /** Returns the number of pages that lost their latest write. */
   cutInto(root: string, random: Random): number {
     let lost = 0;
     for (const [name, { durable, images, checkpoint }] of this.#folders) {
@@ -146,7 +146,7 @@ function readIfThere(path: string): Buffer | undefined {
   }
 }
 
-/** `isBehind`: as a member opens it; otherwise every batch is in the file at once. */
+/** `isBehind` adds write-behind, as in a member; otherwise each batch is committed at once. */
 async function openAt(root: string, isBehind: boolean): Promise<ReplaceableBackend> {
   const name = readdirSync(root).sort().at(-1) ?? '0000';
   return await ReplaceableBackend.open(join(root, name), {
@@ -197,7 +197,7 @@ class Life {
     this.#root = this.#newRoot();
   }
 
-  /** One life of the store, from its start to a power cut in the middle of its work. */
+  /** Runs the store from its start until a power cut in the middle of its work. */
   async liveAndDie(): Promise<void> {
     const random = this.#random;
     const backend = await openAt(this.#root, random.below(2) === 0);
@@ -212,7 +212,7 @@ class Life {
     const steps = 5 + random.below(40);
     for (let step = 0; step < steps; step += 1) {
       const applying = this.#apply(machine, 1 + random.below(20));
-      // Between the batches the kernel may write what it likes: each look is such a moment.
+      // The kernel may write back any page between batches, so record this state.
       pages.look();
       await applying;
       const chance = random.below(30);
@@ -279,7 +279,7 @@ test(`after ${cuts} power cuts the store and the log make the state that was los
   try {
     let lost = 0;
     let replayed = 0;
-    // Short lives keep the log, which is replayed from its start for the reference, short.
+    // Short runs keep the log short, which the reference replays from its start.
     for (let done = 0; done < cuts; ) {
       const dir = join(base, `log-${done}`);
       mkdirSync(dir);

@@ -26,7 +26,7 @@ function pairs(txn: ReadTxn, from: string, to?: string, reverse = false, limit?:
   return found.join(' ');
 }
 
-/** What every backend promises; `open` gives a new empty one, which the suite closes. */
+/** Tests the contract of every backend. `open` returns an empty one, which the suite closes. */
 export function backendContract(name: string, open: () => Promise<Backend>): void {
   const claim = (sentence: string, run: (backend: Backend) => Promise<void> | void): void => {
     void test(`${name}: ${sentence}`, async () => {

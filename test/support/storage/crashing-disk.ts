@@ -6,15 +6,15 @@ export class CrashError extends Error {
 }
 
 /**
- * Cuts the power at the n-th operation that changes the disk: that operation fails, having done
- * nothing or (a write) a part of its work, and so does every later one. Then `disk.crash` decides
- * what is left for the next open of the same MemoryDisk; on a real disk it is as after a kill.
+ * Cuts the power at the n-th operation that changes the disk. That operation and all later ones
+ * fail; a write may be partly done. On a MemoryDisk, `disk.crash` then decides what survives. On a
+ * real disk the effect is that of a kill.
  */
 export class CrashingDisk implements Disk {
   readonly #disk: Disk;
   readonly #random: Random;
   readonly #crashAt: number;
-  /** Changing operations so far: run once without a crash to learn how many there are. */
+  /** The number of modifying operations so far. Run once without a crash to learn the total. */
   operations = 0;
 
   constructor(disk: Disk, crashAt: number, random: Random) {
@@ -81,7 +81,7 @@ export class CrashingDisk implements Disk {
     };
   }
 
-  /** How much of a write is done: up to a sector's end, because a disk keeps sectors whole. */
+  /** The bytes of a write that complete. The cut is at a sector boundary: sectors are atomic. */
   #cut(bytes: number, position: number): number {
     const sectors = Math.floor((position + bytes) / 512) - Math.floor(position / 512);
     const kept = this.#random.below(sectors + 1);

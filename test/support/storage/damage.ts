@@ -1,4 +1,4 @@
-/** Changes what a stopped member has stored, as a disk that errs would: nothing else notices. */
+/** Silently corrupts a stopped member's store, as a faulty disk would. */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { MemberConfig, MemberProcess } from '../processes/member-process.ts';
@@ -8,8 +8,8 @@ type DamagedMember = Pick<MemberProcess, 'name' | 'isRunning'> & {
 };
 
 /**
- * Puts `after` in the place of `before`, of the same length, wherever the member's store has it.
- * The log, from which an entry could be applied once more, stays as it is.
+ * Replaces every `before` in the member's store with `after`, which has the same length. The log is
+ * not changed, so replaying an entry can undo the damage.
  */
 export function changeStoredBytes(member: DamagedMember, before: string, after: string): void {
   if (member.isRunning) throw new Error(`${member.name} is running`);
@@ -26,7 +26,7 @@ export function changeStoredBytes(member: DamagedMember, before: string, after: 
   if (found === 0) throw new Error(`the store of ${member.name} does not have ${before}`);
 }
 
-/** bbolt's file of Go etcd, or lmdb's of ours. */
+/** Go etcd's bbolt file, or etcd-ts's lmdb file. */
 function storeFiles({ config }: DamagedMember): string[] {
   const member = join(config.dataDir, 'member');
   if (config.kind === 'etcd') return [join(member, 'snap', 'db')];

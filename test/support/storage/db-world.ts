@@ -1,4 +1,4 @@
-/** Data directories and snapshot files that go between etcd-ts, Go etcd and the tools of both. */
+/** A fixture that moves data directories and snapshots between etcd-ts, Go etcd and their tools. */
 import { execFile, spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
@@ -18,7 +18,7 @@ type MemberOptions = {
   readonly flags?: readonly string[];
 };
 
-/** Some answers take their time on a busy machine, and none of them is about time. */
+/** Generous timeouts for a busy machine; these tests do not measure time. */
 const patience = ['--command-timeout=60s', '--dial-timeout=30s'];
 const rootUser = ['--user=root:secret'];
 
@@ -38,7 +38,7 @@ export class DbWorld {
     return join(this.folder, name);
   }
 
-  /** Whatever its exit code. */
+  /** Resolves for any exit code. */
   try(tool: Tool, ...args: readonly string[]): Promise<CommandResult> {
     return new Promise((resolve) => {
       const options = { timeout: 600_000, maxBuffer: 64 * 1024 * 1024, cwd: this.folder };
@@ -60,7 +60,7 @@ export class DbWorld {
     return JSON.parse(await this.run(tool, ...args, '-w=json'));
   }
 
-  /** Starts the command and kills it after so many milliseconds, unless it has ended by then. */
+  /** Starts the command, and kills it if it is still running after `ms`. */
   async killAfter(ms: number, tool: Tool, ...args: readonly string[]): Promise<'killed' | 'ended'> {
     const child = spawn(programOf(tool), args, { stdio: 'ignore', cwd: this.folder });
     const timer = setTimeout(() => child.kill('SIGKILL'), ms);
@@ -71,7 +71,7 @@ export class DbWorld {
     return signal === 'SIGKILL' ? 'killed' : 'ended';
   }
 
-  /** A member that is not started yet, on the ports of another one if that is given. */
+  /** Creates a member without starting it, optionally on another member's ports. */
   async member(
     kind: ServerKind,
     dataDir: string,
@@ -95,7 +95,7 @@ export class DbWorld {
     await member.ready();
   }
 
-  /** As root when the member asks who is there. */
+  /** Runs as root if the member requires authentication. */
   async etcdctl(member: MemberProcess, ...args: readonly string[]): Promise<string> {
     const to = [`--endpoints=${member.endpoint}`, ...patience];
     const plain = await this.try('etcdctl', ...to, ...args);
@@ -103,7 +103,7 @@ export class DbWorld {
     return await this.run('etcdctl', ...to, ...rootUser, ...args);
   }
 
-  /** What the flags of a restore say for this member. */
+  /** The flags that restore a snapshot for this member. */
   restoreFlags(member: MemberProcess): readonly string[] {
     return [
       `--data-dir=${member.config.dataDir}`,
@@ -145,13 +145,13 @@ export class DbWorld {
     };
   }
 
-  /** Of all files below a folder, or of one file. */
+  /** A fingerprint of one file, or of all files in a folder. */
   contents(path: string): string {
     const hash = createHash('sha256');
     const add = (at: string): void => {
       if (statSync(at).isDirectory())
         for (const name of readdirSync(at).sort()) add(join(at, name));
-      // Who has the data open is no part of it.
+      // Lock files are not part of the data.
       else if (!/lock(-journal)?$/.test(at))
         hash.update(at.slice(path.length)).update(readFileSync(at));
     };
@@ -164,7 +164,7 @@ function programOf(tool: Tool): string {
   return tool === 'etcd-ts' ? join(repositoryRoot, 'bin/etcd-ts') : peerProgram(tool);
 }
 
-/** Keys with history, a lease, a compaction, users, roles and authentication. */
+/** Creates keys with history, a lease, a compaction, users and roles, and enables auth. */
 export async function fill(world: DbWorld, member: MemberProcess): Promise<void> {
   const ctl = (...args: string[]): Promise<string> => world.etcdctl(member, ...args);
   for (let i = 0; i < 12; i += 1) await ctl('put', `k${i % 8}`, `value ${i}`.repeat(200));

@@ -1,4 +1,4 @@
-/** A stopped Go etcd's data directory, made by our own code: for tests that need no real one. */
+/** Builds a stopped Go etcd's data directory, so that tests need no real etcd. */
 import { mkdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { utf8Bytes } from '../../../src/base/bytes.ts';
@@ -23,19 +23,19 @@ export type EtcdDataDir = {
   readonly dataDir: string;
   readonly walDir?: string;
   readonly peerUrl?: string;
-  /** In the database, from revision 2 on. */
+  /** The number of keys in the database, starting at revision 2. */
   readonly keys: number;
-  /** What the database says of the log: the last entry that it has. */
+  /** The last log entry applied to the database. */
   readonly appliedIndex?: number;
-  /** Faults that etcd 3.5 leaves: a voter is noted as a learner, and a removed member is there. */
+  /** Adds etcd 3.5's defects: a voter stored as a learner, and a removed member still listed. */
   readonly hasWrongMembers?: boolean;
-  /** Puts behind them, of the keys `logged-1` and so on, that only the log has. */
+  /** The number of later puts (`logged-1` and so on) that exist only in the log. */
   readonly loggedPuts?: number;
   /** The cluster's version, which only the log has. */
   readonly loggedVersion?: string;
 };
 
-/** As etcdutl's restore makes it: one voter, whose own joining is the log's first entry. */
+/** Like etcdutl's restore: one voter, added by the log's first entry. */
 export async function makeEtcdDataDir(options: EtcdDataDir): Promise<void> {
   const { dataDir, peerUrl = 'http://127.0.0.1:2380', keys } = options;
   const walDir = options.walDir ?? join(dataDir, 'member/wal');

@@ -1,11 +1,11 @@
 import type { Disk } from '../../../src/etcd/io/disk.ts';
 
 /**
- * Writes down every operation that changes the disk, in the order in which it was asked for, as
- * one line: the transcripts of scenario files and the assertion "one write, one sync".
+ * Records one line for each operation that changes the disk, in call order. Used for scenario
+ * transcripts and for assertions such as "one write, one sync".
  */
 export function loggingDisk(disk: Disk, lines: string[]): Disk {
-  /** Open files by the name they have now: a file keeps being written after it was renamed. */
+  /** The current names of open files, which can still be written after a rename. */
   const labels = new Set<{ path: string }>();
   return {
     list: (dir) => disk.list(dir),

@@ -19,7 +19,7 @@ type Table = Entry[];
 type Tables = Record<Bucket, Table>;
 
 /**
- * The backend as a dumb twin: sorted arrays. A simulated crash takes what a real one leaves:
+ * A simple reference backend made of sorted arrays. Simulated crashes keep what real ones do:
  * `afterKill` everything committed, `afterPowerLoss` the last checkpoint.
  */
 export class MemoryBackend implements CommittingBackend {
@@ -217,7 +217,7 @@ class MemoryTxn implements WriteTxn, PinnedRead {
   }
 }
 
-/** As lmdb: what is looked for obeys the limit, too. */
+/** As in lmdb, the key length limit also applies to lookups. */
 function assertBound(key: Uint8Array | undefined): void {
   const length = key?.length ?? 0;
   assert(length <= backendKeyBytesMax, `a bound of ${length} bytes`);

@@ -3,7 +3,7 @@ import test from 'node:test';
 import { readWholeFile } from '../../../src/etcd/io/disk.ts';
 import { MemoryDisk } from './memory-disk.ts';
 
-/** Two sectors, durable, and a write over the second one that the disk refuses once. */
+/** A file of two durable sectors, after an overwrite of the second has failed to sync. */
 async function afterFailedSync(): Promise<MemoryDisk> {
   const disk = new MemoryDisk();
   const file = await disk.open('/f', 'create');

@@ -30,7 +30,7 @@ export class MemoryDisk implements Disk {
   readonly #root = new MemoryFolder();
   readonly #locks = new Map<string, MemoryLock>();
   #generation = 0;
-  /** Syncs and durable writes of files so far: run once without a failure to learn how many. */
+  /** The number of file syncs and durable writes. Run once without a failure to learn the total. */
   syncs = 0;
   #failingSync: number | undefined;
   #failingRandom: Random | undefined;
@@ -104,9 +104,9 @@ export class MemoryDisk implements Disk {
   }
 
   /**
-   * The `count`-th sync or durable write of a file from now on fails, once; 1 is the next. What of
-   * the file was not on the disk by then does not get there, or with `random` a part of it does;
-   * the cache keeps it all and calls it clean: only writing it again brings it to the disk.
+   * Fails the `count`-th file sync or durable write from now; 1 is the next. The file's unsynced
+   * data does not reach the disk, or with `random` only part of it does. The cache keeps that data
+   * and marks it clean, so only rewriting it makes it durable.
    */
   failSync(count: number, random?: Random): void {
     this.#failingSync = this.syncs + count;
@@ -114,14 +114,14 @@ export class MemoryDisk implements Disk {
   }
 
   /**
-   * The `count`-th sync or durable write of a file from now on ends well, and nothing of it is on
-   * the disk. Loop devices on thin storage do so with the write that found no room for its end.
+   * Makes the `count`-th file sync or durable write from now succeed without writing anything. Loop
+   * devices on thin storage do this when a write runs out of space.
    */
   lieAtSync(count: number): void {
     this.#lyingSync = this.syncs + count;
   }
 
-  /** False: nothing more is to be written. */
+  /** Returns false if this sync must not write anything. */
   #countSync(file: MemoryFile, path: string): boolean {
     this.syncs += 1;
     if (this.syncs === this.#lyingSync) {
@@ -151,16 +151,13 @@ export class MemoryDisk implements Disk {
     this.#root.crash(random);
   }
 
-  /** Ends the process but not the machine: files and locks are dead, no byte is lost. */
+  /** Simulates a process kill: open files and locks become invalid, but no data is lost. */
   kill(): void {
     this.#generation += 1;
     this.#locks.clear();
   }
 
-  /**
-   * Unmounts and mounts, as an orderly restart of the machine does, or a volume that moves: what is
-   * known to be at risk is written first, then everything is read from the disk anew.
-   */
+  /** Simulates a clean reboot or a moved volume: writes dirty data, then drops the cache. */
   remount(): void {
     this.kill();
     this.#root.remount();
@@ -173,7 +170,7 @@ export class MemoryDisk implements Disk {
     return node.bytes.subarray(0, node.size);
   }
 
-  /** Puts a file there, durable at once. */
+  /** Creates a file that is immediately durable. */
   place(path: string, bytes: Uint8Array): void {
     const [folder, name] = this.#parent(path);
     const file = new MemoryFile();
@@ -211,7 +208,7 @@ export class MemoryDisk implements Disk {
 type MemoryNode = MemoryFile | MemoryFolder;
 type MemoryLock = DiskLock;
 
-/** One change of names: what goes, then what comes; a rename is one change. */
+/** One atomic change of names: a removal, a creation, or both for a rename. */
 type NameChange = { readonly remove?: string; readonly set?: string; readonly node?: MemoryNode };
 
 class MemoryFolder {
@@ -251,7 +248,7 @@ function applyChange(names: Map<string, MemoryNode>, change: NameChange): void {
 class MemoryFile {
   bytes = new Uint8Array(0);
   size = 0;
-  /** What the disk has. `bytes` differs in sectors at risk, and where a writeback failed. */
+  /** The contents on disk. `bytes` differs in unsynced sectors, and where a writeback failed. */
   #durable = new Uint8Array(0);
   /** Sectors, by number, that the next sync writes. */
   #atRisk = new Set<number>();
@@ -271,7 +268,7 @@ class MemoryFile {
     this.size = size;
   }
 
-  /** What was just written there is safe, and the size; what else is at risk stays so. */
+  /** Makes this range and the file's size durable; other unsynced data stays at risk. */
   syncRange(position: number, length: number): void {
     this.#resizeDurable();
     const last = Math.ceil((position + length) / SECTOR_BYTES);
@@ -287,7 +284,7 @@ class MemoryFile {
     this.#atRisk.clear();
   }
 
-  /** The sectors at risk are called clean, and are not on the disk; with `random` some are. */
+  /** Marks the unsynced sectors clean without writing them; with `random`, some are written. */
   failWriteback(random: Random | undefined): void {
     if (random !== undefined) {
       this.#resizeDurable();
@@ -314,7 +311,7 @@ class MemoryFile {
     const keepSize = random !== undefined && random.below(2) === 1;
     const after = new Uint8Array(keepSize ? this.size : this.#durable.length);
     after.set(this.#durable.subarray(0, after.length));
-    // All, none, or each by the throw of a coin: the two extremes are the likely ones.
+    // Keep all sectors, no sectors, or a random subset; the extremes are the likely cases.
     const luck = random === undefined ? 0 : random.below(3);
     for (const sector of [...this.#atRisk].sort((a, b) => a - b)) {
       const kept = luck === 1 || (luck === 2 && random !== undefined && random.below(2) === 1);
@@ -347,7 +344,7 @@ function copySector(from: Uint8Array, to: Uint8Array, sector: number): void {
   if (end > start) to.set(from.subarray(start, end), start);
 }
 
-/** `countSync` throws or says no when the disk fails, having seen to what that leaves. */
+/** When the disk fails, `countSync` applies the failure and then throws or returns false. */
 function openFile(
   file: MemoryFile,
   writable: boolean,

@@ -18,7 +18,7 @@ export function openState(dir: string): Promise<LmdbBackend> {
   return LmdbBackend.open({ dir, disk: nodeDisk, log: silentLog });
 }
 
-/** Long keys, large values, deletions, compactions and keys with leases among them. */
+/** The state includes long keys, large values, deletions, compactions and keys with leases. */
 export async function makeSampleState(dir: string, seed: number, requests = 600): Promise<void> {
   const backend = await openState(dir);
   const machine = new StateMachine(backend);
@@ -44,10 +44,7 @@ export async function makeSampleState(dir: string, seed: number, requests = 600)
   await backend.close();
 }
 
-/**
- * Pages that the state uses, without those that only continue a value: what those hold are bytes
- * that nothing describes.
- */
+/** The pages in use, except overflow continuations, which have no structure to check. */
 export function pagesWithHeader(dir: string): number[] {
   const file = new LmdbFile(join(dir, dataName));
   const [meta] = file.metas;

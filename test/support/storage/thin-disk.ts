@@ -18,7 +18,7 @@ const MIB = 2 ** 20;
 const BLOCK_BYTES = 4096;
 const programs = ['losetup', 'mkfs.ext4', 'filefrag', 'fallocate', 'python3'];
 
-/** Why there can be no such disk here; false: there can. */
+/** The reason why a thin disk cannot be created here, or false. */
 export function missingForThinDisk(): string | false {
   if (process.platform !== 'linux' || process.getuid?.() !== 0) return 'needs root on Linux';
   const path = (process.env['PATH'] ?? '').split(':');
@@ -33,9 +33,9 @@ export function missingForThinDisk(): string | false {
 }
 
 /**
- * A real ext4 on a disk that fails and is well again: a loop device whose storage is allocated when
- * it is first written to, and can run out. Then writes to new places end with EIO, in the middle of
- * a writeback, while everything else works.
+ * A real ext4 on a disk that can fail and recover: a loop device whose storage is allocated on
+ * first write and can run out. Writeback to new blocks then fails with EIO, while everything else
+ * works.
  */
 export class ThinDisk {
   readonly #storage: string;
@@ -44,7 +44,7 @@ export class ThinDisk {
   #device = '';
   #isMounted = false;
 
-  /** Takes everything down, whatever `body` does; `folder` is the test's own. */
+  /** Always tears the disk down after `body`. `folder` belongs to the test. */
   static async with(
     folder: string,
     mountPoint: string,
@@ -69,7 +69,7 @@ export class ThinDisk {
     this.#image = join(storage, 'disk.img');
   }
 
-  /** New places get no storage beyond so many bytes. */
+  /** Leaves only `spareBytes` of storage for new blocks. */
   fillUp(spareBytes: number): void {
     const { bavail, bsize } = statfsSync(this.#storage);
     const file = openSync(join(this.#storage, `ballast-${performance.now()}`), 'w');
@@ -79,15 +79,15 @@ export class ThinDisk {
         writeSync(file, piece.subarray(0, Math.min(left, piece.length)));
       }
     } catch (error) {
-      // Another writer was faster: it is full.
+      // ENOSPC means that another writer has already filled it.
       if ((error as { code?: unknown }).code !== 'ENOSPC') throw error;
     }
     closeSync(file);
   }
 
   /**
-   * There is room again. When a write of the file system's own has failed, the kernel lets nothing
-   * be written any more: then it is mounted anew, as a person would.
+   * Frees the storage. If a metadata write has failed, the kernel has made the file system
+   * read-only, so it is also remounted.
    */
   heal(): void {
     for (const name of execFileSync('ls', [this.#storage], { encoding: 'utf8' }).split('\n')) {
@@ -113,7 +113,7 @@ export class ThinDisk {
     this.fillUp(0);
   }
 
-  /** The device is gone, with what was on its way; `remount` brings it back. */
+  /** Disconnects the device, losing writes in flight; `remount` brings it back. */
   leave(): void {
     const shutDown =
       'import fcntl, os, struct, sys; ' +
@@ -121,7 +121,7 @@ export class ThinDisk {
     run('python3', '-c', shutDown, this.#mountPoint);
   }
 
-  /** What an orderly restart of the machine does: the page cache is gone, what was dirty is written. */
+  /** Simulates a clean reboot: writes dirty pages and drops the page cache. */
   remount(): void {
     run('umount', this.#mountPoint);
     this.#isMounted = false;
@@ -146,7 +146,7 @@ export class ThinDisk {
   }
 
   #remove(): void {
-    // Lazily: the member may be running still.
+    // Unmount lazily, because the member may still be running.
     if (this.#isMounted) run('umount', '--lazy', this.#mountPoint);
     if (this.#device !== '') run('losetup', '--detach', this.#device);
     if (existsSync(this.#image)) run('umount', '--lazy', this.#storage);

@@ -8,10 +8,10 @@ import { MemoryDisk } from './memory-disk.ts';
 
 const DIR = '/member/wal';
 const metadata = new Uint8Array([8, 1]);
-/** Small, so that a run goes through several. */
+/** Small, so that a run spans several segments. */
 const SEGMENT_BYTES = 2048;
 
-/** What was asked of a log and what was promised, in the order of the calls. */
+/** The writes requested from a log and those it acknowledged, in call order. */
 export type History = {
   asked: Entry[];
   promised: number;
@@ -29,7 +29,7 @@ function hardState(index: number): HardState {
   return { term: 1, vote: 3n, commit: index - 1 };
 }
 
-/** Creates or opens, then appends, cuts segments and releases them, until done or the power goes. */
+/** Opens or creates a log, then appends, cuts and releases segments until done or a power cut. */
 export async function writeHistory(disk: Disk, history: History): Promise<void> {
   const { options } = history;
   let wal: Wal;
@@ -48,7 +48,7 @@ export async function writeHistory(disk: Disk, history: History): Promise<void> 
     history.asked.push(...batch);
     await wal.append(batch, hardState(first), true);
     history.promised = first + 2;
-    // At risk until the next append: that must not become durable without it.
+    // An unsynced write: the next append must not become durable without it.
     if (round % 2 === 1) await wal.append([], hardState(first + 3), false);
     if (round !== 3 || !history.releases) continue;
     history.released = first;
