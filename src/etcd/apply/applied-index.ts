@@ -2,7 +2,7 @@ import { assert } from '../../base/assert.ts';
 import { utf8Bytes } from '../../base/bytes.ts';
 import type { ReadTxn, WriteTxn } from '../backend/backend.ts';
 
-/** Where the state stands in the log: stored in the transaction of the last entry's effects. */
+/** The last applied log position, stored in the same transaction as that entry's effects. */
 export type Applied = { readonly index: number; readonly term: number };
 
 const indexKey = utf8Bytes('consistent_index');

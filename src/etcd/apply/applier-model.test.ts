@@ -42,7 +42,7 @@ import type { AppliedEntry, OwnRequest } from './applier.ts';
 import { exportBuckets, importBuckets } from './state-transfer.ts';
 
 const long = 'L'.repeat(1900);
-/** Around the length where keys leave the index's own bucket, and the first and last bytes. */
+/** Includes the lowest and highest bytes, and lengths around the limit for short keys. */
 const keys = ['\0', 'a', 'a\0', 'b', 'b\xff', 'c', 'd', 'e', long, `${long}\0`, `${long}a`, '\xff'];
 const latin = (value: string): Uint8Array => Buffer.from(value, 'latin1');
 
@@ -118,7 +118,7 @@ class Generator {
     return { target, result: this.random.below(4), key: this.key(), rangeEnd, ...wanted };
   }
 
-  /** `used`: keys that a put of this transaction may not touch any more, as etcd's check demands. */
+  /** `used` holds the keys that a later put must avoid to pass etcd's duplicate key check. */
   txn(current: number, depth = 0, used = new Set<string>()): TxnRequestInit {
     const ops = (): RequestOpInit[] => {
       const made: RequestOpInit[] = [];
@@ -341,18 +341,18 @@ function newSeed(what: string): number {
   return seed;
 }
 
-void test('the applier answers what a list of versions answers', async () => {
+void test('the applier matches a model that lists all versions', async () => {
   const seed = newSeed('applier model');
   for (let i = 0; i < rounds(4); i++) await runAgainstModel(seed + i, new MemoryBackend(), 150);
 });
 
-void test('the applier answers what a list of versions answers, on lmdb', async () => {
+void test('the applier matches the model on lmdb', async () => {
   const backend = await openLmdb();
   await runAgainstModel(newSeed('applier model on lmdb'), backend, 300);
   await backend.close();
 });
 
-void test('the applier answers what a list of versions answers, written behind', async () => {
+void test('the applier matches the model on a write-behind backend', async () => {
   const backend = new WriteBehindBackend(await openLmdb(), systemClock);
   await runAgainstModel(newSeed('applier model written behind'), backend, 300);
   await backend.close();
@@ -369,7 +369,7 @@ function script(seed: number, count: number): InternalRaftRequestInit[] {
   });
 }
 
-/** As the member that got the request from its client still has it. */
+/** The decoded request that the proposing member keeps. */
 function ownRequestOf(
   requestId: bigint,
   request: InternalRaftRequestInit | undefined,
@@ -381,7 +381,7 @@ function ownRequestOf(
   return { requestId, request: { txn: decodeTxnRequest(encodeTxnRequest(request.txn)) } };
 }
 
-/** The next few requests from what the machine has applied on, and what it answered to each. */
+/** Applies the next few requests and collects their responses. */
 function applySome(
   requests: readonly InternalRaftRequestInit[],
   machine: StateMachine,
@@ -472,7 +472,7 @@ async function runWithKills(seed: number): Promise<number> {
   return repeated;
 }
 
-void test('killed at any moment, the log repeats what was not committed, with the same answers', async () => {
+void test('after a kill at any point, replaying the log gives the same responses', async () => {
   const seed = newSeed('kills');
   let repeated = 0;
   for (let run = 0; run < 6; run++) repeated += await runWithKills(seed + run);

@@ -36,7 +36,7 @@ void test('the applied index and term are stored with the effects', async () => 
   assert.equal(machine.state.store.currentRevision, 2);
 });
 
-void test('a request of etcd’s second version stops the member and leaves nothing', () => {
+void test('an etcd v2 request stops the member and changes nothing', () => {
   const machine = new StateMachine(new MemoryBackend());
   // ID 5, method PUT, path /1/foo, value x: what a server of that version wrote to its log.
   const fields = ['\x08\x05', '\x12\x03PUT', '\x1a\x06/1/foo', '\x22\x01x'];
@@ -55,7 +55,7 @@ void test('an entry out of order stops the member and leaves nothing', () => {
   assert.equal(fresh.state.store.currentRevision, 2);
 });
 
-void test('bytes that are no request stop the member and leave nothing', () => {
+void test('an undecodable entry stops the member and changes nothing', () => {
   const machine = new StateMachine(new MemoryBackend());
   const garbage = { type: 0, term: 1, index: 2, data: Uint8Array.of(0xff, 0xff, 0xff) };
   const batch = [requestEntry(1, 0n, put('a')), garbage];
@@ -63,7 +63,7 @@ void test('bytes that are no request stop the member and leave nothing', () => {
   assert.equal(new StateMachine(machine.state.backend).applier.appliedIndex, 0);
 });
 
-void test('only requests that somebody waits for carry an id and a body', () => {
+void test('only awaited requests get an id and a response body', () => {
   const machine = new StateMachine(new MemoryBackend());
   const entries = [1, 2].map((i) => requestEntry(i, BigInt(i), put('a', { prevKv: true })));
   const [first, second] = machine.applier.applyBatch(entries, (id) => id === 2n, 0);
@@ -73,7 +73,7 @@ void test('only requests that somebody waits for carry an id and a body', () => 
   assert.ok(bodyOf(second as AppliedEntry).length > 0);
 });
 
-void test('an empty entry is a leader that starts its term', () => {
+void test('an empty entry marks the start of a leader’s term', () => {
   const machine = new StateMachine(new MemoryBackend());
   const applied = machine.applyEntry({ type: 0, term: 3, index: 1, data: emptyBytes });
   assert.equal(applied.leaderNoop, true);
@@ -81,7 +81,7 @@ void test('an empty entry is a leader that starts its term', () => {
   assert.equal(machine.apply(put('a')).leaderNoop, false);
 });
 
-void test('a put beyond the quota is applied, its caller learns NoSpace, and an alarm is due', () => {
+void test('a put beyond the quota is applied, returns NoSpace and requests an alarm', () => {
   const machine = new StateMachine(new MemoryBackend(), { quotaBytes: 600, memberId: 77n });
   assert.equal(errorOf(machine.apply(put('a'))), 'answer');
   const full = machine.apply(put('b', { value: new Uint8Array(400) }));
@@ -96,7 +96,7 @@ void test('a put beyond the quota is applied, its caller learns NoSpace, and an 
   assert.equal(refused.alarmToRaise, undefined);
 });
 
-void test('a full cluster refuses what grows and takes what shrinks', async () => {
+void test('a full cluster rejects requests that add data and accepts those that remove it', async () => {
   const machine = new StateMachine(new MemoryBackend());
   machine.apply(put('a'));
   machine.apply({ leaseGrant: { ID: 5n, TTL: 10 } });
@@ -138,7 +138,7 @@ void test('a corrupt cluster refuses everything about keys and leases', () => {
   assert.equal(errorOf(machine.apply(put('a'))), 'answer');
 });
 
-void test('alarms are raised once, listed by type, and lowered exactly', () => {
+void test('alarms are raised once, listed by type and cleared individually', () => {
   const machine = new StateMachine(new MemoryBackend());
   const ask = (action: number, memberID: bigint, alarm: number): unknown =>
     decodeAlarmResponse(bodyOf(machine.apply({ alarm: { action, memberID, alarm } }))).alarms.map(

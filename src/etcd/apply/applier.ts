@@ -49,11 +49,11 @@ export type Outcome =
 const none: Outcome = { kind: 'none' };
 const noChanges: readonly Change[] = [];
 
-/** What an entry did. There is one for every request: all have one shape and are filled in place. */
+/** The result of applying an entry. It is filled in place, so all instances share one shape. */
 export class AppliedEntry {
   readonly index: number;
   readonly term: number;
-  /** 0n: nobody waits. */
+  /** 0n when no caller on this member is waiting. */
   requestId = 0n;
   outcome: Outcome = none;
   /** For watchers, in (main, sub) order. */
@@ -64,7 +64,7 @@ export class AppliedEntry {
   confChange: AppliedConfChange | undefined = undefined;
   /** `done` resolves when the old revisions are gone; rejects only when the member must stop. */
   compaction: AppliedCompaction | undefined = undefined;
-  /** The quota was exceeded by this entry and no alarm says so yet: propose this. */
+  /** The alarm to propose when this entry exceeded the quota and NOSPACE is not yet active. */
   alarmToRaise: AlarmRequest | undefined = undefined;
   alarmsChanged = false;
   membersChanged = false;
@@ -80,20 +80,20 @@ export type ApplierOptions = {
   readonly memberId: bigint;
   /** `--quota-backend-bytes`; undefined: no quota. */
   readonly quotaBytes: number | undefined;
-  /** Without it the bound of limits.ts. */
+  /** Defaults to `limits.answerBytesMax`. */
   readonly answerBytesMax?: number;
 };
 
-/** A request of a client as its message was decoded, complete: one of the two. */
+/** A fully decoded client request; exactly one field is set. */
 export type DecodedRequest = { readonly put?: PutRequest; readonly txn?: TxnRequest };
 
-/** What an entry of this very member says, and whose caller still waits. */
+/** A request that this member proposed and whose caller is still waiting. */
 export type OwnRequest = { readonly requestId: bigint; readonly request: DecodedRequest };
 
 /** Background work starts only when the batch is committed. */
 type Scheduled = { readonly entry: AppliedEntry; readonly job: CompactionJob };
 
-/** What is the same for all entries of a batch. */
+/** State shared by all entries of a batch. */
 type Batch = {
   readonly context: ApplyContext;
   readonly isAwaited: (requestId: bigint) => boolean;
@@ -103,7 +103,7 @@ type Batch = {
   readonly scheduled: Scheduled[];
 };
 
-/** More than any request is counted for besides its own bytes. */
+/** Upper bound for a request's quota cost beyond its own bytes. */
 const quotaMarginBytes = 128 * 256;
 const noOwnRequest = (): undefined => undefined;
 
@@ -112,7 +112,7 @@ export class Applier {
   readonly #state: State;
   readonly #options: ApplierOptions;
   #applied: Applied;
-  /** Filled for each own request in turn. */
+  /** Reused for every request that this member proposed. */
   readonly #own: { -readonly [K in keyof InternalRaftRequest]: InternalRaftRequest[K] } =
     decodeInternalRaftRequest(emptyBytes);
 
@@ -131,8 +131,8 @@ export class Applier {
   }
 
   /**
-   * While the store is read from the disk: resolves when what these entries ask for is in memory.
-   * They may be applied without it, and then the event loop waits for the disk.
+   * Prefetches the data these entries need while the store is disk-bound. Skipping it is safe, but
+   * the event loop then blocks on the disk.
    */
   readAhead(entries: readonly Entry[]): Promise<void> | undefined {
     const { ahead } = this.#state.store;
@@ -143,9 +143,9 @@ export class Applier {
 
   /**
    * Applies committed entries in order in one backend transaction, which also stores the applied
-   * index and term: after a crash an entry is either applied entirely or not at all. An error that
-   * is no refusal of an entry (undecodable bytes, a failing disk) is thrown; the member must stop.
-   * `ownRequest` gives what decoding the entry would give, where this member still has it.
+   * index and term: after a crash an entry is applied entirely or not at all. A rejected request
+   * becomes its entry's outcome; any other error (undecodable bytes, a failing disk) is thrown and
+   * the member must stop. `ownRequest` saves decoding entries that this member proposed.
    */
   applyBatch(
     entries: readonly Entry[],
@@ -246,8 +246,9 @@ export class Applier {
   }
 
   /**
-   * The file may hold free pages, so only when it looks too large they are subtracted: counting
-   * them takes longer. Unlike in etcd, room made by a compaction needs no defragmentation.
+   * The size to check against the quota. Free pages are slow to count, so they are subtracted only
+   * when the file looks too large. Unlike in etcd, space freed by a compaction is available without
+   * a defragmentation.
    */
   #sizeForQuota(entries: readonly Entry[]): number {
     const { quotaBytes } = this.#options;
@@ -259,7 +260,7 @@ export class Applier {
     return sizeBytes + batchBytes < quotaBytes ? sizeBytes : backend.sizeInUseBytes();
   }
 
-  /** A refused change still goes to raft, as one that changes nothing: raft waits for it. */
+  /** A rejected change is still passed to raft, as a no-op, because raft is waiting for it. */
   #applyConfChange({ context, isAwaited }: Batch, entry: Entry, applied: AppliedEntry): void {
     const change = decodeConfChange(entry.data);
     const { membership, store } = this.#state;
@@ -294,7 +295,7 @@ function noteEffects({ scheduled }: Batch, effect: RequestEffect, applied: Appli
   if (effect.compaction !== undefined) scheduled.push({ entry: applied, job: effect.compaction });
 }
 
-/** Requests that a cluster with a CORRUPT alarm refuses, and those that a full one refuses. */
+/** Throws if an active CORRUPT or NOSPACE alarm forbids the request. */
 function checkAlarms({ alarms }: State, request: InternalRaftRequest): void {
   const { put, txn, leaseGrant, range, deleteRange, compaction, leaseRevoke } = request;
   if (alarms.has(AlarmType.CORRUPT)) {
@@ -308,8 +309,8 @@ function checkAlarms({ alarms }: State, request: InternalRaftRequest): void {
 }
 
 /**
- * Whether the request fits the quota, by the size before it. One that does not is applied all the
- * same, since other members may have room; but its caller learns NoSpace and an alarm is due.
+ * Whether the request fits the quota, given the size before it. A request that does not fit is
+ * still applied, since other members may have room, but it returns NoSpace and raises an alarm.
  */
 function fitsQuota(
   { put, txn, leaseGrant }: InternalRaftRequest,

@@ -16,7 +16,7 @@ const b = utf8Bytes;
 class Cluster {
   readonly machine = new StateMachine(new MemoryBackend());
 
-  /** As somebody with up-to-date rules; undefined: as nobody. Answers the body or the error. */
+  /** Applies a request as this user (anonymously if undefined); returns the body or the error. */
   as(username: string | undefined, request: InternalRaftRequestInit, age = 0): Uint8Array | string {
     const authRevision = this.machine.state.auth.revision - age;
     const header = username === undefined ? {} : { username, authRevision };
@@ -55,14 +55,14 @@ const del = (key: string, rangeEnd = ''): InternalRaftRequestInit => ({
   deleteRange: { key: b(key), rangeEnd: b(rangeEnd) },
 });
 
-test('with auth off nobody is asked', () => {
+test('permissions are not checked while auth is off', () => {
   const cluster = new Cluster();
   assert.deepEqual(cluster.as(undefined, put('a')), emptyBytes);
   const status = decodeAuthStatusResponse(cluster.as(undefined, { authStatus: {} }) as Uint8Array);
   assert.deepEqual([status.enabled, status.authRevision], [false, 1]);
 });
 
-test('an entry of nobody, of old rules or beyond the permission changes nothing', () => {
+test('an anonymous, outdated or unauthorized entry changes nothing', () => {
   const cluster = Cluster.enabled();
   assert.equal(cluster.as(undefined, put('b')), 'UserEmpty');
   assert.equal(cluster.as('ann', put('b'), 1), 'AuthOldRevision');
@@ -76,7 +76,7 @@ test('an entry of nobody, of old rules or beyond the permission changes nothing'
   assert.equal(typeof cluster.as('root', del('\0', '\0')), 'object');
 });
 
-test('a transaction is refused for what any branch could do, however deep', () => {
+test('a transaction needs permission for every branch at every depth', () => {
   const cluster = Cluster.enabled();
   const requestPut = (key: string) => ({ requestPut: { key: b(key) } });
   const bad = requestPut('z');
@@ -98,7 +98,7 @@ test('a transaction is refused for what any branch could do, however deep', () =
   assert.equal(typeof cluster.as('ann', { txn: { success: [good] } }), 'object');
 });
 
-test('to attach a key to a lease takes the right to write all of its keys, and so does revoking', () => {
+test('attaching to or revoking a lease needs write permission on all its keys', () => {
   const cluster = Cluster.enabled();
   const lease = 7n;
   cluster.as('root', { leaseGrant: { ID: lease, TTL: 600 } });
@@ -114,7 +114,7 @@ test('to attach a key to a lease takes the right to write all of its keys, and s
   assert.equal(typeof cluster.as('root', { leaseRevoke: { ID: lease } }), 'object');
 });
 
-test('to see the previous value takes the right to read', () => {
+test('returning the previous value needs read permission', () => {
   const cluster = Cluster.enabled();
   const perm = { permType: 1, key: b('x') };
   cluster.as('root', { authRoleGrantPermission: { name: 'r', perm } });
@@ -124,7 +124,7 @@ test('to see the previous value takes the right to read', () => {
   assert.equal(cluster.as('ann', previous), 'PermissionDenied');
 });
 
-test('users and roles are for root, but for oneself and the roles one has', () => {
+test('only root can access users and roles, except that users can read their own', () => {
   const cluster = Cluster.enabled();
   for (const request of [
     { authEnable: {} },
@@ -156,7 +156,7 @@ test('users and roles are for root, but for oneself and the roles one has', () =
   assert.equal(typeof cluster.as(undefined, { authStatus: {} }), 'object');
 });
 
-test('a token names the entry before its own, as in etcd, and is known wherever the entry was applied', () => {
+test('a token carries the previous index, as in etcd, and is valid on every member', () => {
   const cluster = Cluster.enabled();
   const authenticate = { name: 'ann', simpleToken: 'abcdefghijklmnop' };
   const body = cluster.as(undefined, { authenticate }) as Uint8Array;

@@ -21,8 +21,8 @@ import {
 import type { ApplyContext } from './context.ts';
 
 /**
- * Whether the one who proposed the entry may do it, by the rules at this point of the log: they may
- * have changed since it was let in. Only with auth on. Throws UserEmpty, AuthOldRevision,
+ * Checks the proposer's permissions as of this point in the log; they may have changed since the
+ * request was admitted. Called only when auth is enabled. Throws UserEmpty, AuthOldRevision,
  * UserNotFound or PermissionDenied.
  */
 export function checkProposer(context: ApplyContext, request: InternalRaftRequest): void {
@@ -48,7 +48,7 @@ function proposerOf({ header }: InternalRaftRequest): AuthInfo {
   return { username: header?.username ?? '', revision: header?.authRevision ?? 0 };
 }
 
-/** Everybody may look at themselves and at the roles they have. */
+/** Users may read their own record and their own roles. */
 function checkUserGet(auth: AuthStore, info: AuthInfo, name: string): void {
   if (name !== info.username) auth.checkRoot(info);
 }
@@ -75,7 +75,7 @@ function needsRoot(request: InternalRaftRequest): boolean {
   );
 }
 
-/** The answer's body; undefined when the request is none of users, roles and tokens. */
+/** Returns the response body, or undefined if this is not an auth request. */
 export function applyAuthRequest(
   context: ApplyContext,
   request: InternalRaftRequest,
@@ -83,7 +83,7 @@ export function applyAuthRequest(
   return changeAuth(context, request) ? emptyBytes : readAuth(context, request);
 }
 
-/** False when it is no change. */
+/** Returns false if the request is not an auth mutation. */
 function changeAuth({ state, write }: ApplyContext, request: InternalRaftRequest): boolean {
   const { auth } = state;
   const { txn } = write;
@@ -110,7 +110,7 @@ function readAuth(context: ApplyContext, request: InternalRaftRequest): Uint8Arr
   const { auth } = context.state;
   if (request.authenticate !== undefined) {
     const { name, simpleToken } = request.authenticate;
-    // etcd names the entry before: its consistent index moves only when this one is done.
+    // etcd uses the previous index, because its consistent index advances only after applying.
     const token = auth.authenticate(name, simpleToken, context.index - 1, context.nowMs);
     return encodeAuthenticateResponse({ token });
   }

@@ -4,16 +4,16 @@ import type { RangeResult } from '../mvcc/read-view.ts';
 import type { MvccWriteTxn } from '../mvcc/write-txn.ts';
 import type { State } from './state.ts';
 
-/** What applying a request may look at and change. One serves a whole batch. */
+/** The state that a request reads and changes. One instance serves a whole batch. */
 export class ApplyContext {
   readonly state: State;
   readonly write: MvccWriteTxn;
   readonly nowMs: number;
-  /** False: nobody waits for the answer here, work that only serves the answer is left out. */
+  /** False when no local caller is waiting, so the response need not be built. */
   isAwaited = false;
-  /** Of the entry that is being applied. */
+  /** The index of the entry being applied. */
   index = 0;
-  /** What is told instead of the answer; the request is applied all the same, as in etcd. */
+  /** An error to return instead of the response. The request is still applied, as in etcd. */
   refusal: StatusError | undefined;
   readonly #answerBytesMax: number;
   #answerBytes = 0;
@@ -33,12 +33,12 @@ export class ApplyContext {
     this.#answerBytes = 0;
   }
 
-  /** False: nobody waits for an answer, or it has become too large already. */
+  /** False when no caller is waiting or the response is already too large. */
   get wantsAnswer(): boolean {
     return this.isAwaited && this.refusal === undefined;
   }
 
-  /** Reads for the answer; undefined when it would be too large. */
+  /** Reads a range for the response; returns undefined if that would make it too large. */
   range(request: RangeQuery): RangeResult | undefined {
     try {
       const result = this.write.range(request, this.#answerBytesMax);
@@ -51,7 +51,7 @@ export class ApplyContext {
     }
   }
 
-  /** Counts what goes into the answer. */
+  /** Counts bytes against the response size limit. */
   collect(bytes: number): void {
     this.#answerBytes += bytes;
     if (this.#answerBytes <= this.#answerBytesMax) return;

@@ -11,7 +11,7 @@ import { LmdbBackend } from '../backend/lmdb-backend.ts';
 import { nodeDisk } from '../io/node-disk.ts';
 import type { InternalRaftRequestInit, RequestOpInit } from '../proto/generated/etcdserverpb.ts';
 
-/** What a real etcd 3.7.3 was asked, and what it answered. */
+/** A request and its response, recorded from etcd 3.7.3. */
 type Op = {
   readonly op: string;
   readonly key: string;

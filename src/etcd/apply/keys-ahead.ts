@@ -8,10 +8,10 @@ import {
 } from '../proto/generated/etcdserverpb.ts';
 import { type Entry, EntryType } from '../proto/generated/raftpb.ts';
 
-/** What entries will ask of the store; of a transaction that is both branches. */
+/** The keys that entries will read, including both branches of each transaction. */
 export class KeysAhead {
   readonly keys: Uint8Array[] = [];
-  /** Whose values are read too. */
+  /** Keys whose values are needed as well. */
   readonly valued: Uint8Array[] = [];
   readonly ranges: KeyRange[] = [];
   readonly leases: bigint[] = [];

@@ -10,7 +10,7 @@ import type {
 import { deleteResponse, type Encoded, putResponse, rangeResponse } from '../proto/kv-response.ts';
 import type { ApplyContext } from './context.ts';
 
-/** Nested operations carry a header of their own, with the revision as it is after them. */
+/** An operation inside a transaction has its own header, with the revision after it ran. */
 export type Nesting = 'alone' | 'in-txn';
 
 function headerRevision(context: ApplyContext, nesting: Nesting): number | undefined {
@@ -53,7 +53,7 @@ export function applyPut(
     if (ignoreValue) value = parseKeyValue(write.keyValue(live)).value;
     if (ignoreLease) lease = live.lease;
   }
-  // etcd looks the old one up with a range.
+  // etcd's metrics count the lookup of the previous value as a range.
   if (request.prevKv || ignoreValue || ignoreLease) write.asked.ranges += 1;
   const { previous } = write.put(key, value, lease);
   if (!isAwaited) return emptyBytes;

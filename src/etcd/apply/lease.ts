@@ -13,7 +13,7 @@ export function applyLeaseGrant(context: ApplyContext, request: LeaseGrantReques
   return isAwaited ? encodeLeaseGrantResponse({ ID: request.ID, TTL }) : emptyBytes;
 }
 
-/** The lease and its keys go together, in one revision; without keys no revision is used. */
+/** Deletes the lease and its keys in one revision. A lease without keys uses no revision. */
 export function applyLeaseRevoke(context: ApplyContext, request: LeaseRevokeRequest): Uint8Array {
   const { state, write } = context;
   const keys = state.lessor.attachedKeys(write.txn, request.ID);
@@ -33,7 +33,9 @@ export function applyLeaseCheckpoint(
   return emptyBytes;
 }
 
-/** From cluster version 3.6 on all members keep them; before, a mixed cluster would differ. */
+/**
+ * All members store checkpoints from cluster version 3.6; earlier, a mixed cluster would diverge.
+ */
 function supportsCheckpoints(clusterVersion: string | undefined): boolean {
   const [major = 0, minor = 0] = (clusterVersion ?? '').split('.').map(Number);
   return major > 3 || (major === 3 && minor >= 6);

@@ -17,7 +17,7 @@ import { applyDeleteRange, applyPut, applyRange, checkPut } from './kv.ts';
 import { applyLeaseCheckpoint, applyLeaseGrant, applyLeaseRevoke } from './lease.ts';
 import { applyTxn } from './txn.ts';
 
-/** What a request did besides changing keys. */
+/** A request's response and its effects other than key changes. */
 export type RequestEffect = {
   readonly body: Uint8Array;
   readonly compaction?: CompactionJob;
@@ -26,7 +26,7 @@ export type RequestEffect = {
   readonly clusterVersionChanged?: boolean;
 };
 
-/** Throws an EtcdError when it is refused, and then has changed nothing. */
+/** A rejected request throws an EtcdError and changes nothing. */
 export function applyRequest(context: ApplyContext, request: InternalRaftRequest): RequestEffect {
   if (request.put !== undefined) {
     checkPut(context, request.put);
@@ -40,7 +40,7 @@ export function applyRequest(context: ApplyContext, request: InternalRaftRequest
   if (request.compaction !== undefined) {
     const { state, write } = context;
     const compaction = state.store.scheduleCompaction(write.txn, request.compaction.revision);
-    // etcd reads its answer's revision with a range.
+    // etcd's metrics count reading the response's revision as a range.
     state.store.counts.ranges += 1;
     return { body: emptyBytes, compaction };
   }
@@ -82,7 +82,7 @@ function applyClusterRequest(context: ApplyContext, request: InternalRaftRequest
   return { body };
 }
 
-/** GET lists; the others answer with the alarm they raised or lowered, if any. */
+/** GET lists the alarms; other actions return the alarm they raised or cleared, if any. */
 function applyAlarm(context: ApplyContext, request: AlarmRequest): RequestEffect {
   const { action, memberID, alarm } = request;
   const { alarms } = context.state;

@@ -12,11 +12,11 @@ export type StateOptions = StoreOptions & {
   readonly leaseCheckpoints?: LeaseCheckpoints;
   readonly tokens: SimpleTokens;
   readonly leaseMeter?: LeaseMeter;
-  /** `--max-learners`; without it etcd's default. */
+  /** `--max-learners`; defaults to etcd's value. */
   readonly learnersMax?: number;
 };
 
-/** Everything the log decides, as found in one backend. */
+/** The replicated state held in one backend. */
 export type State = {
   readonly backend: Backend;
   readonly store: MvccStore;
@@ -26,7 +26,7 @@ export type State = {
   readonly membership: Membership;
 };
 
-/** Reads a few records, leases, alarms, users and members: not the keys. */
+/** Loads metadata, leases, alarms, users and members. Keys are not read. */
 export function loadState(backend: Backend, options: StateOptions): State {
   return {
     backend,

@@ -20,7 +20,7 @@ import {
 import type { ApplyContext } from './context.ts';
 import { applyDeleteRange, applyPut, applyRange, checkPut } from './kv.ts';
 
-/** Which branch a transaction takes, and the nested ones of that branch in their order. */
+/** The branch a transaction takes, and the paths of its nested transactions in order. */
 type Path = {
   readonly succeeded: boolean;
   readonly ops: readonly RequestOp[];
@@ -28,9 +28,9 @@ type Path = {
 };
 
 /**
- * A transaction in three steps: all compares, nested ones too, are decided on the state before it;
- * then everything that will run is checked, so that an error changes nothing; then it runs in
- * order, later operations seeing earlier ones. Throws FutureRev, Compacted, LeaseNotFound or
+ * Applies a transaction in three steps. All compares, including nested ones, are evaluated against
+ * the prior state. The chosen operations are validated, so that an error changes nothing. Then they
+ * run in order, each seeing the earlier ones. Throws FutureRev, Compacted, LeaseNotFound or
  * KeyNotFound.
  */
 export function applyTxn(context: ApplyContext, request: TxnRequest): Uint8Array {
@@ -65,10 +65,10 @@ function choosePath(context: ApplyContext, request: TxnRequest): Path {
 }
 
 /**
- * A put that keeps its key's value or lease after a delete has taken the key is refused too: Go
- * etcd, which looks at the state before the transaction only, ends in the middle of it, and again
- * at every start. Such deletes are those without end; all others that meet a put were refused when
- * the transaction was proposed. `goneFrom` is the first key that they have taken so far.
+ * Validates the chosen operations. It also rejects a put with `ignore_value` or `ignore_lease`
+ * whose key an earlier operation deleted: Go etcd checks only the prior state, and crashes midway
+ * and again on every restart. Only open-ended deletes matter, because other overlaps are rejected
+ * before proposing. `goneFrom` is the lowest key that such deletes cover so far.
  */
 function checkPath(
   context: ApplyContext,
@@ -98,7 +98,7 @@ function checkPath(
   return gone;
 }
 
-/** Against the revision before the transaction, even for a range that runs after its writes. */
+/** Checks against the revision before the transaction, even if the range follows its writes. */
 function checkRange({ state, write }: ApplyContext, { revision }: RangeRequest): void {
   if (revision > write.revision) throw new EtcdError('FutureRev');
   if (revision !== 0 && revision < state.store.compactRevision) throw new EtcdError('Compacted');

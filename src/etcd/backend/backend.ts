@@ -3,7 +3,7 @@ import { type Cursor, IterableCursor } from '../../base/cursor.ts';
 import type { ValuePlace } from './value-place.ts';
 
 /**
- * Ordered buckets of byte strings with transactions: everything that is state lives behind this.
+ * The storage interface for all state: ordered buckets of byte strings, with transactions.
  *
  * The first nine buckets hold byte for byte what etcd's bbolt buckets of the same names hold. The
  * others replace etcd's `key` bucket and its index in memory:
@@ -47,8 +47,8 @@ export interface ReadTxn {
   /** A copy that the caller owns; undefined when absent. */
   get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined;
   /**
-   * As `get`, in place: says where the value stands, until anything else is asked of the
-   * transaction. False when absent.
+   * Like `get` without the copy: points `place` at the value, valid until the transaction's next
+   * call. Returns false when the key is absent.
    */
   find(bucket: Bucket, key: Uint8Array, place: ValuePlace): boolean;
   /**
@@ -76,15 +76,15 @@ export async function cursorsOf(pin: ReadTxn): Promise<OpenCursor> {
 }
 
 export interface WriteTxn extends ReadTxn {
-  /** Takes a copy of both; keys are 1 to `backendKeyBytesMax` bytes. */
+  /** Copies the key and value. Keys are 1 to `backendKeyBytesMax` bytes. */
   put(bucket: Bucket, key: Uint8Array, value: Uint8Array): void;
   /** Like `put` for a key greater than every key in the bucket, which is cheaper. */
   append(bucket: Bucket, key: Uint8Array, value: Uint8Array): void;
-  /** Nothing happens when it is absent. */
+  /** Does nothing if the key is absent. */
   delete(bucket: Bucket, key: Uint8Array): void;
 }
 
-/** One unchanging view for longer work (snapshots, hashes). Holds on to old pages until closed. */
+/** A fixed view for long-running work (snapshots, hashes). It retains old pages until closed. */
 export interface PinnedRead extends ReadTxn {
   close(): void;
 }
@@ -92,31 +92,28 @@ export interface PinnedRead extends ReadTxn {
 export interface Backend {
   /** The latest committed state. `fn` is synchronous. */
   read<T>(fn: (txn: ReadTxn) => T): T;
-  /**
-   * Brings what these keys have from the disk into memory, beside the event loop: who reads them
-   * next need not wait. Only a hint.
-   */
+  /** Prefetches these keys off the event loop, so that reading them does not block. Only a hint. */
   load(bucket: Bucket, keys: readonly Uint8Array[]): Promise<void>;
   /**
-   * Touches the next `count` keys of what is committed, without their values, and returns the one
-   * behind them. Waits for the disk.
+   * Pages in the next `count` committed keys, without their values, and returns the key after them.
+   * Blocks on the disk.
    */
   walk(bucket: Bucket, from: Uint8Array, count: number): Uint8Array | undefined;
   /** Must not be used while a `write` callback runs. */
   pin(): PinnedRead;
   /**
-   * One atomic transaction. When `fn` throws nothing of it remains and the error is passed on. What
-   * is committed survives the end of the process at once and a power loss after `checkpoint`.
+   * Runs one atomic transaction. If `fn` throws, it is rolled back and the error is rethrown. The
+   * changes are durable after the next `checkpoint`.
    */
   write<T>(fn: (txn: WriteTxn) => T): T;
   /**
-   * undefined: more may be written. Otherwise a promise of room, which rejects when the disk
-   * failed. Whoever writes much must ask, as `write` itself never waits.
+   * Backpressure for bulk writers, since `write` never waits. Returns undefined if there is room,
+   * otherwise a promise that resolves when there is and rejects if the disk failed.
    */
   room(): Promise<void> | undefined;
   /**
-   * Resolves when everything written before the call is committed; rejects when the disk failed.
-   * For work that goes over the whole store: reading is cheapest while little waits.
+   * Resolves when all earlier writes are committed; rejects if the disk failed. Scans of the whole
+   * store call it because reads are cheapest with few pending writes.
    */
   drain(): Promise<void>;
   /**
@@ -134,7 +131,7 @@ export interface Backend {
   close(): Promise<void>;
 }
 
-/** One change, in place: `key` and `value` are larger buffers that have it somewhere. */
+/** One change; `key` and `value` are larger buffers that contain it at the given offsets. */
 export type PlacedChange = {
   readonly bucket: Bucket;
   /** The key was greater than every key of the bucket. */
@@ -150,20 +147,20 @@ export type PlacedChange = {
 
 export interface Changes {
   readonly count: number;
-  /** Of all keys together, at least. */
+  /** An upper bound for the total size of the keys. */
   readonly keyBytes: number;
-  /** In their order. What `visit` is given is used again for the next change. */
+  /** Visits the changes in order. The argument of `visit` is reused for the next change. */
   forEach(visit: (change: PlacedChange) => void): void;
 }
 
-/** A backend that can also commit beside the event loop. */
+/** A backend that can also commit off the event loop. */
 export interface CommittingBackend extends Backend {
   /** The latest committed state, for single calls at any time. */
   readonly latest: ReadTxn;
   /**
-   * One atomic transaction of all changes, one after the other. Nobody changes their bytes before
-   * it resolves, and the next call comes after it. When it rejects nothing of it remains and the
-   * member must stop. `write` must not be used meanwhile.
+   * Commits all changes in order in one atomic transaction. Until it settles, their bytes must not
+   * change and neither `commit` nor `write` may be called. If it rejects, nothing was committed and
+   * the member must stop.
    */
   commit(changes: readonly Changes[]): Promise<void>;
 }

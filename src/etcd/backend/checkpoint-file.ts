@@ -2,28 +2,28 @@ import { crc32c } from '@node-rs/crc32';
 import { type Disk, readWholeFile, replaceFile } from '../io/disk.ts';
 
 /*
- * What brings an lmdb file back after a power loss (docs/adr/0003-durability.md).
+ * The file that restores an lmdb file after a power loss (docs/adr/0003-durability.md).
  *
  *   magic "etcdtsCP" | format u32 | page size u32 | word: length u8, ASCII padded to 63
  *   | meta page 0 | meta page 1 | CRC-32C of everything before, u32          (little endian)
  *
- * A page size of 0 (and no pages) says: no checkpoint yet, whatever the lmdb file holds is worth
- * nothing. The word `whole` says that the checkpoint's pages are surely on the disk, without gaps
- * among them; any other word says nothing (version 0.1.0 wrote the kernel's boot id there, and goes
- * back to the checkpoint when it finds another). The file is only ever replaced whole: written
- * under another name, synced, renamed, folder synced.
+ * A page size of 0 (with no pages) means that there is no checkpoint yet and the lmdb file must be
+ * discarded. The word `whole` guarantees that the checkpoint's pages are on disk, without gaps. Any
+ * other word guarantees nothing: version 0.1.0 stored the kernel's boot id there, and rolls back
+ * when it differs. The file is replaced atomically: write under another name, sync, rename, sync
+ * the folder.
  */
 const magic = Buffer.from('etcdtsCP', 'latin1');
 const formatVersion = 1;
 const headerBytes = 8 + 4 + 4 + 64;
 const wordBytesMax = 63;
 const wholeWord = 'whole';
-/** In a meta page, behind its header: the last page and the transaction, u64 each. */
+/** Offsets of the last page number and the transaction id in a meta page, u64 each. */
 const lastPageAt = 24 + 120;
 const transactionAt = 24 + 128;
 
 export type Checkpoint = {
-  /** Every page up to the last one was written and synced, so that none is a gap in the file. */
+  /** Every page up to the last was written and synced, so the file has no gaps. */
   readonly isWhole: boolean;
   /** lmdb's two meta pages; undefined before the first checkpoint. */
   readonly metaPages: Uint8Array | undefined;

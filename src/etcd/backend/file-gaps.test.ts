@@ -12,7 +12,7 @@ import { pageBytes } from './prepare-file.ts';
 
 const sectorBytes = 512;
 
-/** Takes pages at the file's end and gives some of them back within the same transaction. */
+/** Allocates pages at the end of the file and frees some in the same transaction. */
 function leaveGaps(backend: LmdbBackend, round: number): void {
   const key = (i: number): Uint8Array => utf8Bytes(`key-${round}-${i}`);
   backend.write((txn) => {
@@ -45,7 +45,7 @@ async function withStore(work: (dir: string) => Promise<void>): Promise<void> {
   }
 }
 
-/** Without a place for pages that are all zeros. */
+/** Writes a sparse file that leaves all-zero pages unallocated. */
 async function writeAnew(path: string, bytes: Uint8Array): Promise<void> {
   await nodeDisk.remove(path);
   const file = await nodeDisk.open(path, 'create');
@@ -59,11 +59,11 @@ async function writeAnew(path: string, bytes: Uint8Array): Promise<void> {
 const open = (dir: string): Promise<LmdbBackend> =>
   LmdbBackend.open({ dir, disk: nodeDisk, log: silentLog });
 
-test('a checkpoint leaves no page of the file without a place on the disk', async () => {
+test('a checkpoint leaves no page of the file unallocated', async () => {
   await withStore(async (dir) => {
     const path = join(dir, 'state.lmdb');
     const backend = await open(dir);
-    // More than is looked at in one piece, too.
+    // The second case needs more than one batch of pages.
     for (const rounds of [3, 40]) {
       for (let round = 0; round < rounds; round++) leaveGaps(backend, 100 * rounds + round);
       assert.ok(emptyPagesOf(path) > 0, 'lmdb left no gap: nothing was tested');
@@ -83,7 +83,7 @@ test('a store of version 0.1.0, which has gaps, loses them at its first checkpoi
     const older = await open(dir);
     leaveGaps(older, 1);
     await older.close();
-    // As that version left it: not said to be whole, and what lmdb never wrote has no place.
+    // Version 0.1.0 did not mark the file as whole and left unwritten pages unallocated.
     const { metaPages } = decodeCheckpoint(readFileSync(join(dir, 'checkpoint')));
     await writeAnew(join(dir, 'checkpoint'), encodeCheckpoint({ isWhole: false, metaPages }));
     await writeAnew(path, readFileSync(path));

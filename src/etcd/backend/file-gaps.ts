@@ -4,15 +4,15 @@ import { pageBytes } from './prepare-file.ts';
 
 const readFile = promisify(read);
 const emptyPage = Buffer.alloc(pageBytes);
-/** Read in one piece, from the page cache as a rule. */
+/** Pages per read; they usually come from the page cache. */
 const pagesAtOnce = 1_024;
 
 /**
- * Keeps the store's file without gaps. lmdb leaves one where a transaction took a page at the end
- * and gave it back. Ext4 gives a block its place at the first write, and when that write fails the
- * page cache remembers the place, but the disk does not: what a later process writes there is
- * synced without an error and comes back as zeros. So no write of a page that a checkpoint counts
- * may be the first one of its block.
+ * Fills the gaps that lmdb leaves when a transaction allocates a page at the end of the file and
+ * frees it again. Ext4 allocates a block on its first write. If that write fails, the page cache
+ * remembers the allocation but the disk does not, so a later process's write there syncs without
+ * error and reads back as zeros. Every page within a checkpoint must therefore have been written
+ * once before lmdb reuses it.
  */
 export class FileGaps {
   readonly #fd: number;
@@ -30,11 +30,11 @@ export class FileGaps {
   }
 
   /**
-   * Writes zeros into the next gaps. No commit may run meanwhile; `writes` counts the transactions
-   * that do not wait: what was read before one of them may have changed.
+   * Writes zeros into the next gaps. No commit may run meanwhile. `writes` counts synchronous
+   * transactions, which cannot be held back; if one ran, the pages are read again.
    */
   async fillSome(writes: () => number): Promise<void> {
-    // What is behind the end of the file is a gap as well.
+    // Pages past the end of the file are gaps too.
     const pages = Buffer.alloc(pagesAtOnce * pageBytes);
     const before = writes();
     const at = this.#wholePages * pageBytes;
@@ -43,7 +43,7 @@ export class FileGaps {
     this.#fill(pages);
   }
 
-  /** All that are left, at once. */
+  /** Fills all remaining gaps synchronously. */
   fillRest(pageCount: number): void {
     while (this.#wholePages < pageCount) {
       const count = Math.min(pageCount - this.#wholePages, pagesAtOnce);
@@ -55,7 +55,7 @@ export class FileGaps {
 
   #fill(pages: Buffer): void {
     for (let at = 0; at < pages.length; at += pageBytes) {
-      // A page of a long value that is all zeros stays what it is.
+      // Rewriting an all-zero page of a large value changes nothing.
       if (isEmpty(pages, at)) {
         writeSync(this.#fd, emptyPage, 0, pageBytes, this.#wholePages * pageBytes);
       }
@@ -64,7 +64,7 @@ export class FileGaps {
   }
 }
 
-/** A page begins with its number, which is seldom 0: only the rest of a long value may follow. */
+/** Most pages start with their non-zero page number, which saves the full comparison. */
 function isEmpty(pages: Buffer, at: number): boolean {
   if (pages.readUInt32LE(at) !== 0) return false;
   return emptyPage.compare(pages, at, at + pageBytes) === 0;

@@ -14,7 +14,7 @@ import { test } from 'node:test';
 import { type LogFields, silentLog } from '../../base/log.ts';
 import { keepToOwner } from './file-mode.ts';
 
-test('rights of others are taken once, and it is said', (t) => {
+test('group and other permissions are removed and logged once', (t) => {
   const dir = mkdtempSync(join(tmpdir(), 'file-mode-'));
   t.after(() => rmSync(dir, { recursive: true }));
   const path = join(dir, 'store');

@@ -1,12 +1,12 @@
 import { fchmodSync, fstatSync } from 'node:fs';
 import type { Log } from '../../base/log.ts';
 
-/** As of every file of a member; the binding would let everybody read them. */
+/** The mode of all of a member's files. The binding's default is world-readable. */
 export const fileMode = 0o600;
 
 /**
- * Takes the rights of others from a file that an earlier version made. Who may not do so (the file
- * is somebody else's) is told, and serves all the same.
+ * Removes group and other permissions from a file created by an earlier version. If that fails
+ * (another user owns the file), the member logs a warning and continues.
  */
 export function keepToOwner(fd: number, path: string, log: Log): void {
   const mode = fstatSync(fd).mode & 0o777;

@@ -20,7 +20,7 @@ export function detachKey(txn: WriteTxn, lease: bigint, key: Uint8Array): void {
   txn.delete('lease_keys', entryKey(lease, key));
 }
 
-/** In byte order. */
+/** Returns the lease's keys in byte order. */
 export function attachedKeys(txn: ReadTxn, lease: bigint): Uint8Array[] {
   const keys: Uint8Array[] = [];
   let sorted = true;
@@ -31,7 +31,7 @@ export function attachedKeys(txn: ReadTxn, lease: bigint): Uint8Array[] {
   return sorted ? keys : keys.sort(compareBytes);
 }
 
-/** How etcd writes a lease id in its `lease` bucket too. */
+/** Encodes a lease id as in etcd's `lease` bucket. */
 export function leaseIdBytes(lease: bigint): Buffer {
   const bytes = Buffer.allocUnsafe(idBytes);
   bytes.writeBigUInt64BE(BigInt.asUintN(64, lease));

@@ -37,7 +37,7 @@ function openAt(dir: string, disk: Disk = nodeDisk): Promise<LmdbBackend> {
   return LmdbBackend.open({ dir, disk, log: silentLog });
 }
 
-/** Everything in the store as one string; of a long value its hash. */
+/** The store's contents as one string, with long values hashed. */
 function contents(backend: Backend): string {
   return backend.read((txn) =>
     buckets
@@ -79,7 +79,7 @@ test('everything is there after closing and opening', async () => {
   await second.close();
 });
 
-test('nobody but the owner may read a store or its copy', async () => {
+test('only the owner can read a store or its copy', async () => {
   const dir = newDir();
   const original = await openAt(dir);
   scribble(original, seededRandom(1), 5);
@@ -92,7 +92,7 @@ test('nobody but the owner may read a store or its copy', async () => {
   await original.close();
 });
 
-test('a store that an earlier version left open to everybody is its owner’s once opened', async () => {
+test('opening a world-readable store of an earlier version restricts it to its owner', async () => {
   const dir = newDir();
   await (await openAt(dir)).close();
   const path = `${dir}/state.lmdb`;
@@ -101,10 +101,10 @@ test('a store that an earlier version left open to everybody is its owner’s on
   assert.equal(statSync(path).mode & 0o777, 0o600);
 });
 
-test('a copy takes a first transaction that changes every page', async () => {
+test('a copy survives a first transaction that changes every page', async () => {
   const dir = newDir();
   const original = await openAt(dir);
-  // The binding counts transactions: a copy goes on from a number, with no free pages before it.
+  // A copy inherits a non-zero transaction id but has no free pages.
   for (let i = 0; i < 20; i++) scribble(original, seededRandom(i), 20);
   const fill = (txn: WriteTxn, byte: number): void => {
     for (let i = 0; i < 20_000; i++) {
@@ -133,7 +133,7 @@ test('a data file without its checkpoint file is refused, and the other way roun
   await assert.rejects(openAt(dir), /has a checkpoint file but no state.lmdb/);
 });
 
-test('a damaged checkpoint file is refused by name', async () => {
+test('the error for a damaged checkpoint names the file', async () => {
   const dir = newDir();
   await (await openAt(dir)).close();
   const bytes = readFileSync(`${dir}/checkpoint`);
@@ -212,7 +212,7 @@ test('a power cut at any step of a checkpoint comes back to a whole checkpoint',
     const before: Durable | undefined = durable;
     if (before !== undefined) cut([before.contents]);
     await done;
-    // Little enough that the next checkpoint is of the moment in which it is asked for.
+    // Few writes, so that the next checkpoint captures the state at the time of the call.
     scribble(backend, random, 20);
     cut([started]);
   }
@@ -248,7 +248,7 @@ test('a store that was never checkpointed starts empty after a power cut', async
   await second.close();
 });
 
-test('what was committed after the last checkpoint does not count at the next start', async () => {
+test('the next start discards commits made after the last checkpoint', async () => {
   const dir = newDir();
   const first = await openAt(dir);
   scribble(first, seededRandom(3), 30);
@@ -265,7 +265,7 @@ test('what was committed after the last checkpoint does not count at the next st
   await second.close();
 });
 
-/** Each commit makes all keys say its number, so a mixture of two would show. */
+/** Each commit writes its number to every key, so a mix of two commits is detectable. */
 function sameEverywhere(number: number): Changes {
   const writes = new PendingWrites(new ChunkPool(0));
   for (let i = 0; i < 200; i++) {
@@ -303,7 +303,7 @@ test('a checkpoint that is asked for while commits run comes between two of them
   await backend.close();
 });
 
-test('of one commit later changes of a key win, whichever part of it they are in', async () => {
+test('the last change of a key wins across all layers of a commit', async () => {
   const backend = await openAt(newDir());
   await backend.commit([sameEverywhere(1), sameEverywhere(2), sameEverywhere(3)]);
   const expected = await openAt(newDir());

@@ -40,25 +40,25 @@ const { nativeAddon } = lmdb as unknown as {
 const syncFile = promisify(fdatasync);
 
 export type LmdbOptions = {
-  /** A folder of its own, made when missing. One process at a time: the caller holds the lock. */
+  /** A dedicated folder, created if missing. The caller holds the lock against other processes. */
   readonly dir: string;
   /** For the checkpoint file; the lmdb file itself is always a real one. */
   readonly disk: Disk;
   readonly log: Log;
-  /** False: a checkpoint is not what comes back after a power loss. */
+  /** When false, checkpoints are not synced and do not survive a power loss. */
   readonly isSynced?: boolean;
   /** For metrics. */
   readonly commitMeter?: CommitMeter | undefined;
 };
 
-/** How long commits take, without what is written in them. */
+/** Measures commit time, excluding the transaction's callback. */
 export type CommitMeter = {
   readonly clock: Clock;
   readonly committed: (seconds: number) => void;
 };
 
 type LmdbOpenOptions = RootDatabaseOptionsWithPath;
-/** What a checkpoint is made of. */
+/** The state that a checkpoint captures. */
 type Moment = { readonly pin: Pin; readonly metaPages: Uint8Array; readonly sizeBytes: number };
 /** Parts of the binding that its type declarations leave out. */
 type Internals = {
@@ -72,14 +72,14 @@ type Internals = {
     stat(): { treeBranchPageCount: number; treeLeafPageCount: number; overflowPages: number };
   };
   ensureReadTxn(): void;
-  /** Writes what the newest commit sees, without free pages when `compact`. */
+  /** Copies the latest commit, without free pages when `compact`. */
   backup(path: string, compact: boolean): Promise<void>;
 };
 
 /**
- * The store on disk. Commits are not synced; `checkpoint` syncs and remembers how to come back to
- * that moment. A reader stays pinned to the newest checkpoint, so lmdb reuses none of its pages.
- * The steps and what a crash in each of them leaves: docs/adr/0003-durability.md.
+ * The store on disk. Commits are not synced; `checkpoint` syncs and records how to roll back to
+ * that state. A reader stays pinned to the latest checkpoint, so lmdb does not reuse its pages.
+ * docs/adr/0003-durability.md describes the steps and what a crash in each leaves.
  */
 export class LmdbBackend implements CommittingBackend, FileBackend {
   readonly #options: LmdbOptions;
@@ -90,12 +90,12 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
   readonly #latest: LmdbTxn;
   readonly #commits: CommitInstructions;
   readonly #gaps: FileGaps;
-  /** Of transactions that wait for nothing. */
+  /** The number of synchronous transactions so far. */
   #writeCount = 0;
   #commitCount = 0;
   #checkpointPin: Pin;
   #sizeAtCheckpoint: number;
-  /** Only a commit changes it, and every write asks for it. */
+  /** Cached, because every write needs it and only a commit changes it. */
   #knownSizeBytes: number | undefined;
   #committing: Promise<void> | undefined;
   /** A checkpoint that waits for the running commit to end; the next commit waits for it. */
@@ -103,7 +103,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
   #running: Promise<void> | undefined;
   #next: Promise<void> | undefined;
   #failure: Error | undefined;
-  /** Resolves after the last load: one at a time, as the log needs threads too. */
+  /** The tail of the prefetch queue. Prefetches run one at a time to leave threads for the WAL. */
   #loading: Promise<void> = Promise.resolve();
   #isClosing = false;
 
@@ -115,7 +115,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
         : metaPageCount;
     let backend: LmdbBackend | undefined;
     try {
-      // It makes the tables that are missing.
+      // The constructor creates missing tables.
       backend = new LmdbBackend(options, wholePages);
       backend.#checkFormat();
       return backend;
@@ -129,11 +129,11 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     const path = `${options.dir}/${dataName}`;
     this.#options = options;
     this.#root = openRoot(path);
-    // Before the first write: a file that is open is told of every write that failed since.
+    // Open before the first write: a sync reports every write failure since the open.
     this.#fd = openSync(path, 'r+');
     this.#gaps = new FileGaps(this.#fd, wholePages);
     keepToOwner(this.#fd, path, options.log);
-    // Before the first write transaction: the checkpoint on disk describes this very state.
+    // Pin before the first write transaction, while the state matches the checkpoint on disk.
     this.#checkpointPin = this.#pinLatest();
     this.#dbs = openBuckets(this.#root);
     this.#txn = new LmdbTxn(this.#dbs, undefined);
@@ -146,7 +146,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     return fn(this.#txn);
   }
 
-  /** Its writes wait themselves. */
+  /** Writes are synchronous, so no backpressure is needed. */
   room(): undefined {}
 
   async drain(): Promise<void> {}
@@ -190,7 +190,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
   }
 
   write<T>(fn: (txn: WriteTxn) => T): T {
-    // The binding may begin a commit that was asked for earlier only after this transaction.
+    // The binding could run this transaction ahead of a commit that was requested earlier.
     assert(this.#committing === undefined, 'no write while a commit runs');
     if (this.#failure !== undefined) throw this.#failure;
     this.#writeCount += 1;
@@ -245,11 +245,11 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
   async #batch(changes: readonly Changes[]): Promise<void> {
     const status = await this.#commits.run(changes);
     if (status !== 0) nativeAddon.lmdbError(status);
-    // Readers of this turn may still have the transaction before it.
+    // The binding's cached read transaction may predate this commit.
     (this.#root as unknown as Internals).resetReadTxn();
   }
 
-  /** Calls made while one runs share the next one: it covers everything committed by then. */
+  /** Calls during a running checkpoint share the next one, which covers all their commits. */
   checkpoint(): Promise<void> {
     if (this.#running === undefined) return this.#startCheckpoint();
     this.#next ??= this.#running.then(() => {
@@ -321,10 +321,10 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
   }
 
   /**
-   * Written at every opening, because the binding does not survive a first transaction that leaves
-   * many free pages in a file that has none yet, as a copy is: it looks for free pages in the list
-   * of them while that has its first page, without an entry. This one leaves few, and the next one
-   * finds that there are no older ones.
+   * Checks the format record and rewrites it on every open, to work around a crash in the binding.
+   * If the first transaction frees many pages in a file that has no free pages (such as a copy),
+   * the binding searches the free list while its first page is still empty. This small transaction
+   * initializes the list safely.
    */
   #checkFormat(): void {
     const bytes = this.#txn.get('local', formatKey);
@@ -348,7 +348,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     return this.#running;
   }
 
-  /** Pin and meta pages belong together: no commit may come between them, on any thread. */
+  /** The pin and the meta pages must match, so no commit may run between them on any thread. */
   #moment(): Moment {
     if (this.#failure !== undefined) throw this.#failure;
     assert(this.#committing === undefined, 'a checkpoint begins between commits');
@@ -357,14 +357,14 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     return { pin, metaPages: readMetaPages(this.#fd), sizeBytes: this.sizeBytes() };
   }
 
-  /** Commits that are asked for meanwhile follow. */
+  /** Runs `work` after the current commit and holds back new commits until it finishes. */
   async #betweenCommits<T>(work: () => T | Promise<T>): Promise<T> {
     let release = (): void => {};
     this.#pinning = new Promise((resolve) => {
       release = resolve;
     });
     try {
-      // Whoever asked for the commit learns how it went.
+      // A failure is reported to the commit's own caller.
       await this.#committing?.catch(() => undefined);
       return await work();
     } finally {
@@ -385,7 +385,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     return this.sizeBytes() / pageBytes;
   }
 
-  /** The order is the point: see the ADR before changing any of it. */
+  /** The order of these steps is essential; read ADR 0003 before changing it. */
   async #runCheckpoint(): Promise<void> {
     const { pin, metaPages, sizeBytes } = await this.#nextMoment();
     try {
@@ -408,8 +408,8 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
 }
 
 /**
- * The newest commit in a file that nobody writes, changing nothing of it: for tools, where the file
- * is as its process left it (prepare-file.ts says what else a start may have to do first).
+ * Opens the latest commit of an unused file read-only, for offline tools. Unlike a member's start
+ * (prepare-file.ts), it does not roll the file back first.
  */
 export function openLmdbToRead(dir: string): PinnedRead {
   const root = openRoot(`${dir}/${dataName}`, { readOnly: true });
@@ -449,7 +449,7 @@ function openRoot(
   } as LmdbOpenOptions);
 }
 
-/** lmdb's own errors have a number: the disk is full or broken, and says only "I/O error". */
+/** Adds context to lmdb's numeric errors, which say only "I/O error" for a full or broken disk. */
 function maybeWriteFailure(dir: string, cause: unknown): Error | undefined {
   if (typeof (cause as { code?: unknown }).code !== 'number') return undefined;
   const { bavail, bsize } = statfsSync(dir);

@@ -4,7 +4,7 @@ import { utf8Bytes } from '../../base/bytes.ts';
 import { CommitInstructions } from './lmdb-commit.ts';
 import { ChunkPool, PendingWrites } from './pending-writes.ts';
 
-test('a commit of nothing never reaches the binding, which would write before the memory', async () => {
+test('an empty commit never reaches the binding, which would write out of bounds', async () => {
   let startCount = 0;
   const commits = new CommitInstructions({
     addressOf: () => 0,

@@ -1,20 +1,20 @@
 import type { Bucket, Changes, PlacedChange } from './backend.ts';
 
 /*
- * A commit as the binding's writing thread reads it (its own `put` writes the same, with several
- * objects for each change and without appending):
+ * The instruction format of the binding's writer thread. The binding's own `put` produces the same
+ * format, but allocates several objects per change and does not append:
  *
  *   { flags u32 | database u32 | key's length u32 | key | gap
  *     | value's length u32 | value's address f64 }…   | 0 u32
  *
- * Each instruction begins at a multiple of 8 bytes; the address is at the first multiple of 8 that
- * is at least 9 bytes behind the key, the length in the 4 bytes before it. A deletion ends where
- * the address would be. All of it stands before the thread starts, so that it commits when it comes
- * to the 0. It notes in an instruction's flags how that went.
+ * Instructions are 8-byte aligned. The address is at the first multiple of 8 at least 9 bytes after
+ * the key, and the length is in the 4 bytes before it. A deletion ends where the address would be.
+ * All instructions are written before the thread starts, so it commits on reaching the 0. It
+ * records each result in the instruction's flags.
  */
 const putFlags = 15;
 const deleteFlags = 13;
-/** Only behind the last key of the database, which is quicker and fills pages entirely. */
+/** Valid only for a key above all others; it is faster and fills pages completely. */
 const appendFlag = 0x20000;
 const failedFlag = 0x4000000;
 const headBytes = 12;
@@ -22,16 +22,16 @@ const overheadBytesMax = headBytes + 16 + 8;
 const memoryBytesMin = 64 * 1024;
 const memoryBytesKept = 4 * 1024 * 1024;
 
-/** What the binding offers beneath its API. */
+/** The binding's internal interface to its writer thread. */
 export type WritingThread = {
-  /** Of the bytes themselves, which stay where they are as long as somebody refers to them. */
+  /** Returns the native address of the bytes, which is stable while they are referenced. */
   readonly addressOf: (memory: ArrayBufferLike) => number;
   /** `ended` gets 0 or lmdb's error number, in a later turn. */
   readonly start: (address: number, ended: (status: number) => void) => void;
   readonly databaseOf: (bucket: Bucket) => number;
 };
 
-/** Writes commits for the thread. One at a time: the memory is used again. */
+/** Encodes commits for the writer thread, one at a time because the buffer is reused. */
 export class CommitInstructions {
   readonly #thread: WritingThread;
   #bytes = Buffer.alloc(0);
@@ -39,7 +39,7 @@ export class CommitInstructions {
   #doubles = new Float64Array(0);
   #address = 0;
   #at = 0;
-  /** Where in `#words` the instructions that append are. */
+  /** Positions of the append instructions in `#words`. */
   readonly #appends: number[] = [];
   #valueMemory: ArrayBufferLike | undefined;
   #valueAddress = 0;
@@ -48,11 +48,11 @@ export class CommitInstructions {
     this.#thread = thread;
   }
 
-  /** Resolves with lmdb's error number, 0 when it is committed. Nothing of a failed one remains. */
+  /** Resolves with 0 once committed, or with lmdb's error number after a rollback. */
   async run(changes: readonly Changes[]): Promise<number> {
     this.#prepare(changes);
     for (const some of changes) some.forEach((change) => this.#add(change));
-    // At the end the thread writes into the word before the last 0, which must be this memory's.
+    // The thread writes to the word before the terminator; with no changes that is out of bounds.
     if (this.#at === 0) return 0;
     this.#words[this.#at >> 2] = 0;
     const status = await new Promise<number>((resolve) => {
@@ -101,7 +101,7 @@ export class CommitInstructions {
     this.#at = end + 8;
   }
 
-  /** Neighbours share their memory. */
+  /** Caches the last address, since consecutive values usually share a buffer. */
   #addressOf(value: Buffer): number {
     if (value.buffer !== this.#valueMemory) {
       this.#valueMemory = value.buffer;
@@ -110,11 +110,11 @@ export class CommitInstructions {
     return this.#valueAddress + value.byteOffset;
   }
 
-  /** The thread takes a key that is not the last one for there already, and says no more. */
+  /** The thread silently skips an out-of-order append and only sets a flag on the instruction. */
   #checkAppends(): void {
     for (const first of this.#appends) {
       if (((this.#words[first] as number) & failedFlag) === 0) continue;
-      throw new Error('a key was appended to the store that is not its last one');
+      throw new Error('a key appended to the store is not its last one');
     }
   }
 }

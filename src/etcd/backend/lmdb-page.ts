@@ -4,11 +4,11 @@ import { pageBytes } from './prepare-file.ts';
  * A page of lmdb's data format 2 as the binding writes it (little endian, 64 bits):
  *
  *   page number u64 | transaction u64 | unused u16 | flags u16 | lower u16, upper u16
- *   | { node's place u16 }… | gap | nodes                                 (branch and leaf)
+ *   | { node offset u16 }… | gap | nodes                                 (branch and leaf)
  *   | … u32 pages instead of lower and upper, then a value's bytes        (overflow)
  *   | a meta record                                                      (pages 0 and 1)
  *
- * Places, lower and upper count from behind the header of 24 bytes. A node:
+ * Node offsets, lower and upper are relative to the end of the 24-byte header. A node:
  *
  *   low u16 | high u16 | flags u16 | key's length u16 | key | value       (even length)
  *
@@ -21,7 +21,7 @@ import { pageBytes } from './prepare-file.ts';
  *   page size u32 | flags u16 | depth u16 | branch pages u64 | leaf pages u64 | overflow pages u64
  *   | entries u64 | page u64
  *
- * Nothing here trusts a page: what does not fit is a reason, never an exception from a buffer.
+ * Pages are untrusted: the checks return a description of the problem instead of throwing.
  */
 export const headerBytes = 24;
 export const rootBytes = 48;
@@ -36,7 +36,7 @@ export const nodeFlag = { bigData: 1, subData: 2 } as const;
 const TWO_32 = 2 ** 32;
 const TWO_64 = 2 ** 64;
 
-/** Exact up to 2^53; damage makes larger ones, which then are merely out of range. */
+/** Exact up to 2^53. Only corruption gives larger values, and those fail the range checks. */
 export function u64(bytes: Buffer, at: number): number {
   return bytes.readUInt32LE(at + 4) * TWO_32 + bytes.readUInt32LE(at);
 }
@@ -79,7 +79,7 @@ export function isLeaf(page: Buffer): boolean {
   return (flagsOf(page) & kindMask) === pageFlag.leaf;
 }
 
-/** Of an overflow page. */
+/** The page count in an overflow page's header. */
 export function overflowPagesOf(page: Buffer): number {
   return page.readUInt32LE(20);
 }
@@ -93,7 +93,7 @@ export function keyCountOf(page: Buffer): number {
   return page.readUInt16LE(20) >> 1;
 }
 
-/** Offset of a node in its page. The page has no `nodeProblem`. */
+/** The offset of a node in a page that has passed validation. */
 export function nodeAt(page: Buffer, index: number): number {
   return headerBytes + page.readUInt16LE(headerBytes + 2 * index);
 }
@@ -112,7 +112,7 @@ export function nodeFlagsAt(page: Buffer, node: number): number {
   return page.readUInt16LE(node + 4);
 }
 
-/** The page below, of a node in a branch. */
+/** The child page of a branch node. */
 export function childAt(page: Buffer, node: number): number {
   return page.readUInt32LE(node) + page.readUInt16LE(node + 4) * TWO_32;
 }
@@ -121,7 +121,7 @@ export function valueLengthAt(page: Buffer, node: number): number {
   return page.readUInt32LE(node);
 }
 
-/** Where the value, the overflow reference or the table's root starts, of a node in a leaf. */
+/** The offset of a leaf node's value, overflow reference or table root. */
 export function valueStartAt(page: Buffer, node: number): number {
   return node + nodeHeadBytes + page.readUInt16LE(node + 6);
 }
@@ -168,7 +168,7 @@ function nodesProblem(page: Buffer, isLeafPage: boolean, upper: number): string 
     if (place + length > bodyBytes) return `element ${i} ends behind the page`;
     bytes += length + (length & 1);
   }
-  // lmdb leaves no gaps between elements, so others would overlap or be lost.
+  // lmdb packs elements without gaps, so any other total means an overlap or a lost element.
   if (bytes === bodyBytes - upper) return undefined;
   return `its elements take ${bytes} bytes of ${bodyBytes - upper}`;
 }
@@ -187,8 +187,8 @@ export type KeyOrder = (a: Uint8Array, b: Uint8Array) => number;
 export type KeyBounds = { readonly from: Buffer | undefined; readonly to: Buffer | undefined };
 
 /**
- * Why the keys of a readable page cannot be where the page is. As each page's bounds lie within
- * those of the page above, pages that pass cannot lead back to themselves.
+ * Checks that a page's keys are ordered and within bounds. A page's bounds lie within its parent's,
+ * so pages that pass cannot form a cycle.
  */
 export function keyOrderProblem(
   page: Buffer,
@@ -200,7 +200,7 @@ export function keyOrderProblem(
   let before = from;
   for (let i = first; i < count; i++) {
     const key = keyAt(page, nodeAt(page, i));
-    // Only a leaf may begin with the very key that leads to it.
+    // Only a leaf may start with a key equal to its lower bound.
     const step = before === undefined ? 1 : order(key, before);
     if (step < 0 || (step === 0 && !(first === 0 && i === 0))) {
       const what = i === first ? 'where the page above says' : `behind element ${i - 1}`;
@@ -212,7 +212,7 @@ export function keyOrderProblem(
   return order(before, to) < 0 ? undefined : 'its last key belongs to the next page';
 }
 
-/** Where the keys of the page below an element of a branch have to be. */
+/** The key bounds for the child page of a branch element. */
 export function boundsBelow(page: Buffer, element: number, { from, to }: KeyBounds): KeyBounds {
   const isLast = element + 1 >= keyCountOf(page);
   return {
@@ -242,7 +242,7 @@ function hex(value: number): string {
 }
 
 /*
- * A meta record, behind a page header, in pages 0 and 1; the one with the newer transaction counts:
+ * Pages 0 and 1 each hold a meta record after the header; the newer transaction wins:
  *
  *   magic u32 | version u32 | address u64 | map size u64 | root of the free list
  *   | root of the table of tables

@@ -2,13 +2,13 @@ import type { Bucket, Entry, PinnedRead, RangeOptions, WriteTxn } from './backen
 import { assertKey } from './pending-writes.ts';
 import type { ValuePlace } from './value-place.ts';
 
-/** What a table of the binding has to offer here. */
+/** The methods of the binding's table that are used here. */
 export type Db = {
   get(key: Uint8Array, options?: object): Uint8Array | undefined;
   getRange(options: object): Iterable<{ readonly key: Uint8Array; readonly value: Uint8Array }>;
   getKeys(options: object): Iterable<Uint8Array>;
   getKeysCount(options: object): number;
-  /** Reads them in a thread of its own. */
+  /** Reads the keys on a worker thread. */
   prefetch(keys: readonly Uint8Array[], done: () => void): void;
   ensureReadTxn(): void;
   readonly db: { stat(): { readonly entryCount: number } };
@@ -18,7 +18,7 @@ export type Db = {
 export type Dbs = Readonly<Record<Bucket, Db>>;
 export type Pin = { done(): void };
 
-/** Where a range without a start begins: keys are never empty. */
+/** The smallest possible key, since keys are never empty. */
 const firstKey = Buffer.from([0]);
 const appendOption = { append: true };
 
@@ -29,7 +29,7 @@ export class LmdbTxn implements WriteTxn, PinnedRead {
   readonly #at: { transaction: Pin } | undefined;
   readonly #isOfLastCommit: boolean;
 
-  /** `isOfLastCommit`: never used within a transaction that writes. */
+  /** `isOfLastCommit` promises that this instance is never used inside a write transaction. */
   constructor(dbs: Dbs, pin: Pin | undefined, isOfLastCommit = false) {
     this.#isOfLastCommit = isOfLastCommit;
     this.#dbs = dbs;
@@ -57,7 +57,7 @@ export class LmdbTxn implements WriteTxn, PinnedRead {
 
   count(bucket: Bucket, from: Uint8Array, to: Uint8Array | undefined): number {
     if (this.#isOfLastCommit && from.length === 0 && to === undefined) {
-      // A table knows its size: counting would bring all of it from the disk.
+      // Use the stored entry count; counting would read the whole table from disk.
       const table = this.#dbs[bucket];
       table.ensureReadTxn();
       return table.db.stat().entryCount;

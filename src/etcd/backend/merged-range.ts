@@ -4,8 +4,8 @@ import type { Bucket, Entry, RangeOptions, ReadTxn } from './backend.ts';
 import type { PendingWrites } from './pending-writes.ts';
 
 /**
- * What a range yields when pending writes (newest first) hide what the store below says: in order,
- * each key once, from the newest place that has it, and not at all when that one deleted it.
+ * Merges pending writes (newest first) with the underlying store. Yields each key once, in order,
+ * with its newest value, and skips deleted keys.
  */
 export function* mergeRange(
   below: ReadTxn,
@@ -167,7 +167,7 @@ class PendingWalk {
     this.#find();
   }
 
-  /** Of equal keys the first one found is the newest. */
+  /** If several layers have the key, the first is the newest. */
   #find(): void {
     this.key = undefined;
     let found: LayerCursor | undefined;

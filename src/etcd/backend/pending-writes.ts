@@ -31,15 +31,15 @@ const Field = {
 } as const;
 
 const stride = 8;
-/** What an entry takes in `fields` and `slots`. */
+/** An entry's size in `fields` and `slots`. */
 const entryBytes = 4 * (stride + 3);
 const deleted = -1;
-/** In the field of the bucket: the key was appended. */
+/** A flag in the bucket field for an appended key. */
 const appendMark = 0x100;
 const bucketMask = appendMark - 1;
 const noBytes = Buffer.alloc(0);
 const slotsMin = 1024;
-/** More keys than these are sorted rather than looked at one by one. */
+/** The most unsorted keys that are scanned linearly instead of being sorted. */
 const unsortedMax = 1024;
 
 /** Larger keys and values get a chunk of their own. */
@@ -53,7 +53,7 @@ const bucketNumbers = Object.fromEntries(buckets.map((name, i) => [name, i])) as
   number
 >;
 
-/** Bytes that are used again, so that writing at full speed does not ask the system for more. */
+/** Recycles chunks, so that sustained writing does not allocate. */
 export class ChunkPool {
   readonly #free: Buffer[] = [];
   readonly #chunksMax: number;
@@ -87,7 +87,7 @@ class Place implements PlacedChange {
 }
 
 export function hashKey(bucket: Bucket, key: Uint8Array): number {
-  // FNV-1a, and a last mix because only some of its bits choose the slot.
+  // FNV-1a with a final mix, because only the low bits select the slot.
   let hash = Math.imul(0x811c9dc5 ^ bucketNumbers[bucket], 0x01000193);
   for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ (key[i] as number), 0x01000193);
   hash = Math.imul(hash ^ (hash >>> 15), 0x2c1b3c6d);
@@ -110,7 +110,7 @@ export class PendingWrites implements Changes {
   #bytes = 0;
   #keyBytes = 0;
   readonly #orders: (Order | undefined)[] = [];
-  /** Where the running transaction began, and what it replaced: entry and its value's fields. */
+  /** Undo log: the count at the transaction's start, and each replaced entry's value fields. */
   #mark = 0;
   #replaced: number[] = [];
 
@@ -118,7 +118,7 @@ export class PendingWrites implements Changes {
     this.#pool = pool;
   }
 
-  /** Keys with a change. */
+  /** The number of changed keys. */
   get count(): number {
     return this.#count;
   }
@@ -127,7 +127,7 @@ export class PendingWrites implements Changes {
     return this.#keyBytes;
   }
 
-  /** Bytes in memory, those of replaced values too. */
+  /** Bytes in memory, including replaced values. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -157,7 +157,7 @@ export class PendingWrites implements Changes {
     for (let id = 0; id < this.#count; id++) this.#link(id);
   }
 
-  /** `value` undefined: the key is deleted. Copies both. */
+  /** Copies the key and value. An undefined value deletes the key. */
   set(bucket: Bucket, key: Uint8Array, value: Uint8Array | undefined): void {
     assertKey(key);
     const hash = hashKey(bucket, key);
@@ -185,7 +185,7 @@ export class PendingWrites implements Changes {
     this.#fields[base + Field.valueLength] = value === undefined ? deleted : length;
   }
 
-  /** The entry of a key, or −1. `hash` is `hashKey` of both. */
+  /** Returns the key's entry, or −1. `hash` must be `hashKey(bucket, key)`. */
   find(bucket: Bucket, key: Uint8Array, hash: number): number {
     const slots = this.#slots;
     const fields = this.#fields;
@@ -205,7 +205,7 @@ export class PendingWrites implements Changes {
     return this.#fields[id * stride + Field.valueLength] === deleted;
   }
 
-  /** Views, valid as long as these writes are. */
+  /** A view that is valid until `release`. */
   keyOf(id: number): Buffer {
     return this.#view(id, Field.keyChunk);
   }
@@ -243,7 +243,7 @@ export class PendingWrites implements Changes {
     }
   }
 
-  /** Whether a key of the bucket may be in the range. Says so of many that are not in order yet. */
+  /** Whether the range may contain a pending key. Assumes so when many keys are unsorted. */
   mayHaveIn(bucket: Bucket, from: Uint8Array, to: Uint8Array | undefined): boolean {
     const order = this.#orders[bucketNumbers[bucket]];
     if (order === undefined) return false;
@@ -256,7 +256,7 @@ export class PendingWrites implements Changes {
     return first < sorted && isIn(ids[first] as number);
   }
 
-  /** Of the first `end` entries, which are in order, how many are before `key`. */
+  /** Counts the keys below `key` among the first `end` entries, which must be sorted. */
   lowerBound(ids: readonly number[], end: number, key: Uint8Array): number {
     let low = 0;
     let high = end;
@@ -289,7 +289,7 @@ export class PendingWrites implements Changes {
     return length - key.length;
   }
 
-  /** Gives the bytes back: nobody may look at them any more. */
+  /** Returns the chunks to the pool, which invalidates all views. */
   release(): void {
     this.#pool.give(this.#chunks);
     this.#chunks.length = 0;
@@ -369,7 +369,7 @@ export class PendingWrites implements Changes {
     );
   }
 
-  /** Where so many bytes go in the last chunk. */
+  /** Reserves space in the last chunk and returns its offset. */
   #reserve(length: number): number {
     let chunk = this.#chunks.at(-1);
     if (chunk === undefined || this.#used + length > chunk.length) {
@@ -388,7 +388,7 @@ export class PendingWrites implements Changes {
     const fields = new Int32Array((this.#slots.length / 2) * stride);
     fields.set(this.#fields);
     this.#fields = fields;
-    // The entry that asked for room is linked by its own call.
+    // The caller links the entry that is being added.
     for (let id = 0; id < this.#count - 1; id++) this.#link(id);
   }
 

@@ -13,7 +13,7 @@ import { checkpointName, dataName, prepareFile } from './prepare-file.ts';
 
 const key = utf8Bytes('key');
 
-/** A store with one key, closed in order. */
+/** A cleanly closed store with one key. */
 async function closedStore(t: TestContext, isSynced: boolean): Promise<string> {
   const dir = mkdtempSync(join(tmpdir(), 'etcdts-prepare-'));
   t.after(() => rmSync(dir, { recursive: true }));
@@ -23,7 +23,7 @@ async function closedStore(t: TestContext, isSynced: boolean): Promise<string> {
   return dir;
 }
 
-/** The kernel tells once of a write that failed before, and then calls everything clean. */
+/** Mimics the kernel, which reports an earlier write failure once and marks the pages clean. */
 function failingOnce(): Disk {
   let hasFailed = false;
   return {
@@ -63,14 +63,14 @@ function bound(disk: Disk): Disk {
   };
 }
 
-test('a write that failed under an earlier process costs nothing behind a checkpoint', async (t) => {
+test('an earlier process’s failed write after a checkpoint is harmless', async (t) => {
   const dir = await closedStore(t, true);
   const backend = await LmdbBackend.open({ dir, disk: failingOnce(), log: silentLog });
   assert.equal(backend.latest.get('index', key)?.length, 100_000);
   await backend.close();
 });
 
-test('the end of a checkpoint that the disk confirmed and does not have is written again', async (t) => {
+test('the end of a checkpoint is rewritten in case the disk acknowledged but lost it', async (t) => {
   const dir = await closedStore(t, true);
   const data = readFileSync(join(dir, dataName));
   const disk = new MemoryDisk();
@@ -93,7 +93,7 @@ test('a store that was filled without syncs is refused when one of its writes fa
   await assert.rejects(opened, /EIO/u);
 });
 
-test('a file that is shorter than its checkpoint is refused with what to do', async (t) => {
+test('a file shorter than its checkpoint is rejected with recovery advice', async (t) => {
   const dir = await closedStore(t, true);
   truncateSync(join(dir, 'state.lmdb'), 20 * 4096);
   const opened = LmdbBackend.open({ dir, disk: nodeDisk, log: silentLog });

@@ -13,7 +13,7 @@ export const checkpointName = 'checkpoint';
 /** Fixed, so that a data directory can move between machines with different page sizes. */
 export const pageBytes = 4096;
 export const metaBytes = 2 * pageBytes;
-/** The longest request to a disk. */
+/** The largest single request to a block device. */
 const requestBytesMax = 4 * 1024 * 1024;
 
 type StoreFile = {
@@ -23,10 +23,10 @@ type StoreFile = {
 };
 
 /**
- * Brings the lmdb file back to its last checkpoint, and resolves with that; undefined: the store is
- * empty. Only the pages of the checkpoint are known to be on the disk. What an earlier process
- * wrote after it may be in the page cache and nowhere else: after a failed write the kernel calls
- * the page clean, and no later sync tells. The log has all of it.
+ * Rolls the lmdb file back to its last checkpoint and returns that, or undefined for an empty
+ * store. Only the checkpoint's pages are known to be on disk. Later pages may exist only in the
+ * page cache: after a failed write the kernel marks a page clean, and no later sync reports it. The
+ * log is replayed to restore them.
  */
 export async function prepareFile({ dir, disk, log }: StoreFile): Promise<Checkpoint | undefined> {
   await disk.makeDir(dir);
@@ -49,15 +49,15 @@ export async function prepareFile({ dir, disk, log }: StoreFile): Promise<Checkp
   } finally {
     await file.close();
   }
-  // Pages that only older checkpoints need are used again from the first commit on. Should the name
-  // of this one be in the cache alone, a power loss would bring an older one back.
+  // Make the checkpoint's name durable. Otherwise a power loss could bring back an older
+  // checkpoint, whose pages are reused from the first commit on.
   await writeCheckpoint(disk, dir, checkpointName, checkpoint);
   return checkpoint;
 }
 
 /**
- * A crash in here leaves a file that the next start brings back in the same way: the pages of the
- * checkpoint keep their bytes, and its meta pages stand in a file of their own.
+ * Safe to repeat after a crash: the checkpoint's pages keep their bytes, and its meta pages are
+ * stored in a separate file.
  */
 async function returnTo(
   checkpoint: Checkpoint,
@@ -73,8 +73,8 @@ async function returnTo(
         'bring it back, or remove this member from the cluster and add it again',
     );
   }
-  // The cache may take a page behind the checkpoint for written while the disk never gave it a
-  // place (file-gaps.ts). Cut off, it gets one at its next write.
+  // Pages past the checkpoint may look written in the cache but be unallocated on disk
+  // (file-gaps.ts). Truncating makes the next write allocate them.
   if (foundBytes !== sizeBytes) await file.truncate(sizeBytes);
   const found = new Uint8Array(metaBytes);
   await file.read(found, 0);
@@ -89,19 +89,18 @@ async function returnTo(
   try {
     await file.sync();
   } catch (error) {
-    // The kernel tells of a failed write at the next sync, whichever process asks for it. It can
-    // only be of pages to which nothing refers; told at the first checkpoint of this process, it
-    // would end the member for nothing.
-    log.warn('the disk did not take all that was written before this start', { error });
+    // The kernel reports a failed write at the next sync, even to another process. It can only
+    // concern unreferenced pages, so consume it here instead of failing the first checkpoint.
+    log.warn('the disk reported a failed write from before this start', { error });
     await writeEndAgain(file, sizeBytes);
-    // A disk that is still failing is no place to start on.
+    // A second failure means the disk is still failing, and aborts the start.
     await file.sync();
   }
 }
 
 /**
- * Linux' loop devices confirm a write of which only the beginning found room. Where the storage
- * runs out that is the last one which made the file longer: the page cache still has it.
+ * Rewrites the end of the file from the page cache. Linux loop devices acknowledge a partial write
+ * when their storage runs out, which affects the last write that extended the file.
  */
 async function writeEndAgain(file: DiskFile, sizeBytes: number): Promise<void> {
   const from = Math.max(metaBytes, sizeBytes - requestBytesMax);

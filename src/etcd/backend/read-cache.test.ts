@@ -8,7 +8,7 @@ import { Layer, ReadCache } from './read-cache.ts';
 
 const bytesMax = 20_000;
 
-/** undefined: not here. */
+/** Returns undefined on a cache miss. */
 function found(cache: ReadCache, key: Uint8Array): string | undefined {
   const hash = hashKey('index', key);
   for (const { writes } of cache.layers) {
@@ -24,7 +24,7 @@ function bytesOf(cache: ReadCache): number {
   return cache.layers.reduce((sum, { writes }) => sum + writes.bytes, 0);
 }
 
-void test('whatever it still has of a key is what was committed last, within its bytes', () => {
+void test('the cache returns only the last committed value and stays within its size', () => {
   const seed = testSeed();
   console.log(`read cache seed ${seed}`);
   const random = seededRandom(seed);
@@ -46,8 +46,8 @@ void test('whatever it still has of a key is what was committed last, within its
       cache.committed(layer);
       layer.freeWhenUnused();
       assert.ok(bytesOf(cache) <= 2 * bytesMax, `${bytesOf(cache)} bytes`);
-      // A large commit is a layer of a quarter at least, and shuts an open one in front of which
-      // it stands, however little that holds: four large ones, and one before and after each.
+      // A large commit takes at least a quarter of the cache and closes the open layer, however
+      // small. The worst case is four large layers with small ones before, between and after them.
       assert.ok(cache.layers.length <= 9, `${cache.layers.length} layers`);
     }
     const value = found(cache, utf8Bytes(name));
@@ -62,7 +62,7 @@ void test('whatever it still has of a key is what was committed last, within its
   assert.ok(hits > 1_000);
 });
 
-void test('a value that would push out much else is left out', () => {
+void test('a large value is not cached', () => {
   const cache = new ReadCache(new ChunkPool(1), 16 * 1024 * 1024);
   cache.fill('index', utf8Bytes('large'), new Uint8Array(100_000));
   assert.equal(found(cache, utf8Bytes('large')), undefined);

@@ -1,10 +1,10 @@
 import type { Bucket } from './backend.ts';
 import { type ChunkPool, PendingWrites } from './pending-writes.ts';
 
-/** Writes that one commit takes together, or that a pin keeps apart from later ones. */
+/** A group of writes that is committed together, or that a pin separates from later writes. */
 export class Layer {
   readonly writes: PendingWrites;
-  /** Its writes are in the store below. */
+  /** Whether the writes have reached the underlying store. */
   committed = false;
   #holders = 0;
 
@@ -26,22 +26,21 @@ export class Layer {
   }
 }
 
-/** Each layer holds at least this part of all bytes, so that few must be looked through. */
+/** The cache is split into about this many layers, which keeps lookups short. */
 const layersTarget = 4;
-/** Larger values would push out too much else. */
+/** Larger values would evict too many others. */
 const valueBytesMax = 64 * 1024;
 
 /**
- * What was committed or read of single keys, so that it is found without the store below. Newest
- * layer first, and the newest one that has a key is right: a key that no layer has comes in only
- * as the store has it, and a later commit comes in front. The oldest layer goes first, because an
- * older one may have values that a newer one replaced.
+ * Caches recently committed or read keys in layers, newest first. The newest layer that has a key
+ * holds its current value: reads add only keys that no layer has, and commits go in front. Eviction
+ * must drop the oldest layer first, because it may hold values that a newer layer replaced.
  */
 export class ReadCache {
   readonly layers: Layer[] = [];
   readonly #pool: ChunkPool;
   readonly #bytesMax: number;
-  /** Whether the first layer is this cache's own: others are frozen. */
+  /** Whether the first layer is writable. Layers adopted from commits are frozen. */
   #isOpen = false;
 
   constructor(pool: ChunkPool, bytesMax: number) {
@@ -49,12 +48,12 @@ export class ReadCache {
     this.#bytesMax = bytesMax;
   }
 
-  /** A key that is in no layer, neither here nor among what waits, as the store below has it. */
+  /** Adds a value read from the store. The key must be neither cached nor pending. */
   fill(bucket: Bucket, key: Uint8Array, value: Uint8Array): void {
     if (value.length <= valueBytesMax) this.#open().set(bucket, key, value);
   }
 
-  /** Must hear of every commit, in their order. */
+  /** Must be called for every commit, in order. */
   committed(layer: Layer): void {
     const { writes } = layer;
     if (writes.bytes >= this.#bytesMax / layersTarget) {

@@ -58,7 +58,7 @@ function openAt(root: string, opening: Opening = {}): Promise<ReplaceableBackend
   });
 }
 
-/** As a member opens it. */
+/** Wraps the backend as a member does. */
 function writtenBehind(backend: LmdbBackend): FileBackend {
   return new WriteBehindBackend(backend, systemClock);
 }
@@ -78,7 +78,7 @@ function contents(backend: Backend): string {
 
 const sequenceKey = utf8Bytes('sequence');
 
-/** Writes of every kind; every transaction has its number in the store, as applied indexes are. */
+/** Makes writes of every kind. Each transaction stores its number, like an applied index. */
 class Scribbler {
   readonly #backend: Backend;
   readonly #random: Random;
@@ -214,7 +214,7 @@ test('without room for the copy nothing changes', async () => {
   await backend.close();
 });
 
-test('more written keys than can be remembered give the copy up', async () => {
+test('a journal overflow aborts the copy', async () => {
   const root = newRoot();
   const backend = await openAt(root, { journalBytesMax: 1_000 });
   const scribbler = new Scribbler(backend, seededRandom(4));
@@ -269,10 +269,10 @@ function steppingDisk(before: DiskStep, after: DiskStep): Disk {
   };
 }
 
-/** What the disk is known to hold of one folder. */
+/** The durable contents of one folder. */
 type Durable = { data: Buffer; checkpoint: Buffer };
 
-/** Follows what is durable, so that a power cut can leave that and a random part of the rest. */
+/** Tracks durable state, so that a power cut keeps it plus a random part of the rest. */
 class DurableFolders {
   readonly #random: Random;
   readonly folders = new Map<string, Durable>();
@@ -283,7 +283,7 @@ class DurableFolders {
     this.#random = random;
   }
 
-  /** The data file is synced just before; in this test nothing is written while it is. */
+  /** The data file has just been synced; this test writes nothing during the sync. */
   before(step: string, [path = '']: readonly string[]): void {
     if (step !== 'open' || !basename(path).startsWith('checkpoint')) return;
     const dir = dirname(path);
@@ -307,7 +307,7 @@ class DurableFolders {
     this.#renamed = { from, to };
   }
 
-  /** As a power cut may leave it; returns the root of it. */
+  /** Copies the folders as a power cut could leave them, and returns the copy's root. */
   cut(): string {
     const root = newRoot();
     const keepsOldName = this.#random.below(2) === 0;
@@ -328,7 +328,7 @@ class DurableFolders {
   }
 }
 
-/** undefined when it is not there: a folder may be on its way out. */
+/** Returns undefined for a missing file, since its folder may be being removed. */
 function contentsOf(path: string): Buffer | undefined {
   try {
     return readFileSync(path);
@@ -362,7 +362,7 @@ async function contentsAt(dir: string): Promise<string> {
 
 type Cut = { root: string; promised: number; at: string };
 
-test('a kill or a power cut at any step comes back not older than the last checkpoint', async () => {
+test('a kill or power cut at any step recovers at least the last checkpoint', async () => {
   const seed = testSeed();
   console.log(`defragmentation cut seed ${seed}`);
   const random = seededRandom(seed);
@@ -416,7 +416,7 @@ test('a kill or a power cut at any step comes back not older than the last check
   Object.assign(parts, { backend, scribbler });
   for (let round = 0; round < 2; round++) {
     const defragmented = backend.defragment();
-    // Somebody wants a checkpoint all the time.
+    // Request checkpoints continuously.
     let isRunning = true;
     void defragmented.finally(() => (isRunning = false));
     while (isRunning) await checkpoint();
@@ -473,7 +473,7 @@ test('a disk that fails at any step leaves the old file in use, or the member st
       scribbler.scribble(5);
       await backend.checkpoint();
     } catch {
-      // It says so, and the member stops: the next start opens what the last checkpoint promised.
+      // The failure is reported and the member stops; the next start opens the last checkpoint.
       assert.notEqual(failure, undefined);
       continue;
     }

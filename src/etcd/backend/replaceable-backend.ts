@@ -12,12 +12,12 @@ import {
 } from './backend.ts';
 import { WriteJournal } from './write-journal.ts';
 
-/** A backend in a folder of its own that can write itself anew. */
+/** A backend that has its own folder and can make a compact copy of itself. */
 export interface FileBackend extends Backend {
   /**
-   * Writes the newest committed state, without free pages, into another folder, from which `open`
-   * then opens it. Writes and reads go on meanwhile. Rejects when there is no room; what is in the
-   * folder then is worth nothing.
+   * Copies the latest committed state, without free pages, to a folder that `open` can then use.
+   * Reads and writes continue meanwhile. Rejects if the disk lacks space, leaving an unusable
+   * folder.
    */
   copyTo(dir: string): Promise<void>;
 }
@@ -30,15 +30,15 @@ export type ReplaceableOptions = {
   readonly journalBytesMax?: number;
 };
 
-/** A backend with its folder; a replaced one stays while somebody reads it. */
+/** A backend and its folder. A replaced backend stays open while it has pins. */
 type Opened = { readonly backend: FileBackend; readonly dir: string; pins: number };
 
 const stopping = 'the store was closed while it was defragmented';
 
 /**
- * A backend whose file can be replaced by a smaller copy of itself while it is read and written.
- * Nobody above notices: what was pinned before stays readable, and all that is written goes into
- * both. The steps and what a crash in each of them leaves: docs/adr/0012-defragmentation.md.
+ * A backend whose file can be replaced by a compact copy while in use. Callers are unaffected:
+ * existing pins stay readable and every write reaches both files. docs/adr/0012-defragmentation.md
+ * describes the steps and what a crash in each leaves.
  */
 export class ReplaceableBackend implements Backend {
   readonly #options: ReplaceableOptions;
@@ -47,7 +47,7 @@ export class ReplaceableBackend implements Backend {
   readonly #closingReplaced = new Set<Promise<void>>();
   #journal: WriteJournal | undefined;
   #defragmenting: Promise<void> | undefined;
-  /** Checkpoints wait for it: the copy that takes over is not to be older than one of them. */
+  /** Holds back checkpoints during the swap, so that the copy is never older than one of them. */
   #swapping: Promise<void> | undefined;
   readonly #checkpoints = new Set<Promise<void>>();
   #isClosing = false;
@@ -79,7 +79,7 @@ export class ReplaceableBackend implements Backend {
     return this.#live.backend.walk(bucket, from, count);
   }
 
-  /** For metrics: views that somebody holds. */
+  /** The number of open pins, for metrics. */
   get pinCount(): number {
     let count = this.#live.pins;
     for (const { pins } of this.#replaced) count += pins;
@@ -137,7 +137,7 @@ export class ReplaceableBackend implements Backend {
     return this.#live.backend.growthSinceCheckpointBytes();
   }
 
-  /** Ends a defragmentation, which then rejects; waits for a copy that is being written. */
+  /** Aborts a running defragmentation, after waiting for any copy that is being written. */
   async close(): Promise<void> {
     this.#isClosing = true;
     await this.#defragmenting?.catch(() => {});
@@ -170,14 +170,14 @@ export class ReplaceableBackend implements Backend {
     );
     this.#journal = journal;
     try {
-      // What was written before the journal began is in the file after this.
+      // Flush the writes that predate the journal into the file.
       await this.checkpoint();
       await disk.removeDir(filling);
       await old.backend.copyTo(filling);
       const copy = await this.#options.open(filling);
       await this.#following(copy, async () => {
         await this.#catchUp(copy, journal);
-        // Most of the copy reaches the disk here, where nobody waits for it.
+        // Sync most of the copy now, while it blocks nothing.
         await copy.checkpoint();
       });
       await this.#swapTo(copy, filling, dir, journal);
@@ -191,7 +191,7 @@ export class ReplaceableBackend implements Backend {
     this.#closeUnread(old);
   }
 
-  /** Nobody waits for any of it except checkpoints. */
+  /** Switches to the copy. Only checkpoints are blocked meanwhile. */
   async #swapTo(
     copy: FileBackend,
     filling: string,
@@ -205,7 +205,8 @@ export class ReplaceableBackend implements Backend {
         await Promise.allSettled(this.#checkpoints);
         await this.#catchUp(copy, journal);
       });
-      // Durable, and not older than any checkpoint of the old file, so the log reaches back to it.
+      // Closing makes the copy durable. It is no older than any checkpoint of the old file, so the
+      // log still reaches back to it.
       await copy.close();
       await disk.rename(filling, dir);
       try {
@@ -224,7 +225,7 @@ export class ReplaceableBackend implements Backend {
     }
   }
 
-  /** The next start would open the copy, and it no longer follows what is written. */
+  /** Undoes the rename; otherwise the next start would open a stale copy. */
   async #takeBack(dir: string, filling: string, cause: unknown): Promise<void> {
     const { disk } = this.#options;
     try {
@@ -248,8 +249,8 @@ export class ReplaceableBackend implements Backend {
   }
 
   /**
-   * A step takes more keys than were written since the last one, so this ends however fast writes
-   * come. `caughtUp` runs before anything else can be written.
+   * Replays the journal into the copy. Each step copies more keys than were written since the last,
+   * so it finishes at any write rate. `caughtUp` runs before any further write.
    */
   async #catchUp(
     copy: FileBackend,

@@ -1,8 +1,8 @@
 const noBytes = Buffer.alloc(0);
 
 /**
- * Where a value stands within larger bytes: read there it costs neither a copy nor a view, which
- * would be a good part of a small read. One object serves many reads.
+ * Locates a value inside a larger buffer, avoiding a copy or a view, either of which is a large
+ * share of a small read's cost. One instance is reused for many reads.
  */
 export class ValuePlace {
   bytes: Buffer = noBytes;
@@ -10,7 +10,7 @@ export class ValuePlace {
   end = 0;
   #isOwned = false;
 
-  /** Within bytes that others have too. */
+  /** Points at a value in a shared buffer. */
   at(bytes: Buffer, start: number, end: number): true {
     this.bytes = bytes;
     this.start = start;
@@ -19,7 +19,7 @@ export class ValuePlace {
     return true;
   }
 
-  /** Alone, and nobody else has it. False: there is none. */
+  /** Takes ownership of a value. Returns false if it is undefined. */
   owned(value: Uint8Array | undefined): boolean {
     if (value === undefined) return false;
     this.at(asBuffer(value), 0, value.length);
@@ -27,13 +27,13 @@ export class ValuePlace {
     return true;
   }
 
-  /** Leaves out so many bytes at its beginning. */
+  /** Skips the first bytes of the value. */
   skip(bytes: number): void {
     this.start += bytes;
     this.#isOwned = false;
   }
 
-  /** The value for who keeps it. */
+  /** Returns a buffer that the caller may keep, copying if necessary. */
   taken(): Buffer {
     if (this.#isOwned) return this.bytes;
     const copy = Buffer.allocUnsafe(this.end - this.start);

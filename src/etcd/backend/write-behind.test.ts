@@ -33,7 +33,7 @@ backendContract(
   async () => new WriteBehindBackend(await openLmdb(), new ManualClock()),
 );
 
-test('pins are bounded, and never take the place of a checkpoint', async () => {
+test('pins are bounded and leave a reader slot for checkpoints', async () => {
   const backend = new WriteBehindBackend(await openLmdb(), new ManualClock());
   const pins = [];
   const write = async (i: number): Promise<void> => {
@@ -41,7 +41,7 @@ test('pins are bounded, and never take the place of a checkpoint', async () => {
     await backend.drain();
   };
   for (let i = 0; i < limits.storePinsMax; i++) {
-    // Each of another moment: pins of one moment may share their place.
+    // Write between pins, because pins of the same state may share a reader slot.
     await write(i);
     pins.push(backend.pin());
   }
@@ -54,7 +54,7 @@ test('pins are bounded, and never take the place of a checkpoint', async () => {
   await backend.close();
 });
 
-/** A store whose commits wait until the test says how they end. */
+/** A store whose commits are completed or failed by the test. */
 class HeldBackend extends MemoryBackend {
   held: { end: () => Promise<void>; fail: (error: Error) => void } | undefined;
   commits = 0;
@@ -96,7 +96,7 @@ function contents(txn: ReadTxn): string {
     .join(' ');
 }
 
-/** A transaction that also says which one it is. */
+/** A transaction that also records its own number. */
 function scribble(seed: number, number: number): (txn: WriteTxn) => void {
   return (txn) => {
     const random = seededRandom(seed + number);
@@ -110,7 +110,7 @@ function scribble(seed: number, number: number): (txn: WriteTxn) => void {
   };
 }
 
-void test('writes wait for the time or the number that is worth a commit', async () => {
+void test('writes are committed after a delay or once enough are pending', async () => {
   const { below, clock, backend } = setUp();
   backend.write((txn) => txn.put('meta', b('a'), b('1')));
   await turns();
@@ -126,7 +126,7 @@ void test('writes wait for the time or the number that is worth a commit', async
   assert.equal(below.commits, 2);
 });
 
-void test('who reads a range through pending writes has them committed soon', () => {
+void test('a range over pending writes triggers an early commit', () => {
   const { below, backend } = setUp();
   backend.write((txn) => txn.put('index', b('a'), b('1')));
   backend.read((txn) => txn.count('index', b(''), undefined));
@@ -134,7 +134,7 @@ void test('who reads a range through pending writes has them committed soon', ()
   assert.equal(below.commits, 1);
 });
 
-void test('a range that nothing waits in is the affair of the store below alone', () => {
+void test('a range without pending writes goes straight to the underlying store', () => {
   const { below, backend } = setUp();
   backend.write((txn) => {
     for (const key of ['m', 'b', 'x']) txn.put('index', b(key), b('1'));
@@ -154,7 +154,7 @@ void test('a range that nothing waits in is the affair of the store below alone'
   assert.equal(below.commits, 1);
 });
 
-void test('a checkpoint comes behind everything written before it', async () => {
+void test('a checkpoint includes all earlier writes', async () => {
   const { below, backend } = setUp();
   backend.write((txn) => txn.put('meta', b('a'), b('1')));
   const first = backend.checkpoint();
@@ -180,7 +180,7 @@ void test('a failed commit refuses writes, room and checkpoints, and reads go on
   assert.equal(contents(below.afterKill().latest), '');
 });
 
-void test('there is no room while twice the bytes of a commit wait', async () => {
+void test('backpressure applies once two commits’ worth of bytes are pending', async () => {
   const { below, backend } = setUp();
   const large = Buffer.alloc(limits.pendingWriteBytesMax - 100);
   assert.equal(backend.room(), undefined);

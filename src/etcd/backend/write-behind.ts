@@ -20,16 +20,14 @@ import type { FileBackend } from './replaceable-backend.ts';
 import { ValuePlace } from './value-place.ts';
 
 /**
- * A backend whose writes are done in memory at once and committed later, many together and beside
- * the event loop. What is not committed yet hides what the store below says, so every read sees
- * every write.
+ * A backend that applies writes in memory and commits them later, in batches and off the event
+ * loop. Pending writes overlay the underlying store, so every read sees every write.
  *
  *   write ──▶ active layer ──commit or pin──▶ frozen layers ──committed──▶ store below
  *
- * A transaction is never divided between commits, and commits keep the order of the writes: when
- * the process dies the store below is as it was after some earlier transaction. Nothing that was
- * promised is lost by that, because the log is the truth and the applied index is one of the
- * writes (docs/adr/0003-durability.md and 0013).
+ * Commits keep the order of writes and never split a transaction, so a crash leaves the state after
+ * some earlier transaction. No acknowledged write is lost: the applied index is one of the writes,
+ * and the log is replayed from it (docs/adr/0003-durability.md and 0013).
  */
 export class WriteBehindBackend implements FileBackend {
   readonly #below: CommittingBackend & FileBackend;
@@ -40,7 +38,7 @@ export class WriteBehindBackend implements FileBackend {
   readonly #cache = new ReadCache(this.#pool, limits.readCacheBytesMax);
   readonly #view: LayeredTxn;
   #committing: Promise<void> | undefined;
-  /** Ranges were read through pending writes since the last commit: with few of them that is cheap. */
+  /** Set when a range had to merge pending writes; committing early keeps such merges cheap. */
   readonly #usage = { merged: false };
   #isTimed = false;
   #pins = 0;
@@ -106,7 +104,7 @@ export class WriteBehindBackend implements FileBackend {
     while (pending.some((layer) => !layer.committed)) await (this.#committing ?? this.#commit());
   }
 
-  /** What was written before the call is in the copy. */
+  /** The copy includes all writes made before the call. */
   async copyTo(dir: string): Promise<void> {
     await this.drain();
     await this.#below.copyTo(dir);
@@ -117,7 +115,7 @@ export class WriteBehindBackend implements FileBackend {
     await this.#below.checkpoint();
   }
 
-  /** With what is still to be committed, so that a quota holds. */
+  /** Includes pending writes, so that they count against the quota. */
   sizeBytes(): number {
     return this.#below.sizeBytes() + this.#pendingBytes();
   }
@@ -140,7 +138,7 @@ export class WriteBehindBackend implements FileBackend {
     return (this.#layers[0] as Layer).writes;
   }
 
-  /** Everything that waits, newest first; what is written from now on goes elsewhere. */
+  /** Returns all pending layers, newest first, and directs later writes to a new layer. */
   #freeze(): readonly Layer[] {
     if (this.#active.count > 0) this.#layers.unshift(new Layer(this.#pool));
     return this.#layers.slice(1);
@@ -157,7 +155,7 @@ export class WriteBehindBackend implements FileBackend {
     const { count, bytes } = this.#active;
     const isFull = count >= limits.pendingWritesMax || bytes >= limits.pendingWriteBytesMax;
     if (isFull || this.#usage.merged) {
-      // Its failure is remembered; who writes or waits next is told.
+      // A failure is stored and reported to the next caller.
       this.#commit().catch(() => undefined);
       return;
     }
@@ -172,11 +170,11 @@ export class WriteBehindBackend implements FileBackend {
       this.#isTimed = false;
       if (this.#committing === undefined && this.#active.count > 0) await this.#commit();
     } catch {
-      // Closing, which commits; or a failure, which is remembered.
+      // Either `close` takes over the commit, or the failure has been stored.
     }
   }
 
-  /** Everything there is now, in one transaction. */
+  /** Commits all pending writes in one transaction. */
   #commit(): Promise<void> {
     assert(this.#committing === undefined, 'commits follow each other');
     const layers = this.#freeze();
@@ -196,7 +194,7 @@ export class WriteBehindBackend implements FileBackend {
 
   #committed(layers: readonly Layer[]): void {
     this.#committing = undefined;
-    // Later layers came in front of them.
+    // The committed layers are last, because new ones are added at the front.
     this.#layers.length -= layers.length;
     for (let i = layers.length - 1; i >= 0; i--) {
       const layer = layers[i] as Layer;
@@ -251,7 +249,7 @@ class LayeredTxn implements WriteTxn, PinnedRead {
       : this.#findCached(this.#cache, bucket, key, hash, place);
   }
 
-  /** Found without the store below, also as deleted. */
+  /** Whether a lookup can be answered without the underlying store, including for deleted keys. */
   isInMemory(bucket: Bucket, key: Uint8Array): boolean {
     const hash = hashKey(bucket, key);
     const has = ({ writes }: Layer): boolean =>

@@ -8,15 +8,15 @@ import {
 } from './backend.ts';
 import type { ValuePlace } from './value-place.ts';
 
-/** What an entry of a set holds besides its key's bytes, about. */
+/** The approximate overhead of a Set entry. */
 const entryBytes = 64;
 
 const markOf = new Map(buckets.map((bucket, at) => [bucket, String.fromCharCode(at)]));
 
 /**
- * Which keys were written since some moment, so that a copy of that moment can be brought up to
- * date. Values are not kept: they are read when they are copied. Keys appended to a bucket cost
- * nothing: the first of them says where to read on.
+ * Records which keys were written since a copy began, so that the copy can catch up. Values are
+ * read when they are copied. For appended keys only the first is recorded, as the place to resume
+ * from.
  */
 export class WriteJournal {
   readonly #bytesMax: number;
@@ -31,12 +31,12 @@ export class WriteJournal {
     this.#bytesMax = bytesMax;
   }
 
-  /** It stopped recording: the copy cannot be brought up to date any more. */
+  /** Whether the journal overflowed, in which case the copy can no longer catch up. */
   get isFull(): boolean {
     return this.#isFull;
   }
 
-  /** Operations recorded since this was asked last. */
+  /** Returns the number of operations recorded since the last call. */
   takeRecorded(): number {
     const recorded = this.#recorded;
     this.#recorded = 0;

@@ -17,7 +17,7 @@ const keyCount = 400;
 const query = (init: Parameters<typeof encodeRangeRequest>[0]): RangeQuery =>
   decodeRangeRequest(encodeRangeRequest(init));
 
-/** Where the pieces end says nothing. */
+/** Ignores chunk boundaries. */
 const plain = (result: RangeResult): RangeResult => ({
   ...result,
   chunks: keyValuesIn(result.chunks),
@@ -128,7 +128,7 @@ void test('lists from the cache equal lists from the store, whatever changes bet
   }
 });
 
-void test('lists in chunks equal lists of their moment, whatever changes while they are read', async () => {
+void test('a sliced list shows one state despite concurrent changes', async () => {
   const seed = testSeed();
   const random = seededRandom(seed);
   const bounds = { ...tiny, bytesMax: 500_000 };
@@ -138,7 +138,7 @@ void test('lists in chunks equal lists of their moment, whatever changes while t
     machine.apply({ put: { key: b(`key-${1e7 + i * 37}`), value: b('v'.repeat(i % 40)) } });
   }
   for (let step = 0; step < rounds(20); step++) {
-    // Cold now and then: what is read in pieces then stays as of its own moment.
+    // Empty the cache now and then, so that sliced reads refill it from an older state.
     if (step % 4 === 0) await machine.restart();
     const { store } = machine.state;
     const told = `seed ${seed} step ${step}`;

@@ -13,18 +13,18 @@ export type BlockCacheBounds = {
   readonly bytesMax: number;
   /** A block is closed when it has this many bytes. */
   readonly blockBytes: number;
-  /** A list that reads fewer keys from the store leaves nothing here. */
+  /** A list that reads fewer keys from the store is not cached. */
   readonly keysMin: number;
-  /** Old revisions whose own blocks are kept. */
+  /** The number of past revisions that can have their own blocks. */
   readonly revisionsMax: number;
 };
 
-/** Changed keys of a block that are read one by one when it is asked for again. */
+/** The most changed keys that a block refreshes individually. */
 const blockChangesMax = 32;
-/** Changes while one list is read in pieces; after more of them it leaves nothing here any more. */
+/** A sliced read stops filling the cache after this many concurrent changes. */
 const fillChangesMax = 4_096;
 
-/** What changed since a list in pieces began: what it reads is put here as of its own moment. */
+/** The changes since a sliced read began; they are applied to the blocks it adds to the cache. */
 export class Fill {
   readonly changes: Noted[] = [];
   isTooMuch = false;
@@ -36,11 +36,10 @@ export class Fill {
 }
 
 /**
- * Parts of lists as they were answered, so that the same list again is put together from a few
- * hundred views instead of two reads of the store per key. `current` has blocks of the newest
- * state, changed keys are read again when somebody asks; `past` has, for a few old revisions that
- * were listed, the blocks that `current` cannot answer for. Whoever is least recently used goes
- * first: the entries of a block, then its count.
+ * Caches encoded blocks of lists, so that a repeated list is assembled from a few hundred views
+ * instead of two store reads per key. `current` holds blocks of the latest state, whose changed
+ * keys are refreshed on demand. `past` holds, for a few older revisions, the blocks that `current`
+ * cannot serve. Eviction is least recently used: first a block's entries, then its count.
  */
 export class BlockCache {
   readonly bounds: BlockCacheBounds;
@@ -59,13 +58,13 @@ export class BlockCache {
     return sum;
   }
 
-  /** A name for one reader: what the last readers used is dropped last. */
+  /** Returns an increasing reader id, which serves as the timestamp for eviction. */
   newReader(): number {
     this.#lastReader++;
     return this.#lastReader;
   }
 
-  /** Must hear of every change when it becomes visible to readers. */
+  /** Must be called for every change as it becomes visible to readers. */
   changed(changes: readonly Change[]): void {
     if (this.#current.blocks.length === 0 && this.#fills.size === 0) return;
     for (const { type, main: revision, key, keyValue, isCreate } of changes) {
@@ -84,7 +83,7 @@ export class BlockCache {
     }
   }
 
-  /** Revisions below are not read any more. */
+  /** Drops the blocks of compacted revisions. */
   compacted(revision: number): void {
     for (const old of this.#past.keys()) if (old < revision) this.#past.delete(old);
   }
@@ -100,8 +99,8 @@ export class BlockCache {
   }
 
   /**
-   * The first block that ends behind `key`, is exact at `revision` and has entries of this form
-   * (none asked for: any block, for its count).
+   * The first block that ends after `key`, is exact at `revision` and has entries of this form.
+   * Without a form any block qualifies, since only its count is needed.
    */
   next(key: Uint8Array, revision: number, form: EntryForm | undefined): ListBlock | undefined {
     const current = firstUsable(this.#current, key, revision, form);
@@ -113,7 +112,7 @@ export class BlockCache {
     return current;
   }
 
-  /** Blocks that follow one another. `fill`: they were read at a moment that may be over. */
+  /** Adds adjacent blocks. `fill` holds the changes since the state they were read from. */
   putCurrent(blocks: readonly ListBlock[], fill: Fill | undefined): void {
     const [first, last] = [blocks[0], blocks.at(-1)];
     if (first === undefined || last === undefined || fill?.isTooMuch === true) return;
@@ -129,7 +128,7 @@ export class BlockCache {
   putPast(blocks: readonly ListBlock[], revision: number): void {
     if (blocks.length === 0) return;
     const list = this.#past.get(revision) ?? new BlockList();
-    // The one that was filled last is the last one to go.
+    // Reinsert, so that the most recently filled revision is evicted last.
     this.#past.delete(revision);
     this.#past.set(revision, list);
     list.put(blocks);
@@ -156,12 +155,12 @@ export class BlockCache {
     for (const part of parts) list.sizeBytes += part.sizeBytes;
   }
 
-  /** Called when a reader has put down what it had in hand. */
+  /** Evicts down to the size limit. Call it only when the reader is not using any block. */
   makeRoom(): void {
     const { bytesMax } = this.bounds;
     let excess = this.sizeBytes - bytesMax;
     if (excess <= 0) return;
-    // More than needed at once: each time costs a look at every block.
+    // Evict extra, because each pass visits every block.
     excess += bytesMax / 8;
     const lists = [this.#current, ...this.#past.values()];
     const all = lists.flatMap((list) => list.blocks).sort((a, b) => a.usedBy - b.usedBy);
@@ -203,7 +202,7 @@ function firstUsable(
   return undefined;
 }
 
-/** Neighbours of which only the counts are left become one. */
+/** Merges adjacent blocks that hold only counts. */
 function mergeCounts(blocks: readonly ListBlock[]): ListBlock[] {
   const merged: ListBlock[] = [];
   for (const block of blocks) {

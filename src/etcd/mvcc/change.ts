@@ -9,14 +9,14 @@ export type Change = {
   readonly main: number;
   readonly sub: number;
   readonly key: Uint8Array;
-  /** Encoded mvccpb.KeyValue; of a DELETE only key and mod_revision are set. */
+  /** Encoded mvccpb.KeyValue; a DELETE has only key and mod_revision. */
   readonly keyValue: Uint8Array;
   readonly isCreate: boolean;
   /** The key's live version before this change; undefined when there was none. */
   readonly previous: Revision | undefined;
 };
 
-/** As it stands in the history. */
+/** Decodes a history record. */
 export function changeOf(main: number, sub: number, record: Uint8Array): Change {
   const { previous, previousIsTombstone } = readHistoryHeader(record, main);
   const stored = keyValueOf(record);

@@ -13,21 +13,21 @@ import { etcdRevisionKey, historyKey, mainOf, parseEtcdRevisionKey, subOf } from
 export const finishedCompactKey = Buffer.from('finishedCompactRev');
 export const scheduledCompactKey = Buffer.from('scheduledCompactRev');
 
-/** Records per turn of the loop: reading ones are cheaper than deleting ones. */
+/** Records per event-loop turn. Reading is cheaper than deleting. */
 const recordsPerReadStep = 500;
 const recordsPerWriteStep = 200;
-/** Steps between waits for the commit: then few deletions wait, and each page is written once. */
+/** Steps per commit: keeps few deletions pending while writing each page only once. */
 const writeStepsPerCommit = 4;
 
 export type CompactionJob = {
-  /** What was compacted before; -1 at first. */
+  /** The previous compaction's revision, or -1. */
   readonly from: number;
   readonly to: number;
   /** Whether etcd would remember the hash of this compaction. */
   readonly wantsHash: boolean;
 };
 
-/** As etcd's flags ask: so many records between two rests, beside what clients' writes ask for. */
+/** The batch size and sleep of etcd's flags, in addition to the pacing for client writes. */
 export type CompactionBatch = {
   readonly recordsMax: number;
   readonly rest: (signal: AbortSignal | undefined) => Promise<void>;
@@ -37,7 +37,7 @@ type CompactionContext = {
   readonly backend: Backend;
   readonly index: KeyIndex;
   readonly ahead: Pick<ReadAhead, 'records'>;
-  /** Resolves when the next step may run; false: stop, a restart goes on from the mark. */
+  /** Resolves when the next step may run. False means stop; a restart resumes the job. */
   readonly nextStep: () => Promise<boolean>;
   readonly batch?: CompactionBatch | undefined;
   /** Ends a rest early. */
@@ -47,9 +47,9 @@ type CompactionContext = {
 
 /** For metrics. */
 export type CompactionMeter = {
-  /** One step, during which nobody else had the store. */
+  /** Reports the duration of one step, which blocked the store. */
   readonly paused: (ms: number) => void;
-  /** All of it, also when it was given up: versions that were deleted. */
+  /** Reports the total duration and the versions deleted, even if the job was interrupted. */
   readonly ended: (ms: number, deletedCount: number) => void;
 };
 
@@ -58,16 +58,16 @@ export type CompactionEnd = { readonly finished: boolean; readonly hash: number 
 const stopped: CompactionEnd = { finished: false, hash: undefined };
 
 /**
- * Deletes what no reader at or after `to` can need: of each key, every version that a newer one at
- * or before `to` superseded, and deletions before `to`. Only records in [from, to] say so: a
- * superseded version is the predecessor of one of them, as older ones went in earlier compactions.
+ * Deletes the versions that no read at or after `to` needs: those superseded at or before `to`, and
+ * tombstones before `to`. Scanning [from, to] is enough, because each such version is the
+ * predecessor of a record in that range; earlier compactions removed the rest.
  *
- * The hash is that of etcd's compaction: all records up to `to` before any is deleted. Records are
- * fed in revision order, and a record is only deleted when a later one is reached, so one pass does
- * both; records below `from` are only read.
+ * The hash matches etcd's compaction hash, which covers all records up to `to` before deletion. One
+ * pass does both, since records are hashed in revision order and deleted only afterwards. Records
+ * below `from` are only read.
  *
- * A crash leaves some of the work done. Doing it again from the start finds the rest, because a
- * record is deleted after its own predecessor.
+ * After a crash the job is rerun from the start. That finds the remaining work, because a record is
+ * deleted only after its predecessor.
  */
 export async function runCompaction(
   context: CompactionContext,
@@ -190,7 +190,8 @@ function deleteSuperseded(
 ): number {
   const main = mainOf(historyKeyBytes);
   const { previous, previousIsTombstone, tombstone } = readHistoryHeader(record, main);
-  // A tombstone counts itself, and what came before `from` went with the compaction at it.
+  // Tombstones are counted when they are visited, and the previous compaction already removed the
+  // predecessors of records at `from`.
   const isOld = previousIsTombstone || main <= from;
   const deleted = previous === undefined || isOld ? 0 : 1;
   if (previous !== undefined) txn.delete('history', historyKey(previous.main, previous.sub));
@@ -205,7 +206,7 @@ function deleteSuperseded(
   return deleted + 1;
 }
 
-/** The newest revision, and those that compactions were asked for and came to an end at. */
+/** Reads the latest revision and those of the last scheduled and finished compactions. */
 export function readMarks(txn: ReadTxn): { last: number; scheduled: number; finished: number } {
   const mark = (name: Uint8Array): number => {
     const value = txn.get('meta', name);

@@ -1,6 +1,6 @@
 import { VarintReader } from '../proto/fields.ts';
 
-/** What sorting and filtering look at in one entry of a list (entry-run.ts). */
+/** The fields of a list entry (entry-run.ts) that sorting and filtering use. */
 export type EntryFields = {
   /** The entry is `bytes` from `start` to `end`; its message starts at `message`. */
   readonly bytes: Buffer;
@@ -18,7 +18,7 @@ export type EntryFields = {
 
 const reader = new VarintReader();
 
-/** The entries in encoded pieces, in their order. */
+/** Parses the entries of encoded chunks, in order. */
 export function entriesIn(chunks: readonly Uint8Array[]): EntryFields[] {
   const found: EntryFields[] = [];
   for (const chunk of chunks) {
@@ -59,7 +59,7 @@ function entryAt(bytes: Buffer, start: number): EntryFields {
   return fields;
 }
 
-/** Fields ascend; behind the value only the lease may come, which nobody sorts by. */
+/** Stops at the value: only the lease can follow, and it is not a sort target. */
 function readRest(bytes: Buffer, fields: EntryFields): void {
   while (reader.at < fields.end) {
     switch (bytes[reader.at++]) {

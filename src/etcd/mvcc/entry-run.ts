@@ -5,16 +5,16 @@ import { bytesFieldSize, FIELD_BYTES_MAX, VarintReader, writeFieldHead } from '.
  *
  *   { 12 | length | mvccpb.KeyValue }…         (12: field `kvs` of etcdserverpb.RangeResponse)
  *
- * Whoever answers a list puts runs one after another and never looks inside.
+ * A list response is built by concatenating runs, without parsing them.
  */
 const kvsTag = 0x12;
 
 const reader = new VarintReader();
 
-/** A key's new entry, or none when the key is gone. */
+/** A key's new entry, or undefined if the key was deleted. */
 export type EntryChange = { readonly key: Uint8Array; readonly entry: Uint8Array | undefined };
 
-/** Entries of neighbouring keys. Never changes once it is made: answers hold views of it. */
+/** The entries of adjacent keys. Immutable, because responses hold views of it. */
 export class EntryRun {
   readonly bytes: Buffer;
   /** Where each entry starts, and where the last one ends. */
@@ -56,7 +56,7 @@ export class EntryRun {
     return low;
   }
 
-  /** The run after some of its keys changed: those are in order, each one once. */
+  /** Returns a copy with the changes applied. They must be sorted by key, without duplicates. */
   with(changes: readonly EntryChange[]): EntryRun {
     const parts: Uint8Array[] = [];
     const starts: number[] = [];
@@ -98,27 +98,27 @@ export class EntryRun {
   #findKey(position: number): number {
     reader.start(this.bytes, (this.#starts[position] as number) + 1);
     reader.next();
-    // The KeyValue's first field: no key is empty.
+    // Skip the key's tag. The key is always the first field, since it is never empty.
     reader.at++;
     return reader.next();
   }
 }
 
-/** An entry of its own. */
+/** Encodes a KeyValue as an entry in a new buffer. */
 export function entryOf(keyValue: Uint8Array): Uint8Array {
   const entry = entryFor(keyValue.length);
   entry.set(keyValue, entry.length - keyValue.length);
   return entry;
 }
 
-/** The same of a KeyValue within larger bytes. */
+/** Like `entryOf`, for a KeyValue inside a larger buffer. */
 export function entryAt(bytes: Buffer, start: number, end: number): Uint8Array {
   const entry = entryFor(end - start);
   bytes.copy(entry, entry.length - (end - start), start, end);
   return entry;
 }
 
-/** All but the message, which ends it. */
+/** Allocates an entry and writes its tag and length. */
 function entryFor(messageBytes: number): Buffer {
   const entry = Buffer.allocUnsafe(bytesFieldSize(messageBytes));
   writeFieldHead(entry, 0, kvsTag, messageBytes);
@@ -142,7 +142,7 @@ export function keyValuesIn(chunks: readonly Uint8Array[]): Uint8Array[] {
 const scratchBytes = 128 * 1024;
 const scratchStarts = 1_024;
 
-/** Puts entries together; used again after `take`. */
+/** Builds a run in a scratch buffer; reusable after `take`. */
 export class RunBuilder {
   #bytes: Buffer = Buffer.allocUnsafeSlow(scratchBytes);
   #starts = new Uint32Array(scratchStarts);
@@ -157,7 +157,7 @@ export class RunBuilder {
     return this.#end;
   }
 
-  /** The next key's encoded KeyValue. */
+  /** Appends the next key's encoded KeyValue. */
   add(keyValue: Uint8Array): void {
     const at = this.#open(keyValue.length);
     this.#bytes.set(keyValue, at);
@@ -182,7 +182,7 @@ export class RunBuilder {
     const whole = this.#bytes;
     const isLarge = whole.length > scratchBytes;
     if (isLarge) this.#bytes = Buffer.allocUnsafeSlow(scratchBytes);
-    // Made for a value of a megabyte and full with it: it need not be copied once more.
+    // A buffer that grew for a large value and is nearly full is handed over without a copy.
     if (isLarge && whole.length - this.#end < this.#end / 16) return whole.subarray(0, this.#end);
     const bytes = Buffer.allocUnsafeSlow(this.#end);
     bytes.set(whole.subarray(0, this.#end));

@@ -1,7 +1,7 @@
 import { crc32c } from '@node-rs/crc32';
 import { etcdKeyBytes, writeEtcdRevisionKey } from './revision.ts';
 
-/** Enough that the call into native code costs nothing per record. */
+/** Large enough to amortize the native call over many records. */
 const bufferBytes = 64 * 1024;
 
 /**

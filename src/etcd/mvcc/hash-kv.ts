@@ -14,21 +14,20 @@ export type HashKvResult = {
   readonly hashRevision: number;
 };
 
-/** With the store's revision at the moment that was hashed. */
+/** Adds the store's revision at the time of hashing. */
 export type HashKvAnswer = HashKvResult & { readonly revision: number };
 
 /**
- * Records looked at before others get their turn, or bytes of them: half a millisecond, since a
- * request takes several turns. There is no rest in between: members wait for each other's hash.
+ * Work per event-loop turn: about half a millisecond, since a client request takes several turns.
+ * Hashing does not sleep between steps, because members wait for each other's hashes.
  */
 const recordsPerStep = 100;
 const bytesPerStep = 128 * 1024;
 
 /**
- * etcd's hash of all records up to `revision` that a store compacted at `compactRevision` has:
- * those above it, and below it only what is alive at `revision`. So members agree however far their
- * background deletion got. When nothing at all is alive at `revision`, etcd's rule leaves nothing
- * out below the compacted revision either, and so does this.
+ * Computes etcd's hash of the records up to `revision`. It covers every record above
+ * `compactRevision` but only live ones below it, so members agree however far their background
+ * deletion has got. As in etcd, no record is excluded when no key is live at `revision`.
  */
 export async function hashKvOf(
   pin: PinnedRead,
@@ -72,7 +71,7 @@ async function hashPass(
       const sub = subOf(key);
       const tombstone = isTombstone(record);
       const keyValue = keyValueOf(record);
-      // Above the compacted revision one live record is enough to know; below, each is decided.
+      // Above the compacted revision, liveness matters only until one live record is found.
       const decide: boolean = main <= compactRevision || !anyAlive;
       const alive: boolean =
         decide && !tombstone && isNewestAt(pin, index, keyOf(keyValue), main, sub, revision);
@@ -87,7 +86,7 @@ async function hashPass(
   return { hash: feed.sum(), anyAlive };
 }
 
-/** A record without index entry belongs to an empty key, which only etcdutl writes: always alive. */
+/** A record with an empty key, which only etcdutl writes, is not indexed and counts as live. */
 export function isNewestAt(
   txn: ReadTxn,
   index: KeyIndex,

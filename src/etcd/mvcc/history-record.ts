@@ -19,8 +19,8 @@ const flag = { tombstone: 1, previous: 2, jump: 4, previousIsTombstone: 8 } as c
 export const historyHeaderBytesMax = 2 + 4 * 8;
 
 /**
- * Writes the header for a record at `main`; returns where the KeyValue starts. A main of 0: there
- * is no such version, as revisions begin behind it.
+ * Writes the header for a record at `main` and returns the KeyValue's offset. A `previousMain` or
+ * `jumpMain` of 0 means that there is no such version.
  */
 export function writeHistoryHeader(
   target: Uint8Array,
@@ -53,7 +53,7 @@ export type HistoryHeader = {
   readonly tombstone: boolean;
   readonly previous: Revision | undefined;
   readonly previousIsTombstone: boolean;
-  /** Equal to `previous` when the record has no other. */
+  /** Equal to `previous` when the record stores no jump pointer. */
   readonly jump: Revision | undefined;
 };
 
@@ -83,7 +83,7 @@ export function keyValueOf(record: Uint8Array): Uint8Array {
   return record.subarray(keyValueOffset(record, 0));
 }
 
-/** How far behind the beginning of the record, which is at `start`, the KeyValue begins. */
+/** The KeyValue's offset relative to the record at `start`. */
 export function keyValueOffset(bytes: Uint8Array, start: number): number {
   return bytes[start] as number;
 }

@@ -4,7 +4,7 @@ import { testSeed } from '../../../test/support/seed.ts';
 import { seededRandom } from '../../base/random.ts';
 import { decodeLiveKey, decodeTrees, IndexUpdate, type Tree } from './index-record.ts';
 
-/** The skew-binary list as it is defined: new arrays for every version. */
+/** A direct implementation of the skew-binary list, as a reference. */
 function grown(trees: readonly Tree[], main: number, sub: number): readonly Tree[] {
   const [first, second] = trees;
   if (first !== undefined && second !== undefined && first.size === second.size) {
@@ -13,7 +13,7 @@ function grown(trees: readonly Tree[], main: number, sub: number): readonly Tree
   return [{ main, sub, size: 1 }, ...trees];
 }
 
-void test('a thousand versions of several keys give the trees of the definition', () => {
+void test('the trees match the reference over a thousand versions of several keys', () => {
   const seed = testSeed();
   console.log(`index record seed ${seed}`);
   const random = seededRandom(seed);

@@ -3,17 +3,17 @@ import { readLeaseId, writeLeaseId } from './lease-bytes.ts';
 import type { Revision } from './revision.ts';
 
 /*
- * What the index knows of a key:
+ * A key's record in the index:
  *
  *   flags u8 | newest.main | [newest.sub] | newest.main − create_revision | version
  *   | [lease, 8 bytes]
  *   | number of trees u8 | size of the first tree u8 { main before − main | sub | size u8 }…
  *
- * The trees are the skew-binary list of the key's versions: each entry is the root of a complete
- * tree of 2^size − 1 versions, newest first, the first root being the newest version. They say
- * where the next version's jump pointer leads without reading the history (history-record.ts), and
- * let an old read start near its target. At most about log2(versions) entries; roots at or below
- * the compacted revision are dropped at the next write, as nobody walks there.
+ * The trees form the skew-binary list of the key's versions. Each entry is the root of a complete
+ * tree of 2^size − 1 versions, newest first; the first root is the newest version. They give the
+ * next version's jump pointer without reading the history (history-record.ts), and let a read at an
+ * old revision start near its target. There are about log2(versions) entries at most. The next
+ * write drops roots at or below the compacted revision, which no read visits.
  */
 const flag = { tombstone: 1, lease: 2, sub: 4 } as const;
 
@@ -25,8 +25,8 @@ const scratch = Buffer.alloc(indexRecordBytesMax);
 const reader = new VarintReader();
 
 /**
- * A key's record while a version is added to it: read, `addVersion`, `encode`. One object is used
- * again and again, as there is one of these for every change of a key.
+ * Adds a version to a key's record: `read`, `addVersion`, `encode`. One instance is reused, because
+ * this runs for every change.
  */
 export class IndexUpdate {
   /** False for a key that has no record. */
@@ -38,10 +38,10 @@ export class IndexUpdate {
   createRevision = 0;
   version = 0;
   lease = 0n;
-  /** Where the added version's jump pointer leads; a main of 0: nowhere. */
+  /** The added version's jump target; `jumpMain` is 0 if it has no target. */
   jumpMain = 0;
   jumpSub = 0;
-  /** The trees, newest first; those from `#count` on are left from another key. */
+  /** The trees, newest first. Elements from `#count` on are stale. */
   readonly #mains: number[] = [];
   readonly #subs: number[] = [];
   readonly #sizes: number[] = [];
@@ -73,8 +73,8 @@ export class IndexUpdate {
   }
 
   /**
-   * Two first trees of one size become one with the new version as root, whose jump pointer skips
-   * both; otherwise the new version is a tree of its own and jumps to its predecessor.
+   * If the first two trees have the same size, they merge under the new version, whose jump pointer
+   * skips both. Otherwise the new version forms its own tree and jumps to its predecessor.
    */
   addVersion(main: number, sub: number, compactRevision: number): void {
     const joins = this.#count > 1 && this.#sizes[0] === this.#sizes[1];
@@ -183,14 +183,14 @@ export function isTombstoneRecord(bytes: Uint8Array): boolean {
   return ((bytes[0] as number) & flag.tombstone) !== 0;
 }
 
-/** What compares and puts ask of a live key. */
+/** The fields of a live key that compares and puts need. */
 export type LiveKey = Revision & {
   readonly createRevision: number;
   readonly version: number;
   readonly lease: bigint;
 };
 
-/** Of a record that is no tombstone's. */
+/** The record must not be a tombstone. */
 export function decodeLiveKey(bytes: Uint8Array): LiveKey {
   const flags = bytes[0] as number;
   reader.start(bytes, 1);
@@ -201,7 +201,7 @@ export function decodeLiveKey(bytes: Uint8Array): LiveKey {
   return { main, sub, createRevision, version, lease: takeLease(bytes, flags) };
 }
 
-/** Not empty; the first one is the newest version. */
+/** Returns at least one tree; the first is rooted at the newest version. */
 export function decodeTrees(bytes: Uint8Array): Tree[] {
   const flags = bytes[0] as number;
   reader.start(bytes, 1);

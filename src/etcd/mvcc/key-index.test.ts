@@ -5,7 +5,7 @@ import { compareBytes, utf8Bytes } from '../../base/bytes.ts';
 import { IndexUpdate } from './index-record.ts';
 import { KeyIndex } from './key-index.ts';
 
-/** Around the index's own limit and the backend's, all with one beginning. */
+/** Lengths around the limits of the index and the backend. All keys share a prefix. */
 const lengths = [1, 1_899, 1_900, 1_901, 1_950, 1_976, 1_977, 1_978, 1_979, 1_980, 3_000];
 const keys = lengths.flatMap((length) =>
   ['', '\0', '1', '\xff'].map((end) => utf8Bytes('p'.repeat(length) + end)),

@@ -17,7 +17,7 @@ export type LongEntry = { readonly rest: Uint8Array; readonly record: Uint8Array
 
 /** Records by key, in byte order, whatever their lengths. Deleted keys stay until compaction. */
 export class KeyIndex {
-  /** Sticky: as long as nobody uses long keys, ranges do not look for them. */
+  /** Lets ranges skip `index_long` until the first long key is stored. Never reset. */
   #hasLongKeys: boolean;
 
   constructor(txn: ReadTxn) {
@@ -32,13 +32,13 @@ export class KeyIndex {
     return found?.record;
   }
 
-  /** As `get`, in place. */
+  /** Like `get`, without copying. */
   find(txn: ReadTxn, key: Uint8Array, place: ValuePlace): boolean {
     if (key.length <= shortKeyBytesMax) return txn.find('index', key, place);
     return place.owned(this.get(txn, key));
   }
 
-  /** `wasTombstone`: the record that this one replaces is a tombstone's. */
+  /** `wasTombstone` tells whether the replaced record is a tombstone. */
   put(txn: WriteTxn, key: Uint8Array, record: Uint8Array, wasTombstone: boolean): void {
     if (key.length > shortKeyBytesMax) {
       this.#hasLongKeys = true;
@@ -66,7 +66,7 @@ export class KeyIndex {
     return this.#hasLongKeys ? merge(shorts, longRange(txn, from, to)) : shorts;
   }
 
-  /** Keys alive now, without reading their records. */
+  /** Counts the live keys without reading their records. */
   countLive(txn: ReadTxn, from: Uint8Array, to: Uint8Array | undefined): number {
     const [start, end] = [shortStart(from), shortEnd(to)];
     const shorts = txn.count('index', start, end) - txn.count('graves', start, end);
@@ -75,7 +75,7 @@ export class KeyIndex {
   }
 }
 
-/** No short key lies between a long key and its own beginning, except that beginning itself. */
+/** No short key sorts strictly between a long key's prefix and the key itself. */
 function shortStart(from: Uint8Array): Uint8Array {
   return from.length > shortKeyBytesMax ? afterPrefix(from) : from;
 }
@@ -101,11 +101,11 @@ function* merge(shorts: Iterable<Entry>, longs: readonly Entry[]): Iterable<Entr
   for (; next < longs.length; next++) yield longs[next] as Entry;
 }
 
-/** Collected at once: long keys are rare. */
+/** Collects eagerly, since long keys are rare. */
 function longRange(txn: ReadTxn, from: Uint8Array, to: Uint8Array | undefined): Entry[] {
   const found: Entry[] = [];
   const start = from.subarray(0, shortKeyBytesMax);
-  // Cut as a key would be: the whole end may be too long for the backend.
+  // The range end is truncated like a key, because it may be too long for the backend.
   for (const [prefix, value] of txn.range('index_long', start, shortEnd(to))) {
     for (const { rest, record } of parseLong(value)) {
       const key = concatBytes([prefix, rest]);
@@ -134,7 +134,7 @@ function changeLong(txn: WriteTxn, key: Uint8Array, record: Uint8Array | undefin
   else txn.put('index_long', prefix, formatLong(entries));
 }
 
-/** What one entry of `index_long` lists; throws when it does not end where its value does. */
+/** Parses a value of `index_long`; throws if it is truncated. */
 export function parseLong(value: Uint8Array): LongEntry[] {
   const reader = new VarintReader();
   reader.start(value, 0);

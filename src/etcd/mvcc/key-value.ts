@@ -53,7 +53,7 @@ export function deletedKeyValue(key: Uint8Array, modRevision: number): Uint8Arra
   return bytes.subarray(0, writeNumberField(bytes, at, modTag, modRevision));
 }
 
-/** What a `keys_only` range answers; since etcd 3.7 it comes from the index, so without lease. */
+/** The KeyValue of a `keys_only` range. etcd 3.7 builds it from the index, so it has no lease. */
 export function keyOnlyKeyValue(
   key: Uint8Array,
   createRevision: number,
@@ -140,7 +140,7 @@ function takeBytes(message: Uint8Array): Uint8Array {
   return view;
 }
 
-/** Leases use all 64 bits, so they do not go through numbers. */
+/** Lease ids use all 64 bits, so they are read as bigints. */
 function takeLease(message: Uint8Array): bigint {
   let value = 0n;
   for (let shift = 0n; shift < 70n; shift += 7n) {

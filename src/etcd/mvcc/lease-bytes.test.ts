@@ -4,7 +4,7 @@ import { testSeed } from '../../../test/support/seed.ts';
 import { seededRandom } from '../../base/random.ts';
 import { readLeaseId, writeLeaseId, writeLeaseVarint } from './lease-bytes.ts';
 
-/** As protobuf defines it. */
+/** A reference implementation of protobuf's varint. */
 function varintOf(lease: bigint): number[] {
   const bytes: number[] = [];
   for (let rest = BigInt.asUintN(64, lease); ; rest >>= 7n) {
@@ -13,7 +13,7 @@ function varintOf(lease: bigint): number[] {
   }
 }
 
-void test('leases in any order are read and written as if none were remembered', () => {
+void test('caching the last lease id never changes what is read or written', () => {
   const seed = testSeed();
   console.log(`lease bytes seed ${seed}`);
   const random = seededRandom(seed);

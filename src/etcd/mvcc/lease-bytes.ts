@@ -1,9 +1,9 @@
 import { writeBigVarint } from '../proto/fields.ts';
 
-/*
- * A lease's id as it is stored: 8 bytes big endian in the index, a varint in a KeyValue. It uses
- * all 64 bits, so it is a bigint, and arithmetic with those costs more than the rest of a put.
- * Changes that follow each other mostly have the same lease: both forms of the last one are kept.
+/**
+ * A lease id is stored as 8 big-endian bytes in the index and as a varint in a KeyValue. Converting
+ * a bigint is slow and consecutive changes usually share a lease, so both encodings of the last id
+ * are cached.
  */
 let known = 0n;
 const knownId = Buffer.alloc(8);
@@ -20,7 +20,7 @@ export function readLeaseId(bytes: Uint8Array, start: number): bigint {
   return known;
 }
 
-/** Returns where it ends, like the next. */
+/** Returns the offset after the id. */
 export function writeLeaseId(target: Uint8Array, start: number, lease: bigint): number {
   if (lease !== known) know(lease);
   for (let i = 0; i < 8; i++) target[start + i] = knownId[i] as number;

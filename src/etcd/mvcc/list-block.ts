@@ -1,10 +1,10 @@
 import { compareBytes, equalBytes, isBefore } from '../../base/bytes.ts';
 import type { EntryRun } from './entry-run.ts';
 
-/** Which entries: with values, or as `keys_only` answers them. */
+/** Whether entries include values or have the `keys_only` form. */
 export type EntryForm = 'full' | 'keys';
 
-/** A change of a key: of the number of keys, and whether it has more bytes than a block. */
+/** A key change: its effect on the key count, and whether the value is larger than a block. */
 export type Noted = {
   readonly key: Uint8Array;
   readonly revision: number;
@@ -12,13 +12,13 @@ export type Noted = {
   readonly isLong: boolean;
 };
 
-/** What the objects and arrays around a block's bytes take, roughly. */
+/** The approximate size of a block's objects and arrays. */
 const overheadBytes = 512;
 
 /**
- * What is known of all keys in [from, to): their number, and perhaps their entries. Exact at every
- * revision from `unchangedSince` to the newest (in the cache's lists of old revisions: at the one
- * revision of that list).
+ * The count, and optionally the entries, of the keys in [from, to). A block is exact at every
+ * revision from `unchangedSince` to the latest; in a list for a past revision, only at that
+ * revision.
  */
 export class ListBlock {
   readonly from: Uint8Array;
@@ -28,7 +28,7 @@ export class ListBlock {
   unchangedSince: number;
   full: EntryRun | undefined;
   keys: EntryRun | undefined;
-  /** Keys that changed since the entries were made, each one once. Empty without entries. */
+  /** The distinct keys changed since the entries were built. Empty if there are no entries. */
   changed: Uint8Array[] = [];
   /** The reader that used it last. */
   usedBy = 0;
@@ -58,12 +58,12 @@ export class ListBlock {
     this.changed = [];
   }
 
-  /** `changesMax`: with more changed keys reading all of them anew is as cheap. */
+  /** Records a change. Beyond `changesMax` keys, rereading the whole block is as cheap. */
   note({ key, revision, delta, isLong }: Noted, changesMax: number): void {
     this.unchangedSince = revision;
     this.count += delta;
     if (!this.hasEntries) return;
-    // What was changed is read at once: long values only in pieces, as what is not known here.
+    // A refresh is not sliced, so large values must go through the uncached path, which is.
     if (isLong) return this.dropEntries();
     if (this.changed.some((known) => equalBytes(known, key))) return;
     if (this.changed.length < changesMax) this.changed.push(ownKey(key));
@@ -72,8 +72,8 @@ export class ListBlock {
 }
 
 /**
- * What stays here must not hold on to the memory around it: keys are views of requests, of log
- * entries and of shared buffers.
+ * Copies a key for the cache. Keys are views of requests, log entries or shared buffers, which the
+ * cache must not keep alive.
  */
 export function ownKey(key: Uint8Array): Uint8Array {
   return new Uint8Array(key);
@@ -88,10 +88,10 @@ export function isSameEnd(a: Uint8Array | undefined, b: Uint8Array | undefined):
 export class BlockList {
   blocks: ListBlock[] = [];
   sizeBytes = 0;
-  /** Where the last search ended: the next one often goes on there. */
+  /** The position after the last search result, where the next search often hits. */
   #hint = 0;
 
-  /** The position of the first block that ends behind `key`: it holds it or comes after it. */
+  /** The position of the first block that contains `key` or follows it. */
   find(key: Uint8Array): number {
     const { blocks } = this;
     if (blocks[this.#hint]?.from === key) return this.#hint++;
@@ -102,7 +102,7 @@ export class BlockList {
       if (compareBytes((blocks[middle] as ListBlock).from, key) <= 0) low = middle + 1;
       else high = middle;
     }
-    // `low` is the first one that starts behind the key; the one before it may hold it.
+    // `low` is the first block that starts after the key; the previous one may contain it.
     if (low > 0 && isBefore(key, (blocks[low - 1] as ListBlock).to)) low--;
     this.#hint = low + 1;
     return low;
@@ -114,8 +114,8 @@ export class BlockList {
   }
 
   /**
-   * Takes blocks that follow one another without a gap. What older blocks know beyond their ends
-   * is kept where it still can be told.
+   * Inserts adjacent blocks, replacing those they overlap. A partly overlapped block keeps the
+   * count of its remainder when that can be derived.
    */
   put(fresh: readonly ListBlock[]): void {
     const first = fresh[0];
@@ -135,7 +135,7 @@ export class BlockList {
     this.blocks.splice(start, replaced.length, ...all);
   }
 
-  /** Keeps these only, in the order they have. */
+  /** Replaces the list with these blocks, which must be in order. */
   keep(blocks: ListBlock[]): void {
     this.blocks = blocks;
     this.sizeBytes = blocks.reduce((sum, block) => sum + block.sizeBytes, 0);
@@ -143,7 +143,7 @@ export class BlockList {
   }
 }
 
-/** What is left of overwritten blocks on both sides: only their counts. */
+/** Count-only blocks for the parts of replaced blocks that extend past either end. */
 function remainders(
   replaced: readonly ListBlock[],
   fresh: readonly ListBlock[],
@@ -151,7 +151,7 @@ function remainders(
   to: Uint8Array | undefined,
 ): { before: ListBlock[]; behind: ListBlock[] } {
   const kept: { before: ListBlock[]; behind: ListBlock[] } = { before: [], behind: [] };
-  // With changes not read yet the fresh entries do not tell how many keys there are now.
+  // Entries that await a refresh do not give the current key count.
   if (fresh.some((block) => block.changed.length > 0)) return kept;
   const first = replaced[0];
   const last = replaced.at(-1);
@@ -173,7 +173,7 @@ function endsBy(end: Uint8Array | undefined, to: Uint8Array | undefined): boolea
   return end !== undefined && compareBytes(end, to) <= 0;
 }
 
-/** A part of a block that has all of its keys but `others`. */
+/** A count-only part of `whole`; `others` is the number of keys outside that part. */
 function counted(
   whole: ListBlock,
   from: Uint8Array,

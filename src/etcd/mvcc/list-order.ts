@@ -8,12 +8,12 @@ import { entryOf } from './entry-run.ts';
 import { withoutValue } from './key-value.ts';
 import type { RangeQuery } from './read-point.ts';
 
-/** Sorting, filtering and cutting a list that was read as a whole. */
+/** Sorts, filters and limits a list that was read in full. */
 
 export type Arranged = {
   readonly chunks: readonly Uint8Array[];
   readonly length: number;
-  /** The limit left some out. */
+  /** Whether the limit dropped any entries. */
   readonly isCut: boolean;
 };
 
@@ -24,7 +24,7 @@ export function arrange(chunks: readonly Uint8Array[], query: RangeQuery): Arran
   const isCut = query.limit > 0 && entries.length > query.limit;
   if (isCut) entries.length = query.limit;
   const { length } = entries;
-  // Sorting by value needs it, even when the answer is to have none.
+  // Values were read for sorting and must now be removed from a `keys_only` response.
   const dropsValues = query.keysOnly && query.sortTarget === RangeRequest_SortTarget.VALUE;
   return { chunks: dropsValues ? entries.map(keyOnly) : together(entries), length, isCut };
 }
@@ -75,10 +75,10 @@ function ascendingComparator(sortTarget: number): Comparator {
   }
 }
 
-/** Fewer bytes are too little to be sent from where they are. */
+/** Shorter entries are cheaper to copy than to send as separate chunks. */
 const LONG_ENTRY_BYTES = 16 * 1024;
 
-/** Long entries stay where they are; the short ones between them are put together. */
+/** Returns long entries as views and concatenates the short ones between them. */
 function together(entries: readonly EntryFields[]): Uint8Array[] {
   const chunks: Uint8Array[] = [];
   let short: EntryFields[] = [];

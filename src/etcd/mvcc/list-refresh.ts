@@ -24,7 +24,7 @@ export function refresh(point: ReadPoint, block: ListBlock, revision: number): v
 
 const scratchBuilder = new RunBuilder();
 
-/** The entries of a block that has them, after a refresh. */
+/** Returns a block's entries in this form. The block must have entries and be refreshed. */
 export function runOf(point: ReadPoint, block: ListBlock, form: EntryForm): EntryRun {
   const run = block[form];
   if (run !== undefined) return run;

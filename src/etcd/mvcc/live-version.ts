@@ -18,7 +18,7 @@ export function readKeyValue(txn: ReadTxn, main: number, sub: number): Uint8Arra
   return keyValueOf(record);
 }
 
-/** As `readKeyValue`, in place. */
+/** Like `readKeyValue`, without copying. */
 export function findKeyValue(txn: ReadTxn, main: number, sub: number, place: ValuePlace): void {
   writeHistoryKey(scratchKey, main, sub);
   if (!txn.find('history', scratchKey, place)) throw missing(main, sub);
@@ -30,8 +30,8 @@ function missing(main: number, sub: number): Error {
 }
 
 /**
- * The KeyValue of a key as it was at a revision, from the key's index record; undefined when it did
- * not live then. `keys_only` is answered from the index, so without lease.
+ * Returns a key's KeyValue at a revision, given its index record, or undefined if the key did not
+ * exist then. The `keys_only` form has no lease, as in etcd.
  */
 export function liveKeyValue(
   txn: ReadTxn,
@@ -55,7 +55,7 @@ export function liveKeyValue(
   return keyOnlyKeyValue(key, fields.createRevision, older.main, fields.version);
 }
 
-/** The revision of a key's last change, deletions too. */
+/** The revision of a key's last change, which may be a deletion. */
 export function newestRevision(record: Uint8Array): number {
   scratchHead.read(record);
   return scratchHead.main;

@@ -8,8 +8,8 @@ import { historyKey, mainOf } from './revision.ts';
 import { versionAt } from './version-walk.ts';
 
 /**
- * How many keys live in a range at a revision. Counts that were asked for stay in the cache and
- * follow the changes, so the rest of a list that is read page by page is counted once.
+ * Counts the live keys of a range at a revision. Counts are cached and kept up to date, so a
+ * paginated list counts its remainder only once.
  */
 export function countAt(point: ReadPoint, range: KeyRange, revision: number): number {
   if (point.lists === undefined) return countStored(point, range, revision);
@@ -33,7 +33,7 @@ export function countAt(point: ReadPoint, range: KeyRange, revision: number): nu
 function countGap(point: ReadPoint, gap: KeyRange, revision: number): number {
   const count = countStored(point, gap, revision);
   const { lists } = point;
-  // Few keys are counted as fast as they are looked up here.
+  // A small range is as fast to count again as to look up.
   if (lists === undefined || count < lists.cache.bounds.keysMin) return count;
   const to = gap.to && ownKey(gap.to);
   const block = new ListBlock(ownKey(gap.from), to, count, revision);
@@ -64,7 +64,7 @@ function countInBlock(
   return splitAndCount(point, block, from, endsBehind ? to : block.to, revision);
 }
 
-/** A count without entries says nothing of its parts: from now on each part has its own. */
+/** Counts part of a count-only block, and splits the block so that each part has its own count. */
 function splitAndCount(
   point: ReadPoint,
   block: ListBlock,
@@ -96,8 +96,8 @@ function splitAndCount(
 }
 
 /**
- * An old revision is counted from its keys' versions, or from the number of keys now and what has
- * changed since, whichever is less to read.
+ * Counts from the store. For a past revision it either checks each key's versions or subtracts the
+ * later changes from the current count, whichever reads less.
  */
 function countStored(point: ReadPoint, range: KeyRange, revision: number): number {
   const { txn, index, currentRevision } = point;
@@ -112,7 +112,7 @@ function countStored(point: ReadPoint, range: KeyRange, revision: number): numbe
   return count;
 }
 
-/** Keys created minus keys deleted after a revision, which no compaction has passed. */
+/** Keys created minus keys deleted after `revision`, which must not be compacted. */
 function countGrowth({ txn }: ReadPoint, { from, to }: KeyRange, revision: number): number {
   let growth = 0;
   for (const [historyBytes, record] of txn.range(

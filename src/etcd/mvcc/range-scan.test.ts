@@ -25,7 +25,7 @@ const keyOf = (i: number): Uint8Array => b(`key-${String(i).padStart(5, '0')}`);
 const rangeRequest = (init: RangeRequestInit): RangeRequest =>
   decodeRangeRequest(encodeRangeRequest(init));
 
-/** Where the pieces end says nothing. */
+/** Ignores chunk boundaries. */
 const plain = (result: RangeResult): unknown => ({ ...result, chunks: keyValuesIn(result.chunks) });
 
 function filled(): StateMachine {
@@ -36,7 +36,7 @@ function filled(): StateMachine {
   return machine;
 }
 
-test('a list in pieces is the list, whatever is asked for', async () => {
+test('a sliced list equals a synchronous one for every kind of query', async () => {
   const { store } = filled().state;
   const everything = { key: b('\0'), rangeEnd: b('\0') };
   for (const query of [
@@ -60,7 +60,7 @@ test('a list in pieces is the list, whatever is asked for', async () => {
   }
 });
 
-test('a list in pieces shows one moment, though keys change and are compacted meanwhile', async () => {
+test('a sliced list shows one state despite concurrent changes and compaction', async () => {
   const machine = filled();
   const request = rangeRequest({ key: b('\0'), rangeEnd: b('\0') });
   const before = machine.state.store.range(request);
@@ -71,7 +71,7 @@ test('a list in pieces shows one moment, though keys change and are compacted me
   assert.deepEqual(plain(await list), plain(before));
 });
 
-test('many lists at once are each of one moment, also those that wait', async () => {
+test('concurrent lists each show one state, including those that were queued', async () => {
   const machine = filled();
   const request = rangeRequest({ key: b('\0'), rangeEnd: b('\0') });
   const lists = Array.from({ length: 20 }, () => machine.state.store.rangeInSlices(request));
@@ -87,7 +87,7 @@ test('many lists at once are each of one moment, also those that wait', async ()
   }
 });
 
-test('for a reader that has left nothing more is read', async () => {
+test('a canceled list stops reading', async () => {
   const { store } = filled().state;
   const request = rangeRequest({ key: b('\0'), rangeEnd: b('\0') });
   const leaving = { hasLeft: false };
@@ -101,7 +101,7 @@ test('for a reader that has left nothing more is read', async () => {
   assert.equal(store.counts.ranges, before + 1);
 });
 
-test('a closing store ends lists, and waits for their last piece', async () => {
+test('closing the store ends lists and waits for their current slice', async () => {
   const machine = filled();
   const request = rangeRequest({ key: b('\0'), rangeEnd: b('\0') });
   const list = machine.state.store.rangeInSlices(request);
@@ -111,9 +111,9 @@ test('a closing store ends lists, and waits for their last piece', async () => {
   await refused;
 });
 
-test('a list in pieces has keys that were deleted and compacted away while it was read', async () => {
+test('a sliced list includes keys that were deleted and compacted during the read', async () => {
   let goOn: (() => void) | undefined;
-  // The first one who yields is the list: it stands still between two pieces.
+  // The list is the first to yield, and is held between two slices.
   const yieldToLoop = (): Promise<void> =>
     goOn === undefined ? new Promise((resolve) => (goOn = resolve)) : Promise.resolve();
   const machine = filled();
@@ -129,7 +129,7 @@ test('a list in pieces has keys that were deleted and compacted away while it wa
   apply({ deleteRange: { key: keyOf(2_401) } });
   apply({ put: { key: keyOf(1), value: b('third') } });
   await apply({ compaction: { revision: state.store.currentRevision } }).compaction?.done;
-  // Somebody else fills the cache with what is left where the list has not been yet.
+  // Another reader caches the remaining keys of the part that the list has not reached.
   state.store.range(rangeRequest({ key: keyOf(2_000), rangeEnd: b('\0') }));
   goOn?.();
   const { length, count } = await list;

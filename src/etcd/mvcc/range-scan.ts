@@ -8,7 +8,7 @@ import { liveKeyValue, newestRevision } from './live-version.ts';
 import { countAt } from './range-count.ts';
 import type { KeyRange, ReadPoint } from './read-point.ts';
 
-/** What may still be read from the store in this turn of the event loop. */
+/** The keys and bytes that may still be read in this event-loop turn. */
 export class ReadBudget {
   keys: number;
   bytes: number;
@@ -23,34 +23,34 @@ export class ReadBudget {
   }
 }
 
-/** Where nothing is cached the size of a run does not matter much. */
+/** The run size for uncached reads, where it matters little. */
 const runBytesDefault = 32 * 1024;
 
 export type ScanQuery = {
   readonly range: KeyRange;
-  /** Not above the point's current one, not below the compacted one. */
+  /** Must lie between the compacted and the current revision. */
   readonly revision: number;
   readonly form: EntryForm;
-  /** How many entries at most; what lives beyond them is only counted. */
+  /** The most entries to return; further keys are only counted. */
   readonly entriesMax: number;
-  /** More is not collected. */
+  /** The scan fails once it has collected more than this. */
   readonly bytesMax: number;
 };
 
 /**
- * Reads a list in key order, piece by piece: what the cache has goes into the answer as views, the
- * gaps are read from the store and stay in the cache.
+ * Reads a list in key order, one slice at a time. Cached blocks go into the response as views; the
+ * gaps between them are read from the store and cached.
  */
 export class RangeScan {
   /** Encoded entries (entry-run.ts), back to back. */
   readonly chunks: Uint8Array[] = [];
-  /** Entries in the pieces, and keys behind the last of them. */
+  /** The number of entries in `chunks`, and of keys after the last entry. */
   length = 0;
   beyond = 0;
   sizeBytes = 0;
   readonly #point: Omit<ReadPoint, 'txn'>;
   readonly #query: ScanQuery;
-  /** Where to go on; undefined at the end. */
+  /** The key to resume at; undefined at the end. */
   #at: Uint8Array | undefined;
   #keysRead = 0;
   #cachedBytes = 0;
@@ -62,14 +62,14 @@ export class RangeScan {
     this.#at = ownKey(query.range.from);
   }
 
-  /** The key to go on at; undefined at the end. */
+  /** The key to resume at; undefined at the end. */
   get next(): Uint8Array | undefined {
     return this.#at;
   }
 
   /**
-   * Reads one piece, as much as the budget allows; true when it was the last. Every `txn` must see
-   * the same state. Throws when there is more than the answer may hold.
+   * Reads one slice within the budget and returns true if it was the last. Every `txn` must see the
+   * same state. Throws if the response becomes too large.
    */
   read(txn: ReadTxn, budget: ReadBudget): boolean {
     const point: ReadPoint = { ...this.#point, txn };
@@ -124,7 +124,7 @@ export class RangeScan {
     const { txn, index } = point;
     const runBytes = point.lists?.cache.bounds.blockBytes ?? runBytesDefault;
     const blocks: ListBlock[] = [];
-    // Keys that a compaction has taken away are not seen here: they were gone by then, not before.
+    // Compacted tombstones are invisible, so a block is exact only from the compacted revision on.
     const goneBy = Math.max(0, point.compactRevision);
     let from = gap.from;
     let newest = goneBy;
@@ -170,7 +170,7 @@ export class RangeScan {
     this.#at = key !== undefined && isBefore(key, this.#query.range.to) ? key : undefined;
   }
 
-  /** Keeps what was read, when it is worth it and leaves something of the cache to others. */
+  /** Caches the blocks, unless the list is short or has used up its share of the cache. */
   #keep({ lists }: ReadPoint, blocks: readonly ListBlock[]): void {
     if (lists === undefined) return;
     const { cache, fill, reader } = lists;
@@ -187,7 +187,7 @@ export class RangeScan {
     for (const block of blocks) {
       this.#cachedBytes += block.sizeBytes;
       if (this.#cachedBytes > cache.bounds.bytesMax * ONE_READER_SHARE) break;
-      // Unchanged since the revision that was asked for: as it is now.
+      // A block that is unchanged since the requested revision is also current.
       const isCurrent = block.unchangedSince <= revision;
       if (isCurrent !== isGroupCurrent) put();
       isGroupCurrent = isCurrent;
@@ -199,7 +199,7 @@ export class RangeScan {
   }
 }
 
-/** A list larger than this part of the cache would otherwise push itself out, over and over. */
+/** One list's share of the cache; without it a large list would keep evicting itself. */
 const ONE_READER_SHARE = 0.75;
 
 const scratchBuilder = new RunBuilder();

@@ -12,7 +12,7 @@ import { mainOf } from './revision.ts';
 
 const b = utf8Bytes;
 
-/** Remembers what was loaded, and reads that found something which was not. */
+/** Records prefetches, and reads of data that was not prefetched. */
 class SlowBackend extends MemoryBackend {
   isSlow = false;
   readonly loaded = new Set<string>();
@@ -83,7 +83,7 @@ function filled(): { machine: StateMachine; backend: SlowBackend } {
   return { machine, backend };
 }
 
-test('while the store is on the disk, keys and lists are brought into memory before they are read', async () => {
+test('a disk-bound store prefetches keys and lists', async () => {
   const { machine, backend } = filled();
   const { store } = machine.state;
   const list = { ...point, rangeEnd: b('k73') };
@@ -101,7 +101,7 @@ test('while the store is on the disk, keys and lists are brought into memory bef
   assert.deepEqual(backend.missed, []);
 });
 
-test('keys are counted after the index was walked through in many turns', async () => {
+test('the index is paged in over many turns before keys are counted', async () => {
   const { machine, backend } = filled();
   const { store } = machine.state;
   const list = { ...point, rangeEnd: b('l') };
@@ -126,7 +126,7 @@ test('hashes, compactions and watchers have the history loaded before they read 
   assert.deepEqual(await loads(compact), [true, true, true]);
 });
 
-test('once a watcher asked for what a change replaced, that is loaded with each change', async () => {
+test('previous values are prefetched once a watcher has asked for one', async () => {
   const { machine, backend } = filled();
   const put = { put: { key: b('k07'), value: b('new') } };
   const loads = async (): Promise<boolean> => {
@@ -140,7 +140,7 @@ test('once a watcher asked for what a change replaced, that is loaded with each 
   assert.equal(await loads(), true);
 });
 
-test('what entries ask for is loaded before they are applied', async () => {
+test('the keys of entries are prefetched before they are applied', async () => {
   const { machine, backend } = filled();
   const loads = async (request: InternalRaftRequestInit): Promise<string> => {
     backend.loaded.clear();

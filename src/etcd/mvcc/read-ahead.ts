@@ -17,20 +17,19 @@ export type ReadAheadOptions = {
   readonly yieldToLoop: () => Promise<void>;
 };
 
-/** Of a range as clients ask for it, or of the rest of one. */
+/** A client's range request, or its unread remainder. */
 type Asked = Pick<RangeQuery, 'key' | 'rangeEnd'> & Partial<RangeQuery>;
 
-/** A caller who waits for one key. */
+/** A pending prefetch of one key. */
 type Waiter = { readonly key: Uint8Array; readonly loaded: () => void };
 
 const scratchHead = new IndexHead();
-/** No disk answers in less, and memory does not need more. */
+/** A step faster than this was served from memory. */
 const quickMs = 2;
 
 /**
- * Brings what is about to be read from the disk into memory, while the event loop does other work.
- * All of it is a hint: who reads what has changed or left memory again waits for the disk, and that
- * is all.
+ * Prefetches data from disk while the event loop does other work. It is only a hint: if the data
+ * changes or is evicted first, the read simply blocks on the disk.
  */
 export class ReadAhead {
   readonly #backend: Backend;
@@ -46,12 +45,12 @@ export class ReadAhead {
     this.#options = options;
   }
 
-  /** Pages come from the disk rather than from memory, where all of this would only cost time. */
+  /** Whether the store is disk-bound. Otherwise prefetching only costs time. */
   get isWorth(): boolean {
     return this.#options.waitsForDisk?.() ?? false;
   }
 
-  /** One key with its value. Callers are served a few together, in the order in which they came. */
+  /** Prefetches one key and its value. Callers are served in order, in small batches. */
   key(key: Uint8Array): Promise<void> {
     return new Promise((loaded) => {
       this.#waiters.push({ key, loaded });
@@ -59,7 +58,7 @@ export class ReadAhead {
     });
   }
 
-  /** The first keys of a range with their values, and what it takes to count the others. */
+  /** Prefetches a range's first keys and values, and the index pages needed to count the rest. */
   async query(
     { key, rangeEnd, limit = 0, countOnly = false }: Asked,
     reader?: { readonly hasLeft: boolean },
@@ -71,7 +70,7 @@ export class ReadAhead {
       await hint(this.#walk(range, () => reader?.hasLeft !== true));
   }
 
-  /** Keys, also those that leases hold, with the values of `valued`; beginnings of ranges. */
+  /** Prefetches keys, the keys of leases, the values of `valued`, and the start of each range. */
   all(
     keys: readonly Uint8Array[],
     valued: readonly Uint8Array[],
@@ -82,8 +81,8 @@ export class ReadAhead {
   }
 
   /**
-   * Records of the history from this one on, and what the index knows of their keys. Returns how
-   * many may then be read.
+   * Prefetches history records starting at `from`, and their index records. Returns how many can
+   * then be read.
    */
   async records(from: Uint8Array): Promise<number> {
     if (!this.isWorth) return Number.POSITIVE_INFINITY;
@@ -95,7 +94,7 @@ export class ReadAhead {
     return limits.slowReadKeysMax;
   }
 
-  /** The same for watchers, with what these changes replaced if anybody ever asked for it. */
+  /** Prefetches history for watchers, including previous values once any watcher has used them. */
   async changes(from: Uint8Array): Promise<number> {
     const replaced = async (): Promise<void> => {
       const records = await this.#records(from);
@@ -105,22 +104,22 @@ export class ReadAhead {
     return limits.slowReadKeysMax;
   }
 
-  /** Watchers ask for what changes replace: from now on that is brought with them. */
+  /** Enables prefetching of previous values. */
   previousIsWanted(): void {
     this.#wantsPrevious = true;
   }
 
   async #records(from: Uint8Array): Promise<readonly Entry[]> {
     const limit = limits.slowReadKeysMax;
-    // Most revisions have one change, and further ones lie beside it.
+    // Most revisions have one change, and any further ones are stored next to it.
     const likely = Array.from({ length: limit }, (_, i) => historyKey(mainOf(from) + i, 0));
     await this.#backend.load('history', [from, ...likely]);
     return this.#backend.read((txn) => [...txn.range('history', from, undefined, { limit })]);
   }
 
   /**
-   * All that the index has of a range, as far as it takes to count its keys. That is read on the
-   * event loop, but so little in each turn that it waits for few pages.
+   * Pages in a range of the index, so that its keys can be counted. This runs on the event loop, in
+   * steps small enough to block on only a few pages.
    */
   async #walk({ from, to }: KeyRange, isWanted: () => boolean): Promise<void> {
     const { clock, yieldToLoop } = this.#options;
@@ -193,7 +192,7 @@ export class ReadAhead {
   }
 }
 
-/** A store that was closed meanwhile tells its readers so itself. */
+/** Ignores errors; if the store was closed, the actual read reports it. */
 async function hint(work: Promise<void>): Promise<void> {
   await work.catch(() => {});
 }

@@ -20,11 +20,11 @@ export type RangeQuery = {
   readonly maxCreateRevision: number;
 };
 
-/** One reader of the cache of lists. */
+/** One reader's handle on the list cache. */
 export type ListUse = {
   readonly cache: BlockCache;
   readonly reader: number;
-  /** Of a reader whose moment may be over. */
+  /** Set while the reader uses a pinned, possibly outdated state. */
   fill: Fill | undefined;
 };
 
@@ -32,10 +32,10 @@ export type ListUse = {
 export type ReadPoint = {
   readonly txn: ReadTxn;
   readonly index: KeyIndex;
-  /** The newest revision that is visible here; inside a txn that of its own changes. */
+  /** The latest visible revision, including a write transaction's own changes. */
   readonly currentRevision: number;
   readonly compactRevision: number;
-  /** Absent within a transaction that writes: the cache knows nothing of its changes. */
+  /** Absent in a write transaction, whose changes the cache has not seen. */
   readonly lists?: ListUse | undefined;
 };
 

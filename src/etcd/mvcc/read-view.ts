@@ -13,9 +13,9 @@ import type { RangeQuery } from './read-point.ts';
 import { checkReadRevision, keyRange, type ReadPoint } from './read-point.ts';
 
 export type RangeResult = {
-  /** Encoded fields `kvs` of etcdserverpb.RangeResponse, back to back. Nobody may change them. */
+  /** Encoded `kvs` fields of a RangeResponse, back to back. They are shared and must not change. */
   readonly chunks: readonly Uint8Array[];
-  /** How many KeyValues that are. */
+  /** The number of KeyValues in `chunks`. */
   readonly length: number;
   readonly count: number;
   readonly more: boolean;
@@ -25,7 +25,7 @@ export type RangeResult = {
 
 const UNBOUNDED = Number.POSITIVE_INFINITY;
 
-/** What etcd answers to a Range, without its header, all in one turn. */
+/** Reads a whole range synchronously. */
 export function readRange(point: ReadPoint, query: RangeQuery, bytesMax: number): RangeResult {
   const read = beginRange(point, query, bytesMax);
   if (read.kind === 'answer') return read.result;
@@ -38,12 +38,12 @@ export type RangeRead =
   | {
       readonly kind: 'list';
       readonly scan: RangeScan;
-      /** Once the scan is complete. */
+      /** Call it once the scan is complete. */
       readonly result: () => RangeResult;
     };
 
 /**
- * Answers at once or begins a list, of which no more than `bytesMax` is collected. Throws EtcdError
+ * Returns the result directly, or starts a scan that collects at most `bytesMax`. Throws EtcdError
  * Compacted or FutureRev.
  */
 export function beginRange(point: ReadPoint, query: RangeQuery, bytesMax: number): RangeRead {
@@ -59,7 +59,7 @@ export function beginRange(point: ReadPoint, query: RangeQuery, bytesMax: number
   const isValueSort = query.sortTarget === RangeRequest_SortTarget.VALUE;
   const form: EntryForm = query.keysOnly && !isValueSort ? 'keys' : 'full';
   const entriesMax = entriesWanted(query);
-  // What filters and sorting leave of it is known at the end only.
+  // With filters or sorting, the response size is known only at the end.
   const isAnswer = limitsFirst(query) && isKeyOrder(query);
   const scanBytesMax = isAnswer ? bytesMax : UNBOUNDED;
   const scan = new RangeScan(point, { range, revision, form, entriesMax, bytesMax: scanBytesMax });
@@ -95,10 +95,7 @@ function limitsFirst(query: RangeQuery): boolean {
   return (query.sortOrder === 0 || isKeyOrder(query)) && !hasFilters(query);
 }
 
-/**
- * A sort target without an order sorts what the limit lets through and one more, as etcd does: not
- * what one would expect.
- */
+/** An etcd quirk: given a sort target but no order, it sorts only the first `limit` + 1 keys. */
 function entriesWanted(query: RangeQuery): number {
   if (query.limit <= 0 || !limitsFirst(query)) return Number.MAX_SAFE_INTEGER;
   return query.limit + (query.sortTarget === RangeRequest_SortTarget.KEY ? 0 : 1);
@@ -119,7 +116,7 @@ function listResult(point: ReadPoint, query: RangeQuery, scan: RangeScan): Range
 const scratchHead = new IndexHead();
 const scratchPlace = new ValuePlace();
 
-/** One key as it is now, all of it: what most clients ask for most of the time. */
+/** Whether the query is the most common kind: the current value of one key. */
 export function isPointRead(query: RangeQuery): boolean {
   return (
     query.rangeEnd.length === 0 &&

@@ -33,7 +33,7 @@ class Turns {
   };
 }
 
-/** Keys with long values, of which few fit into one piece. */
+/** Stores values so large that only a few fit in one slice. */
 function filled(turns: Turns, answerBytesMax = 1_000_000, keysMax = 1_000): StateMachine {
   const machine = new StateMachine(new MemoryBackend(), {
     listCache: { bytesMax: 10 * KEYS * VALUE_BYTES, blockBytes: 500, keysMin: 3, revisionsMax: 2 },
@@ -60,7 +60,7 @@ test('a list of few keys with long values takes many turns', async () => {
   assert.deepEqual(plain(list), plain(machine.state.store.range(request)));
 });
 
-test('a short limit does not make long values a short list', async () => {
+test('a list of large values is sliced even with a small limit', async () => {
   const turns = new Turns();
   const machine = filled(turns);
   const request = rangeRequest({ ...everything, limit: KEYS / 2 });
@@ -69,7 +69,7 @@ test('a short limit does not make long values a short list', async () => {
   assert.deepEqual(plain(list), plain(machine.state.store.range(request)));
 });
 
-test('a list that is kept takes no turn, until its long values have changed', async () => {
+test('a cached list does not yield until its large values change', async () => {
   const turns = new Turns();
   const machine = filled(turns);
   const request = rangeRequest(everything);
@@ -89,7 +89,7 @@ function* severalRanges(requests: readonly RangeRequest[]): ReadSteps<RangeResul
   return results;
 }
 
-test('several ranges share their pieces and see one moment, though keys change and are compacted', async () => {
+test('several ranges share slices and see one state despite changes and compaction', async () => {
   const requests = [
     everything,
     { key: keyOf(1) },
@@ -103,7 +103,7 @@ test('several ranges share their pieces and see one moment, though keys change a
   const machine = filled(turns);
   const { store } = machine.state;
   const before = requests.map((request) => plain(store.range(request)));
-  // Another one, so that nothing is kept from the reads above.
+  // Use a new store, whose cache is empty.
   const other = filled(turns);
   const reading = other.state.store.readInSlices(() => severalRanges(requests));
   other.apply({ deleteRange: everything });
@@ -112,12 +112,12 @@ test('several ranges share their pieces and see one moment, though keys change a
   await other.apply({ compaction: { revision } }).compaction?.done;
   assert.deepEqual((await reading).map(plain), before);
   assert.ok(turns.count >= 2 * turnsForAll, `${turns.count} turns`);
-  // What the read has left in the cache is the newest state.
+  // The blocks that the read cached must reflect the latest state.
   const now = other.state.store.range(rangeRequest(everything));
   assert.ok(keyValuesIn(now.chunks).every((kv) => Buffer.from(kv).includes('cccc')));
 });
 
-test('single keys of one read count against its pieces', async () => {
+test('single-key reads count against the slice budget', async () => {
   const turns = new Turns();
   const machine = filled(turns, 1_000_000, 2);
   const requests = Array.from({ length: 10 }, (_, i) => rangeRequest({ key: keyOf(i) }));
@@ -131,7 +131,7 @@ const tooLarge = {
   message: /^grpc: trying to send message larger than max \(\d+ vs\. 9000\)$/,
 };
 
-test('an answer above the bound is refused when so much is collected, not later', async () => {
+test('an oversized response is rejected as soon as it exceeds the limit', async () => {
   const turns = new Turns();
   const { store } = filled(turns, 9_000).state;
   const list = store.rangeInSlices(rangeRequest(everything));
@@ -140,7 +140,7 @@ test('an answer above the bound is refused when so much is collected, not later'
   assert.throws(() => store.range(rangeRequest(everything)), tooLarge);
 });
 
-test('a refused list leaves its turn to the next one', async () => {
+test('a rejected list releases its slot', async () => {
   const { store } = filled(new Turns(), 9_000).state;
   const request = rangeRequest(everything);
   for (let i = 0; i < 20; i += 1) {
@@ -150,7 +150,7 @@ test('a refused list leaves its turn to the next one', async () => {
   assert.equal(short.length, 6);
 });
 
-test('what filters leave out does not count against the bound, what is sorted does', async () => {
+test('sorted entries count against the size limit, and filtered-out ones do not', async () => {
   const { store } = filled(new Turns(), 9_000).state;
   const few = await store.rangeInSlices(rangeRequest({ ...everything, maxModRevision: 5 }));
   assert.equal(few.length, 4);

@@ -7,20 +7,20 @@ import type { ReadAhead } from './read-ahead.ts';
 import type { RangeQuery, ReadPoint } from './read-point.ts';
 import { beginRange, isPointRead, type RangeResult, readKey } from './read-view.ts';
 
-/** Asks for ranges one after the other, and makes of them what the reader wants. */
+/** A generator that yields range queries, receives their results and returns the response. */
 export type ReadSteps<T> = Generator<RangeQuery, T, RangeResult>;
 
 export type ReadBounds = {
-  /** Of one piece. The key or the cached block that passes a bound is still read. */
+  /** Limits for one slice. The key or cached block that crosses a limit is still read. */
   readonly keysMax: number;
   readonly bytesMax: number;
-  /** Of the answer to one range. */
+  /** The size limit for one range's response. */
   readonly answerBytesMax: number;
 };
 
 const boundsDefault: ReadBounds = { ...limits.readSlice, answerBytesMax: limits.answerBytesMax };
 
-/** Pieces of a few keys while these have to be brought from the disk first. */
+/** Limits slices to a few keys while the store is disk-bound. */
 export function diskAwareBounds(
   bounds = boundsDefault,
   ahead: Pick<ReadAhead, 'isWorth'>,
@@ -35,7 +35,7 @@ export function diskAwareBounds(
 
 type BegunList = { readonly scan: RangeScan; readonly result: () => RangeResult };
 
-/** Several ranges of one state, read piece by piece: the bounds hold for all of them together. */
+/** Reads several ranges from one state, slice by slice. The ranges share each slice's budget. */
 export class SlicedRead<T> {
   /** Ranges asked for so far. */
   ranges = 0;
@@ -53,7 +53,7 @@ export class SlicedRead<T> {
     this.#take(steps.next());
   }
 
-  /** What the next piece reads first. */
+  /** The range that the next slice starts with. */
   get next(): Pick<RangeQuery, 'key' | 'rangeEnd'> | undefined {
     const query = this.#query;
     const key = this.#list?.scan.next;
@@ -68,7 +68,7 @@ export class SlicedRead<T> {
     return (this.#result as { readonly value: T }).value;
   }
 
-  /** From here on `read` gets a pinned state, however old that becomes; until `release`. */
+  /** Tracks changes for the cache until `release`, because `read` will now get a pinned state. */
   hold(): void {
     const { lists } = this.#point;
     if (lists !== undefined) lists.fill = lists.cache.openFill();
@@ -81,7 +81,7 @@ export class SlicedRead<T> {
     lists.fill = undefined;
   }
 
-  /** Reads one piece. Every `txn` must see the same state. */
+  /** Reads one slice. Every `txn` must see the same state. */
   read(txn: ReadTxn): void {
     const budget = new ReadBudget(this.#bounds.keysMax, this.#bounds.bytesMax);
     while (this.#query !== undefined && !budget.isSpent) {
@@ -92,7 +92,7 @@ export class SlicedRead<T> {
     }
   }
 
-  /** undefined: to be continued. */
+  /** Returns undefined if the range needs another slice. */
   #rangeOf(txn: ReadTxn, query: RangeQuery, budget: ReadBudget): RangeResult | undefined {
     const result = this.#list === undefined ? this.#begin(txn, query) : undefined;
     if (result === undefined) {
@@ -104,7 +104,7 @@ export class SlicedRead<T> {
     return result;
   }
 
-  /** What is no list is answered at once. */
+  /** Returns the result if it needs no scan; otherwise starts the scan. */
   #begin(txn: ReadTxn, query: RangeQuery): RangeResult | undefined {
     const { currentRevision: revision, index } = this.#point;
     if (isPointRead(query)) return readKey(txn, index, query.key, revision);

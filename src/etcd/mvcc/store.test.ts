@@ -31,7 +31,7 @@ function historySize(machine: StateMachine): number {
   return machine.state.backend.read((txn) => txn.count('history', emptyBytes, undefined));
 }
 
-void test('any old version of a key is reached in a number of reads that grows with its logarithm', () => {
+void test('an old version of a key is found in a logarithmic number of reads', () => {
   const machine = new StateMachine(new MemoryBackend());
   const versions = 3_000;
   for (let i = 0; i < versions; i++) machine.apply({ put: { key: b('k'), value: b(String(i)) } });
@@ -85,7 +85,7 @@ void test('compaction looks only at what changed since the last one', async () =
   const machine = new StateMachine(backend);
   for (let i = 0; i < 2_000; i++) machine.apply({ put: { key: b(`key-${i}`), value: b('v') } });
   await machine.apply({ compaction: { revision: 2_000 } }).compaction?.done;
-  // Without the hash, which needs a pass over everything: as after a restart.
+  // Skip the hash, which needs a full pass, as a compaction after a restart does.
   machine.apply({ put: { key: b('key-1'), value: b('w') } });
   const job = backend.write((txn) => machine.state.store.scheduleCompaction(txn, 2_002));
   const write = backend.write.bind(backend);
@@ -173,7 +173,7 @@ void test('a compaction rests while clients write, and a stopped store does not 
   assert.equal(clock.timerCount, 0);
 });
 
-void test('HashKV goes on while keys change, and answers for its own moment', async () => {
+void test('HashKV hashes the state at its start while keys change', async () => {
   const machine = new StateMachine(new MemoryBackend());
   fill(machine, 1_200);
   const expected = await machine.state.store.hashKv(0);
@@ -184,7 +184,7 @@ void test('HashKV goes on while keys change, and answers for its own moment', as
   assert.deepEqual(await asked, expected);
 });
 
-void test('a HashKV that nobody waits for any more is given up', async () => {
+void test('a canceled HashKV stops', async () => {
   const machine = new StateMachine(new MemoryBackend());
   fill(machine, 1_200);
   const leaving = new AbortController();
@@ -193,7 +193,7 @@ void test('a HashKV that nobody waits for any more is given up', async () => {
   await assert.rejects(asked, { name: 'Canceled' });
 });
 
-void test('what a change has replaced is what was there before its transaction', () => {
+void test('a change’s previous value is the one from before its transaction', () => {
   const machine = new StateMachine(new MemoryBackend());
   const put = (value: string) => ({ requestPut: { key: b('k'), value: b(value) } });
   const gone = { requestDeleteRange: { key: b('a'), rangeEnd: b('\0') } };
@@ -205,13 +205,13 @@ void test('what a change has replaced is what was there before its transaction',
     });
   assert.deepEqual(replaced([put('1'), gone]), [undefined, undefined]);
   assert.deepEqual(replaced([put('2')]), [undefined]);
-  // What begins anew replaces nothing.
+  // A recreated key has no previous value.
   assert.deepEqual(replaced([gone, put('3'), gone]), ['2', undefined, '2']);
   machine.apply({ put: { key: b('k'), value: b('4') } });
   assert.deepEqual(replaced([put('5'), gone]), ['4', '4']);
 });
 
-void test('a compacted store counts and lists only what lives', async () => {
+void test('a compacted store counts and lists only live keys', async () => {
   const machine = new StateMachine(new MemoryBackend());
   fill(machine, 333, 50);
   const { store } = machine.state;
@@ -243,7 +243,7 @@ void test('a compacted store counts and lists only what lives', async () => {
   );
 });
 
-void test('a compaction rests after as many records as it is told', async () => {
+void test('a compaction sleeps after the configured number of records', async () => {
   let rests = 0;
   const rest = async (): Promise<void> => void (rests += 1);
   const compactionBatch = { recordsMax: 150, rest };

@@ -43,30 +43,30 @@ export class StoreCounts {
   putBytes = 0;
 }
 
-/** Somebody who may leave before the answer is there. */
+/** Tells whether the client has canceled the read. */
 export type Leaving = { readonly hasLeft: boolean };
 
 export type StoreOptions = {
   /** Lets other work of the event loop run; background work calls it between its steps. */
   readonly yieldToLoop: () => Promise<void>;
-  /** For compactions, which leave time to clients that write. Without it they run at full speed. */
+  /** Paces compactions while clients write. Without a clock they run at full speed. */
   readonly clock?: Clock;
   readonly compactionBatch?: CompactionBatch;
-  /** Without it the bounds of limits.ts. */
+  /** Defaults to the values in limits.ts. */
   readonly listCache?: BlockCacheBounds;
   readonly readBounds?: ReadBounds;
-  /** Pages come from the disk rather than from memory: see ReadAhead. */
+  /** Whether the store is disk-bound; see ReadAhead. */
   readonly waitsForDisk?: () => boolean;
   readonly hashes?: HashObserver;
-  /** For metrics: they outlive a store that another one replaces. */
+  /** Counters for metrics, passed in so that they survive a replacement of the store. */
   readonly counts?: StoreCounts;
   readonly compactionMeter?: CompactionMeter;
 };
 
-/** Hears of every hash of the history that was made. */
+/** Is notified of every computed hash of the history. */
 export type HashObserver = {
   made(seconds: number): void;
-  /** That of a compaction, which is kept for comparisons with other members. */
+  /** Reports a compaction's hash, which is kept for comparison with other members. */
   kept(result: HashKvResult): void;
 };
 
@@ -90,7 +90,7 @@ export class MvccStore {
   readonly #stopping = new AbortController();
   readonly counts: StoreCounts;
   readonly ahead: ReadAhead;
-  /** Live keys, once somebody has asked. */
+  /** The number of live keys; undefined until first requested. */
   #keys: number | undefined;
   readonly #compactionHashes: HashKvResult[] = [];
   /** Reads that hold a pin. */
@@ -98,7 +98,7 @@ export class MvccStore {
   readonly #longReads = new Slots(limits.longListsMax);
   readonly #lists: BlockCache;
   readonly #readBounds: ReadBounds;
-  /** Resolves when the last piece that waits for its turn has it. */
+  /** The tail of the queue of slices waiting for an event-loop turn. */
   #lastTurn: Promise<void> = Promise.resolve();
 
   constructor(backend: Backend, options: StoreOptions) {
@@ -121,18 +121,18 @@ export class MvccStore {
     return this.#currentRevision;
   }
 
-  /** -1 before the first compaction. Reads below it are refused; at it they are not. */
+  /** The oldest readable revision, or -1 before the first compaction. */
   get compactRevision(): number {
     return this.#compactRevision;
   }
 
-  /** Live keys: counted for who asks first, then along with the changes. */
+  /** The number of live keys, counted on first use and then maintained incrementally. */
   get keyCount(): number {
     this.#keys ??= this.#backend.read((txn) => this.#index.countLive(txn, emptyBytes, undefined));
     return this.#keys;
   }
 
-  /** What is kept to answer lists with. */
+  /** The size of the list cache. */
   get listCacheBytes(): number {
     return this.#lists.sizeBytes;
   }
@@ -147,7 +147,7 @@ export class MvccStore {
     return this.#backend.read((txn) => readKey(txn, this.#index, query.key, this.#currentRevision));
   }
 
-  /** As `range`, of some moment between the call and the answer; see `readInSlices`. */
+  /** Like `range`, but a long read yields to the event loop; see `readInSlices`. */
   rangeInSlices(query: RangeQuery, reader?: Leaving): RangeResult | Promise<RangeResult> {
     if (!isPointRead(query)) return this.readInSlices(() => oneRange(query), reader);
     if (!this.ahead.isWorth) return this.range(query);
@@ -158,12 +158,11 @@ export class MvccStore {
   }
 
   /**
-   * All ranges that the steps ask for, of one moment between the call and the answer: at once when
-   * they are short. Else they are read in pieces, one per turn of the event loop for all readers
-   * together, so that heartbeats keep their time however many clients read, and only for a few
-   * readers at once, because each holds what it has read. `steps` may be called a second time, to
-   * begin anew. Throws what they throw, Compacted or FutureRev; EtcdError Stopped when the store is
-   * closed meanwhile, Canceled when the reader has left.
+   * Reads all ranges that `steps` yields from a single state between the call and the result. Short
+   * reads return synchronously. Long reads run in slices, one per event-loop turn across all
+   * readers, so heartbeats stay on time under any load. Only a few run at once, because each holds
+   * its partial result. `steps` may be called again to restart. Throws what `steps` throws,
+   * Compacted, FutureRev, Stopped if the store closes, or Canceled if the client leaves.
    */
   readInSlices<T>(steps: () => ReadSteps<T>, reader?: Leaving): T | Promise<T> {
     if (!this.ahead.isWorth) return this.#read(steps, reader);
@@ -173,7 +172,7 @@ export class MvccStore {
     );
   }
 
-  /** Resolves in a turn of its own, with the next keys of a range in memory. */
+  /** Prefetches the start of a range, then waits for this reader's turn. */
   async #loaded(query: SlicedRead<unknown>['next'], reader?: Leaving): Promise<void> {
     if (query !== undefined) await this.ahead.query(query, reader);
     await this.#nextTurn(reader);
@@ -205,7 +204,7 @@ export class MvccStore {
     return { changes, nextRevision };
   }
 
-  /** undefined: `changes` need not wait. Otherwise resolves with a limit at which it need not. */
+  /** Prefetches for `changes` and resolves with the number covered; undefined if not needed. */
   changesAhead(from: number): Promise<number> | undefined {
     return this.ahead.isWorth ? this.ahead.changes(historyKey(from, 0)) : undefined;
   }
@@ -215,7 +214,7 @@ export class MvccStore {
    * is compacted.
    */
   previousKeyValue({ previous, main }: Change): Uint8Array | undefined {
-    // It may still be on its way out: the answer must not depend on how far deletion got.
+    // A compacted record may still exist, but the result must not depend on deletion progress.
     if (previous === undefined || main <= this.#compactRevision) return undefined;
     this.ahead.previousIsWanted();
     return this.#backend.read((txn) => {
@@ -234,9 +233,9 @@ export class MvccStore {
   }
 
   /**
-   * 0: the current revision; below it nothing is there to hash. Rejects with EtcdError Compacted or
-   * FutureRev, and with Canceled when the signal says that nobody waits any more: who asks again
-   * after each timeout would otherwise have many of them made at once.
+   * Hashes the history up to `revision`; 0 means the current one, and a negative one covers no
+   * records. Rejects with Compacted or FutureRev, or with Canceled once `signal` aborts, so that a
+   * client retrying after timeouts does not pile up hashes.
    */
   async hashKv(revision: number, signal?: AbortSignal): Promise<HashKvAnswer> {
     const cached = this.#compactionHashes.find(({ hashRevision }) => hashRevision === revision);
@@ -275,7 +274,7 @@ export class MvccStore {
 
   // The applier's side: inside a backend transaction.
 
-  /** For the requests of one backend transaction, one after the other: `next` begins each. */
+  /** Returns the writer for one backend transaction. Call its `next` before each request. */
   begin(txn: WriteTxn): MvccWriteTxn {
     return new MvccWriteTxn(txn, this.#index, this);
   }
@@ -295,9 +294,9 @@ export class MvccStore {
   }
 
   /**
-   * Compacts at a revision: reads below it are refused from now on, and the mark is part of the
-   * caller's transaction, so a restart finds it. The old versions go in the background after
-   * `startCompaction`. Throws EtcdError Compacted or FutureRev.
+   * Schedules a compaction. Reads below the revision fail from now on, and the mark is written in
+   * the caller's transaction so that a restart finds it. `startCompaction` deletes the old versions
+   * in the background. Throws EtcdError Compacted or FutureRev.
    */
   scheduleCompaction(txn: WriteTxn, revision: number): CompactionJob {
     if (revision <= this.#compactRevision) throw new EtcdError('Compacted');
@@ -320,14 +319,14 @@ export class MvccStore {
     return this.#compactions;
   }
 
-  /** What a restart interrupted; undefined when nothing was. */
+  /** Resumes a compaction that a restart interrupted, if any. */
   resumeCompaction(): Promise<void> | undefined {
     if (this.#scheduledRevision <= this.#finishedRevision) return undefined;
     const job = { from: this.#finishedRevision, to: this.#scheduledRevision, wantsHash: false };
     return this.startCompaction(job);
   }
 
-  /** Holds background deletion back, for example while a snapshot streams; returns the way to go on. */
+  /** Pauses background deletion, for example during a snapshot. Returns a function to resume. */
   pauseCompaction(): () => void {
     this.#pauses++;
     let released = false;
@@ -340,8 +339,8 @@ export class MvccStore {
   }
 
   /**
-   * Ends background work and long reads after their current step, so that the backend can be
-   * closed; what a compaction leaves, the next start resumes.
+   * Stops background work and long reads after their current step, so that the backend can be
+   * closed. The next start resumes an unfinished compaction.
    */
   async stop(): Promise<void> {
     this.#stopped = true;
@@ -360,7 +359,7 @@ export class MvccStore {
     };
   }
 
-  /** A read with its first piece. */
+  /** Starts a read and runs its first slice. */
   #begin<T>(steps: () => ReadSteps<T>): SlicedRead<T> {
     const read = new SlicedRead(this.#now(), steps(), this.#readBounds);
     if (read.isComplete) return read;
@@ -379,11 +378,11 @@ export class MvccStore {
     reader: Leaving | undefined,
   ): Promise<T> {
     const wait = this.#longReads.take();
-    // Without a wait no turn may pass between the first piece and the pin.
+    // If a slot is free, the pin must be taken in the same turn as the first slice.
     if (wait !== undefined) await wait;
     try {
       checkStays(reader);
-      // After a wait the store has moved on, so the read begins anew.
+      // The store may have changed during the wait, so the read starts over.
       const read = wait === undefined ? first : this.#begin(steps);
       if (!read.isComplete) await this.#readToEnd(read, reader);
       return this.#resultOf(read);
@@ -398,7 +397,7 @@ export class MvccStore {
     return read.result;
   }
 
-  /** `read` sees the state of this moment however long it takes. */
+  /** Runs `read` against a pinned view of the current state. */
   async #readPinned<T>(read: (pin: PinnedRead) => Promise<T>): Promise<T> {
     this.#checkOpen();
     const pin = this.#backend.pin();
@@ -426,7 +425,7 @@ export class MvccStore {
     }
   }
 
-  /** Turns of the event loop are shared out among all who read for long. */
+  /** Long reads take turns, one slice per event-loop turn. */
   async #nextTurn(reader: Leaving | undefined): Promise<void> {
     this.#lastTurn = this.#lastTurn.then(() => this.#options.yieldToLoop());
     await this.#lastTurn;
@@ -491,7 +490,7 @@ function* oneRange(query: RangeQuery): ReadSteps<RangeResult> {
   return yield query;
 }
 
-/** At most so many at once; the others wait in order. */
+/** A first-in, first-out semaphore. */
 class Slots {
   #free: number;
   readonly #waiting: (() => void)[] = [];
@@ -500,7 +499,7 @@ class Slots {
     this.#free = count;
   }
 
-  /** undefined: taken; else wait for the promise, and it is taken. Must be followed by `release`. */
+  /** Acquires a slot, returning a promise only if it has to wait. Follow it with `release`. */
   take(): Promise<void> | undefined {
     if (this.#free === 0) return new Promise((resolve) => this.#waiting.push(resolve));
     this.#free -= 1;

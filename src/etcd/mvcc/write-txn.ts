@@ -17,7 +17,7 @@ import { keyRange } from './read-point.ts';
 import { type RangeResult, readRange } from './read-view.ts';
 import { historyKeyBytes, type Revision, writeHistoryKey } from './revision.ts';
 
-/** Where the store stands; read when a request begins. */
+/** The store's revisions, read at the start of each request. */
 type Revisions = { readonly currentRevision: number; readonly compactRevision: number };
 
 const noChanges: readonly Change[] = [];
@@ -26,13 +26,13 @@ const scratchPlace = new ValuePlace();
 const scratchKey = Buffer.alloc(historyKeyBytes);
 
 /**
- * The changes of one request at a time: they share one main revision, the store's current one plus
- * one, and number their subs in execution order. Later operations see earlier ones. A request that
- * changes nothing uses no revision. Callers have validated everything: nothing in here refuses.
+ * Applies the changes of one request at a time. They share one main revision, the current one plus
+ * one, and get sub revisions in execution order. Later operations see earlier ones. A request that
+ * changes nothing uses no revision. Callers must validate requests first.
  */
 export class MvccWriteTxn {
   readonly txn: WriteTxn;
-  /** What was asked for, for metrics; etcd counts a transaction when there is more than one. */
+  /** Operation counts for metrics. etcd counts a transaction when there is more than one. */
   readonly asked = { ranges: 0, puts: 0, deletes: 0, putBytes: 0 };
   readonly #index: KeyIndex;
   readonly #revisions: Revisions;
@@ -47,7 +47,7 @@ export class MvccWriteTxn {
     this.next();
   }
 
-  /** Begins a request, on the state that the one before it left. */
+  /** Starts the next request. */
   next(): void {
     this.#before = this.#revisions.currentRevision;
     this.#compactRevision = this.#revisions.compactRevision;
@@ -59,17 +59,17 @@ export class MvccWriteTxn {
     asked.putBytes = 0;
   }
 
-  /** The request's own array: the next one gets another. */
+  /** The current request's changes. The array is not reused, so callers may keep it. */
   get changes(): readonly Change[] {
     return this.#changes ?? noChanges;
   }
 
-  /** The store's revision as this request sees it: counts its own changes. */
+  /** The store's revision, including this request's changes. */
   get revision(): number {
     return this.#changes === undefined ? this.#before : this.#before + 1;
   }
 
-  /** Throws StatusError when the answer would have more bytes. */
+  /** Throws StatusError if the response would exceed `bytesMax`. */
   range(query: RangeQuery, bytesMax: number): RangeResult {
     this.asked.ranges += 1;
     return readRange(
@@ -84,7 +84,7 @@ export class MvccWriteTxn {
     );
   }
 
-  /** What the index knows of a live key. */
+  /** Returns the index record of a live key. */
   live(key: Uint8Array): LiveKey | undefined {
     const bytes = this.#index.get(this.txn, key);
     if (bytes === undefined || isTombstoneRecord(bytes)) return undefined;
@@ -173,7 +173,7 @@ export class MvccWriteTxn {
       if (bytes === undefined || isTombstoneRecord(bytes)) return [];
       return [this.#delete(key, bytes)];
     }
-    // Collected before the first write: an iterator does not outlive changes under it.
+    // Collect first, because a write invalidates the iterator.
     const doomed: (readonly [Uint8Array, Uint8Array])[] = [];
     for (const entry of this.#index.range(this.txn, range.from, range.to)) {
       if (!isTombstoneRecord(entry[1])) doomed.push(entry);

@@ -14,7 +14,7 @@ const entries = fc.record(
   { noNullPrototype: true },
 );
 
-test('an entry takes the room it says, and is what the codec of all messages reads', () => {
+test('an entry has its predicted size and the generated decoder reads it', () => {
   fc.assert(
     fc.property(entries, fc.nat(9), (entry, before) => {
       const buffer = new Uint8Array(before + entryBytes(entry) + 1);
@@ -32,7 +32,7 @@ test('an empty entry of type zero is its term and index', () => {
   assert.equal(Buffer.from(buffer).toString('hex'), '100518ac02');
 });
 
-test('what is written is read back, where it stands', () => {
+test('a written entry is read back in place', () => {
   fc.assert(
     fc.property(entries, fc.nat(9), (entry, before) => {
       fc.pre(entry.term < 2 ** 49 && entry.index < 2 ** 49);
@@ -43,7 +43,7 @@ test('what is written is read back, where it stands', () => {
   );
 });
 
-test('changed bytes are read as the codec of all messages reads them, or left to it', () => {
+test('altered bytes are read as the generated decoder reads them, or left to it', () => {
   const change = fc.record({ at: fc.nat(20), byte: fc.nat(255) });
   fc.assert(
     fc.property(entries, fc.array(change, { maxLength: 3 }), fc.nat(3), (entry, changes, cut) => {

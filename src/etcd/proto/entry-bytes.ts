@@ -3,8 +3,8 @@ import { varintBytes, writeBytesField, writeVarint } from './fields.ts';
 import type { Entry } from './generated/raftpb.ts';
 
 /*
- * raftpb.Entry straight from the fields into a buffer, with no scratch and no copy in between: this
- * runs for every entry on its way to the log and to the peers.
+ * Encodes raftpb.Entry directly into the caller's buffer. It saves the generated encoder's extra
+ * copy for every entry sent to the WAL or to a peer.
  *
  *   [08 type]  10 term  18 index  [22 length data]
  *
@@ -18,7 +18,7 @@ export function entryBytes(entry: Entry): number {
   return dataBytes === 0 ? size : size + 1 + varintBytes(dataBytes) + dataBytes;
 }
 
-/** Returns the position behind the entry; `entryBytes` says how much room it needs. */
+/** Writes `entryBytes(entry)` bytes and returns the offset after them. */
 export function writeEntryAt(buffer: Uint8Array, position: number, entry: Entry): number {
   let at = position;
   if (entry.type !== 0) {
@@ -37,8 +37,8 @@ export function writeEntryAt(buffer: Uint8Array, position: number, entry: Entry)
 let position = 0;
 
 /**
- * Reads what `writeEntryAt` writes, from `start` to exactly `end`. undefined: it is something else,
- * which may be an entry all the same. The data is a view.
+ * Reads an entry in the layout of `writeEntryAt`, from `start` to exactly `end`; its data is a
+ * view. Returns undefined for any other layout, which the generated decoder may still accept.
  */
 export function readEntryAt(bytes: Uint8Array, start: number, end: number): Entry | undefined {
   position = start;
@@ -58,7 +58,7 @@ export function readEntryAt(bytes: Uint8Array, start: number, end: number): Entr
   return { type, term, index, data };
 }
 
-/** The varint behind this tag; -1 when it is not there or does not fit. Moves the position. */
+/** Reads the varint field with this tag and advances; returns -1 if it is absent or too large. */
 function readField(bytes: Uint8Array, end: number, tag: number): number {
   if (position >= end || bytes[position] !== tag) return -1;
   let value = 0;

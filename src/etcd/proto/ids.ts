@@ -5,7 +5,7 @@
 
 const hexId = /^[0-9a-fA-F]{1,16}$/;
 const jsonInteger = /^-?\d{1,20}$/;
-/** Go's encoder writes these as escapes so that JSON can stand inside HTML. */
+/** Go's encoder escapes these so that JSON can be embedded in HTML. */
 const goEscaped = /[<>&\u2028\u2029]/g;
 
 /** Lower-case hexadecimal without leading zeros; signed ids are shown as their 64 bits. */
@@ -37,5 +37,5 @@ export function stringifyBigJson(value: unknown): string {
   return text.replace(goEscaped, (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }
 
-/** The engine's way to put a number of any size into JSON unrounded. */
+/** `JSON.rawJSON` writes a number of any size without rounding. */
 const bigJson = JSON as unknown as { rawJSON(text: string): unknown };

@@ -1,6 +1,6 @@
 import type { InternalRaftRequestInit } from './generated/etcdserverpb.ts';
 
-/** What an entry asks for, by etcd's names: labels of its metrics. */
+/** etcd's names for request types, used as metric labels. */
 const kinds = {
   range: 'Range',
   put: 'Put',
@@ -40,7 +40,7 @@ export const requestKinds: readonly RequestKind[] = Object.values(kinds);
 
 const fields = Object.keys(kinds) as readonly (keyof typeof kinds)[];
 
-/** undefined: a request of a version that this one does not know. */
+/** Returns undefined for a request type that this version does not know. */
 export function requestKindOf(request: InternalRaftRequestInit): RequestKind | undefined {
   if (request.put !== undefined) return 'Put';
   if (request.txn !== undefined) return 'Txn';

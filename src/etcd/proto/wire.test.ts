@@ -106,7 +106,7 @@ test('a message that comes in two parts is merged, the later scalar winning', ()
   assert.deepEqual([requestPut?.key, requestPut?.value], [hex('61'), hex('62')]);
 });
 
-test('of a oneof only the last member stays', () => {
+test('the last member of a oneof wins', () => {
   const op = decodeRequestOp(hex('0a00 1200'));
   assert.equal(op.requestRange, undefined);
   assert.notEqual(op.requestPut, undefined);
@@ -123,7 +123,7 @@ test('bytes are views into the input', () => {
   );
 });
 
-test('a 64-bit integer is its halves, and short messages that share memory stay apart', () => {
+test('a 64-bit integer converts to and from halves, and messages in a slab do not overlap', () => {
   for (const value of [0n, 1n, 2n ** 32n - 1n, 2n ** 32n, 0x1234_5678_9abc_def0n, 2n ** 64n - 1n]) {
     const low = lowHalf(value);
     assert.equal(BigInt(low), value & 0xffff_ffffn);

@@ -14,23 +14,23 @@ import { bigVarintBytes, varintBytes, writeBigVarint, writeVarint } from './fiel
  */
 
 const SCRATCH_BYTES = 64 * 1024;
-/** A scratch buffer that one big message made larger than this is given back to the collector. */
+/** A scratch buffer that grew beyond this size is released after use. */
 const SCRATCH_BYTES_KEPT = 4 * 1024 * 1024;
 /**
- * Short messages share a piece of memory, because getting memory costs more than writing them. One
- * that is kept for long keeps its neighbours, so the pieces are small.
+ * Short messages share a slab, because allocating costs more than encoding them. Slabs are small,
+ * since one long-lived message keeps its whole slab alive.
  */
 const SHARED_BYTES = 16 * 1024;
 const SHARED_MESSAGE_BYTES_MAX = 1024;
 /**
- * Nested messages allowed in one message. Bounds the stack a hostile Txn can make us use: a tenth
- * of what node's takes. The service refuses much flatter transactions than this, because what is
- * in the log must be readable for every member (service/txn-check.ts).
+ * The nesting limit. It keeps a hostile Txn within a tenth of Node's stack. The service enforces a
+ * much lower limit, because every member must be able to decode every log entry
+ * (service/txn-check.ts).
  */
 export const nestingMax = 1_000;
 
 const TWO_32 = 4294967296;
-/** The way between a 64-bit integer and its halves that allocates least. */
+/** Converts between a bigint and its 32-bit halves with the fewest allocations. */
 const scratchHalves = new DataView(new ArrayBuffer(8));
 
 /** The unsigned 64-bit integer with these unsigned 32-bit halves. */
@@ -127,7 +127,7 @@ export class Reader {
     return this.#low;
   }
 
-  /** Enums too: they are open, so an unknown number is kept. */
+  /** Also reads enums, which are open: unknown values are kept. */
   int32(): number {
     return this.uint32() | 0;
   }
@@ -137,7 +137,7 @@ export class Reader {
     return low !== 0 || this.#high !== 0;
   }
 
-  /** Clamped to what a number holds exactly; for values that outside clients send. */
+  /** Clamps to the safe integer range; used for values from clients. */
   uint64Clamped(): number {
     const low = this.uint32();
     if (this.#high >= 0x200000) return Number.MAX_SAFE_INTEGER;
@@ -152,7 +152,7 @@ export class Reader {
     return Math.max(high * TWO_32 + low, Number.MIN_SAFE_INTEGER);
   }
 
-  /** Throws beyond what a number holds exactly; for our own log and for peers. */
+  /** Throws outside the safe integer range; used for the log and for peers. */
   uint64Exact(): number {
     const at = this.pos;
     const low = this.uint32();
@@ -293,7 +293,7 @@ export class Writer {
     return this.#bytes.length - this.#pos;
   }
 
-  /** A copy of everything written, and a clean writer. */
+  /** Returns a copy of the message and resets the writer. */
   finish(): Uint8Array {
     const bytes = this.#bytes;
     const message = this.#room(this.size());
@@ -303,7 +303,7 @@ export class Writer {
     return message;
   }
 
-  /** Forgets what a failed encoder left behind. */
+  /** Discards the output of a failed encoder. */
   reset(): void {
     this.#pos = this.#bytes.length;
   }
@@ -332,7 +332,7 @@ export class Writer {
     else this.big(BigInt(value));
   }
 
-  /** Signed and unsigned alike: the low 64 bits. */
+  /** Writes the low 64 bits of a signed or unsigned value. */
   big(value: bigint): void {
     this.#reserve(bigVarintBytes(value));
     writeBigVarint(this.#bytes, this.#pos, value);
@@ -342,7 +342,7 @@ export class Writer {
     this.byte(value ? 1 : 0);
   }
 
-  /** The bytes and, before them, their length. */
+  /** Writes the bytes with a length prefix. */
   bytes(value: Uint8Array): void {
     const length = value.length;
     this.#reserve(length);

@@ -10,16 +10,16 @@ import {
 } from '../proto/generated/etcdserverpb.ts';
 import { checkRange } from './txn-check.ts';
 
-/** etcd's first page; the next ones grow and shrink towards half to twice a largest request. */
+/** etcd's first page size. Later pages adapt to between half and twice the request size limit. */
 const FIRST_PAGE_KEYS = 10;
 const keyEnd = Uint8Array.of(0);
 
 type AskRange = (request: RangeRequest) => Promise<RangeResponse>;
 
 /**
- * The answer to a Range in pages of bounded size, all of one revision. Put together (repeated
- * fields one after the other, the others from the last page that has them) they are what Range
- * answers; header, count and `more` come with the last page only.
+ * Yields a Range response in pages of bounded size, all at one revision. Merged as protobuf
+ * messages, they equal the response of Range. Only the last page has the header, `count` and
+ * `more`.
  */
 export async function* rangeInPages(
   request: RangeRequest,
@@ -35,17 +35,17 @@ export async function* rangeInPages(
   const first = await range({ ...request, limit: Math.min(pageKeys, remaining) });
   const { header } = first;
   const revision = request.revision > 0 ? request.revision : (header?.revision ?? 0);
-  // The first page has waited for the leader; its revision is what all others read.
+  // The first page passed the read barrier; the other pages read at its revision.
   const { KEY: sortTarget } = RangeRequest_SortTarget;
   const rest = { ...request, sortTarget, revision, serializable: true };
   const isSorted = request.sortTarget !== sortTarget;
-  // A target without an order sorts the only page, as in etcd. Of several, etcd sorts each and
-  // goes on behind what then is its last key; here they are in the order of keys, none is lost.
+  // A sort target without an order sorts a single page, as in etcd. With several pages etcd sorts
+  // each and resumes after its last element; here they stay in key order, so no key is lost.
   if (isSorted && (!first.more || first.kvs.length >= remaining)) {
     const count = first.more ? await countOf(rest, range) : first.kvs.length;
     return yield { ...first, count };
   }
-  // What sorting has cut off need not be the last key: the first page is read once more.
+  // Sorting may have dropped a key other than the last, so reread the first page in key order.
   let page = isSorted ? await range({ ...rest, limit: pageKeys }) : first;
   for (let sent = 0; ; ) {
     const { kvs, more } = page;
@@ -74,7 +74,7 @@ function nextPageKeys(keys: number, bytes: number, bytesTarget: number): number 
   return keys;
 }
 
-/** What could only be answered after everything was read. */
+/** Rejects options that would require reading the whole range first. */
 function checkStreamed(request: RangeRequest): void {
   const { sortOrder, sortTarget } = request;
   const isByKey = sortTarget === RangeRequest_SortTarget.KEY;

@@ -37,7 +37,7 @@ async function read(machine: StateMachine, init: TxnRequestInit): Promise<TxnAns
   return await store.readInSlices(() => txnSteps(txnRequest(init), store));
 }
 
-test('in a transaction that reads, a negative revision is compacted once anything is', () => {
+test('a read-only transaction treats a negative revision as compacted after a compaction', () => {
   const request = txnRequest({ success: [{ requestRange: { key: b('a'), revision: -1 } }] });
   const result = { chunks: [], length: 0, count: 0, more: false, revision: 9 };
   const steps = txnSteps(request, { currentRevision: 9, compactRevision: -1 });
@@ -48,7 +48,7 @@ test('in a transaction that reads, a negative revision is compacted once anythin
   assert.throws(() => refused.next(), /has been compacted/);
 });
 
-test('a transaction that reads answers the same bytes as one that went through the log', async () => {
+test('a read-only transaction returns the same bytes as one applied through the log', async () => {
   for (const valueBytes of [3, 200, 20_000]) {
     const machine = filled(5, valueBytes);
     for (const success of [
@@ -71,7 +71,7 @@ test('a transaction that reads answers the same bytes as one that went through t
   }
 });
 
-test('the long values of a transaction that reads are not copied', async () => {
+test('a read-only transaction does not copy large values', async () => {
   const machine = filled(3, 20_000);
   const { store } = machine.state;
   const request = txnRequest({ success: [{ requestRange: everything }] });
@@ -83,7 +83,7 @@ test('the long values of a transaction that reads are not copied', async () => {
   for (const chunk of list.chunks) assert.ok(end.value.rest?.includes(chunk));
 });
 
-test('a transaction that reads is refused when its answers together are too large', async () => {
+test('a read-only transaction is rejected when its combined responses are too large', async () => {
   const machine = filled(3, 20_000);
   const { store } = machine.state;
   const operation = { requestRange: everything };

@@ -20,9 +20,9 @@ import {
   txnResponse,
 } from '../proto/kv-response.ts';
 
-/*
- * Transactions that only read are answered from the store of this member: they need no entry in
- * the log. Both branches decide that, whichever will be taken.
+/**
+ * A read-only transaction is served from the local store and needs no log entry. Both branches must
+ * be read-only, whichever is taken.
  */
 
 /** Every operation of both branches is a plain range. A nested transaction makes it a write. */
@@ -30,7 +30,7 @@ export function isReadOnly(request: TxnRequest): boolean {
   return everyOp(request, (op) => op.requestRange !== undefined);
 }
 
-/** No operation asks for a linearizable answer; then not even a read barrier is needed. */
+/** Whether all operations are serializable, so that no read barrier is needed. */
 export function isSerializable(request: TxnRequest): boolean {
   return everyOp(request, (op) => op.requestRange?.serializable === true);
 }
@@ -41,15 +41,15 @@ export type StoreState = {
   readonly compactRevision: number;
 };
 
-/** `rest` follows the body, from where it is: nobody may change it. */
+/** `rest` is sent after `body` without being copied, so it must not change. */
 export type TxnAnswer = Answer & { readonly rest?: readonly Uint8Array[] };
 
-/** Shorter answers are put together: sending a part of its own costs more than a copy. */
+/** Shorter responses are concatenated, which is cheaper than sending separate chunks. */
 const COPIED_ANSWER_BYTES = 16 * 1024;
 
 /**
- * Reads all ranges of one state, that of the call. Throws Compacted or FutureRev when one range of
- * the chosen branch asks for such a revision, and what is larger than any answer.
+ * Runs a read-only transaction against one state. Throws Compacted or FutureRev if a range in the
+ * chosen branch asks for such a revision, and a StatusError if the response is too large.
  */
 export function* txnSteps(
   request: TxnRequest,
@@ -69,7 +69,7 @@ export function* txnSteps(
   let size = 0;
   for (const op of succeeded ? request.success : request.failure) {
     if (op.requestRange === undefined) continue;
-    // Alone a negative revision means the newest; within a transaction etcd takes it as it is.
+    // A negative revision normally means the latest, but etcd takes it literally in a transaction.
     const { revision: asked } = op.requestRange;
     if (asked < 0 && asked < compactRevision) throw new EtcdError('Compacted');
     const body = rangeResponse(yield op.requestRange, revision);

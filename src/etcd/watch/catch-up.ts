@@ -7,7 +7,7 @@ import { WatcherGroup } from './watcher-group.ts';
 export type CatchUpLimits = {
   /** Changes read from the history at once; a response therefore covers at most so many revisions. */
   readonly changesMax: number;
-  /** Bytes that one read of history should bring; large values make it read fewer changes. */
+  /** The target size of one history read; large values reduce the number of changes read. */
   readonly bytesTarget: number;
   /** Watchers that share one read. */
   readonly watchersMax: number;
@@ -15,7 +15,7 @@ export type CatchUpLimits = {
 
 export type CatchUpHost = {
   readonly store: () => WatchStore;
-  /** Everything up to it has been published; later history is not shown yet. */
+  /** The last published revision. Later history must not be delivered yet. */
   readonly revision: () => number;
   /** The watcher has seen everything published. */
   readonly synced: (watcher: Watcher) => void;
@@ -24,10 +24,10 @@ export type CatchUpHost = {
 };
 
 /**
- * Brings watchers that are behind up to date from the store's history. One step reads one bounded
- * piece of history at the position of the watcher whose turn it is, and serves every other watcher
- * that stands inside this piece; then the loop goes on with other work. Watchers take turns, so one
- * that is a million revisions behind delays nobody, and writes never wait for a watcher.
+ * Catches up lagging watchers from the store's history. Each step reads one bounded batch at the
+ * next watcher's position, serves all watchers positioned within it, and yields to the event loop.
+ * Watchers take turns, so one that is far behind does not starve the others, and writes never wait
+ * for a watcher.
  */
 export class CatchUp {
   readonly #host: CatchUpHost;
@@ -35,7 +35,7 @@ export class CatchUp {
   /** In turn order. */
   readonly #behind = new Set<Watcher>();
   #isScheduled = false;
-  /** How large the changes of the last read were: the next read is sized by it. */
+  /** The average change size in the last read, used to size the next. */
   #bytesPerChange = 0;
 
   constructor(host: CatchUpHost, limits: CatchUpLimits) {

@@ -1,7 +1,7 @@
 import { concatBytes } from '../../base/bytes.ts';
 import type { SharedEvent } from './shared-event.ts';
 
-/** A piece of a run that goes out as one response (or its fragments): whole revisions only. */
+/** The events of one response (or its fragments); always whole revisions. */
 export type RunPart = {
   readonly events: readonly SharedEvent[];
   readonly firstRevision: number;
@@ -11,8 +11,8 @@ export type RunPart = {
 };
 
 /**
- * Events in order, as some watchers get them in one batch. Watchers that get the same events have
- * the same run, so what they are sent is laid out once, however many they are:
+ * The sequence of events that a watcher gets in one batch. Watchers with the same events share a
+ * run, so their response is encoded only once:
  *
  *   event 1 alone ──with 2──▶ 1, 2 ──with 3──▶ 1, 2, 3
  *
@@ -43,7 +43,7 @@ export class EventRun {
     return next;
   }
 
-  /** Closed at a revision's end at or beyond `bytesSoftMax`, which is the same at every call. */
+  /** Splits the run at revision boundaries. `bytesSoftMax` must be the same on every call. */
   parts(prevKv: boolean, bytesSoftMax: number): readonly RunPart[] {
     if (prevKv) {
       this.#withPrevious ??= cut(this.#events(), true, bytesSoftMax);

@@ -35,7 +35,7 @@ test('the tree finds exactly the ranges that a plain list finds', () => {
   }
 });
 
-test('of 10,000 ranges exactly those with the key are found, before and after half are gone', () => {
+test('lookups among 10,000 ranges are exact before and after half are removed', () => {
   const seed = testSeed();
   const random = seededRandom(seed);
   const tree = new RangeTree<number>();

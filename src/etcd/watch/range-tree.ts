@@ -15,12 +15,13 @@ type Node<T> = {
 };
 
 /**
- * Which ranges contain a key? A treap ordered by (from, to) whose nodes also know the largest end
- * below them. Equal ranges share a node: thousands of watchers on one prefix cost one comparison.
+ * Finds the ranges that contain a key. It is a treap ordered by (from, to) in which each node
+ * stores the largest end in its subtree. Equal ranges share a node, so thousands of watchers on one
+ * prefix cost one comparison.
  */
 export class RangeTree<T> {
   #root: Node<T> | undefined;
-  /** Balance only: a fixed seed keeps runs repeatable, the shape never shows. */
+  /** Affects only the balance. A fixed seed keeps runs repeatable. */
   readonly #random: Random = seededRandom(1);
 
   get isEmpty(): boolean {

@@ -17,7 +17,7 @@ const Tag = { events: 0x5a, type: 0x08, kv: 0x12, prevKv: 0x1a } as const;
  */
 export class SharedEvent {
   readonly change: WatchedChange;
-  /** The run of this event only; belongs to EventRun. */
+  /** The run that holds only this event; managed by EventRun. */
   alone: EventRun | undefined;
   readonly #store: WatchStore;
   #plain: Uint8Array | undefined;

@@ -73,8 +73,8 @@ export class WatchHub {
   }
 
   /**
-   * The changes of the entries just applied, in (main, sub) order, and the revision after them. To
-   * be called before anything else can read the store, so that no history read runs ahead of it.
+   * Publishes newly applied changes, in (main, sub) order, and the revision after them. Call it
+   * before anything else reads the store, so that no history read gets ahead of it.
    */
   publish(changes: readonly WatchedChange[], revision: number): void {
     assert(revision >= this.#revision, `published revision went back to ${revision}`);
@@ -96,7 +96,7 @@ export class WatchHub {
     for (const watcher of touched) this.#deliver(watcher);
   }
 
-  /** A snapshot replaced the store: every watcher goes on from where it stands in the new history. */
+  /** Switches to a store restored from a snapshot. Watchers resume from their positions. */
   restored(store: WatchStore): void {
     const publishedBefore = this.#revision;
     this.#store = store;
@@ -117,7 +117,7 @@ export class WatchHub {
     for (const stream of [...this.#streams]) stream.fail(error);
   }
 
-  // What follows is for WatchStream only.
+  // The methods below are for WatchStream only.
 
   admit(watcher: Watcher): void {
     if (watcher.nextRevision > this.#revision) this.#sync(watcher);

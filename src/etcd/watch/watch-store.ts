@@ -1,4 +1,4 @@
-/** One change of one key, as far as watchers look at it. The store's own `Change` is one. */
+/** The fields of the store's `Change` that watchers use. */
 export type WatchedChange = {
   /** mvccpb.Event's type: 0 PUT, 1 DELETE. */
   readonly type: 0 | 1;
@@ -23,8 +23,8 @@ export interface WatchStore {
     limit: number,
   ): { readonly changes: readonly WatchedChange[]; readonly nextRevision: number };
   /**
-   * undefined: `changes` from there need not wait for the disk. Otherwise resolves, always, with a
-   * limit at which it need not.
+   * Prefetches for `changes` and resolves with the number of changes covered; it never rejects.
+   * Returns undefined if no prefetch is needed.
    */
   changesAhead?(from: number): Promise<number> | undefined;
   /** The encoded KeyValue just before the change; undefined for a creation or when it is compacted. */

@@ -8,9 +8,8 @@ import { Watcher, type WatcherOptions, type WatchTarget } from './watcher.ts';
 /** Where a stream's responses go. */
 export interface WatchSink {
   /**
-   * Takes one response: the revision of its header, and behind the header `start`, which is short,
-   * and `rest`, which never changes. False: it is taken, but wait for `drained` before sending
-   * events again.
+   * Sends one response: a header with `revision`, then the short `start`, then the immutable
+   * `rest`. False means that it was accepted, but further events must wait for `drained`.
    */
   send(revision: number, start: Uint8Array, rest: Uint8Array): boolean;
   drained(): Promise<void>;
@@ -22,12 +21,12 @@ export type WatchCreate = {
   readonly key: Uint8Array;
   readonly rangeEnd: Uint8Array;
   readonly startRevision: number;
-  /** 0n: the stream chooses. */
+  /** 0n lets the server choose the id. */
   readonly watchId: bigint;
 } & WatcherOptions;
 
 export type WatchStreamLimits = {
-  /** A response with `fragment` asked for is cut at this size. */
+  /** The size at which a response is split if the watcher set `fragment`. */
   readonly fragmentBytesMax: number;
   /** A response is closed at a revision's end once it has this many bytes. */
   readonly responseBytesSoftMax: number;
@@ -39,9 +38,9 @@ export type WatchStreamLimits = {
 const NO_WATCH_ID = -1n;
 
 /**
- * One client stream with its watchers. Events are written only while the sink takes them, so a
- * client that does not read costs one response beyond its sink's room; its watchers read the
- * history when it reads again.
+ * One client stream and its watchers. Events are written only while the sink accepts them, so a
+ * stalled client costs at most one response beyond the sink's buffer. Its watchers catch up from
+ * history once it reads again.
  */
 export class WatchStream {
   readonly #hub: WatchHub;
@@ -50,7 +49,7 @@ export class WatchStream {
   readonly #watchers = new Map<bigint, Watcher>();
   /** Watchers in state `waiting`. */
   readonly #waiting = new Set<Watcher>();
-  /** Ids canceled by us: taken, and answered once more, until the client cancels them (as etcd). */
+  /** Ids canceled by compaction. As in etcd, they stay reserved until the client cancels them. */
   readonly #compacted = new Set<bigint>();
   #nextId = 0n;
   #isFull = false;
@@ -73,8 +72,8 @@ export class WatchStream {
   }
 
   /**
-   * Replies created, or created and canceled with the reason. The reply precedes every event.
-   * `refusal`: why the client may not watch this.
+   * Creates a watcher and replies `created` before any event. On failure the reply is also
+   * `canceled`, with a reason. `refusal` is set when the client lacks permission.
    */
   create(request: WatchCreate, refusal?: string): void {
     if (this.#isClosed) return;
@@ -112,9 +111,8 @@ export class WatchStream {
   }
 
   /**
-   * One report for the whole stream, only when all its watchers have been sent everything up to
-   * the hub's revision; otherwise nothing, and the client asks again. Never ahead of undelivered
-   * events (etcd issue 15220).
+   * Sends one progress report for the stream if all its watchers are up to date; otherwise the
+   * client has to ask again. A report never overtakes undelivered events (etcd issue 15220).
    */
   requestProgress(): void {
     if (this.#isFull || this.#watchers.size === 0) return;
@@ -122,7 +120,7 @@ export class WatchStream {
     this.#send(this.#hub.revision, emptyBytes, encodeWatchResponse({ watchId: NO_WATCH_ID }));
   }
 
-  /** The periodic report, for each watcher that asked for it, is up to date and had no events since. */
+  /** Sends the periodic report to each watcher that asked for it, is up to date and was idle. */
   progressTick(): void {
     for (const watcher of this.#watchers.values()) {
       if (!watcher.options.progressNotify) continue;
@@ -133,7 +131,7 @@ export class WatchStream {
     }
   }
 
-  /** The history that the watcher still needs is gone. etcd answers revision 0 in this header. */
+  /** Cancels a watcher whose history was compacted. etcd sends revision 0 in this header. */
   cancelCompacted(watcher: Watcher, compactRevision: number): void {
     this.#forget(watcher);
     this.#compacted.add(watcher.id);
@@ -141,8 +139,8 @@ export class WatchStream {
   }
 
   /**
-   * Sends events of one watcher, whole revisions together. Returns the revision of the first event
-   * that found no room, undefined when all were sent. Without `headerRevision` it is the events'.
+   * Sends a watcher's events in whole revisions. Returns the first revision that did not fit, or
+   * undefined if all were sent. `headerRevision` defaults to each response's last revision.
    */
   sendEvents(
     watcher: Watcher,
@@ -171,7 +169,7 @@ export class WatchStream {
     this.#waiting.delete(watcher);
   }
 
-  /** Forgets everything; nothing is sent any more. */
+  /** Removes all watchers and stops sending. */
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
@@ -219,7 +217,7 @@ export class WatchStream {
     this.#hub.dismiss(watcher);
   }
 
-  /** Replies are sent even when the sink is full: their order is the protocol. Hence the bound. */
+  /** Replies keep their order, so they are sent even when the sink is full, up to a limit. */
   #reply(revision: number, reply: WatchResponseInit): void {
     if (this.#isFull) {
       this.#unreadReplies += 1;
@@ -262,7 +260,7 @@ function watchTarget(key: Uint8Array, rangeEnd: Uint8Array): WatchTarget | undef
   return { kind: 'range', range: { from, to: rangeEnd } };
 }
 
-/** `fragment: true`, behind the watch id: more fragments of this response follow. */
+/** Follows the watch id in every fragment but the last. */
 const fragmentMark: Uint8Array = encodeWatchResponse({ fragment: true });
 
 /**

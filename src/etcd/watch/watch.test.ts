@@ -19,7 +19,7 @@ import { WatchHub, type WatchHubOptions } from './watch-hub.ts';
 import type { WatchedChange, WatchStore } from './watch-store.ts';
 import type { WatchCreate, WatchSink, WatchStream } from './watch-stream.ts';
 
-// ---- a dumb store: the list of all changes
+// ---- a model store: the list of all changes
 
 type ModelChange = WatchedChange & { readonly name: string };
 type Live = { readonly create: number; readonly version: number; readonly bytes: Uint8Array };
@@ -426,7 +426,7 @@ test('every watcher sees exactly the events of its keys, in order, whatever is s
   }
 });
 
-test('a stream that is not read holds no events: at most one response beyond its room', async () => {
+test('a stalled stream buffers at most one response beyond its capacity', async () => {
   const world = new World();
   const slow = new TestSink();
   const fast = new TestSink();
@@ -447,7 +447,7 @@ test('a stream that is not read holds no events: at most one response beyond its
   );
 });
 
-test('catching up takes turns, while new events go to who is up to date at once', async () => {
+test('lagging watchers take turns while synced ones get new events immediately', async () => {
   const world = new World();
   for (let count = 0; count < 1_000; count += 1) world.apply([[`k${count % 7}`, `v${count}`]]);
   const open = (more: Partial<WatchCreate>): TestSink => {
@@ -477,7 +477,7 @@ test('catching up takes turns, while new events go to who is up to date at once'
   assert.deepEqual(world.hub.counts, { streams: 6, synced: 6, catchingUp: 0 });
 });
 
-test('a client that asks without reading is cut off after a bound', () => {
+test('a client that leaves too many replies unread is cut off', () => {
   const world = new World();
   const sink = new TestSink();
   sink.room = 1;

@@ -4,7 +4,7 @@ import type { KeyRange } from './range-tree.ts';
 import type { WatchedChange } from './watch-store.ts';
 import type { WatchStream } from './watch-stream.ts';
 
-/** What a watcher looks at: one key, or a range of keys. */
+/** The key or range being watched. */
 export type WatchTarget =
   | { readonly kind: 'key'; readonly key: Uint8Array }
   | { readonly kind: 'range'; readonly range: KeyRange };
@@ -18,7 +18,7 @@ export type WatcherOptions = {
 };
 
 /**
- * Where a watcher stands:
+ * The states of a watcher:
  *
  *     synced ──(an event comes while its stream is full)──▶ waiting
  *       ▲                                                     │ the stream drained
@@ -32,17 +32,17 @@ export type WatcherState = 'synced' | 'catching-up' | 'waiting' | 'gone';
 
 export class Watcher {
   readonly id: bigint;
-  /** `watch_id` as every response of this watcher begins behind the header. */
+  /** The encoded `watch_id` field, which follows the header in each response. */
   readonly idField: Uint8Array;
   readonly stream: WatchStream;
   readonly target: WatchTarget;
   readonly options: WatcherOptions;
-  /** As the client asked, 0 for "from now on". Progress is not reported before it is reached. */
+  /** The requested start, 0 for "now". Progress is not reported before it is reached. */
   readonly startRevision: number;
   state: WatcherState = 'gone';
   /**
-   * No event below this revision is sent any more. For a watcher that is not synced it is also
-   * the first revision it has not been checked against: the cursor that decides what it gets.
+   * The lowest revision that may still be sent. For an unsynced watcher it is also the cursor into
+   * the history.
    */
   nextRevision: number;
   /** Events gathered for it in the batch that is being delivered. */

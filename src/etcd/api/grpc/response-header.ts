@@ -12,20 +12,17 @@ const HEADER_TAG = 0x0a;
 /** ResponseHeader.revision and raft_term, both varints. */
 const REVISION_TAG = 0x18;
 const TERM_TAG = 0x20;
-/** The ids stand behind tag and length. */
+/** The cluster and member ids follow the tag and length. */
 const IDS_AT = REPLY_ROOM_BYTES + 2;
-/** Tag and length, two ids, revision and term: never more than this. */
+/** Upper bound for the tag, length, two ids, revision and term. */
 export const HEADER_BYTES_MAX = 64;
-/** Bodies up to this size may be written behind the header instead of being made on their own. */
+/** A body up to this size can be written into `scratch` after the header, without allocating. */
 export const SHORT_ANSWER_BYTES = 4 * 1024;
 
-/**
- * Puts the response header in front of an encoded answer. Ids never change, so their bytes are made
- * once; the rest of the answer stays as it is.
- */
+/** Prepends the response header to an encoded response. The ids are encoded only once. */
 export class ResponseHeader {
   readonly #consensus: Consensus;
-  /** The header that was written last, as a reply's head. What stands behind it is anybody's. */
+  /** Holds the most recent header. Callers may use the space after it within a synchronous call. */
   readonly scratch = new Uint8Array(REPLY_ROOM_BYTES + HEADER_BYTES_MAX + SHORT_ANSWER_BYTES);
   readonly #idsBytes: number;
   #writtenRevision = -1;
@@ -57,13 +54,13 @@ export class ResponseHeader {
   }
 
   /**
-   * Writes the header into `scratch`, as the head of a reply, and returns the offset behind it.
-   * Revision 0 is left out, as proto3 does: member changes and compacted watches have none.
+   * Writes the header into `scratch` and returns the offset after it. Revision 0 is omitted, as in
+   * proto3: member changes and compacted watches have no revision.
    */
   write(revision: number): number {
     const header = this.scratch;
     const { term } = this.#consensus;
-    // Reads repeat it until the next write.
+    // Reads reuse the same header until the next write.
     if (revision === this.#writtenRevision && term === this.#writtenTerm) return this.#writtenEnd;
     let at = IDS_AT + this.#idsBytes;
     at = writeNumberField(header, at, REVISION_TAG, revision);
@@ -76,7 +73,7 @@ export class ResponseHeader {
   }
 }
 
-/** Replies with what went through the log. */
+/** Sends the reply to a proposal or a transaction. */
 export class AnswerCaller implements Caller<TxnAnswer> {
   readonly #header: ResponseHeader;
   readonly #call: Call;
