@@ -156,7 +156,12 @@ class Operator {
     }
     const leadership = new Leadership(elections);
     this.#leadership = leadership;
-    await leadership.acquire(signal);
+    try {
+      await leadership.acquire(signal);
+    } catch (error) {
+      await leadership.release();
+      throw error;
+    }
     this.#isStandby = false;
     const acting = new AbortController();
     const running = this.#controller.run(AbortSignal.any([signal, acting.signal]));

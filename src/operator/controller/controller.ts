@@ -198,6 +198,10 @@ export class Controller {
       await tended.readTls(client, early);
       await tended.refreshViews(early);
       const found = await this.#confirmed(cluster);
+      if (this.#isNewlyPaused(cluster)) {
+        outcome = 'wait';
+        return 0;
+      }
       const obstacle = isLeftAlone(cluster) ? undefined : leftInTheWay(tended.cluster, found);
       if (obstacle !== undefined) {
         outcome = 'wait';
@@ -250,7 +254,7 @@ export class Controller {
   async #confirmed(cluster: EtcdCluster): Promise<ClusterObjects> {
     const { client, events } = this.#options;
     const found = this.#caches.objectsOf(cluster);
-    if (isLeftAlone(cluster)) return found;
+    if (isLeftAlone(cluster) || this.#isNewlyPaused(cluster)) return found;
     const hasMore = await findMissing(cluster, found, {
       client,
       witness: this.#caches,
@@ -323,6 +327,7 @@ export class Controller {
     const { metrics, events, log } = this.#options;
     this.#assertMayAct();
     const { namespace, name } = tended.cluster.metadata;
+    if (this.#isNewlyPaused(tended.cluster)) return false;
     if (action.kind === 'emit-event') {
       await events.record(tended.cluster, action);
       return true;
@@ -473,6 +478,13 @@ export class Controller {
     );
     this.#tended.set(key, tended);
     return tended;
+  }
+
+  /** Whether the cluster was paused after the current pass read its manifest. */
+  #isNewlyPaused(cluster: EtcdCluster): boolean {
+    const { namespace, name } = cluster.metadata;
+    const annotations = this.#caches.cluster(`${namespace}/${name}`)?.metadata?.annotations;
+    return annotations?.[reconcileAnnotation] === 'disabled' && !isLeftAlone(cluster);
   }
 
   #assertMayAct(): void {

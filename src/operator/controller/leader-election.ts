@@ -77,6 +77,17 @@ export class LeaderElection {
     return this.#isLeading && this.#sinceRenewalMs() < this.#options.renewDeadlineMs;
   }
 
+  /** Reads the lease without taking it, so that an abandoned one starts to expire now. */
+  async observe(signal: AbortSignal): Promise<void> {
+    const limit = AbortSignal.any([signal, AbortSignal.timeout(this.#options.retryMs)]);
+    try {
+      const lease = await this.#client.get(resources.lease, this.#options.lease, limit);
+      if (lease !== undefined) this.#mayTake(lease);
+    } catch {
+      // acquire() reads the lease again and reports the error.
+    }
+  }
+
   /** Resolves when the lease is ours; rejects with the signal's reason. */
   async acquire(signal: AbortSignal): Promise<void> {
     for (;;) {

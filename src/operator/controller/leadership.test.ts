@@ -65,3 +65,26 @@ test('of two installations one acts; the other follows when the first has gone',
   second.stop.abort();
   assert.equal(await second.leadership.hold(), 'aborted');
 });
+
+test('leases that an uninstalled operator left behind expire together', async () => {
+  const clock = new ManualClock();
+  const leases = new Leases();
+  const electionsOf = (identity: string) =>
+    ['own', 'shared'].map((name) => {
+      const options = { lease: { namespace: 'default', name }, identity, ...leaderElectionTimes };
+      return new LeaderElection(options, leases, clock, silentLog);
+    });
+  const stop = new AbortController();
+  for (const election of electionsOf('old')) await election.acquire(stop.signal);
+  const next = new Leadership(electionsOf('new'));
+  const acquired = next.acquire(stop.signal);
+  await turns(10);
+  let seconds = 0;
+  for (; !next.isLeading && seconds < 60; seconds += 1) {
+    clock.advance(1_000);
+    await turns(10);
+  }
+  assert.equal(seconds, 16);
+  await acquired;
+  stop.abort();
+});

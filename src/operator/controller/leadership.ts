@@ -22,6 +22,9 @@ export class Leadership {
   /** Resolves when all are ours; rejects when one is lost meanwhile, or with the signal's reason. */
   async acquire(signal: AbortSignal): Promise<void> {
     const lost = new AbortController();
+    // An uninstalled operator loses its rights before it can release its leases. Observing them
+    // all now lets them expire together instead of one after the other.
+    for (const election of this.#elections.slice(1)) await election.observe(signal);
     for (const election of this.#elections) {
       await election.acquire(AbortSignal.any([signal, lost.signal]));
       const end = election.hold(signal);

@@ -6,6 +6,8 @@ export const reconcileLimits = Object.freeze({
   promoteRatio: 0.9,
   /** Without a leader for so long, a quorum counts as lost: a few elections of usual length. */
   electionMs: 10_000,
+  /** How long a planned start may stay in one member phase before the cluster is Degraded. */
+  startingMs: 60_000,
   /** Ordinals looked at when a name is sought; retained volumes occupy names. */
   ordinalsMax: 1_000,
   /** Starts that end on an empty disk before the data counts as lost: half a minute of kubelet's. */

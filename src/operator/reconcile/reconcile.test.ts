@@ -224,9 +224,15 @@ const rows: readonly Row[] = [
     'delete-member main-3',
   ],
   [
-    'the volume of a removed member waits for the end of its process',
+    'the claim of a removed member is deleted at once, since Kubernetes waits for its pod',
     three,
     { ...healthy3, 'main-3': { ...leftBehind, workload: false } },
+    'delete-volume main-3',
+  ],
+  [
+    'the directory of a removed member waits for the end of its process',
+    three,
+    { ...healthy3, 'main-3': { ...leftBehind, workload: false, volume: { isOwned: undefined } } },
     'wait: the process of main-3 is stopping',
   ],
   [

@@ -309,3 +309,49 @@ test('what a member says of its storage is cut', () => {
   const long = { name: 'slow-disk', message: 'x'.repeat(10_000) };
   assert.ok(storageOf(three, [long]).length < 600);
 });
+
+const unready = { ...healthy3, 'main-2': { instance: { isReady: false } } };
+const awaiting: StepOutcome = { then: 'wait', ms: 1, reason: 'WaitingForHealth', message: '' };
+
+function statusAfter(
+  status: EtcdClusterStatus,
+  members: Readonly<Record<string, MemberOptions>>,
+  laterMs = 0,
+): EtcdClusterStatus {
+  const cluster = { ...three, status };
+  const input = inputOf(cluster, observedOf(cluster, members), startMs + laterMs);
+  return statusOf({ ...input, picture: pictureOf(input) }, awaiting);
+}
+
+const plannedStarts = {
+  'the first start': () =>
+    statusFor(clusterOf({ size: 3 }), unready, { isConfirmed: false, leader: 0n }),
+  'the last restart of a rolling change': () =>
+    statusFor(three, healthy3, {}, { then: 'act', reason: 'RollingOut', actions: [] }),
+  'a promotion': () =>
+    statusFor(
+      three,
+      { ...healthy3, 'main-2': { listed: { isLearner: true } } },
+      {},
+      { then: 'act', reason: 'PromotingMember', actions: [] },
+    ),
+};
+
+for (const [what, statusBefore] of Object.entries(plannedStarts)) {
+  test(`${what} is Progressing unless the member crashes or takes a minute`, () => {
+    const starting = statusAfter(statusBefore(), unready);
+    assert.equal(starting.phase, 'Progressing');
+    assert.equal(condition(starting, 'Degraded'), 'True MembersUnhealthy');
+    assert.equal(statusAfter(starting, unready, 58_000).phase, 'Progressing');
+    assert.equal(statusAfter(starting, unready, 60_000).phase, 'Degraded');
+    const crashed = { instance: { isReady: false, lastEnd: 'Error (exit code 1)' } };
+    assert.equal(statusAfter(starting, { ...unready, 'main-2': crashed }).phase, 'Degraded');
+  });
+}
+
+test('a member that fails on its own makes the cluster Degraded at once', () => {
+  const adding: StepOutcome = { then: 'act', reason: 'AddingMember', actions: [] };
+  for (const outcome of [stable, adding]) {
+    assert.equal(statusAfter(statusFor(three, healthy3, {}, outcome), unready).phase, 'Degraded');
+  }
+});

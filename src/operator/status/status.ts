@@ -9,6 +9,8 @@ import type {
 } from '../api/etcd-cluster.ts';
 import { formedId, openRestore } from '../api/replaced-cluster.ts';
 import { isGuarded } from '../model/guarded-members.ts';
+import { reconcileLimits } from '../model/limits.ts';
+import { isStuck } from '../model/member-health.ts';
 import type { StepOutcome } from '../model/outcome.ts';
 import { type Picture, type PictureMember, voters } from '../model/picture.ts';
 import { restoreObstacle, restoringOf } from '../model/restore-trial.ts';
@@ -44,7 +46,7 @@ export function statusOf(input: PlanInput, outcome: StepOutcome): EtcdClusterSta
   const recovery = recoveryStatusOf(input, now);
   return {
     observedGeneration: cluster.metadata.generation,
-    phase: phaseOf(picture, outcome, openRestore(cluster) !== undefined),
+    phase: phaseOf(input, outcome),
     currentReplicas: present.length,
     readyReplicas: ready.length,
     ready: `${ready.length}/${cluster.spec.size}`,
@@ -140,20 +142,42 @@ function memberPhase(picture: Picture, member: PictureMember): MemberPhase {
   return report === undefined && (listed?.name ?? '') === '' ? 'Joining' : 'Unhealthy';
 }
 
-function phaseOf(picture: Picture, outcome: StepOutcome, isRestoring: boolean): ClusterPhase {
+function phaseOf(input: PlanInput, outcome: StepOutcome): ClusterPhase {
+  const { cluster, picture } = input;
   const reason = outcome.then === 'continue' ? 'ClusterStable' : outcome.reason;
   if (reason === 'Deleting') return 'Deleting';
   if (reason === 'Paused') return 'Paused';
-  if (isRestoring) return 'Restoring';
+  if (openRestore(cluster) !== undefined) return 'Restoring';
   if (!picture.hasFormed) return 'Creating';
-  if (picture.isElecting) return 'Degraded';
+  if (picture.isElecting) return formedId(cluster) === '' ? 'Creating' : 'Degraded';
   if (picture.list === undefined || picture.leader === undefined) return 'QuorumLost';
   if (refusalOf(picture) !== undefined) return 'Degraded';
   if (outcome.then === 'continue') return 'Healthy';
-  const isIll = voters(picture).some(({ health }) => !health.isHealthy);
+  const isIll = voters(picture).some((one) => !one.health.isHealthy && !isStarting(input, one));
   const isMeant = reason === 'RollingOut' || reason === 'ChangingTls';
   if (outcome.then === 'fail' || (isIll && !isMeant)) return 'Degraded';
   return 'Progressing';
+}
+
+/**
+ * Whether an unhealthy voter is only starting up because the operator has just created, promoted or
+ * restarted it. A crash, a stuck pod or a start that takes too long is a fault.
+ */
+function isStarting({ cluster, nowMs }: PlanInput, member: PictureMember): boolean {
+  const { status } = cluster;
+  const { instance } = member;
+  if (status?.phase !== 'Creating' && status?.phase !== 'Progressing') return false;
+  const before = status.members.find(({ name }) => name === member.name);
+  if (before === undefined || member.isVolumeLost) return false;
+  const isCurrent = instance?.templateHash === member.workload?.templateHash;
+  if (isCurrent && instance?.isBeingDeleted === false) {
+    if (isStuck(instance) || instance.lastEnd !== '') return false;
+  }
+  if (!before.isHealthy) {
+    return nowMs - Date.parse(before.lastTransitionTime) < reconcileLimits.startingMs;
+  }
+  const doing = status.conditions.find(({ type }) => type === 'Progressing')?.reason;
+  return before.isLearner || doing === 'RollingOut';
 }
 
 function lowestVersion(picture: Picture): string | undefined {

@@ -21,6 +21,10 @@ export function removeLeftovers(input: PlanInput): StepOutcome {
   }
   for (const member of removed) {
     const { name, workload, instance, volume } = member;
+    // Kubernetes holds a deleted claim until its pod has ended. Releasing it now applies
+    // `whenScaled` even if the cluster is deleted while the pod is still stopping.
+    const isClaim = volume?.isOwned !== undefined;
+    if (isClaim && volume.state !== 'deleting') return act(releaseVolume(input, member));
     if (workload !== undefined) return waitFor('RemovingMember', `${name} is being deleted`);
     if (volume === undefined) continue;
     // Memory: the volume is the pod itself and goes with it.
