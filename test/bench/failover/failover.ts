@@ -1,8 +1,10 @@
 /**
  * `make failover`: how long no write succeeds when the leader dies, at the default election
  * timeout. KILLS (default 20) is the number of kill -9 per column; half as many SIGTERMs follow.
- * COLUMNS_ONLY=go,up,secured,plain picks columns. A whole run writes docs/benchmarks.md's table.
+ * COLUMNS_ONLY=go,up,secured,plain picks columns. A run of at least 20 kills writes its rows into
+ * the table in docs/benchmarks.md; the other rows stay, marked with their own date.
  */
+import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { missingPeers } from '../../support/processes/peers.ts';
 import { measuredBy, writeMarkedSection } from '../../support/text/marked-section.ts';
@@ -39,7 +41,18 @@ for (const { key, start } of columns) {
 }
 const text = `${measuredBy(`KILLS=${kills} make failover`)}\n${formatTable(rows)}`;
 console.log(`\n${text}`);
-if (only === undefined && kills >= 20) writeMarkedSection('docs/benchmarks.md', 'failover', text);
+const page = 'docs/benchmarks.md';
+if (kills >= 20) writeMarkedSection(page, 'failover', text + earlierRows());
+
+/** The rows of the published table that this run has not measured. */
+function earlierRows(): string {
+  const [section = ''] = /failover:begin.*failover:end/s.exec(readFileSync(page, 'utf8')) ?? [];
+  const [date = ''] = /\d{4}-\d\d-\d\d/.exec(section) ?? [];
+  return [...section.matchAll(/^\| (.+) \((\d+)(?:, ([\d-]+))?\) +(\|.*)$/gm)]
+    .filter(([, title]) => !rows.some((row) => row.title === title))
+    .map(([, title, count, own = date, cells]) => `| ${title} (${count}, ${own}) ${cells}\n`)
+    .join('');
+}
 
 async function measure(subject: Subject): Promise<Row> {
   const clients = subject.endpoints.map((endpoint) => subject.connect(endpoint, 10_000));
