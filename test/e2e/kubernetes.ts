@@ -28,8 +28,8 @@ export function kubectl(...args: readonly string[]): Promise<string> {
 }
 
 /** An object of kubectl's standard input: a manifest that is not in a file. */
-export async function applyManifest(manifest: object): Promise<void> {
-  const child = run('kubectl', ['apply', '-f', '-'], { timeout: COMMAND_TIMEOUT_MS });
+export async function applyManifest(manifest: object, verb = 'apply'): Promise<void> {
+  const child = run('kubectl', [verb, '-f', '-'], { timeout: COMMAND_TIMEOUT_MS });
   child.child.stdin?.end(JSON.stringify(manifest));
   await child;
 }

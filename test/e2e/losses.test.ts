@@ -19,6 +19,7 @@ import {
   operatorNamespace,
   podsOf,
 } from './kubernetes.ts';
+import { damageLog, killPods, loseVolumes, printTime, tieToDeadNode } from './lose-data.ts';
 
 const cluster: Cluster = { namespace: 'e2e-losses', name: 'main' };
 const { namespace } = cluster;
@@ -61,7 +62,32 @@ step('a member whose volume is gone is replaced', async (t) => {
   const { members } = await settled();
   const victim = members.find(({ isLeader }) => isLeader);
   assert.ok(victim !== undefined);
-  await loseVolumes([victim.name]);
+  await loseVolumes(namespace, [victim.name]);
+  await replaced(t, victim.id);
+  assert.deepEqual(await complaints(), []);
+});
+
+step('a member whose node is gone is replaced, but not while the node may return', async (t) => {
+  const victim = (await settled()).members.find(({ isLeader }) => isLeader);
+  assert.ok(victim !== undefined);
+  const node = 'e2e-dead-node';
+  t.after(() => kubectl('delete', 'node', node, '--ignore-not-found'));
+  if (!(await tieToDeadNode(namespace, victim.name, node))) {
+    return t.skip('the volumes of this Kubernetes cannot be moved to another node');
+  }
+  await killPods(namespace, [victim.name]);
+  const member = async () => (await statusOf())?.members.find(({ id }) => id === victim.id);
+  await until('the status names the volume', async () =>
+    /node affinity/.test((await member())?.reason ?? ''),
+  );
+  const metadata = { namespace, name: `${victim.name}-0` };
+  const target = { kind: 'Node', name: node };
+  await applyManifest({ apiVersion: 'v1', kind: 'Binding', metadata, target }, 'create');
+  await until('the member waits on its node', async () => (await member())?.node === node);
+  assert.equal((await statusOf())?.memberCount, 3);
+  await kubectl('delete', 'node', node);
+  // Kubernetes takes up to a minute to collect the pods of a deleted node.
+  if ((process.env['E2E_QUICK'] ?? '') !== '') await killPods(namespace, [victim.name]);
   await replaced(t, victim.id);
   assert.deepEqual(await complaints(), []);
 });
@@ -70,21 +96,7 @@ step('a member whose log is damaged is replaced', async (t) => {
   const { members } = await settled();
   const victim = members.find(({ isLeader }) => !isLeader);
   assert.ok(victim !== undefined);
-  // In the first records of every file; the member notices when it starts again.
-  const damage =
-    "const dir = '/var/lib/etcd/data/member/wal/'; " +
-    "for (const name of fs.readdirSync(dir)) { const file = fs.openSync(dir + name, 'r+'); " +
-    'fs.writeSync(file, Buffer.alloc(64, 7), 0, 64, 128); }';
-  await kubectl('exec', '-n', namespace, `${victim.name}-0`, '--', 'node', '-e', damage);
-  await kubectl(
-    'delete',
-    'pod',
-    '-n',
-    namespace,
-    `${victim.name}-0`,
-    '--grace-period=0',
-    '--force',
-  );
+  await damageLog(namespace, victim.name);
   await replaced(t, victim.id);
   assert.deepEqual(await complaints(), []);
 });
@@ -101,7 +113,7 @@ step('all claims are deleted under a cluster that runs: every member gives way',
     });
   }
   await settled();
-  tell(t, 'until three others vote in their places', beganMs);
+  printTime(t, 'until three others vote in their places', beganMs);
   assert.deepEqual(await complaints(), []);
 });
 
@@ -110,18 +122,18 @@ step('most volumes are gone: the status says so, and what to type', async (t) =>
   const leader = members.filter(({ isLeader }) => isLeader);
   const names = [...leader, ...members.filter(({ isLeader }) => !isLeader)].map(({ name }) => name);
   const beganMs = performance.now();
-  await loseVolumes(names.slice(0, 2));
+  await loseVolumes(namespace, names.slice(0, 2));
   const [typed = ''] = await advice('QuorumLost');
-  tell(t, 'from the loss to the command in the status', beganMs);
+  printTime(t, 'from the loss to the command in the status', beganMs);
   assert.equal((await statusOf())?.phase, 'QuorumLost');
   const typedMs = performance.now();
   await command('sh', '-c', typed);
   // Whatever it was doing, another one goes on with it.
   await kubectl('delete', 'pods', '--all', '-n', operatorNamespace, '--grace-period=0', '--force');
   await until('a leader again', async () => (await statusOf())?.recovery?.dataLoss !== undefined);
-  tell(t, 'from the command to a cluster that serves', typedMs);
+  printTime(t, 'from the command to a cluster that serves', typedMs);
   await settled();
-  tell(t, 'from the command to three members', typedMs);
+  printTime(t, 'from the command to three members', typedMs);
 });
 
 step('what was acknowledged is there, or later than the revision in the status', async (t) => {
@@ -145,25 +157,14 @@ step('what was acknowledged is there, or later than the revision in the status',
   await kubectl('delete', 'namespace', namespace, '--wait=false');
 });
 
-/** Claims and pods at once, as when their disks and nodes go. */
-async function loseVolumes(names: readonly string[]): Promise<void> {
-  const claims = names.map((name) => `data-${name}-0`);
-  const pods = names.map((name) => `${name}-0`);
-  await kubectl('delete', 'pvc', '-n', namespace, ...claims, '--wait=false');
-  await kubectl('delete', 'pod', '-n', namespace, ...pods, '--grace-period=0', '--force');
-}
-
 async function replaced(t: TestContext, id: string): Promise<void> {
   const beganMs = performance.now();
   await until('another member in its place', async () => {
     return (await statusOf())?.members.every((member) => member.id !== id);
   });
+  printTime(t, 'until the member is removed', beganMs);
   await settled();
-  tell(t, 'until another one votes in its place', beganMs);
-}
-
-function tell(t: TestContext, what: string, sinceMs: number): void {
-  t.diagnostic(`${what}: ${((performance.now() - sinceMs) / 1_000).toFixed(1)} s`);
+  printTime(t, 'until another one votes in its place', beganMs);
 }
 
 async function statusOf(): Promise<EtcdClusterStatus | undefined> {

@@ -226,4 +226,5 @@ skipped=()
 run "${skipped[@]}" test/e2e/{storage,tls,cert-manager,auth,restore,losses}.test.ts || status=1
 [ -z "$quick" ] || skipped=(--test-skip-pattern='pods that are killed')
 run "${skipped[@]}" test/e2e/backup.test.ts || status=1
+[ -n "$quick" ] || run test/e2e/{own-certificate,losses-by-hand}.test.ts || status=1
 exit "$status"

@@ -151,7 +151,7 @@ step('every acknowledged write is there', async (t) => {
 step('a new cluster begins secured, by the community’s short form', async () => {
   const autoCfg = { commonName: 'etcd-operator-system', validityDuration: '365d' };
   const tls = { provider: 'auto', providerCfg: { autoCfg } };
-  await applyManifest(manifestOf(fresh, { size: 3, tls }));
+  await applyManifest(manifestOf(fresh, { version: 'v3.5.21', size: 3, tls }));
   const { conditions } = await settled(fresh, 3);
   assert.equal(conditions.find(({ type }) => type === 'TLSReady')?.reason, 'Secured');
   const [pod] = await podsOf(api, fresh);

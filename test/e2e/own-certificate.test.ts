@@ -1,0 +1,113 @@
+/**
+ * The `secret` TLS provider on a real Kubernetes, with certificates made by openssl. Needs
+ * KUBECONFIG, helm and E2E_IMAGE (run.sh).
+ */
+import assert from 'node:assert/strict';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, before, test } from 'node:test';
+import { until } from '../support/until.ts';
+import {
+  applyManifest,
+  clusterObject,
+  command,
+  connect,
+  installOperator,
+  kubectl,
+  podsOf,
+} from './kubernetes.ts';
+
+const cluster = { namespace: 'e2e-own-certificate', name: 'main' };
+const { namespace } = cluster;
+const service = `main.${namespace}.svc`;
+const folder = mkdtempSync(join(tmpdir(), 'e2e-own-certificate-'));
+const api = connect();
+
+before(async () => {
+  await installOperator();
+  await applyManifest({ apiVersion: 'v1', kind: 'Namespace', metadata: { name: namespace } });
+  await issue('ca');
+  for (const name of ['first', 'second']) {
+    await issue(
+      name,
+      ...['-CA', join(folder, 'ca.crt'), '-CAkey', join(folder, 'ca.key')],
+      ...['-addext', 'basicConstraints=CA:FALSE'],
+      ...['-addext', 'extendedKeyUsage=serverAuth,clientAuth'],
+      ...['-addext', `subjectAltName=DNS:${service},DNS:*.main-peer.${namespace}.svc`],
+    );
+  }
+});
+
+after(async () => {
+  api.close();
+  rmSync(folder, { recursive: true });
+  await kubectl('delete', 'namespace', namespace, '--wait=false');
+});
+
+test('a new cluster waits for the Secret, then serves with its certificate', async () => {
+  const surface = { provider: 'secret', secret: { name: 'mine' } };
+  const spec = { version: 'v3.5.21', size: 3, tls: { peer: surface, client: surface } };
+  await applyManifest({
+    apiVersion: 'etcd-ts.dev/v1alpha1',
+    kind: 'EtcdCluster',
+    metadata: cluster,
+    spec,
+  });
+  await reaches('Creating', 'SecretMissing');
+  assert.deepEqual(await podsOf(api, cluster), []);
+  await writeSecret('first', 'first');
+  await reaches('Healthy', 'Secured');
+  await assertServes('first');
+});
+
+test('a half-written Secret is reported, and a renewed one is used without a restart', async () => {
+  const containers = async () =>
+    (await podsOf(api, cluster)).map(({ status }) => status?.containerStatuses?.[0]?.containerID);
+  const running = await containers();
+  await writeSecret('second', 'first');
+  await reaches('Healthy', 'KeyMismatch');
+  await assertServes('first');
+  await writeSecret('second', 'second');
+  await reaches('Healthy', 'Secured');
+  await until('the new certificate', () => assertServes('second').then(() => true));
+  assert.deepEqual(await containers(), running);
+});
+
+async function issue(name: string, ...more: readonly string[]): Promise<void> {
+  const key = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes'];
+  const files = ['-keyout', join(folder, `${name}.key`), '-out', join(folder, `${name}.crt`)];
+  await command('openssl', 'req', '-x509', '-subj', `/CN=${name}`, ...key, ...files, ...more);
+}
+
+function writeSecret(certificate: string, key: string): Promise<void> {
+  const read = (file: string): string => readFileSync(join(folder, file), 'base64');
+  const data = {
+    'ca.crt': read('ca.crt'),
+    'tls.crt': read(`${certificate}.crt`),
+    'tls.key': read(`${key}.key`),
+  };
+  const metadata = { namespace, name: 'mine' };
+  return applyManifest({ apiVersion: 'v1', kind: 'Secret', metadata, data });
+}
+
+async function reaches(phase: string, reason: string): Promise<void> {
+  await until(`${phase} and ${reason}`, async () => {
+    const status = (await clusterObject(api, cluster))?.status;
+    const tls = status?.conditions.find(({ type }) => type === 'TLSReady');
+    assert.deepEqual([status?.phase, tls?.reason], [phase, reason], tls?.message ?? '');
+    return true;
+  });
+}
+
+async function assertServes(certificate: string): Promise<void> {
+  for (const { status } of await podsOf(api, cluster)) {
+    const answer = await command(
+      'curl',
+      ...['-v', '--stderr', '-', '--max-time', '10', '--cacert', join(folder, 'ca.crt')],
+      ...['--resolve', `${service}:2379:${status?.podIP}`, `https://${service}:2379/health`],
+    );
+    assert.ok(answer.includes(`subject: CN=${certificate}`), answer);
+    assert.match(answer, /"health":"true"/);
+  }
+}
