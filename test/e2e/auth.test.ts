@@ -4,7 +4,7 @@
  * operator.test.ts does (run.sh).
  */
 import assert from 'node:assert/strict';
-import { after, type TestContext, test } from 'node:test';
+import { after } from 'node:test';
 import type { V1Pod, V1Secret } from '@kubernetes/client-node';
 import {
   decodeAuthUserRevokeRoleResponse,
@@ -27,6 +27,7 @@ import {
   podsOf,
   signalContainer,
 } from './kubernetes.ts';
+import { story } from './story.ts';
 
 const cluster: Cluster = { namespace: 'e2e-auth', name: 'main' };
 const { namespace } = cluster;
@@ -34,25 +35,13 @@ const password = 'two words';
 const api = connect();
 const writer = new ContinuousWriter(api, cluster, clientOf);
 let token: string | undefined;
-let brokenBy: string | undefined;
 
 after(async () => {
   await writer.stop();
   api.close();
 });
 
-function step(name: string, body: (t: TestContext) => Promise<void>, isPossible = true): void {
-  test(name, { skip: isPossible ? false : 'E2E_NODE_SHELL is not set' }, async (t) => {
-    if (brokenBy !== undefined) assert.fail(`an earlier step failed: ${brokenBy}`);
-    try {
-      await body(t);
-      t.diagnostic(`longest time without an acknowledged write: ${writer.takeLongestGapMs()} ms`);
-    } catch (error) {
-      brokenBy = name;
-      throw error;
-    }
-  });
-}
+const step = story(writer);
 
 step('a cluster that lets everybody in runs, under load', async () => {
   const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' };

@@ -3,7 +3,7 @@
  * never stops writing. Needs KUBECONFIG, helm and E2E_IMAGE, as operator.test.ts does (run.sh).
  */
 import assert from 'node:assert/strict';
-import { after, type TestContext, test } from 'node:test';
+import { after, type TestContext } from 'node:test';
 import type { EtcdClusterStatus } from '../../src/operator/api/etcd-cluster.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
 import { until } from '../support/until.ts';
@@ -20,30 +20,19 @@ import {
   podsOf,
 } from './kubernetes.ts';
 import { damageLog, killPods, loseVolumes, printTime, tieToDeadNode } from './lose-data.ts';
+import { story } from './story.ts';
 
 const cluster: Cluster = { namespace: 'e2e-losses', name: 'main' };
 const { namespace } = cluster;
 const api = connect();
 const writer = new ContinuousWriter(api, cluster);
-let brokenBy: string | undefined;
 
 after(async () => {
   await writer.stop();
   api.close();
 });
 
-function step(name: string, body: (t: TestContext) => Promise<void>): void {
-  test(name, async (t) => {
-    if (brokenBy !== undefined) assert.fail(`an earlier step failed: ${brokenBy}`);
-    try {
-      await body(t);
-      t.diagnostic(`longest time without an acknowledged write: ${writer.takeLongestGapMs()} ms`);
-    } catch (error) {
-      brokenBy = name;
-      throw error;
-    }
-  });
-}
+const step = story(writer);
 
 step('a cluster runs, under load', async () => {
   const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' };

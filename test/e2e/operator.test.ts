@@ -3,7 +3,7 @@
  * fails fails the rest at once. test/e2e/run.sh makes the cluster and the image.
  */
 import assert from 'node:assert/strict';
-import { after, type TestContext, test } from 'node:test';
+import { after, type TestContext } from 'node:test';
 import type { V1Pod, V1StatefulSet } from '@kubernetes/client-node';
 import type { EtcdClusterStatus, FailoverStatus } from '../../src/operator/api/etcd-cluster.ts';
 import { failoverBounds } from '../../src/operator/failover/bounds.ts';
@@ -24,6 +24,7 @@ import {
   podsOf,
   signalContainer,
 } from './kubernetes.ts';
+import { story } from './story.ts';
 
 const isQuick = (process.env['E2E_QUICK'] ?? '') !== '';
 const operatorNamespace = 'etcd-operator';
@@ -34,7 +35,6 @@ const kept: Cluster = { namespace: 'e2e', name: 'kept' };
 const api = connect();
 const writer = new ContinuousWriter(api, quickstart);
 const failoverCounts: { readonly atMs: number; readonly count: number }[] = [];
-let brokenBy: string | undefined;
 
 after(async () => {
   await writer.stop();
@@ -42,17 +42,7 @@ after(async () => {
 });
 
 /** `isPossible` false: what this environment cannot do is skipped and said. */
-function step(name: string, body: (t: TestContext) => Promise<void>, isPossible = true): void {
-  test(name, { skip: isPossible ? false : 'E2E_NODE_SHELL is not set' }, async (t) => {
-    if (brokenBy !== undefined) assert.fail(`an earlier step failed: ${brokenBy}`);
-    try {
-      await body(t);
-    } catch (error) {
-      brokenBy = name;
-      throw error;
-    }
-  });
-}
+const step = story();
 
 // Told by run.sh, where the history has that version.
 const released = {

@@ -5,7 +5,7 @@
  * KUBECONFIG, helm and E2E_IMAGE, as operator.test.ts does (run.sh).
  */
 import assert from 'node:assert/strict';
-import { after, type TestContext, test } from 'node:test';
+import { after } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ChannelCredentials, credentials } from '@grpc/grpc-js';
 import type { V1Pod, V1Secret } from '@kubernetes/client-node';
@@ -26,6 +26,7 @@ import {
   podsOf,
   signalContainer,
 } from './kubernetes.ts';
+import { story } from './story.ts';
 
 const cluster: Cluster = { namespace: 'e2e-secured', name: 'main' };
 const { namespace } = cluster;
@@ -37,7 +38,6 @@ const isOver = new AbortController();
 const authenticate = '/etcdserverpb.Auth/Authenticate';
 let token: string | undefined;
 let loggingIn: Promise<void> | undefined;
-let brokenBy: string | undefined;
 let lostQuorum: string | undefined;
 let watching = Promise.resolve();
 
@@ -48,18 +48,7 @@ after(async () => {
   api.close();
 });
 
-function step(name: string, body: (t: TestContext) => Promise<void>, isPossible = true): void {
-  test(name, { skip: !isPossible }, async (t) => {
-    if (brokenBy !== undefined) assert.fail(`an earlier step failed: ${brokenBy}`);
-    try {
-      await body(t);
-      t.diagnostic(`longest time without an acknowledged write: ${writer.takeLongestGapMs()} ms`);
-    } catch (error) {
-      brokenBy = name;
-      throw error;
-    }
-  });
-}
+const step = story(writer);
 
 /**
  * The certificates are for a user that may do nothing: neither the operator, which shows such a

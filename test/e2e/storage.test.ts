@@ -4,7 +4,7 @@
  * as operator.test.ts does (run.sh).
  */
 import assert from 'node:assert/strict';
-import { after, type TestContext, test } from 'node:test';
+import { after } from 'node:test';
 import type { Condition, EtcdClusterStatus } from '../../src/operator/api/etcd-cluster.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
 import { until } from '../support/until.ts';
@@ -18,6 +18,7 @@ import {
   kubectl,
   podsOf,
 } from './kubernetes.ts';
+import { story } from './story.ts';
 
 const cluster: Cluster = { namespace: 'e2e-storage', name: 'main' };
 const { namespace, name } = cluster;
@@ -26,24 +27,13 @@ const classes = { fixed: 'e2e-fixed', growing: 'e2e-growing' };
 const mib = 1_024 ** 2;
 const api = connect();
 const writers: ContinuousWriter[] = [];
-let brokenBy: string | undefined;
 
 after(async () => {
   await Promise.all(writers.map((writer) => writer.stop()));
   api.close();
 });
 
-function step(title: string, body: (t: TestContext) => Promise<void>, isPossible = true): void {
-  test(title, { skip: !isPossible }, async (t) => {
-    if (brokenBy !== undefined) assert.fail(`an earlier step failed: ${brokenBy}`);
-    try {
-      await body(t);
-    } catch (error) {
-      brokenBy = title;
-      throw error;
-    }
-  });
-}
+const step = story();
 
 step('members have a quota that fits their volumes', async () => {
   const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' };

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, type TestContext, test } from 'node:test';
+import { after } from 'node:test';
 import { credentials } from '@grpc/grpc-js';
 import type { V1Pod, V1Secret } from '@kubernetes/client-node';
 import type { EtcdClusterStatus } from '../../src/operator/api/etcd-cluster.ts';
@@ -25,13 +25,13 @@ import {
   kubectl,
   podsOf,
 } from './kubernetes.ts';
+import { story } from './story.ts';
 
 const cluster: Cluster = { namespace: 'e2e-tls', name: 'main' };
 const fresh: Cluster = { namespace: 'e2e-tls', name: 'fresh' };
 const folder = mkdtempSync(join(tmpdir(), 'e2e-tls-'));
 const api = connect();
 const writer = new ContinuousWriter(api, cluster, clientOf);
-let brokenBy: string | undefined;
 
 after(async () => {
   await writer.stop();
@@ -39,18 +39,7 @@ after(async () => {
   rmSync(folder, { recursive: true });
 });
 
-function step(name: string, body: (t: TestContext) => Promise<void>): void {
-  test(name, async (t) => {
-    if (brokenBy !== undefined) assert.fail(`an earlier step failed: ${brokenBy}`);
-    try {
-      await body(t);
-      t.diagnostic(`longest time without an acknowledged write: ${writer.takeLongestGapMs()} ms`);
-    } catch (error) {
-      brokenBy = name;
-      throw error;
-    }
-  });
-}
+const step = story(writer);
 
 step('a plain cluster runs, under load', async () => {
   await installOperator();

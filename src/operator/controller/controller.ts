@@ -1,6 +1,8 @@
 import type { Clock } from '../../base/clock.ts';
 import { whenAllIsRead } from '../../base/end-of-turn.ts';
+import { messageOf } from '../../base/error-text.ts';
 import type { Log } from '../../base/log.ts';
+import { mentions } from '../../etcd/errors.ts';
 import {
   type EtcdCluster,
   type EtcdClusterStatus,
@@ -34,7 +36,6 @@ import type { ListWatchClient } from './informers.ts';
 import { findMissing } from './live-objects.ts';
 import { leftInTheWay, refusedManifest, unreadable } from './obstacles.ts';
 import { TendedCluster } from './tended-cluster.ts';
-import { isTooEarly, steadyText } from './too-early.ts';
 import { WorkQueue } from './work-queue.ts';
 
 export type ControllerOptions = {
@@ -502,4 +503,15 @@ function aborted(signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     signal.addEventListener('abort', () => resolve(), { once: true });
   });
+}
+
+/** Refusals that pass by themselves and are part of every membership change. */
+function isTooEarly(message: string): boolean {
+  return mentions(message, 'Unhealthy', 'MemberNotEnoughStarted', 'LearnerNotReady');
+}
+
+/** Without what differs every time, so that the same error again is the same event. */
+function steadyText(error: unknown): string {
+  const text = messageOf(error);
+  return text.replace(/(Deadline exceeded) after .*/, '$1');
 }

@@ -3,7 +3,6 @@ import { formedId, openRestore } from '../api/replaced-cluster.ts';
 import { memberImage, presentImage } from '../resources/image.ts';
 import { maybeOrdinal, memberName } from '../resources/names.ts';
 import { memberTemplateHash } from '../resources/template-hash.ts';
-import { isElecting } from './election.ts';
 import { reconcileLimits } from './limits.ts';
 import { type Health, healthOf, lossOf } from './member-health.ts';
 import type {
@@ -297,4 +296,31 @@ function newestInstance(
 function byOrdinal(a: PictureMember, b: PictureMember): number {
   const difference = (a.ordinal ?? Infinity) - (b.ordinal ?? Infinity);
   return Number.isFinite(difference) && difference !== 0 ? difference : a.name < b.name ? -1 : 1;
+}
+
+/**
+ * Between two leaders no quorum confirms anything, and yet none is lost: enough voters answer, and
+ * followed a leader a moment ago. Those that find no other soon are kept apart by something.
+ */
+function isElecting({ observed, nowMs }: StepInput): boolean {
+  const reports = observed.views.flatMap((view) => (view.kind === 'reported' ? [view.report] : []));
+  const voters = votersOf(reports);
+  const answering = voters.filter((id) => reports.some(({ memberId }) => memberId === id));
+  const wasLed = observed.streams.some(({ last }) => {
+    if (last === undefined) return false;
+    const silenceMs = last.millisSinceLeaderHeard + nowMs - last.receivedMs;
+    return silenceMs < reconcileLimits.electionMs;
+  });
+  return wasLed && answering.length > voters.length / 2;
+}
+
+/** By the word of the member that has applied most; learners give no list. */
+function votersOf(reports: readonly MemberReport[]): readonly bigint[] {
+  let best: MemberReport | undefined;
+  for (const report of reports) {
+    if (report.memberList === undefined) continue;
+    if (best === undefined || report.raftAppliedIndex > best.raftAppliedIndex) best = report;
+  }
+  const members = best?.memberList?.members ?? [];
+  return members.filter(({ isLearner }) => !isLearner).map(({ id }) => id);
 }

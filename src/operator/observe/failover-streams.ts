@@ -2,7 +2,6 @@ import type { Clock } from '../../base/clock.ts';
 import type { ObserveResponse } from '../../etcd/proto/generated/etcdtspb.ts';
 import type { FailoverReport, ObservedStream } from '../model/observed.ts';
 import { asksForUser, isAuthRefusal } from './guarded-member.ts';
-import { RunningTime } from './running-time.ts';
 
 /** One life of a member's process and where it listens. */
 export type StreamTarget = {
@@ -161,5 +160,34 @@ export class FailoverStreams {
     if (this.#streams.get(stream.target.memberName) === stream) {
       this.#streams.delete(stream.target.memberName);
     }
+  }
+}
+
+/**
+ * Longer than the operator's own rhythm (it looks at its streams ten times a second and hears each
+ * member as often). What passes beyond that between two looks, this process did not run: it was
+ * stopped, starved or busy, and what members said meanwhile lies unread.
+ */
+const GAP_MS_MAX = 150;
+
+/**
+ * Time in which this process ran, as far as silence is concerned: a member is silent only while
+ * there is a listener. To be read often, at the latest every `GAP_MS_MAX`.
+ */
+class RunningTime {
+  readonly #clock: Clock;
+  #lookedMs: number;
+  #passedMs = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+    this.#lookedMs = clock.monotonicMs();
+  }
+
+  read(): number {
+    const nowMs = this.#clock.monotonicMs();
+    this.#passedMs += Math.min(nowMs - this.#lookedMs, GAP_MS_MAX);
+    this.#lookedMs = nowMs;
+    return this.#passedMs;
   }
 }

@@ -1,8 +1,9 @@
 import type { MemberBirth, MemberPlan, VolumePlan } from '../api/member-plan.ts';
 import { firstData } from '../api/replaced-cluster.ts';
 import { reconcileLimits } from '../model/limits.ts';
+import { isOnLeavingVolume } from '../model/member-health.ts';
 import type { MemberAddress, StepInput } from '../model/outcome.ts';
-import type { Picture } from '../model/picture.ts';
+import { ownMembers, type Picture } from '../model/picture.ts';
 import { plainUrl, securedUrl } from '../model/tls-stages.ts';
 import { volumeQuota } from '../model/volume-quota.ts';
 import { memberVolumePlan } from '../resources/member-volume-claim.ts';
@@ -154,4 +155,18 @@ export function freeOrdinals(
     if (!taken.has(name) || mayReuse(name)) found.push(ordinal);
   }
   return found;
+}
+
+/**
+ * How many members there should be right now. Usually the size; but one whose claim was deleted
+ * under it serves only until its pod ends, so a new one catches up before it leaves. Memory members
+ * cannot be restarted without losing their data: a new template reaches them in the same way.
+ */
+export function wantedMembers(input: StepInput, picture: Picture): number {
+  const { size, storageSpec } = input.cluster.spec;
+  const own = ownMembers(picture);
+  if (own.some(isOnLeavingVolume)) return size + 1;
+  if (storageSpec.medium !== 'Memory') return size;
+  const hasOutdated = own.some(({ workload, isUpdated }) => workload !== undefined && !isUpdated);
+  return hasOutdated ? size + 1 : size;
 }

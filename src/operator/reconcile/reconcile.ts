@@ -1,3 +1,4 @@
+import { reconcileAnnotation } from '../api/etcd-cluster.ts';
 import { openRestore } from '../api/replaced-cluster.ts';
 import { planCertificates } from '../certificates/plan-certificates.ts';
 import type { Action } from '../model/action.ts';
@@ -12,23 +13,19 @@ import type { PlanInput, Step } from '../model/step.ts';
 import { memberNotices } from '../status/member-reason.ts';
 import { recoveryNotices } from '../status/recovery.ts';
 import { statusOf } from '../status/status.ts';
+import { waitFor } from './member-changes.ts';
 import { adoptVolumes } from './steps/adopt-volumes.ts';
-import { awaitHealth } from './steps/await-health.ts';
-import { awaitRecord } from './steps/await-record.ts';
-import { bootstrapMembers } from './steps/bootstrap-members.ts';
+import { awaitRecord, bootstrapMembers, settleFounders } from './steps/bootstrap-members.ts';
 import { changePeerUrls } from './steps/change-peer-urls.ts';
 import { defragment } from './steps/defragment.ts';
-import { deleteCluster } from './steps/delete-cluster.ts';
 import { disarmAlarms } from './steps/disarm-alarms.ts';
 import { ensureCertificates } from './steps/ensure-certificates.ts';
-import { ensureDisruptionBudget } from './steps/ensure-disruption-budget.ts';
-import { ensureServices } from './steps/ensure-services.ts';
+import { ensureDisruptionBudget, ensureServices } from './steps/ensure-objects.ts';
 import { ensureVolumes } from './steps/ensure-volumes.ts';
 import { forgetDeadLeader } from './steps/forget-dead-leader.ts';
 import { keepAccess } from './steps/keep-access.ts';
 import { keepVolumes } from './steps/keep-volumes.ts';
 import { makeRoom } from './steps/make-room.ts';
-import { pause } from './steps/pause.ts';
 import { promoteLearner } from './steps/promote-learner.ts';
 import { recoverQuorum } from './steps/recover-quorum.ts';
 import { removeLeftovers } from './steps/remove-leftovers.ts';
@@ -36,11 +33,9 @@ import { replaceCluster } from './steps/replace-cluster.ts';
 import { replaceLost } from './steps/replace-lost.ts';
 import { requireQuorum } from './steps/require-quorum.ts';
 import { restartBootstrap } from './steps/restart-bootstrap.ts';
-import { restoreWorkloads } from './steps/restore-workloads.ts';
+import { restoreWorkloads, runWorkloads } from './steps/restore-workloads.ts';
 import { rollOut, rollOutStopped } from './steps/roll-out.ts';
-import { runWorkloads } from './steps/run-workloads.ts';
 import { scaleMembers } from './steps/scale-members.ts';
-import { settleFounders } from './steps/settle-founders.ts';
 import { trackVolumes } from './steps/track-volumes.ts';
 import { awaitTrial, tryRestore } from './steps/try-restore.ts';
 
@@ -240,4 +235,38 @@ function notices({ cluster }: StepInput, outcome: StepOutcome): readonly Action[
     found.push({ kind: 'emit-event', type: 'Normal', reason: 'Paused', message: outcome.message });
   }
   return found;
+}
+
+/** Everything is as wanted; if a member is not well yet, look again soon. */
+function awaitHealth(input: PlanInput): StepOutcome {
+  const ill = input.picture.members.find(
+    ({ listed, health }) => listed !== undefined && !health.isHealthy,
+  );
+  if (ill === undefined || ill.health.isHealthy) return { then: 'continue' };
+  return waitFor('WaitingForHealth', `${ill.name}: ${ill.health.reason}`);
+}
+
+/**
+ * Owner references let Kubernetes collect everything, volumes as their retention policy says, and
+ * there is no finalizer: nothing remains to be done here but to keep from making children anew.
+ */
+function deleteCluster({ cluster }: StepInput): StepOutcome {
+  if (!cluster.metadata.isBeingDeleted) return { then: 'continue' };
+  return {
+    then: 'wait',
+    ms: reconcileLimits.pausedWaitMs,
+    reason: 'Deleting',
+    message: 'the cluster is being deleted',
+  };
+}
+
+/** Nothing at all is done to a paused cluster, not even failover; its status goes on. */
+function pause({ cluster }: StepInput): StepOutcome {
+  if (cluster.metadata.annotations[reconcileAnnotation] !== 'disabled') return { then: 'continue' };
+  return {
+    then: 'wait',
+    ms: reconcileLimits.pausedWaitMs,
+    reason: 'Paused',
+    message: `annotation ${reconcileAnnotation}: disabled`,
+  };
 }

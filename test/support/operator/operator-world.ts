@@ -41,7 +41,7 @@ import {
   type Volume,
   type Workload,
   workloadOf,
-} from './world-parts.ts';
+} from './world-objects.ts';
 
 export class World {
   readonly violations: string[] = [];

@@ -1,5 +1,5 @@
 import type { MemberBirth } from '../../api/member-plan.ts';
-import { firstData, foundingToken } from '../../api/replaced-cluster.ts';
+import { firstData, formedId, foundingToken } from '../../api/replaced-cluster.ts';
 import type { Action } from '../../model/action.ts';
 import { reconcileLimits } from '../../model/limits.ts';
 import { isStuck, troublesOf } from '../../model/member-health.ts';
@@ -152,4 +152,41 @@ function announce({ cluster }: PlanInput, founders: readonly Founder[]): Action 
     reason: 'BootstrapStarted',
     message: `forming a new cluster of ${founders.map(({ name }) => name).join(', ')}${from}`,
   };
+}
+
+/**
+ * The cluster id in the status says «formed» to every later operator, also when no member can be
+ * asked. So it must be stored before anything is done to a formed cluster: without it, an operator
+ * that starts while the quorum is away would take the members for founders and form them anew.
+ */
+export function awaitRecord({ cluster, picture }: PlanInput): StepOutcome {
+  if (!picture.hasFormed || formedId(cluster) !== '') return { then: 'continue' };
+  // No member can be asked: its members that were told to join say that it has formed.
+  if (picture.clusterId === undefined) return { then: 'continue' };
+  return {
+    then: 'wait',
+    ms: reconcileLimits.recordWaitMs,
+    reason: 'Bootstrapping',
+    message: 'the cluster has formed; its id is being recorded',
+  };
+}
+
+/**
+ * A cluster is founded once. When it has formed its founders are told to join from then on: one
+ * whose disk comes back empty would otherwise found it again under its old identity, and its vote
+ * could undo acknowledged writes. Needs no quorum, restarts nothing. An operator that ends before
+ * this leaves founders that the next one settles; so are those of the first release.
+ */
+export function settleFounders({ picture, observed }: PlanInput): StepOutcome {
+  if (!picture.hasFormed) return { then: 'continue' };
+  const actions = observed.workloads.flatMap((workload): Action[] => {
+    const { memberName, uid, birth, isBeingDeleted } = workload;
+    const isFounder =
+      birth.initialClusterState === 'new' ||
+      observed.instances.some((one) => one.memberName === memberName && one.isFounder);
+    if (!isFounder || isBeingDeleted) return [];
+    return [{ kind: 'settle-member', memberName, uid }];
+  });
+  if (actions.length === 0) return { then: 'continue' };
+  return { then: 'act', reason: 'Bootstrapping', actions };
 }

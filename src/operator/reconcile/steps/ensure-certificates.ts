@@ -4,7 +4,7 @@ import type { StepOutcome } from '../../model/outcome.ts';
 import type { PlanInput } from '../../model/step.ts';
 import { hasCertificates } from '../../model/tls-stages.ts';
 import { event, waitFor } from '../member-changes.ts';
-import { planObjects } from '../plan-objects.ts';
+import { planObjects } from './ensure-objects.ts';
 
 /**
  * Certificates are made and renewed beside the members, who read them at every connection: none of

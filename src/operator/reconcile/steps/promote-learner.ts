@@ -3,8 +3,8 @@ import type { StepOutcome } from '../../model/outcome.ts';
 import { learners, ownMembers, type Picture, via } from '../../model/picture.ts';
 import type { PlanInput } from '../../model/step.ts';
 import { event, waitFor } from '../member-changes.ts';
+import { wantedMembers } from '../member-plans.ts';
 import { canPromote } from '../safety.ts';
-import { wantedMembers } from '../wanted-members.ts';
 
 /** A learner that has caught up becomes a voter. One that others added is theirs to promote. */
 export function promoteLearner(input: PlanInput): StepOutcome {

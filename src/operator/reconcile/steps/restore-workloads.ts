@@ -1,11 +1,10 @@
 import type { Action } from '../../model/action.ts';
-import { reconcileLimits } from '../../model/limits.ts';
 import type { StepOutcome } from '../../model/outcome.ts';
 import { ownMembers, type Picture, type PictureMember } from '../../model/picture.ts';
 import type { PlanInput } from '../../model/step.ts';
 import { volumeGrowth } from '../../model/volume-growth.ts';
-import { joiningBirth, memberPlan, volumePlan } from '../member-plans.ts';
-import { wantedMembers } from '../wanted-members.ts';
+import { event, waitFor } from '../member-changes.ts';
+import { joiningBirth, memberPlan, volumePlan, wantedMembers } from '../member-plans.ts';
 
 /**
  * Members that should run and have no workload. Two cases, one rule: a learner just added to
@@ -19,7 +18,7 @@ export function restoreWorkloads(input: PlanInput): StepOutcome {
     const { ordinal, name, volume } = member;
     if (ordinal === undefined || member.isVolumeLost) continue;
     if (member.instance?.isBeingDeleted === true) {
-      return waitFor(`the old process of ${name} is still there`);
+      return waitFor('AddingMember', `the old process of ${name} is still there`);
     }
     const isMemory = input.cluster.spec.storageSpec.medium === 'Memory';
     if (!isMemory && volume === undefined) {
@@ -29,12 +28,15 @@ export function restoreWorkloads(input: PlanInput): StepOutcome {
       return act([{ kind: 'ensure-volume', volume }]);
     }
     if (!isMemory && volume?.state === 'deleting') {
-      return waitFor(`the old volume of ${name} is still there`);
+      return waitFor('AddingMember', `the old volume of ${name} is still there`);
     }
     const birth = joiningBirth(input, picture, name);
     const volumeId = isMemory ? '' : (volume?.id ?? '');
     const plan = memberPlan(input, picture, { name, ordinal, birth, volumeId });
-    return act([{ kind: 'ensure-member', member: plan }, announce(name)]);
+    return act([
+      { kind: 'ensure-member', member: plan },
+      event('Normal', 'MemberStarted', `started member ${name}`),
+    ]);
   }
   return { then: 'continue' };
 }
@@ -61,15 +63,26 @@ function act(actions: readonly Action[]): StepOutcome {
   return { then: 'act', reason: 'AddingMember', actions };
 }
 
-function waitFor(message: string): StepOutcome {
-  return { then: 'wait', ms: reconcileLimits.settleWaitMs, reason: 'AddingMember', message };
-}
-
-function announce(name: string): Action {
+/**
+ * A workload that was scaled by hand runs one process again: none means a member that is missing,
+ * two would share a disk. Needs no quorum, because the missing one may be what the quorum lacks.
+ */
+export function runWorkloads({ observed, picture }: PlanInput): StepOutcome {
+  const scaled = observed.workloads.filter(({ memberName, replicas, isBeingDeleted }) => {
+    const member = picture.members.find(({ name }) => name === memberName);
+    return replicas !== 1 && !isBeingDeleted && member?.isVolumeLost !== true;
+  });
+  if (scaled.length === 0) return { then: 'continue' };
   return {
-    kind: 'emit-event',
-    type: 'Normal',
-    reason: 'MemberStarted',
-    message: `started member ${name}`,
+    then: 'act',
+    reason: 'PuttingBack',
+    actions: scaled.flatMap(({ memberName, uid, replicas }) => [
+      { kind: 'run-member', memberName, uid } as const,
+      event(
+        'Warning',
+        'PutBack',
+        `StatefulSet ${memberName} had been scaled to ${replicas} by hand; it has 1 replica again`,
+      ),
+    ]),
   };
 }

@@ -4,9 +4,8 @@ import { ownMembers, type Picture, type PictureMember, via } from '../../model/p
 import type { PlanInput } from '../../model/step.ts';
 import { memberName } from '../../resources/names.ts';
 import { event, planRemoval, waitFor } from '../member-changes.ts';
-import { freeOrdinals, joiningUrls } from '../member-plans.ts';
+import { freeOrdinals, joiningUrls, wantedMembers } from '../member-plans.ts';
 import { canAdd, disturbedVoter } from '../safety.ts';
-import { wantedMembers } from '../wanted-members.ts';
 
 /**
  * One member at a time towards the size. Out: etcd learns of the learner first, then it gets a

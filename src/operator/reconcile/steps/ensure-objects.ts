@@ -1,10 +1,15 @@
 import type { KubernetesObject } from '@kubernetes/client-node';
-import type { Action, EmitEvent, EventReason } from '../model/action.ts';
-import type { ObservedObject } from '../model/observed.ts';
-import type { StepInput, StepOutcome } from '../model/outcome.ts';
-import { driftOf } from '../resources/content-drift.ts';
-import { contentHash } from '../resources/content-hash.ts';
-import { annotationKeys } from '../resources/labels.ts';
+import type { Action, EmitEvent, EventReason } from '../../model/action.ts';
+import type { ObservedObject } from '../../model/observed.ts';
+import type { StepInput, StepOutcome } from '../../model/outcome.ts';
+import { voters } from '../../model/picture.ts';
+import type { PlanInput } from '../../model/step.ts';
+import { clientService } from '../../resources/client-service.ts';
+import { driftOf } from '../../resources/content-drift.ts';
+import { contentHash } from '../../resources/content-hash.ts';
+import { disruptionBudget } from '../../resources/disruption-budget.ts';
+import { annotationKeys } from '../../resources/labels.ts';
+import { peerService } from '../../resources/peer-service.ts';
 
 /**
  * Applies those objects that are missing, were rendered differently, or were changed by others.
@@ -53,4 +58,29 @@ function causeOf(
 
 function notice(type: EmitEvent['type'], reason: EventReason, message: string): EmitEvent {
   return { kind: 'emit-event', type, reason, message };
+}
+
+/** Both services, before any member: pods are found through the peer service's names. */
+export function ensureServices(input: StepInput): StepOutcome {
+  const { cluster } = input;
+  const services: KubernetesObject[] = [peerService(cluster), clientService(cluster)];
+  return planObjects(input, services, 'ServiceApplied');
+}
+
+/**
+ * Sized for whichever is larger, the voters there are or the size wanted: while a cluster grows or
+ * shrinks an eviction must not take the quorum of the larger one.
+ */
+export function ensureDisruptionBudget(input: PlanInput): StepOutcome {
+  const { picture } = input;
+  // Without a confirmed list the present budget stands: it may be protecting the last survivors.
+  if (picture.hasFormed && picture.list === undefined && hasBudget(input)) {
+    return { then: 'continue' };
+  }
+  const count = Math.max(input.cluster.spec.size, voters(picture).length);
+  return planObjects(input, [disruptionBudget(input.cluster, count)], 'DisruptionBudgetApplied');
+}
+
+function hasBudget({ observed }: PlanInput): boolean {
+  return observed.objects.some(({ kind }) => kind === 'PodDisruptionBudget');
 }

@@ -1,0 +1,26 @@
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import type { ContinuousWriter } from './continuous-writer.ts';
+
+type Step = (name: string, body: (t: TestContext) => Promise<void>, isPossible?: boolean) => void;
+
+/**
+ * Returns a function that declares tests which build on each other: after one failure the rest fail
+ * at once. With a writer, each step prints its longest time without an acknowledged write.
+ */
+export function story(writer?: ContinuousWriter): Step {
+  let brokenBy: string | undefined;
+  return (name, body, isPossible = true) => {
+    test(name, { skip: isPossible ? false : 'not part of this run; see run.sh' }, async (t) => {
+      if (brokenBy !== undefined) assert.fail(`an earlier step failed: ${brokenBy}`);
+      try {
+        await body(t);
+      } catch (error) {
+        brokenBy = name;
+        throw error;
+      }
+      if (writer === undefined) return;
+      t.diagnostic(`longest time without an acknowledged write: ${writer.takeLongestGapMs()} ms`);
+    });
+  };
+}
