@@ -1452,6 +1452,12 @@ spec:
                 recovery:
                   type: object
                   properties:
+                    keepDamagedVolumeFor:
+                      type: string
+                      pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$
+                      maxLength: 32
+                      description: "How long the claim of a member that was replaced for damaged data or repeated crashes
+                        is kept: 24h by default, 0s to delete it at once."
                     quorumLoss:
                       type: object
                       description: When most voters have lost their volumes, and no restart can help.
@@ -1662,6 +1668,15 @@ spec:
                     candidate:
                       type: string
                     evidence:
+                      type: string
+                tlsStages:
+                  type: object
+                  properties:
+                    uid:
+                      type: string
+                    peer:
+                      type: string
+                    client:
                       type: string
                 recovery:
                   type: object

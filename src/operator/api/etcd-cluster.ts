@@ -8,6 +8,7 @@ import type { AuthSpec } from './auth-spec.ts';
 import type { AutoGrow } from './auto-grow.ts';
 import type { MaintenanceSpec } from './maintenance-spec.ts';
 import type { MaintenanceStatus } from './maintenance-status.ts';
+import type { TlsStage } from './member-plan.ts';
 import type { RecoverySpec } from './recovery-spec.ts';
 import type { RecoveryStatus } from './recovery-status.ts';
 import type { BootstrapSpec, RestoreSpec, RestoringStatus } from './restore-spec.ts';
@@ -137,6 +138,13 @@ export type EtcdClusterStatus = {
   readonly warnings: readonly string[];
   readonly failover: FailoverStatus | undefined;
   readonly recovery?: RecoveryStatus | undefined;
+  /**
+   * The TLS stages that the members had when a quorum was last seen; absent for a plain cluster.
+   * `uid` names the EtcdCluster, because a status that a backup tool brought back may be stale.
+   */
+  readonly tlsStages?:
+    | { readonly uid: string; readonly peer: TlsStage; readonly client: TlsStage }
+    | undefined;
   readonly maintenance?: MaintenanceStatus | undefined;
   /** Absent until a backup has succeeded. */
   readonly backup?: ClusterBackups | undefined;

@@ -29,7 +29,7 @@ const known: Readonly<Record<string, readonly string[]>> = {
   'spec.fastFailover': ['enabled'],
   'spec.maintenance': ['nospace', 'defrag'],
   'spec.maintenance.defrag': ['schedule', 'freeSpaceAbove'],
-  'spec.recovery': ['quorumLoss'],
+  'spec.recovery': ['quorumLoss', 'keepDamagedVolumeFor'],
   'spec.recovery.quorumLoss': ['policy', 'graceWindow'],
   'spec.auth': ['enabled', 'rootCredentialsSecretRef'],
   'spec.auth.rootCredentialsSecretRef': ['name'],

@@ -244,6 +244,7 @@ function parseStatus(status: unknown): EtcdClusterStatus | undefined {
     warnings: fields.warnings ?? [],
     failover: fields.failover,
     recovery: fields.recovery,
+    ...(fields.tlsStages && { tlsStages: fields.tlsStages }),
     ...(fields.restoring && { restoring: fields.restoring }),
     ...(fields.restored && { restored: fields.restored }),
     maintenance: fields.maintenance,

@@ -39,6 +39,7 @@ export function statusSchema(): Schema {
       candidate: text,
       evidence: text,
     }),
+    tlsStages: object({ uid: text, peer: text, client: text }),
     recovery: recoveryStatusSchema(),
     maintenance: maintenanceStatusSchema(),
     backup: object({ lastSuccessful: savedBackup(), lastVerified: savedBackup() }),

@@ -94,9 +94,11 @@ export class TendedCluster {
 
   /** Asked for anew in each pass: what anybody has written to a Secret counts at once. */
   async readTls(reader: SecretReader, { statefulSets }: ClusterObjects): Promise<void> {
-    const isSecured = statefulSets.some(
-      ({ metadata }) => metadata?.annotations?.[annotationKeys.tls] !== undefined,
-    );
+    const isSecured =
+      this.cluster.status?.tlsStages !== undefined ||
+      statefulSets.some(
+        ({ metadata }) => metadata?.annotations?.[annotationKeys.tls] !== undefined,
+      );
     this.#tls = await readTlsObjects(reader, this.cluster, isSecured);
     this.#certificate.take(this.cluster, this.#tls);
   }

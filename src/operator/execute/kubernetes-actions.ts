@@ -242,7 +242,7 @@ export class KubernetesActions {
   /** No owner any more, so deleting the cluster leaves it; the label keeps it from being used. */
   async #retainVolume(
     cluster: EtcdCluster,
-    action: { readonly volumeName: string; readonly volumeId: string },
+    action: { readonly volumeName: string; readonly volumeId: string; readonly until?: string },
     replaced: string | undefined,
   ): Promise<void> {
     const name = claimOf(cluster, action);
@@ -251,7 +251,11 @@ export class KubernetesActions {
       [labelKeys.retained]: 'true',
       ...(replaced !== undefined && { [labelKeys.replaced]: replaced }),
     };
-    const patch = { metadata: { uid, labels, ownerReferences: null } };
+    const term =
+      action.until === undefined
+        ? { ownerReferences: null }
+        : { annotations: { [annotationKeys.keptUntil]: action.until } };
+    const patch = { metadata: { uid, labels, ...term } };
     await this.#patchOrGone(resources.volumeClaim, name, patch, uid);
   }
 

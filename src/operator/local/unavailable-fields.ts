@@ -13,6 +13,13 @@ export function unavailableFields(cluster: EtcdCluster, manifest: unknown): read
     cluster.spec.storageSpec.autoGrow?.enabled === true
       ? ['spec.storageSpec.autoGrow: a folder has no size that could grow; take it out']
       : [];
+  const recovery = fieldOf(fieldOf(manifest, 'spec'), 'recovery');
+  if (fieldOf(recovery, 'keepDamagedVolumeFor') !== undefined) {
+    inStorage.push(
+      'spec.recovery.keepDamagedVolumeFor: folders do not expire; to keep them, set ' +
+        'storageSpec.retentionPolicy.whenScaled to Retain',
+    );
+  }
   const isShort = fieldOf(tls, 'provider') !== undefined;
   const inTls = securedSurfaces(cluster).flatMap(([surface, { source }]) => {
     const at = isShort ? 'spec.tls' : `spec.tls.${surface}`;

@@ -39,7 +39,7 @@ export type Action =
   /** Makes an earlier cluster's volume one of this cluster's, data and all. */
   | ({ readonly kind: 'adopt-volume' } & VolumeNamed)
   /** Keeps the data but takes it out of the cluster's hands: no owner, marked as retained. */
-  | ({ readonly kind: 'retain-volume' } & VolumeNamed)
+  | ({ readonly kind: 'retain-volume'; readonly until?: string } & VolumeNamed)
   | ({ readonly kind: 'delete-volume' } & VolumeNamed)
   /** Keeps the data of a cluster that a restore replaces, out of the way of its successor's. */
   | ({ readonly kind: 'set-volume-aside'; readonly clusterId: string } & VolumeNamed)

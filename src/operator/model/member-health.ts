@@ -35,6 +35,12 @@ export function lossOf(facts: MemberFacts, medium: '' | 'Memory'): string | unde
   return isOnLostNode ? `its volume went with node ${volume.lostNode}` : undefined;
 }
 
+/** Whether the volume still exists and holds data, however damaged. */
+export function hasData(facts: MemberFacts): boolean {
+  if (facts.volume?.state !== 'bound' || isVolumeGone(facts, '')) return false;
+  return !endsWith(facts, emptyDiskWords) && !isOutOfReach(facts.instance);
+}
+
 function isVolumeGone(facts: MemberFacts, medium: '' | 'Memory'): boolean {
   const { listed, workload, volume } = facts;
   if (isOnLeavingVolume(facts)) return false;

@@ -165,6 +165,8 @@ export type ObservedVolume = {
   readonly state: 'pending' | 'bound' | 'lost' | 'deleting';
   /** Kept on purpose after its member was removed; nobody may use it. */
   readonly isRetained: boolean;
+  /** When a retained volume expires; undefined if it is kept until a user deletes it. */
+  readonly keptUntilMs?: number;
   /** It is deleted with the cluster; undefined where there is no such thing. */
   readonly isOwned: boolean | undefined;
   /** The node that it was made for, if that does not exist any more; '' otherwise or unknown. */

@@ -79,8 +79,7 @@ function stageOf(
   const stages = new Set(
     input.observed.workloads.filter(isKept).map((one) => stageNow(one, surface)),
   );
-  // Data that an earlier cluster left may know its members by either kind of URL.
-  if (stages.size === 0) return goal === 'tls' && hasFormed ? 'both' : goal;
+  if (stages.size === 0) return hasFormed ? stageWithoutWorkloads(input, surface, goal) : goal;
   const [first = goal] = stages;
   if (stages.size === 1 && first === goal) return goal;
   if (first === 'plain' && stages.size === 1 && !hasCertificates(input, surface)) return 'plain';
@@ -88,6 +87,22 @@ function stageOf(
   if (stages.size > 1) return stages.has(goal === 'tls' ? 'plain' : 'tls') ? 'both' : goal;
   if (isThrough === undefined) return first;
   return first === 'both' && isThrough(goal) ? goal : 'both';
+}
+
+/** With every workload gone, only the status remembers which stage the members' data is at. */
+function stageWithoutWorkloads(input: StepInput, surface: TlsSurface, goal: Goal): TlsStage {
+  const { status, metadata } = input.cluster;
+  const recorded = status?.tlsStages?.uid === metadata.uid ? status.tlsStages[surface] : 'plain';
+  if (recorded !== 'plain' && hasCertificates(input, surface)) return recorded;
+  // Data from an earlier cluster may list its members by either kind of URL.
+  return goal === 'tls' ? 'both' : goal;
+}
+
+/** The stage of all workloads together: `both` while they differ. */
+export function commonStage(workloads: readonly ObservedWorkload[], surface: TlsSurface): TlsStage {
+  const stages = new Set(workloads.map((one) => stageNow(one, surface)));
+  const [first = 'plain'] = stages;
+  return stages.size > 1 ? 'both' : first;
 }
 
 function areCutOff({ observed }: StepInput): boolean {
@@ -103,7 +118,7 @@ function areCutOff({ observed }: StepInput): boolean {
   return isPlain && told.length > 1 && told.every(hasScheme('tls'));
 }
 
-export function stageNow({ tls }: ObservedWorkload, surface: TlsSurface): TlsStage {
+function stageNow({ tls }: ObservedWorkload, surface: TlsSurface): TlsStage {
   return tls?.[surface] ?? 'plain';
 }
 

@@ -92,6 +92,7 @@ export function readVolume(
   const node = claim.metadata?.annotations?.['volume.kubernetes.io/selected-node'] ?? '';
   const labels = claim.metadata?.labels ?? {};
   const phase = claim.status?.phase;
+  const keptUntilMs = Date.parse(claim.metadata?.annotations?.[annotationKeys.keptUntil] ?? '');
   const isDeleting = claim.metadata?.deletionTimestamp !== undefined;
   return {
     memberName: labels[labelKeys.member] ?? '',
@@ -105,6 +106,7 @@ export function readVolume(
           ? 'bound'
           : 'pending',
     isRetained: labels[labelKeys.retained] === 'true',
+    ...(!Number.isNaN(keptUntilMs) && { keptUntilMs }),
     lostNode: nodeNames === undefined || nodeNames.has(node) ? '' : node,
     origin: claim.metadata?.annotations?.[annotationKeys.origin] ?? '',
     replaces: claim.metadata?.annotations?.[annotationKeys.replaces],

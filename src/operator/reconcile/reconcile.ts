@@ -30,7 +30,7 @@ import { promoteLearner } from './steps/promote-learner.ts';
 import { recoverQuorum } from './steps/recover-quorum.ts';
 import { removeLeftovers } from './steps/remove-leftovers.ts';
 import { replaceCluster } from './steps/replace-cluster.ts';
-import { replaceLost } from './steps/replace-lost.ts';
+import { deleteExpiredVolume, replaceLost } from './steps/replace-lost.ts';
 import { requireQuorum } from './steps/require-quorum.ts';
 import { restartBootstrap } from './steps/restart-bootstrap.ts';
 import { restoreWorkloads, runWorkloads } from './steps/restore-workloads.ts';
@@ -80,6 +80,7 @@ const steps: readonly Step[] = [
   ensureVolumes,
   awaitTrial,
   awaitHealth,
+  deleteExpiredVolume,
 ];
 
 /** One pass: the first step that wants something decides, the status is always computed. */

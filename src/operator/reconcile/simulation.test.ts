@@ -169,9 +169,7 @@ function run(seed: number, medium: '' | 'Memory'): number {
       return changeRestore();
     const { size, etcdOptions, tls, storageSpec } = randomSpec();
     // Volumes that were kept know their members by the URLs that they had: that needs certificates.
-    // So do those that a restore has set aside, for as long as it can be taken back.
-    const isGivenUp = spec.restore !== undefined && spec.restore.replaces === status?.clusterID;
-    if (hasTls && !isGivenUp && world.workloads.size > 0 && chance(50)) {
+    if (hasTls && world.workloads.size > 0 && chance(50)) {
       const { tls: _, ...rest } = spec;
       spec = tls === undefined ? rest : { ...rest, tls };
     } else {
@@ -199,8 +197,7 @@ function run(seed: number, medium: '' | 'Memory'): number {
     // Workloads tell how ports are secured. Without any of them only the manifest does.
     const isKnownPlain = world.members.every(({ peerUrl }) => peerUrl.startsWith('http:'));
     const isAsTold = isKnownPlain || spec.tls !== undefined;
-    if (medium !== 'Memory' && (isAsTold || world.workloads.size > 1))
-      kinds.push('delete-workload');
+    if (medium !== 'Memory') kinds.push('delete-workload');
     if (mayLose) kinds.push('lose-volume', 'empty-volume');
     // Before its founders are told to join only the server holds an emptied one back.
     if (mayLose && medium !== 'Memory' && world.hasSettled) kinds.push('black-out');

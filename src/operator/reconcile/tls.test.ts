@@ -191,3 +191,20 @@ test('members of an older release get one that knows TLS, unless the manifest sa
   assert.equal(imageGiven({}), image);
   assert.equal(imageGiven({ image: older }), older);
 });
+
+const returns = [
+  ['while TLS is switched on', secured, 'both', false],
+  ['before TLS is switched off', plain, 'tls', true],
+  ['while TLS is switched off', plain, 'both', true],
+  ['from a secured cluster', secured, 'tls', true],
+] as const;
+
+for (const [when, cluster, stage, isKnownSecured] of returns) {
+  test(`workloads that are all deleted ${when} return at the stage that they had`, () => {
+    const { status } = run(cluster, members(stage, isKnownSecured), { tls });
+    const deleted = { 'main-0': { workload: false, instance: false, report: false } } as const;
+    const [action] = run({ ...cluster, status }, deleted, { ...noQuorum, tls }).actions;
+    assert.ok(action?.kind === 'ensure-member');
+    assert.deepEqual(action.member.tls, { peer: stage, client: stage, clientCertAuth: false });
+  });
+}

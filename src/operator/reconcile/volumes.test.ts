@@ -15,6 +15,12 @@ const down: MemberOptions = {
   instance: { isReady: false, container: { state: 'waiting', reason: 'ContainerCreating' } },
   report: false,
 };
+const expiringIn = (ms: number): MemberOptions => ({
+  ...gone,
+  listed: false,
+  report: false,
+  volume: { isRetained: true, keptUntilMs: startMs + ms },
+});
 const founder: MemberOptions = {
   workload: {
     birth: { initialCluster: [], initialClusterState: 'new', initialClusterToken: 'uid-main' },
@@ -289,7 +295,12 @@ const rows: readonly Row[] = [
     'MDB_CORRUPTED: Located page was wrong type',
   ].map((words): Row => {
     const members = { ...healthy3, 'main-1': unreadable(words) };
-    return [`a member leaves etcd that says: ${words}`, three, members, 'remove-member main-1'];
+    return [
+      `a member leaves etcd that says: ${words}`,
+      three,
+      members,
+      'retain-volume main-1, remove-member main-1',
+    ];
   }),
   [
     'a member whose store differs from those of a quorum leaves etcd',
@@ -299,7 +310,7 @@ const rows: readonly Row[] = [
       'main-1': { report: { store: 'alone', alarms: ['CORRUPT'], errors: [corrupt(2)] } },
       'main-2': compared('as-the-others'),
     },
-    'remove-member main-1',
+    'retain-volume main-1, remove-member main-1',
   ],
   [
     'an alarm that names the wrong member keeps nobody from replacing the other one',
@@ -342,7 +353,37 @@ const rows: readonly Row[] = [
     'a member that ends again and again leaves etcd, if the others are well with its template',
     three,
     { ...healthy3, 'main-1': crashing('1m20s') },
+    'retain-volume main-1, remove-member main-1',
+  ],
+  [
+    'an operator killed after keeping the volume still removes the member',
+    three,
+    { ...healthy3, 'main-1': { ...down, volume: { isRetained: true, keptUntilMs: startMs + 1 } } },
     'remove-member main-1',
+  ],
+  [
+    'a damaged volume is not kept if the manifest says so',
+    clusterOf({ size: 3, recovery: { keepDamagedVolumeFor: '0s' } }, formed),
+    { ...healthy3, 'main-1': crashing('1m20s') },
+    'remove-member main-1',
+  ],
+  [
+    'a damaged volume stays until it expires',
+    three,
+    { ...healthy3, 'main-3': expiringIn(1) },
+    'nothing',
+  ],
+  [
+    'an expired volume is deleted',
+    three,
+    { ...healthy3, 'main-3': expiringIn(0) },
+    'delete-volume main-3',
+  ],
+  [
+    'an expired volume stays while a member is unhealthy',
+    three,
+    { ...healthy3, 'main-1': down, 'main-3': expiringIn(0) },
+    'wait: main-1: waiting: ContainerCreating',
   ],
   [
     'a member that ended twice may yet recover',

@@ -38,6 +38,8 @@ export const annotationKeys = Object.freeze({
   volumeBytes: 'etcd-ts.dev/volume-bytes',
   /** `true` on a claim that the operator has made larger. */
   grown: 'etcd-ts.dev/grown',
+  /** On the retained claim of a damaged member: when the operator deletes it. */
+  keptUntil: 'etcd-ts.dev/kept-until',
   /** On a claim: the rejected size, a space, and the API server's reason. */
   refusedSize: 'etcd-ts.dev/refused-size',
 });

@@ -15,7 +15,7 @@ import type { StepOutcome } from '../model/outcome.ts';
 import { type Picture, type PictureMember, voters } from '../model/picture.ts';
 import { restoreObstacle, restoringOf } from '../model/restore-trial.ts';
 import type { PlanInput } from '../model/step.ts';
-import { securedUrl } from '../model/tls-stages.ts';
+import { commonStage, securedUrl } from '../model/tls-stages.ts';
 import { clusterSelectorText } from '../resources/labels.ts';
 import { clientSecretName } from '../resources/tls-names.ts';
 import { alarmsOf, refusalOf } from './alarms.ts';
@@ -43,6 +43,7 @@ export function statusOf(input: PlanInput, outcome: StepOutcome): EtcdClusterSta
     }));
   const present = picture.members.filter(({ workload }) => workload !== undefined);
   const ready = present.filter(({ health, isLearner }) => health.isHealthy && !isLearner);
+  const tlsStages = tlsStagesOf(input);
   const recovery = recoveryStatusOf(input, now);
   return {
     observedGeneration: cluster.metadata.generation,
@@ -61,6 +62,7 @@ export function statusOf(input: PlanInput, outcome: StepOutcome): EtcdClusterSta
     conditions: conditionsOf(input, recovery, outcome, now),
     warnings: warningsOf(input, picture),
     failover: failoverStatus(input),
+    ...(tlsStages && { tlsStages }),
     ...(recovery && { recovery }),
     maintenance: maintenanceStatus(input, outcome, now),
     backup: clusterBackups(cluster, input.observed.backups),
@@ -89,6 +91,22 @@ function restoredOf({ cluster, observed }: PlanInput): RestoredStatus | undefine
   const seen = observed.instances.find(({ restored }) => restored !== undefined)?.restored;
   const before = cluster.status?.restored;
   return seen === undefined || seen.clusterID === before?.clusterID ? before : seen;
+}
+
+/**
+ * Peer URLs change only with a quorum, and the status is written before every action, so the
+ * recorded stages always fit the members' data. A restored cluster starts a record of its own.
+ */
+function tlsStagesOf(input: PlanInput): EtcdClusterStatus['tlsStages'] {
+  const { cluster, observed, picture } = input;
+  const isSameCluster = recordedClusterId(input, picture) === (cluster.status?.clusterID ?? '');
+  if (observed.workloads.length === 0 || (picture.list === undefined && isSameCluster)) {
+    return cluster.status?.tlsStages;
+  }
+  const peer = commonStage(observed.workloads, 'peer');
+  const client = commonStage(observed.workloads, 'client');
+  if (peer === 'plain' && client === 'plain') return undefined;
+  return { uid: cluster.metadata.uid, peer, client };
 }
 
 function memberStatus(

@@ -1,8 +1,7 @@
 import type { Condition } from '../api/etcd-cluster.ts';
-import type { TlsStage } from '../api/member-plan.ts';
 import { isGuarded } from '../model/guarded-members.ts';
 import type { PlanInput } from '../model/step.ts';
-import { stageNow } from '../model/tls-stages.ts';
+import { commonStage } from '../model/tls-stages.ts';
 
 type Verdict = Pick<Condition, 'type' | 'status' | 'reason' | 'message'>;
 
@@ -24,9 +23,7 @@ export function tlsReady({
   if (problem !== undefined) return { type, status: 'False', ...problem };
   if (tls === undefined && stages === undefined) return undefined;
   const surfaces = (['peer', 'client'] as const).map((surface) => {
-    const held = new Set(observed.workloads.map((one) => stageNow(one, surface)));
-    const [first = 'plain'] = held;
-    const now: TlsStage = held.size > 1 ? 'both' : first;
+    const now = commonStage(observed.workloads, surface);
     return { surface, now, wanted: tls?.[surface] === undefined ? 'plain' : 'tls' } as const;
   });
   if (surfaces.some(({ now, wanted }) => now !== wanted)) {

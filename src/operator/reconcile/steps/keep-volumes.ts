@@ -11,7 +11,10 @@ export function keepVolumes({ cluster, observed }: StepInput): StepOutcome {
   // Nothing is added to what is on its way out; what is to be kept may still be saved.
   if (isOwned && cluster.metadata.isBeingDeleted) return { then: 'continue' };
   const changed = observed.volumes.filter(
-    (volume) => volume.isOwned === !isOwned && !volume.isRetained && volume.state !== 'deleting',
+    (volume) =>
+      volume.isOwned === !isOwned &&
+      (!volume.isRetained || volume.keptUntilMs !== undefined) &&
+      volume.state !== 'deleting',
   );
   if (changed.length === 0) return { then: 'continue' };
   const names = changed.map(({ name }) => name).join(', ');
