@@ -41,7 +41,7 @@ test('the chart installs the same CRDs as crds/', { skip }, () => {
   assert.deepEqual(rendered, written);
 });
 
-test('a value nobody reads is refused', { skip }, () => {
+test('an unknown chart value is refused', { skip }, () => {
   assert.throws(() => render(['--set', 'replicaCount=3']), /replicaCount/);
 });
 

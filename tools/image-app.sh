@@ -12,13 +12,13 @@ rm -rf "$folder"
 mkdir -p "$folder/app" "$folder/links" "$folder/data"
 cp -r bin package.json package-lock.json "$folder/app/"
 node tools/bundle.ts "$folder/app/dist"
-# Nobody reads types in an image.
+# The image does not need type declarations.
 rm "$folder/app/dist/embedded.d.ts"
 (
   cd "$folder/app"
   npm ci --omit=dev --ignore-scripts --no-audit --no-fund --os=linux --cpu="$cpu" --libc=glibc >&2
   rm package-lock.json
-  # What packages bring for building them, for other C libraries and for other versions of Node.js.
+  # Remove build files, and binaries for other C libraries and Node.js versions.
   cd node_modules
   rm -rf lmdb/src lmdb/dependencies lmdb/dict node-addon-api
   find . -name '*.map' -o -name '*.d.ts' -o -name '*.d.cts' -o -name '*.musl.node' -o -name '*.abi*.node' |

@@ -28,7 +28,7 @@ own_root() { # ROOT
   node=$(readlink -f node_modules/.bin/node)
   cp "$node" "$1/usr/bin/node"
   strip "$1/usr/bin/node"
-  # dash starts the program; the rest of coreutils that it calls comes along.
+  # The launcher needs dash and a few coreutils.
   for tool in sh readlink dirname; do cp -L "$(command -v "$tool")" "$1/bin/$tool"; done
   for program in "$node" /bin/sh "$(command -v readlink)" "$(command -v dirname)"; do
     ldd "$program" | grep -o '/[^ )]*' || true
@@ -40,7 +40,7 @@ own_root() { # ROOT
   done
 }
 
-# The same for another processor, out of the packages of npm and Debian.
+# The same for another architecture, from npm and Debian packages.
 foreign_root() { # ROOT
   local apt=$1/apt options file
   mkdir -p "$apt/lists/partial" "$apt/cache/archives/partial" "$apt/npm"
@@ -79,7 +79,7 @@ fi
 
 buildah bud --quiet --layers --force-rm --platform "linux/$arch" --build-arg "BASE=$base" \
   --build-arg APP=prebuilt --tag "$name" . >/dev/null
-# Both programs load, native packages included, as the user the image names.
+# Check that both programs and their native packages load as the image's user.
 container=$(buildah from --arch "$arch" "$name")
 trap 'buildah rm "$container" >/dev/null' EXIT
 for program in server operator; do

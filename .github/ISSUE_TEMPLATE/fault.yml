@@ -4,19 +4,19 @@ labels: [fault]
 body:
   - type: markdown
     attributes:
-      value: Weaknesses in security are reported in private; see SECURITY.md.
+      value: Report vulnerabilities privately; see SECURITY.md.
   - type: textarea
     id: what
     attributes:
       label: What happens, and what should happen
-      description: The words of the error help most. If etcd answers otherwise, say how.
+      description: Include the exact error message. If etcd behaves differently, say how.
     validations:
       required: true
   - type: textarea
     id: how
     attributes:
-      label: How to see it
-      description: Commands, or a manifest. `etcd-ts up` on one machine is the best place.
+      label: How to reproduce it
+      description: Commands, or a manifest. A reproduction with `etcd-ts up` is ideal.
       render: shell
     validations:
       required: true
@@ -24,7 +24,7 @@ body:
     id: version
     attributes:
       label: Version
-      description: The output of `etcd-ts version`, and of `kubectl version` if it is there.
+      description: The output of `etcd-ts version`, and of `kubectl version` if relevant.
     validations:
       required: true
   - type: dropdown
@@ -38,5 +38,5 @@ body:
     id: logs
     attributes:
       label: Logs and status
-      description: "`etcd-ts status`, `kubectl describe etcdcluster NAME`, the member's last lines."
+      description: "`etcd-ts status`, `kubectl describe etcdcluster NAME`, the member's last log lines."
       render: text

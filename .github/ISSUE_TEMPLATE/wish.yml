@@ -1,5 +1,5 @@
 name: Something is missing
-description: A thing that you need to do, and cannot, or only with trouble.
+description: Something you need to do is impossible or too hard.
 labels: [wish]
 body:
   - type: textarea

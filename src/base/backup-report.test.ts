@@ -14,7 +14,7 @@ const backup = {
   sha256: 'ab'.repeat(32),
 };
 
-test('a report has room in a termination message, whatever it quotes', () => {
+test('a report fits in a termination message, however long its error is', () => {
   for (const piece of ['x', '"', '\u0001', '€', '🚀']) {
     const failure = { at: 'destination', message: piece.repeat(20_000) } as const;
     const text = backupReportText({ backup, failure });
@@ -26,7 +26,7 @@ test('a report has room in a termination message, whatever it quotes', () => {
   }
 });
 
-test('a report is read as it was written, and other words are none', () => {
+test('a report round-trips, and other text is rejected', () => {
   const report: BackupReport = { failure: { at: 'cluster', message: 'no member answers' } };
   assert.deepEqual(maybeParseBackupReport(backupReportText(report)), report);
   const wrong = JSON.stringify({ backup: { ...backup, revision: '7' } });

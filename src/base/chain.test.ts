@@ -7,7 +7,7 @@ class Item implements Link<Item> {
   previous: Item | undefined;
 }
 
-test('items leave in any order, and the others keep theirs', () => {
+test('removing items in any order preserves the order of the rest', () => {
   const orders = [
     [0, 1, 2],
     [2, 1, 0],

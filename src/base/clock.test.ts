@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock } from './clock.ts';
 
-test('a wait that is longer than any timer is not over at once', async () => {
+test('a delay beyond the timer limit does not fire immediately', async () => {
   const over: string[] = [];
   const waiting = new AbortController();
   const wait = systemClock.after(1e13, waiting.signal).then(() => over.push('after'));

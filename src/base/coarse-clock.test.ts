@@ -9,7 +9,7 @@ function coarse(): { clock: ManualClock; ends: (() => void)[]; time: CoarseClock
   return { clock, ends, time: new CoarseClock(clock, (work) => ends.push(work)) };
 }
 
-test('one reading serves several asks of a callback, and a bounded number of them', () => {
+test('one reading serves a bounded number of calls within a callback', () => {
   const { clock, time } = coarse();
   const start = time.nowMs();
   clock.advance(3);
@@ -17,7 +17,7 @@ test('one reading serves several asks of a callback, and a bounded number of the
   assert.equal(time.nowMs(), start + 3);
 });
 
-test('the next callback reads the clock anew, and each is watched once', () => {
+test('each callback gets a fresh reading and schedules one reset', () => {
   const { clock, ends, time } = coarse();
   const start = time.nowMs();
   time.exactMs();
@@ -28,7 +28,7 @@ test('the next callback reads the clock anew, and each is watched once', () => {
   assert.equal(ends.length, 1);
 });
 
-test('who asks for the exact time gets it, and so do those after', () => {
+test('an exact reading also refreshes the cached one', () => {
   const { clock, time } = coarse();
   const start = time.nowMs();
   clock.advance(7);

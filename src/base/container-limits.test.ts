@@ -32,7 +32,7 @@ test('cgroup v2 without limits says max', () => {
   assert.deepEqual(limits, { memoryBytes: undefined, cpus: undefined });
 });
 
-test('cgroup v1 limits are read, and its huge numbers mean none', () => {
+test('cgroup v1 limits are read, and huge values mean unlimited', () => {
   const v1 = (memory: string, quota: string) =>
     readContainerLimits(
       files({
@@ -45,7 +45,7 @@ test('cgroup v1 limits are read, and its huge numbers mean none', () => {
   assert.deepEqual(v1('9223372036854771712', '-1'), { memoryBytes: undefined, cpus: undefined });
 });
 
-test('too little memory is refused with what to do', () => {
+test('too little memory is refused, with advice', () => {
   const fit = fitToContainer({ memoryBytes: 64 * MIB, cpus: undefined });
   assert.equal(fit.complaint?.kind, 'refuse');
   assert.match(fit.complaint?.message ?? '', /64 MiB.*at least 96 MiB.*resources\.limits\.memory/);
@@ -80,7 +80,7 @@ function launched(t: TestContext, system: Record<string, string>, environment = 
   return output.toString().trim().replace(`${root}/`, '');
 }
 
-test('the launcher gives half of the memory to the heap, by the smallest limit above it', (t) => {
+test('the launcher gives the heap half of the smallest enclosing memory limit', (t) => {
   const of = (system: Record<string, string>): string => launched(t, system);
   const small = '--max-old-space-size=128 --max-semi-space-size=9 src/cli.ts server a b 131072';
   const v2 = { 'proc/self/cgroup': '0::/a/b\n' };

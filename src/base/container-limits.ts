@@ -56,7 +56,7 @@ export function fitToContainer(limits: ContainerLimits): ContainerFit {
     return { threads, complaint: { kind: 'refuse', message } };
   }
   if (memoryBytes < MEMORY_TIGHT_BYTES) {
-    const advice = `${MEMORY_TIGHT_BYTES / MIB} MiB and more leave room for large answers and snapshots`;
+    const advice = `${MEMORY_TIGHT_BYTES / MIB} MiB or more leaves room for large responses and snapshots`;
     return { threads, complaint: { kind: 'warn', message: `${has}: ${advice}` } };
   }
   return { threads, complaint: undefined };

@@ -15,11 +15,11 @@ const readable: readonly (readonly [saved: string, bytes: Buffer, read: string])
   ['a replacement that was typed', Buffer.from('a: \ufffd\n'), 'a: \ufffd\n'],
 ];
 for (const [saved, bytes, read] of readable) {
-  test(`a file is read as it was meant: ${saved}`, () => assert.equal(decodeText(bytes), read));
+  test(`a text file is decoded correctly: ${saved}`, () => assert.equal(decodeText(bytes), read));
 }
 
 const otherEncoding =
-  'is no UTF-8; the file was saved in another encoding such as Latin-1: save it as UTF-8';
+  'is not UTF-8; the file was saved in another encoding such as Latin-1: save it as UTF-8';
 const refused: readonly (readonly [what: string, bytes: Buffer, reason: string])[] = [
   [
     'Latin-1',
@@ -50,12 +50,12 @@ const refused: readonly (readonly [what: string, bytes: Buffer, reason: string])
   ],
 ];
 for (const [what, bytes, message] of refused) {
-  test(`a file that is no text is refused with the place: ${what}`, () => {
+  test(`invalid text is refused with its position: ${what}`, () => {
     assert.throws(() => decodeText(bytes), { message });
   });
 }
 
-test('a certificate that an editor saved is one, whatever its comments are written in', () => {
+test('a certificate saved by an editor loads, whatever the encoding of its comments', () => {
   const pem = '-----BEGIN CERTIFICATE-----\nAA==\n';
   const comment = Buffer.from('Zürich\n', 'latin1');
   assert.equal(plainPem(Buffer.from(`\ufeff${pem}`)).toString(), pem);

@@ -69,7 +69,7 @@ function checkUtf8(bytes: Uint8Array, text: string): void {
       // ASCII text in UTF-16 has a zero in every second byte; Latin-1 text has no zeros.
       const encoding = bytes.includes(0) ? 'UTF-16' : 'Latin-1';
       throw new Error(
-        `line ${lineAt(text, at)}, byte ${column}: 0x${byte} is no UTF-8; ` +
+        `line ${lineAt(text, at)}, byte ${column}: 0x${byte} is not UTF-8; ` +
           `the file was saved in another encoding such as ${encoding}: save it as UTF-8`,
       );
     }

@@ -4,7 +4,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { test } from 'node:test';
 import { atEndOfTurn, beforeNextTurn, whenAllIsRead } from './end-of-turn.ts';
 
-test('what the end of a turn leaves to be done comes before the next turn', async () => {
+test('work added at the end of a turn runs before the next turn', async () => {
   const order: string[] = [];
   atEndOfTurn(() => {
     order.push('end');
@@ -16,7 +16,7 @@ test('what the end of a turn leaves to be done comes before the next turn', asyn
   assert.deepEqual(order, ['end', 'behind', 'another end', 'next end']);
 });
 
-test('what comes while a turn handles what it has read is read first', async () => {
+test('input that arrives during a turn is read before the waiting work runs', async () => {
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
   const { port } = server.address() as AddressInfo;

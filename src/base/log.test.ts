@@ -32,7 +32,7 @@ test('lines below the level are not written', () => {
   assert.equal(lines.length, 2);
 });
 
-test('lines for people have time, level, caller, sentence and the fields between tabs', () => {
+test('console lines have tab-separated time, level, caller, message and fields', () => {
   const lines: string[] = [];
   const log = consoleLog('info', { write: (line) => lines.push(line) }).child('wal');
   log.debug('no');

@@ -30,14 +30,14 @@ async function restAfter(clock: ManualClock, pace: Pace, workMs: number): Promis
   throw new Error('it never ends');
 }
 
-void test('while nobody writes background work only gives others their turn', async () => {
+void test('background work only yields while no client writes', async () => {
   const { clock, pace, yields } = setUp();
   assert.equal(await restAfter(clock, pace, 5), 0);
   assert.equal(await restAfter(clock, pace, 500), 0);
   assert.equal(yields(), 2);
 });
 
-void test('while clients write it rests in proportion to its work, within bounds', async () => {
+void test('background work rests in proportion to its duration while clients write', async () => {
   const { clock, pace, yields, write } = setUp();
   write();
   assert.equal(await restAfter(clock, pace, 3), 6);
@@ -47,7 +47,7 @@ void test('while clients write it rests in proportion to its work, within bounds
   assert.equal(yields(), 0);
 });
 
-void test('it is fast again a while after the last write', async () => {
+void test('throttling ends shortly after the last write', async () => {
   const { clock, pace, yields, write } = setUp();
   write();
   assert.equal(await restAfter(clock, pace, 1), 2);
@@ -55,7 +55,7 @@ void test('it is fast again a while after the last write', async () => {
   assert.equal(yields(), 1);
 });
 
-void test('what came before the beginning of a step is not counted', async () => {
+void test('time before a step begins does not count as work', async () => {
   const { clock, pace, write } = setUp();
   write();
   clock.advance(50);

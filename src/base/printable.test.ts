@@ -5,13 +5,13 @@ import { printable, printableLines } from './printable.ts';
 
 const nasty = 'a\u001b[2Jb\u009b31mc\u007fd\u202ee';
 
-test('what a terminal would obey is shown instead', () => {
+test('terminal control characters are escaped', () => {
   assert.equal(printable(nasty), 'a\\u001b[2Jb\\u009b31mc\\u007fd\\u202ee');
   assert.equal(printable('one\r\ntwo\tthree'), 'one\\r\\ntwo\\tthree');
   assert.equal(printable('Größe 8 → 9 €'), 'Größe 8 → 9 €');
 });
 
-test('text with lines keeps them and nothing else', () => {
+test('multi-line text keeps line breaks but no other control characters', () => {
   assert.equal(printableLines('one\n  two\r\u001b[1A'), 'one\n  two\\r\\u001b[1A');
 });
 

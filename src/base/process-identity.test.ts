@@ -6,7 +6,7 @@ import { identityOf, isRunning } from './process-identity.ts';
 
 const skip = process.platform === 'linux' ? false : 'the system does not tell start times';
 
-test('a process is known until its end, and never taken for another of its id', {
+test('a process is recognized until it exits, and a reused pid is not mistaken for it', {
   skip,
 }, async () => {
   const child = spawn(process.execPath, ['-e', 'setInterval(() => {}, 1000)']);
@@ -19,7 +19,7 @@ test('a process is known until its end, and never taken for another of its id', 
   assert.equal(isRunning(identity), false);
 });
 
-test('what is no process does not run', () => {
+test('an invalid pid is not running', () => {
   for (const pid of [0, -1, 1.5, Number.NaN, 2 ** 30]) {
     assert.equal(isRunning({ pid, startTime: '' }), false);
   }

@@ -8,7 +8,7 @@ function output(columns?: number) {
   return { parts, columns, write: (text: string) => parts.push(text) };
 }
 
-test('a bar shows what is done of the total, and is gone in the end', () => {
+test('a bar shows the completed share and is erased at the end', () => {
   const [clock, out] = [new ManualClock(), output(120)];
   const progress = shownProgress(clock, barView(out));
   progress.begin('reading', 4_000_000, 'bytes');
@@ -27,7 +27,7 @@ test('a bar shows what is done of the total, and is gone in the end', () => {
   ]);
 });
 
-test('quick work is not worth a word, and a record costs no line', () => {
+test('quick work prints nothing, and records do not each print a line', () => {
   const [clock, out] = [new ManualClock(), output()];
   const progress = shownProgress(clock, barView(out));
   progress.begin('reading', 10, 'entries');
@@ -41,7 +41,7 @@ test('quick work is not worth a word, and a record costs no line', () => {
   assert.deepEqual(out.parts, ['\rreading  1 entries\u001b[K']);
 });
 
-test('a log gets a line now and then', () => {
+test('a log gets periodic lines', () => {
   const [clock, out] = [new ManualClock(), output()];
   const progress = shownProgress(clock, linesView(out));
   progress.begin('checking', 60_000, 'pages');
@@ -58,7 +58,7 @@ test('a log gets a line now and then', () => {
   ]);
 });
 
-test('a bar never fills the last column, and more than was promised is no more than all', () => {
+test('a bar never fills the last column or exceeds its total', () => {
   for (const columns of [0, 1, 10, 40, 79, 200]) {
     const [clock, out] = [new ManualClock(), output(columns)];
     const progress = shownProgress(clock, barView(out));

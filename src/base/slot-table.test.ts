@@ -6,7 +6,7 @@ import { SlotTable } from './slot-table.ts';
 
 type Item = { readonly id: number };
 
-test('it holds what a map would hold, whatever the ids', () => {
+test('the table behaves like a Map for any ids', () => {
   const seed = testSeed(7);
   const random = seededRandom(seed);
   for (let round = 0; round < 50; round += 1) {

@@ -25,7 +25,7 @@ const started = (script: string, ...path: readonly string[]) => ({
   env: { PATH: path.map((one) => join(world, one)).join(':') },
 });
 
-test('a checkout is started by its path, and by its name only where that is it', () => {
+test('a checkout is run by path, unless its bare name resolves to it', () => {
   const script = file('checkout/src/cli.ts');
   const program = file('checkout/bin/etcd-ts');
   const typed = (folder: string, ...path: readonly string[]) =>

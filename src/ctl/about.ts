@@ -16,6 +16,6 @@ export const version: CommandBody = {
 
 export const options: CommandBody = {
   run({ session }) {
-    session.output.raw(`Every command takes these:\n\n${flagList(globalFlags)}`);
+    session.output.raw(`Global flags:\n\n${flagList(globalFlags)}`);
   },
 };

@@ -22,7 +22,7 @@ export const alarmMethod = method(
 
 export const alarm: CommandBody = {
   commands: [
-    { name: 'disarm', about: 'Ends all alarms', run: runDisarm },
+    { name: 'disarm', about: 'Disarms all alarms', run: runDisarm },
     { name: 'list', about: 'Prints all alarms', run: runList },
   ],
 };

@@ -19,9 +19,9 @@ const status = method('Auth/AuthStatus', encodeAuthStatusRequest, decodeAuthStat
 
 export const auth: CommandBody = {
   commands: [
-    { name: 'disable', about: 'Lets everybody do everything', run: runDisable },
-    { name: 'enable', about: 'Asks everybody who they are', run: runEnable },
-    { name: 'status', about: 'Prints whether it is on', run: runStatus },
+    { name: 'disable', about: 'Disables authentication', run: runDisable },
+    { name: 'enable', about: 'Enables authentication', run: runEnable },
+    { name: 'status', about: 'Prints whether authentication is enabled', run: runStatus },
   ],
 };
 

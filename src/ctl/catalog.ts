@@ -16,7 +16,7 @@ export const catalog: readonly CatalogEntry[] = [
   {
     name: 'compaction',
     group: keys,
-    about: 'Forgets what keys were before a revision',
+    about: 'Discards key history before a revision',
     load: async () => (await import('./compaction.ts')).compaction,
   },
   {
@@ -34,7 +34,7 @@ export const catalog: readonly CatalogEntry[] = [
   {
     name: 'lease',
     group: keys,
-    about: 'Makes, renews and ends leases, with which keys live and die',
+    about: 'Grants, renews and revokes leases',
     load: async () => (await import('./lease.ts')).lease,
   },
   {
@@ -46,7 +46,7 @@ export const catalog: readonly CatalogEntry[] = [
   {
     name: 'txn',
     group: keys,
-    about: 'Compares and changes keys in one step',
+    about: 'Runs a transaction',
     load: async () => (await import('./txn.ts')).txn,
   },
   {
@@ -58,13 +58,13 @@ export const catalog: readonly CatalogEntry[] = [
   {
     name: 'alarm',
     group: cluster,
-    about: 'Lists and ends alarms',
+    about: 'Lists and disarms alarms',
     load: async () => (await import('./alarm.ts')).alarm,
   },
   {
     name: 'defrag',
     group: cluster,
-    about: 'Gives unused room in the database back to the disk',
+    about: 'Returns unused database space to the disk',
     load: async () => (await import('./defrag.ts')).defrag,
   },
   {
@@ -100,13 +100,13 @@ export const catalog: readonly CatalogEntry[] = [
   {
     name: 'elect',
     group: concurrency,
-    about: 'Stands for election or looks on',
+    about: 'Campaigns in an election or observes it',
     load: async () => (await import('./elect.ts')).elect,
   },
   {
     name: 'lock',
     group: concurrency,
-    about: 'Holds a lock, alone or for a command',
+    about: 'Acquires a lock, optionally to run a command',
     load: async () => (await import('./lock.ts')).lock,
   },
   {
@@ -118,25 +118,25 @@ export const catalog: readonly CatalogEntry[] = [
   {
     name: 'role',
     group: people,
-    about: 'Makes roles and says what they may do',
+    about: 'Manages roles and their permissions',
     load: async () => (await import('./role.ts')).role,
   },
   {
     name: 'user',
     group: people,
-    about: 'Makes users and gives them roles',
+    about: 'Manages users and their roles',
     load: async () => (await import('./user.ts')).user,
   },
   {
     name: 'help',
     group: program,
-    about: 'Prints what a command does and takes',
+    about: 'Prints help for a command',
     load: () => Promise.resolve({ usage: '[command]' }),
   },
   {
     name: 'make-mirror',
     group: program,
-    about: 'Copies keys to another cluster, and every change of them',
+    about: 'Mirrors keys to another cluster continuously',
     load: async () => (await import('./make-mirror.ts')).makeMirror,
   },
   {
@@ -156,5 +156,5 @@ export const catalog: readonly CatalogEntry[] = [
 /** The etcdctl commands that are not implemented, each with an alternative. */
 export const missingCommands: Readonly<Record<string, string>> = {
   check: 'use the etcdctl of etcd for load tests',
-  completion: 'there are no completions for shells',
+  completion: 'shell completion is not implemented',
 };

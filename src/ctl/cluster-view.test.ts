@@ -52,7 +52,7 @@ function cluster(...changes: readonly Partial<MemberView>[]): ClusterView {
   return { clusterId: 9n, members };
 }
 
-test('nothing is to be said about a healthy cluster', () => {
+test('a healthy cluster has no findings', () => {
   const view = cluster();
   assert.deepEqual([...problemsOf(view), ...notesOf(view)], []);
   assert.equal(leaderOf(view)?.name, 'm1');
@@ -73,7 +73,11 @@ const problems: readonly (readonly [what: string, ClusterView, readonly RegExp[]
     [/^no member leads/],
   ],
   ['the quota is reached', cluster({ alarms: ['NOSPACE'] }), [/^the database of m1 has reached/]],
-  ['a store differs', cluster({}, { alarms: ['CORRUPT'] }), [/^m2 has other data than the rest/]],
+  [
+    'a store differs',
+    cluster({}, { alarms: ['CORRUPT'] }),
+    [/^m2 has different data from the rest/],
+  ],
   [
     'a member was added and not started',
     cluster({}, {}, { name: '', ...away }),
@@ -116,7 +120,7 @@ const notes: readonly (readonly [what: string, ClusterView, RegExp])[] = [
 ];
 
 for (const [what, view, expected] of notes) {
-  test(`worth a note and no problem: ${what}`, () => {
+  test(`a note rather than a problem: ${what}`, () => {
     assert.deepEqual(problemsOf(view), []);
     const found = notesOf(view);
     assert.equal(found.length, 1, JSON.stringify(found));
@@ -124,7 +128,7 @@ for (const [what, view, expected] of notes) {
   });
 }
 
-test('a member that waits for a few entries is not behind, and is shown as it is', () => {
+test('a lag of a few entries is shown but is not a problem', () => {
   const late = member(3n, { status: status(3n, { raftAppliedIndex: 9_990 }) });
   const view = { clusterId: 9n, members: [member(1n), member(2n), late] };
   assert.deepEqual(behindOf(view, late), { entries: 10, revisions: 0 });

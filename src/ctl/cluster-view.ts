@@ -75,14 +75,15 @@ function quorumProblem(view: ClusterView): Finding[] {
     ];
   }
   if (leaderOf(view) !== undefined) return [];
-  const next = 'wait for the election; if it lasts, look at the network between the members';
+  const next =
+    'wait for the election; if it does not finish, check the network between the members';
   return [{ what: 'no member leads: nothing can be written', next }];
 }
 
 function corrupt(members: readonly MemberView[]): Finding {
   const names = members.filter(({ alarms }) => alarms.includes('CORRUPT')).map(nameOf);
   return {
-    what: `${names.join(', ')} has other data than the rest`,
+    what: `${names.join(', ')} has different data from the rest`,
     next: 'compare with "etcd-ts ctl endpoint hashkv --cluster", then replace that member',
   };
 }
@@ -106,15 +107,15 @@ function memberProblem(view: ClusterView, member: MemberView): Finding[] {
     return [{ what: `${nameOf(member)} was added and has never started`, next }];
   }
   if (status === undefined) {
-    const next = 'start it again, or look at the network between here and there';
+    const next = 'restart it, or check the network connection to it';
     return [{ what: `${name} does not answer at ${endpoint}: ${error}`, next }];
   }
   if (error !== '' && alarms.length === 0 && leaderOf(view) !== undefined) {
-    return [{ what: `${name} does not serve: ${error}`, next: 'look at its log' }];
+    return [{ what: `${name} does not serve: ${error}`, next: 'check its log' }];
   }
   const { entries = 0 } = behindOf(view, member) ?? {};
   if (entries <= behindMax) return [];
-  const next = 'look at its disk and its network; it catches up by itself when they can';
+  const next = 'check its disk and network; it catches up automatically once they recover';
   return [{ what: `${name} is ${entries} entries behind`, next }];
 }
 

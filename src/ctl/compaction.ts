@@ -11,7 +11,9 @@ const compact = method('KV/Compact', encodeCompactionRequest, decodeCompactionRe
 
 export const compaction: CommandBody = {
   usage: '[options] <revision>',
-  flags: [{ name: 'physical', type: 'bool', about: 'Wait until old versions are off the disk' }],
+  flags: [
+    { name: 'physical', type: 'bool', about: 'Wait until old revisions are removed from disk' },
+  ],
   async run({ args, flags, session }) {
     const [text, ...more] = args;
     if (text === undefined || more.length > 0) {

@@ -45,13 +45,13 @@ async function hintFrom(t: TestContext, scheme: string, security: ServerCredenti
   return error.hint?.replace(/^[^ ]* /, '');
 }
 
-test('who speaks plain to a member with TLS is told how to speak to it', async (t) => {
+test('a plaintext client of a TLS member is told to use TLS', async (t) => {
   const hint = await hintFrom(t, 'http', securedOne(t));
-  assert.equal(hint, 'Failed to connect; if the members have TLS, say https:// and --cacert');
+  assert.equal(hint, 'Failed to connect; if the members have TLS, use https:// and --cacert');
 });
 
-test('who speaks TLS to a member without is told so', async (t) => {
-  const toDo = '; if the members have no TLS, say http:// and leave out --cacert';
+test('a TLS client of a plaintext member is told to drop TLS', async (t) => {
+  const toDo = '; if the members have no TLS, use http:// and leave out --cacert';
   const hint = await hintFrom(t, 'https', ServerCredentials.createInsecure());
   assert.equal(hint, `wrong version number${toDo}`);
   // Some servers close the connection without a TLS alert.
@@ -59,8 +59,8 @@ test('who speaks TLS to a member without is told so', async (t) => {
   assert.equal(withAdvice(cause), cause + toDo);
 });
 
-test('who does not know the authority is told which flag names it', async (t) => {
+test('an unknown CA produces a hint about --cacert', async (t) => {
   const hint = await hintFrom(t, 'https', securedOne(t));
   const words = 'unable to verify the first certificate';
-  assert.equal(hint, `${words}; --cacert names the file with the authority of the members`);
+  assert.equal(hint, `${words}; pass the CA file of the members with --cacert`);
 });

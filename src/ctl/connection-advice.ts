@@ -1,13 +1,13 @@
 /** Hints for TLS mismatches, whose raw errors do not explain the problem. */
 const advice: readonly (readonly [cause: RegExp, toDo: string])[] = [
-  [/^Failed to connect$/, 'if the members have TLS, say https:// and --cacert'],
+  [/^Failed to connect$/, 'if the members have TLS, use https:// and --cacert'],
   [
     /^(?:Client network socket disconnected before|wrong version number)/,
-    'if the members have no TLS, say http:// and leave out --cacert',
+    'if the members have no TLS, use http:// and leave out --cacert',
   ],
   [
     /^(?:unable to (?:verify the first|get (?:local )?issuer) certificate|self-signed certificate)/,
-    '--cacert names the file with the authority of the members',
+    'pass the CA file of the members with --cacert',
   ],
 ];
 

@@ -80,7 +80,7 @@ function connect(t: TestContext, ...endpoints: readonly string[]): Connection {
 
 const soon = (): number => Date.now() + 60_000;
 
-test('a read is sent again when the server had no leader, a write never', async (t) => {
+test('a read is retried after "no leader", but a write is not', async (t) => {
   const reading = await startEtcd(t);
   await connect(t, reading.endpoint).call(range, {}, soon());
   assert.deepEqual(reading.calls, ['Range', 'Range']);
@@ -90,14 +90,14 @@ test('a read is sent again when the server had no leader, a write never', async 
   assert.deepEqual(writing.calls, ['Put']);
 });
 
-test('an endpoint where nothing listens is passed over', async (t) => {
+test('an endpoint that refuses connections is skipped', async (t) => {
   const { endpoint } = await startEtcd(t);
   const nowhere = `127.0.0.1:${await freePort()}`;
   const answer = await connect(t, nowhere, endpoint).call(range, {}, soon());
   assert.equal(answer.count, 1);
 });
 
-test('when no endpoint can be reached, the error knows why', async (t) => {
+test('the error gives the reason when no endpoint is reachable', async (t) => {
   const nowhere = `127.0.0.1:${await freePort()}`;
   const called = connect(t, nowhere).call(range, {}, Date.now() + 500);
   await assert.rejects(called, (error: unknown) => {
@@ -118,7 +118,7 @@ test('a request that is too large is not sent', async (t) => {
   assert.deepEqual(calls, []);
 });
 
-test('a watch whose stream breaks goes on behind the last change that it has seen', async (t) => {
+test('a watch resumes after its last event when the stream breaks', async (t) => {
   const asked: number[] = [];
   const header = { revision: 9 };
   const { endpoint } = await startEtcd(t, (stream) => {

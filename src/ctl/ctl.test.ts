@@ -26,7 +26,7 @@ async function run(
   return { ...outcome, stdout: outcome.stdout.toString() };
 }
 
-test('no command waits for ever for a cluster that is not there', async () => {
+test('no command waits forever for an unreachable cluster', async () => {
   const nowhere = [`--endpoints=127.0.0.1:${await freePort()}`, '--command-timeout=300ms'];
   const commands = [
     'get a',
@@ -49,7 +49,7 @@ test('no command waits for ever for a cluster that is not there', async () => {
   assert.deepEqual(new Set(ends), new Set(['code 1', 'code 2']));
 });
 
-test('a setting that is given twice is refused, and one that nobody knows is named', async () => {
+test('a duplicate setting is refused, and an unknown one is reported', async () => {
   const twice = await run(['version', '--hex'], { ETCDCTL_HEX: 'true' });
   assert.equal(twice.end, 'code 1');
   assert.equal(twice.stderr, 'Error: --hex and ETCDCTL_HEX are both given: unset one of them\n');
@@ -60,14 +60,14 @@ test('a setting that is given twice is refused, and one that nobody knows is nam
   assert.match(wrong.stderr, /^warning: ETCDCTL_DIAL_TIMEOUT is not used: time: invalid duration/);
 });
 
-test('--debug tells settings and keeps secrets', async () => {
+test('--debug prints settings but hides secrets', async () => {
   const { stderr } = await run(['version', '--debug', '--user=ann:sesame', '--password=sesame']);
   assert.match(stderr, /^ETCDCTL_ENDPOINTS=\[127\.0\.0\.1:2379\]$/m);
   assert.match(stderr, /^ETCDCTL_PASSWORD=\(given\)$/m);
   assert.doesNotMatch(stderr, /sesame/);
 });
 
-test('what is missing says what to do instead', async () => {
+test('an unimplemented command suggests an alternative', async () => {
   const { end, stderr } = await run(['check', 'perf']);
   assert.equal(end, 'code 1');
   assert.match(stderr, /^Error: etcd-ts has no "check": use the etcdctl of etcd/);
@@ -91,7 +91,7 @@ async function serveSnapshot(t: TestContext, parts: readonly Uint8Array[]): Prom
   });
 }
 
-test('a snapshot has its name only when it is whole', async (t) => {
+test('a snapshot gets its final name only when it is complete', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'ctl-snapshot-'));
   t.after(() => rmSync(folder, { recursive: true, force: true }));
   const data = [Buffer.alloc(700, 'a'), Buffer.alloc(324, 'b')];

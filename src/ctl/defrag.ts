@@ -14,8 +14,8 @@ const defragment = method(
 );
 
 export const defrag: CommandBody = {
-  details: `Gives the room that deleted data left in a member's database back to the disk. A member
-serves nothing while it does so: take one after the other.`,
+  details: `Returns the space freed in a member's database to the disk. A Go etcd member stops
+serving meanwhile, so defragment one member at a time.`,
   flags: [clusterFlag],
   async run({ flags, session }) {
     let failures = 0;

@@ -19,13 +19,13 @@ const deleteRange = method('KV/DeleteRange', encodeDeleteRangeRequest, decodeDel
 
 export const del: CommandBody = {
   usage: '[options] <key> [range_end]',
-  details: `Deletes a key, or with [range_end] all keys from the first one up to, and without, the
-second. Since that is easily written by mistake, it waits two seconds unless --range is given.`,
+  details: `Deletes a key, or all keys from <key> up to but excluding [range_end]. A range is
+easy to give by mistake, so the command waits two seconds unless --range is set.`,
   flags: [
     { name: 'from-key', type: 'bool', about: 'All keys from this one on' },
-    { name: 'prefix', type: 'bool', about: 'All keys that begin so' },
+    { name: 'prefix', type: 'bool', about: 'All keys with this prefix' },
     { name: 'prev-kv', type: 'bool', about: 'Print what was deleted' },
-    { name: 'range', type: 'bool', about: 'Two keys are meant as a range: do not wait' },
+    { name: 'range', type: 'bool', about: 'Confirm a range delete and skip the delay' },
   ],
   run: runDel,
 };

@@ -24,7 +24,7 @@ test('endpoints come from both services, those with TLS first', async () => {
   ]);
 });
 
-test('one of the services is enough, and its name may have an ending', async () => {
+test('one service is enough, and its name may have a suffix', async () => {
   const zone = { '_etcd-client-blue._tcp.example.com': [{ name: 'a', port: 1 }] };
   assert.deepEqual(await discoverEndpoints('example.com', 'blue', resolverOf(zone)), [
     'http://a:1',

@@ -18,19 +18,19 @@ export const downgrade: CommandBody = {
   commands: [
     {
       name: 'cancel',
-      about: 'Ends a downgrade that has begun',
+      about: 'Cancels a downgrade in progress',
       run: (call) => run(call, 'cancel', ''),
     },
     {
       name: 'enable',
       usage: '<TARGET_VERSION>',
-      about: 'Lets members of an earlier version join',
+      about: 'Starts a downgrade to an earlier version',
       run: (call) => run(call, 'enable', targetOf(call.args)),
     },
     {
       name: 'validate',
       usage: '<TARGET_VERSION>',
-      about: 'Says whether a downgrade would be possible',
+      about: 'Checks whether a downgrade is possible',
       run: (call) => run(call, 'validate', targetOf(call.args)),
     },
   ],

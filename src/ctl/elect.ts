@@ -16,9 +16,11 @@ import { Watcher } from './watcher.ts';
 
 export const elect: CommandBody = {
   usage: '<election-name> [proposal]',
-  details: `Stands for election with a proposal, prints it when elected, and holds the office until
-it is stopped; or, with --listen, prints who is elected.`,
-  flags: [{ name: 'listen', short: 'l', type: 'bool', about: 'Do not stand, only look' }],
+  details: `Campaigns with a proposal, prints it when elected, and remains leader until stopped.
+With --listen, prints each elected leader instead.`,
+  flags: [
+    { name: 'listen', short: 'l', type: 'bool', about: 'Observe the election without campaigning' },
+  ],
   run: runElect,
 };
 

@@ -45,7 +45,7 @@ export const endpoint: CommandBody = {
       flags: [{ name: 'rev', type: 'integer', about: 'Up to this revision (0: the newest)' }],
       run: runHashKv,
     },
-    { name: 'health', about: 'Tries whether each endpoint serves', run: runHealth },
+    { name: 'health', about: 'Checks the health of each endpoint', run: runHealth },
     {
       name: 'status',
       about: 'Prints the state of each endpoint',

@@ -9,18 +9,18 @@ export const globalFlags: readonly Flag[] = [
   {
     name: 'auth-jwt-token',
     type: 'text',
-    about: 'A JWT to show instead of a user and a password',
+    about: 'JWT to use instead of a user and password',
   },
-  { name: 'cacert', type: 'text', about: 'File with the authorities that servers are checked by' },
-  { name: 'cert', type: 'text', about: 'File with the certificate to show to servers' },
+  { name: 'cacert', type: 'text', about: 'CA file for verifying server certificates' },
+  { name: 'cert', type: 'text', about: 'Client certificate file' },
   {
     name: 'command-timeout',
     type: 'duration',
     initial: '5s',
-    about: 'How long a command may take that does not run until it is stopped',
+    about: 'Timeout for short-running commands',
   },
-  { name: 'debug', type: 'bool', about: 'Say which settings are in force' },
-  { name: 'dial-timeout', type: 'duration', initial: '2s', about: 'How long a login may take' },
+  { name: 'debug', type: 'bool', about: 'Print the effective settings' },
+  { name: 'dial-timeout', type: 'duration', initial: '2s', about: 'Timeout for logging in' },
   {
     name: 'discovery-srv',
     short: 'd',
@@ -30,13 +30,13 @@ export const globalFlags: readonly Flag[] = [
   {
     name: 'discovery-srv-name',
     type: 'text',
-    about: 'What the name of the service ends with in those records',
+    about: 'Suffix of the service name in SRV records',
   },
   {
     name: 'endpoints',
     type: 'list',
     initial: '127.0.0.1:2379',
-    about: 'Members to talk to, with commas between them',
+    about: 'Comma-separated member endpoints',
   },
   { name: 'hex', type: 'bool', about: 'Print keys, values and ids in hexadecimal' },
   {
@@ -48,36 +48,36 @@ export const globalFlags: readonly Flag[] = [
   {
     name: 'insecure-skip-tls-verify',
     type: 'bool',
-    about: 'Trust any certificate that a server shows (for tests only)',
+    about: 'Skip server certificate verification (for tests only)',
   },
   {
     name: 'insecure-transport',
     type: 'bool',
     initial: 'true',
-    about: 'Do without TLS unless something else asks for it',
+    about: 'Use plaintext unless another setting requires TLS',
   },
   {
     name: 'keepalive-time',
     type: 'duration',
     initial: '2s',
-    about: 'How often a silent connection is tried',
+    about: 'Interval between pings on an idle connection',
   },
   {
     name: 'keepalive-timeout',
     type: 'duration',
     initial: '6s',
-    about: 'How long the answer to that may take',
+    about: 'Timeout for a ping',
   },
   { name: 'key', type: 'text', about: 'File with the private key of --cert' },
   {
     name: 'max-recv-bytes',
     type: 'integer',
-    about: 'Size of the largest answer that is taken (0: any)',
+    about: 'Maximum response size (0: unlimited)',
   },
   {
     name: 'max-request-bytes',
     type: 'integer',
-    about: 'Size of the largest request that is sent (0: 2 MiB)',
+    about: 'Maximum request size (0: 2 MiB)',
   },
   { name: 'password', type: 'text', about: 'Password of --user' },
   { name: 'user', type: 'text', about: 'Name, or name:password, to log in with' },
@@ -86,7 +86,7 @@ export const globalFlags: readonly Flag[] = [
     short: 'w',
     type: 'text',
     initial: 'simple',
-    about: 'Form of the output (fields, json, protobuf, simple, table)',
+    about: 'Output format (fields, json, protobuf, simple, table)',
   },
 ];
 

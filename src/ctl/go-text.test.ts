@@ -26,7 +26,7 @@ for (const [text, shown] of rows) {
   });
 }
 
-test('what is no quoted text is not read', () => {
+test('invalid quoted text is rejected', () => {
   for (const text of ['', 'a', '"a', '"\\q"', "'a'"]) assert.equal(unquote(text), undefined, text);
 });
 

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { compareBytes, prefixEnd } from '../base/bytes.ts';
 import { fromKeyRange, plainRange, prefixRange } from './key-range.ts';
 
-test('the end of a prefix is the first key behind all that begin so', () => {
+test('a prefix ends at the first key after all keys that have it', () => {
   const rows = [
     ['61', '62'],
     ['61ff', '62'],
@@ -19,7 +19,7 @@ test('the end of a prefix is the first key behind all that begin so', () => {
   }
 });
 
-test('the empty prefix and the empty first key are all keys', () => {
+test('an empty prefix or start key selects all keys', () => {
   const all = { key: Buffer.of(0), rangeEnd: Buffer.of(0) };
   assert.deepEqual(prefixRange(''), all);
   assert.deepEqual(fromKeyRange(''), all);

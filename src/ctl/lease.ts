@@ -45,7 +45,7 @@ const list = method('Lease/LeaseLeases', encodeLeaseLeasesRequest, decodeLeaseLe
 
 export const lease: CommandBody = {
   commands: [
-    { name: 'grant', usage: '<ttl>', about: 'Makes a lease of so many seconds', run: runGrant },
+    { name: 'grant', usage: '<ttl>', about: 'Grants a lease with a TTL in seconds', run: runGrant },
     {
       name: 'keep-alive',
       usage: '[options] <leaseID>',
@@ -54,11 +54,16 @@ export const lease: CommandBody = {
       run: runKeepAlive,
     },
     { name: 'list', about: 'Prints the ids of all leases', run: runList },
-    { name: 'revoke', usage: '<leaseID>', about: 'Ends a lease and its keys', run: runRevoke },
+    {
+      name: 'revoke',
+      usage: '<leaseID>',
+      about: 'Revokes a lease and deletes its keys',
+      run: runRevoke,
+    },
     {
       name: 'timetolive',
       usage: '<leaseID> [options]',
-      about: 'Prints how long a lease still lives',
+      about: 'Prints the remaining TTL of a lease',
       flags: [{ name: 'keys', type: 'bool', about: 'Print its keys too' }],
       run: runTimeToLive,
     },

@@ -41,7 +41,7 @@ const secured = {
   client: { cacert: '/ca', cert: '/cert', key: '/key', user: 'root', passwordFile: 'password' },
 };
 
-test('the cluster of this folder is meant, with all that it asks for', () => {
+test("this folder's cluster and its credentials are the default", () => {
   writeFileSync('password', 'secret');
   record(secured);
   const flags = flagsWith();
@@ -52,7 +52,7 @@ test('the cluster of this folder is meant, with all that it asks for', () => {
   assert.equal(flags.isGiven('endpoints'), false);
 });
 
-test('what is given stays, and another place gets no password of this one', () => {
+test('explicit flags win, and other endpoints never get the local password', () => {
   record(secured);
   const ann = flagsWith({ user: 'ann:hers', cacert: '/other' });
   takeLocalCluster(ann);
@@ -64,7 +64,7 @@ test('what is given stays, and another place gets no password of this one', () =
   assert.deepEqual([elsewhere.text('cert'), elsewhere.text('password')], ['', '']);
 });
 
-test('of a stopped cluster is told before another one is asked, and only then', async () => {
+test('a stopped local cluster causes a warning only before connecting elsewhere', async () => {
   const gone = { phase: 'Healthy', endpoints, pid: 2 ** 22 + 1, startTime: '1' };
   for (const status of [{ phase: 'Stopped', endpoints, pid: null }, gone]) {
     record({ ...status, command: 'etcd-ts up -f a.yaml', folder: '/some where' });
@@ -92,7 +92,7 @@ test('of a stopped cluster is told before another one is asked, and only then', 
   }
 });
 
-test('a file that is torn, or of another program, is no cluster', () => {
+test('a truncated or foreign status file is ignored', () => {
   for (const text of ['', '{"phase":', 'null', '[]', '{}', '{"endpoints":7}']) {
     writeFileSync('.etcd-ts/status.json', text);
     const flags = flagsWith();

@@ -7,14 +7,14 @@ import { QueuePlace } from './queue.ts';
 
 export const lock: CommandBody = {
   usage: '<lockname> [exec-command arg1 arg2 ...]',
-  details: `Waits for a lock, prints its key, and holds it until it is stopped; or runs a command
-while it holds it, with ETCD_LOCK_KEY and ETCD_LOCK_REV in the environment, and ends as that does.`,
+  details: `Waits for a lock, prints its key, and holds it until stopped. Given a command, runs
+it under the lock with ETCD_LOCK_KEY and ETCD_LOCK_REV set, and exits with its exit code.`,
   flags: [
     {
       name: 'ttl',
       type: 'integer',
       initial: '10',
-      about: 'Seconds after which the lock of a holder that has died is free',
+      about: "Seconds until a dead holder's lock is released",
     },
   ],
   run: runLock,

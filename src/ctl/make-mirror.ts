@@ -18,8 +18,8 @@ import { Watcher, type WatchNews } from './watcher.ts';
 
 export const makeMirror: CommandBody = {
   usage: '[options] <destination>',
-  details: `Copies all keys, or those with a prefix, to the cluster at <destination>, and then every
-change of them, until it is stopped. Every thirty seconds it prints how many it has copied.`,
+  details: `Copies all keys, or those with a prefix, to the cluster at <destination>, then copies
+their changes until stopped. Prints the number copied every thirty seconds.`,
   flags: [
     { name: 'dest-cacert', type: 'text', about: 'As --cacert, for the destination' },
     { name: 'dest-cert', type: 'text', about: 'As --cert, for the destination' },
@@ -31,16 +31,20 @@ change of them, until it is stopped. Every thirty seconds it prints how many it 
     },
     { name: 'dest-key', type: 'text', about: 'As --key, for the destination' },
     { name: 'dest-password', type: 'text', about: 'As --password, for the destination' },
-    { name: 'dest-prefix', type: 'text', about: 'What keys there begin with instead of --prefix' },
+    {
+      name: 'dest-prefix',
+      type: 'text',
+      about: 'Prefix that replaces --prefix at the destination',
+    },
     { name: 'dest-user', type: 'text', about: 'As --user, for the destination' },
     {
       name: 'max-txn-ops',
       type: 'integer',
       initial: '128',
-      about: 'Most changes in one transaction',
+      about: 'Maximum operations per transaction',
     },
-    { name: 'no-dest-prefix', type: 'bool', about: 'Keys there lack --prefix' },
-    { name: 'prefix', type: 'text', about: 'Only keys that begin so' },
+    { name: 'no-dest-prefix', type: 'bool', about: 'Strip --prefix at the destination' },
+    { name: 'prefix', type: 'text', about: 'Only keys with this prefix' },
     { name: 'rev', type: 'integer', about: 'Only changes, from this revision on' },
   ],
   run: runMirror,

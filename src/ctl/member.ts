@@ -61,8 +61,8 @@ export const member: CommandBody = {
       usage: '<memberName> [options]',
       about: 'Adds a member, which can then be started',
       flags: [
-        { name: 'learner', type: 'bool', about: 'One that has no vote until it is promoted' },
-        { ...peerUrls, about: 'Where the others reach it, with commas between the URLs' },
+        { name: 'learner', type: 'bool', about: 'Add a learner, which cannot vote until promoted' },
+        { ...peerUrls, about: 'Comma-separated peer URLs of the new member' },
       ],
       run: runAdd,
     },
@@ -76,7 +76,7 @@ whether it is a learner.`,
           name: 'consistency',
           type: 'text',
           initial: 'l',
-          about: 'l: as the cluster has agreed; s: what the asked member knows',
+          about: 'l: linearizable; s: serializable (local, possibly stale)',
         },
       ],
       run: runList,
@@ -84,7 +84,7 @@ whether it is a learner.`,
     {
       name: 'promote',
       usage: '<memberID>',
-      about: 'Gives a learner a vote',
+      about: 'Promotes a learner to a voter',
       run: async (call) => {
         const ID = memberId(call.args);
         const { session } = call;
@@ -100,7 +100,7 @@ whether it is a learner.`,
     {
       name: 'remove',
       usage: '<memberID>',
-      about: 'Takes a member out of the cluster',
+      about: 'Removes a member from the cluster',
       run: async (call) => {
         const ID = memberId(call.args);
         const { session } = call;
@@ -116,8 +116,8 @@ whether it is a learner.`,
     {
       name: 'update',
       usage: '<memberID> [options]',
-      about: 'Changes where a member is reached by the others',
-      flags: [{ ...peerUrls, about: 'Its new peer URLs, with commas between them' }],
+      about: "Updates a member's peer URLs",
+      flags: [{ ...peerUrls, about: 'Comma-separated new peer URLs' }],
       run: runUpdate,
     },
   ],

@@ -20,8 +20,8 @@ const moveLeaderMethod = method(
 
 export const moveLeader: CommandBody = {
   usage: '<transferee-member-id>',
-  details: `Makes another member the leader. The endpoints must include that of the leader, who is
-the one that has to be asked.`,
+  details: `Transfers leadership to another member. The endpoints must include the current
+leader.`,
   async run({ args, session }) {
     const [text, ...more] = args;
     if (text === undefined || more.length > 0) {

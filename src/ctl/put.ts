@@ -22,14 +22,14 @@ export const put: CommandBody = {
 
   etcdctl put <key> < file
 
-What begins with a dash is taken for a flag unless -- stands before it:
+Put -- before a value that begins with a dash:
 
   etcdctl put <key> -- -1`,
   flags: [
-    { name: 'ignore-lease', type: 'bool', about: 'Leave the key at the lease that it has' },
-    { name: 'ignore-value', type: 'bool', about: 'Leave the key the value that it has' },
-    { name: 'lease', type: 'text', initial: '0', about: 'Lease (in hexadecimal) to live with' },
-    { name: 'prev-kv', type: 'bool', about: 'Print what was there before' },
+    { name: 'ignore-lease', type: 'bool', about: "Keep the key's current lease" },
+    { name: 'ignore-value', type: 'bool', about: "Keep the key's current value" },
+    { name: 'lease', type: 'text', initial: '0', about: 'Lease to attach, in hexadecimal' },
+    { name: 'prev-kv', type: 'bool', about: 'Print the previous key and value' },
   ],
   run: runPut,
 };

@@ -52,14 +52,14 @@ const revoke = method(
 
 const rangeFlags = [
   { name: 'from-key', type: 'bool', about: 'All keys from this one on' },
-  { name: 'prefix', type: 'bool', about: 'All keys that begin so' },
+  { name: 'prefix', type: 'bool', about: 'All keys with this prefix' },
 ] as const;
 
 export const role: CommandBody = {
   commands: [
     { name: 'add', usage: '<role name>', about: 'Adds a role', run: runAdd },
     { name: 'delete', usage: '<role name>', about: 'Deletes a role', run: runDelete },
-    { name: 'get', usage: '<role name>', about: 'Prints what a role may do', run: runGet },
+    { name: 'get', usage: '<role name>', about: "Prints a role's permissions", run: runGet },
     {
       name: 'grant-permission',
       usage: '[options] <role name> <permission type> <key> [endkey]',
@@ -71,7 +71,7 @@ export const role: CommandBody = {
     {
       name: 'revoke-permission',
       usage: '<role name> <key> [endkey]',
-      about: 'Takes the permission for keys from a role',
+      about: 'Revokes a permission from a role',
       flags: rangeFlags,
       run: runRevoke,
     },

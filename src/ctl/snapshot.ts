@@ -29,7 +29,7 @@ export const snapshot: CommandBody = {
 
   etcdctl --endpoints=127.0.0.1:2379 snapshot save backup.db
 
-The file has its name only once it is whole and on the disk.`,
+The file gets its final name only once it is complete and synced.`,
       run: runSave,
     },
   ],

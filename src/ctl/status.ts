@@ -25,11 +25,11 @@ import { runCommand } from './run-command.ts';
 
 const command: Command = {
   name: 'etcd-ts status',
-  about: 'Shows how a cluster is',
-  details: `Shows how a cluster is: each member with its role, version, health, how many log entries
-it is behind, and its database; then what is wrong and what to do. Any member will do as endpoint:
-the others are found through it. Without --endpoints it is the cluster that "etcd-ts up" runs from
-this folder, or else 127.0.0.1:2379. Ends with 0 when the cluster is healthy and 1 when not.`,
+  about: 'Shows the health of a cluster',
+  details: `Shows each member's role, version, health, lag in log entries and database size, then
+any problems and what to do about them. One endpoint is enough to find all members. The default
+is the cluster that "etcd-ts up" runs in this folder, or else 127.0.0.1:2379. Exits with 0 if the
+cluster is healthy and 1 otherwise.`,
   flags: globalFlags,
   run: runStatusCommand,
 };
@@ -85,7 +85,7 @@ function asTyped({ what, next }: Finding): Finding {
 
 function adviceFor(message: string): string {
   if (mentions(message, 'UserEmpty')) return 'log in with --user=NAME:PASSWORD';
-  if (mentions(message, 'AuthFailed', 'NoPasswordUser')) return 'look at the name and the password';
+  if (mentions(message, 'AuthFailed', 'NoPasswordUser')) return 'check the user name and password';
   if (/certificate|socket disconnected|TLS|SSL|ECONNRESET/i.test(message)) {
     return 'for a cluster with TLS give --cacert, and --cert and --key if it asks for them';
   }

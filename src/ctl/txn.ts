@@ -38,7 +38,7 @@ what to do otherwise. Each of the three parts ends with an empty line:
   get key
 
 Compared are value, version (ver), create (c), mod (m) and lease, by =, !=, < and >.`,
-  flags: [{ name: 'interactive', short: 'i', type: 'bool', about: 'Say which part comes next' }],
+  flags: [{ name: 'interactive', short: 'i', type: 'bool', about: 'Prompt for each part' }],
   run: runTxn,
 };
 

@@ -60,7 +60,7 @@ export const user: CommandBody = {
       flags: [
         interactive,
         { name: 'new-user-password', type: 'text', about: 'The password' },
-        { name: 'no-password', type: 'bool', about: 'One who logs in with a certificate only' },
+        { name: 'no-password', type: 'bool', about: 'Create a user for certificate login only' },
       ],
       run: runAdd,
     },
@@ -69,13 +69,13 @@ export const user: CommandBody = {
       name: 'get',
       usage: '<user name> [options]',
       about: 'Prints the roles of a user',
-      flags: [{ name: 'detail', type: 'bool', about: 'Print what the roles may do, too' }],
+      flags: [{ name: 'detail', type: 'bool', about: "Also print the roles' permissions" }],
       run: runGet,
     },
     {
       name: 'grant-role',
       usage: '<user name> <role name>',
-      about: 'Gives a role to a user',
+      about: 'Grants a role to a user',
       run: runGrant,
     },
     { name: 'list', about: 'Prints all users', run: runList },
@@ -89,7 +89,7 @@ export const user: CommandBody = {
     {
       name: 'revoke-role',
       usage: '<user name> <role name>',
-      about: 'Takes a role from a user',
+      about: 'Revokes a role from a user',
       run: runRevoke,
     },
   ],

@@ -21,9 +21,9 @@ import { Watcher, type WatchNews } from './watcher.ts';
 
 export const watch: CommandBody = {
   usage: '[options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]',
-  details: `Prints every change of a key, of all keys that begin so, or of a range, until it is
-stopped. A command behind -- is run for every change, with ETCD_WATCH_REVISION,
-ETCD_WATCH_EVENT_TYPE, ETCD_WATCH_KEY and ETCD_WATCH_VALUE in its environment.`,
+  details: `Prints every change to a key, prefix or range until stopped. A command after -- runs
+for every change, with ETCD_WATCH_REVISION, ETCD_WATCH_EVENT_TYPE, ETCD_WATCH_KEY and
+ETCD_WATCH_VALUE set.`,
   flags: [
     {
       name: 'interactive',
@@ -31,9 +31,9 @@ ETCD_WATCH_EVENT_TYPE, ETCD_WATCH_KEY and ETCD_WATCH_VALUE in its environment.`,
       type: 'bool',
       about: 'Read lines such as "watch key" and "progress" from standard input',
     },
-    { name: 'prefix', type: 'bool', about: 'All keys that begin so' },
-    { name: 'prev-kv', type: 'bool', about: 'Print what was there before, too' },
-    { name: 'progress-notify', type: 'bool', about: 'Say now and then how far the server is' },
+    { name: 'prefix', type: 'bool', about: 'All keys with this prefix' },
+    { name: 'prev-kv', type: 'bool', about: 'Also print the previous key and value' },
+    { name: 'progress-notify', type: 'bool', about: 'Print periodic progress notifications' },
     { name: 'rev', type: 'integer', about: 'Begin with the changes of this revision' },
   ],
   run: runWatch,

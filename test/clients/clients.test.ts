@@ -11,7 +11,7 @@ import { missingPeers, peerProgram } from '../support/processes/peers.ts';
 import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';
 
 const skip = missingPeers('client-workload');
-/** The workload itself gives up when it stands still for three minutes. */
+/** The workload itself gives up after three minutes without progress. */
 const timeoutMs = 900_000;
 
 const workloads: Readonly<Record<string, string>> = {
@@ -28,7 +28,7 @@ const workloads: Readonly<Record<string, string>> = {
   leasing: 'a cache under leases is never stale',
 };
 
-/** Tokens short enough to be over several times. */
+/** A short token TTL makes tokens expire several times during the run. */
 const flags: Readonly<Record<string, readonly string[]>> = {
   auth: ['--auth-token-ttl=2', '--bcrypt-cost=4'],
 };
@@ -92,7 +92,7 @@ async function inflict(fault: string, cluster: ProcessCluster): Promise<void> {
       }
       return;
     case 'restart-each-unasked':
-      // Without users of its own, the test may not ask who leads.
+      // The test has no credentials, so it cannot use an RPC to find the leader.
       for (const member of cluster.members) {
         await member.kill('SIGKILL');
         await cluster.restart(member);
@@ -103,7 +103,7 @@ async function inflict(fault: string, cluster: ProcessCluster): Promise<void> {
   }
 }
 
-/** One that serves again has caught up, so that the next may be killed. */
+/** Restarts a member and waits until it serves, so that the next one can be killed safely. */
 async function startAgain(cluster: ProcessCluster, member: MemberProcess): Promise<void> {
   await cluster.restart(member);
   await cluster.leader();

@@ -1,4 +1,4 @@
-/** Users and roles as people set them up, on clusters of ours, of Go etcd and of both. */
+/** Users and roles, set up with etcdctl, on etcd-ts, Go etcd and mixed clusters. */
 import assert from 'node:assert/strict';
 import { generateKeyPairSync } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -60,7 +60,7 @@ function sessions(cluster: ProcessCluster) {
   };
 }
 
-test('etcdctl sets up users and roles, and they hold', { skip }, async (t) => {
+test('users and roles set up with etcdctl are enforced', { skip }, async (t) => {
   await withCluster(t, { size: 1, flags: [quick] }, async (cluster) => {
     const { nobody, ann, root, etcdctl } = sessions(cluster);
     await enableAuth({ etcdctl });
@@ -109,7 +109,7 @@ test('the rules outlive a restart, tokens do not', { skip }, async (t) => {
   });
 });
 
-/** Asks again when there was no answer because the leader changed meanwhile; errors are answers. */
+/** Retries if a leader change lost the response. An error response counts as an answer. */
 async function answered<T>(what: string, ask: () => Promise<T>): Promise<T> {
   const { answer } = await until(what, async () => {
     try {
@@ -140,7 +140,7 @@ test('a token of one member is known at once on the others', { skip }, async (t)
   });
 });
 
-/** What each member by itself holds of users and roles. */
+/** The users and roles as this member stores them. */
 async function rulesOf(cluster: ProcessCluster, member: MemberProcess): Promise<string> {
   const ask = async (...args: readonly string[]): Promise<string> => {
     const all = [`--endpoints=${member.endpoint}`, '--user=root:secret', ...args];
@@ -157,7 +157,9 @@ async function rulesOf(cluster: ProcessCluster, member: MemberProcess): Promise<
   return parts.join('\n');
 }
 
-test('members of Go etcd and ours agree on rules and on what they let in', { skip }, async (t) => {
+test('Go etcd and etcd-ts members agree on permissions and enforce them alike', {
+  skip,
+}, async (t) => {
   const kinds = ['etcd', 'etcd-ts', 'etcd'] as const;
   await withCluster(t, { size: 3, kinds, flags: [quick] }, async (cluster) => {
     const { root, etcdctl } = sessions(cluster);
@@ -170,7 +172,7 @@ test('members of Go etcd and ours agree on rules and on what they let in', { ski
       await root.ok('user', 'add', `u${at}:p`);
       await root.ok('user', 'grant-role', `u${at}`, `r${at}`);
       for (const asked of cluster.members) {
-        // A read with what is known of users there: refused until it has applied the last change.
+        // The member checks this read locally and denies it until it has applied the last change.
         await until(`${asked.name} has the rules`, () =>
           cluster
             .client(asked)
@@ -198,7 +200,7 @@ test('members of Go etcd and ours agree on rules and on what they let in', { ski
   });
 });
 
-test('leases expire with auth on, whoever leads', { skip }, async (t) => {
+test('leases expire with auth on, under either kind of leader', { skip }, async (t) => {
   const kinds = ['etcd', 'etcd-ts', 'etcd-ts'] as const;
   await withCluster(t, { size: 3, kinds, flags: [quick] }, async (cluster) => {
     const { ann, etcdctl } = sessions(cluster);
@@ -206,7 +208,7 @@ test('leases expire with auth on, whoever leads', { skip }, async (t) => {
     for (const member of cluster.members) await cluster.client(member).login('root', 'secret');
     for (const member of cluster.members.slice(0, 2)) {
       await cluster.lead(member);
-      // On a slow machine it can be gone before the key comes.
+      // On a slow machine the lease can expire before the put.
       await until('a key with a short lease', async () => {
         const lease = (await ann.ok('lease', 'grant', '3')).split(' ')[1] ?? '';
         await ann.ok('put', 'app/leased', 'x', `--lease=${lease}`);
@@ -281,7 +283,7 @@ async function restore(cluster: ProcessCluster, file: string): Promise<MemberPro
   return restored;
 }
 
-/** As `ProcessCluster.addMember`, by root. */
+/** Like `ProcessCluster.addMember`, but logged in as root. */
 async function addMember(cluster: ProcessCluster, root: Session): Promise<MemberProcess> {
   const member = new MemberProcess({
     kind: 'etcd-ts',
@@ -313,7 +315,7 @@ function keyPair(t: TestContext): string {
   return `jwt,sign-method=RS256,pub-key=${pub},priv-key=${priv},ttl=5m`;
 }
 
-test('Go etcd and ours take each other’s JWTs, and both take no old ones', { skip }, async (t) => {
+test("Go etcd and etcd-ts accept each other's JWTs and reject stale ones", { skip }, async (t) => {
   const flags = [quick, `--auth-token=${keyPair(t)}`];
   await withCluster(t, { size: 2, kinds: ['etcd', 'etcd-ts'], flags }, async (cluster) => {
     const { root, etcdctl } = sessions(cluster);
@@ -336,7 +338,7 @@ test('Go etcd and ours take each other’s JWTs, and both take no old ones', { s
 });
 
 for (const kind of ['etcd-ts', 'etcd'] as const) {
-  test(`a client's certificate stands for the user that it names, with ${kind}`, {
+  test(`a client certificate authenticates the user that it names, with ${kind}`, {
     skip,
   }, async (t) => {
     const folder = mkdtempSync(join(tmpdir(), 'certificates-'));
@@ -361,7 +363,7 @@ for (const kind of ['etcd-ts', 'etcd'] as const) {
       assert.match(await as('stranger', 'user', 'list'), /user name not found/);
       assert.match(await as('', 'get', 'app/a'), /permission denied/);
       assert.match(await as('', 'user', 'list'), /user name is empty/);
-      // A token goes before the certificate.
+      // A token takes precedence over the certificate.
       assert.match(await as('ann', '--user=root:secret', 'get', 'other'), /other\n1/);
     });
   });

@@ -1,4 +1,4 @@
-/** Three members as processes: what holds while leaders move, members come and go, and one lags. */
+/** A three-process cluster under leader changes, membership changes and a lagging member. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { MemberProcess } from '../support/processes/member-process.ts';
@@ -8,7 +8,7 @@ import { tableRows } from '../support/text/table.ts';
 import { until } from '../support/until.ts';
 
 const skip = missingPeers('etcdctl');
-/** For tests of who leads: a slow machine by itself makes no election. */
+/** A long timeout keeps a slow machine from causing elections in leadership tests. */
 const steady = ['--election-timeout=5000'];
 
 async function memberId(cluster: ProcessCluster, member: MemberProcess): Promise<bigint> {
@@ -115,7 +115,7 @@ test('a voter can be added, and a removed member leaves', { skip }, async (t) =>
     const gone = cluster.members.find((member) => member !== leader && member !== added);
     assert.ok(gone !== undefined);
     const id = (await memberId(cluster, gone)).toString(16);
-    // Through the member itself, which must still learn of its removal to answer.
+    // Send the request to the removed member, which must apply its own removal to respond.
     const args = [`--endpoints=${gone.endpoint}`, 'member', 'remove', id];
     const removed = await cluster.run('etcdctl', args);
     assert.match(removed.stdout, /removed from cluster/, removed.stderr);
@@ -156,7 +156,7 @@ test('SIGTERM of the leader hands leadership over before it ends', { skip }, asy
     const old = await cluster.leader();
     const before = (await cluster.client(old).status()).raftTerm;
     await old.stop();
-    // No later term: nobody had to find out first that the leader was gone.
+    // A handover takes exactly one new term.
     const { raftTerm } = await cluster.client(await cluster.leader()).status();
     assert.equal(raftTerm, before + 1);
   });

@@ -16,7 +16,7 @@ const periodic = ['--corrupt-check-time=300ms'];
 const compactions = ['--feature-gates=CompactHashCheck=true', '--compact-hash-check-time=300ms'];
 const ours: readonly ServerKind[] = [kindUnderTest, kindUnderTest, kindUnderTest];
 
-/** Damages the store of one member, which then is up again, and makes `leader` lead. */
+/** Damages a member's store, restarts it, and transfers leadership to `leader`. */
 async function damage(
   cluster: ProcessCluster,
   member: MemberProcess,
@@ -35,7 +35,7 @@ async function idOf(cluster: ProcessCluster, member: MemberProcess): Promise<big
   return (await cluster.client(member).status()).header?.memberId ?? 0n;
 }
 
-/** Waits for an alarm, and that it is the only one and this one. */
+/** Waits for an alarm and asserts that this member's is the only one. */
 async function assertAlarm(cluster: ProcessCluster, memberId: bigint): Promise<void> {
   const listed = await until('there is an alarm', async () => {
     const lines = (await cluster.etcdctl('alarm', 'list')).trim();
@@ -45,8 +45,8 @@ async function assertAlarm(cluster: ProcessCluster, memberId: bigint): Promise<v
 }
 
 /**
- * Compacts, and waits for the alarm that names the member. Looked at while a sound member is still
- * compacting, no majority says who is right, and the alarm names none: then once more.
+ * Compacts and waits for an alarm naming the member. If the check runs while a healthy member is
+ * still compacting, there is no majority and the alarm names no member; the helper then retries.
  */
 async function assertAlarmOfCompaction(cluster: ProcessCluster, memberId: bigint): Promise<void> {
   const named = `memberID:${memberId} alarm:CORRUPT`;
@@ -91,7 +91,7 @@ for (const [name, kinds, corrupted, leading] of [
   });
 }
 
-test('comparing compactions, a damaged leader finds itself, and the alarm outlives a restart', {
+test('the compaction check finds a damaged leader, and the alarm survives a restart', {
   skip,
 }, async (t) => {
   await withCluster(t, { size: 3, flags: compactions }, async (cluster) => {
@@ -102,7 +102,7 @@ test('comparing compactions, a damaged leader finds itself, and the alarm outliv
     await Promise.all(cluster.members.map((member) => member.stop()));
     for (const member of cluster.members) member.start(cluster.initialCluster(), 'new');
     await Promise.all(cluster.members.map((member) => member.ready()));
-    // While the last two were up, no quorum told which of them was right: then it was both.
+    // With only two members up, there was no quorum to decide between them.
     assert.match(
       await cluster.etcdctl('alarm', 'list'),
       new RegExp(`memberID:${id} alarm:CORRUPT`),
@@ -114,7 +114,7 @@ test('comparing compactions, a damaged leader finds itself, and the alarm outliv
   });
 });
 
-test('comparing compactions, of two members that differ neither is known to be wrong', {
+test('the compaction check blames neither of two members that differ', {
   skip,
 }, async (t) => {
   await withCluster(t, { size: 2, flags: compactions }, async (cluster) => {
@@ -129,7 +129,7 @@ for (const [name, kinds, corrupted] of [
   ['of ours among Go etcd', theirs(), 2],
   ['of Go etcd with one of ours', theirs(), 0],
 ] as const) {
-  test(`a damaged member ${name} does not start when it compares first`, { skip }, async (t) => {
+  test(`a damaged member ${name} fails the initial corruption check`, { skip }, async (t) => {
     const flags = ['--feature-gates=InitialCorruptCheck=true'];
     await withCluster(t, { size: 3, kinds, flags }, async (cluster) => {
       const sound = cluster.member(1);

@@ -36,7 +36,7 @@ async function allKeys(cluster: ProcessCluster): Promise<string[]> {
   );
 }
 
-test('a member that runs is not checked, one that was killed is whole', { skip }, async (t) => {
+test('the check refuses a running member and finds a killed one intact', { skip }, async (t) => {
   await withCluster(t, { size: 1 }, async (cluster) => {
     const member = cluster.member(0);
     await putKeys(cluster, 150);
@@ -73,7 +73,7 @@ test('a damaged log is named with segment and offset', { skip }, async (t) => {
   });
 });
 
-test('a member starts again on what surgery made of its data', { skip }, async (t) => {
+test('a member starts on the output of surgery', { skip }, async (t) => {
   await withCluster(t, { size: 1 }, async (cluster) => {
     const member = cluster.member(0);
     const { dataDir } = member.config;

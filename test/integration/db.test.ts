@@ -1,4 +1,4 @@
-/** `etcd-ts db` beside etcd's own tools: what goes from one to the other and back is the same. */
+/** Round trips between `etcd-ts db` and etcd's own tools preserve the data. */
 import assert from 'node:assert/strict';
 import { randomInt } from 'node:crypto';
 import {
@@ -133,20 +133,20 @@ test('a restore is refused in etcdutl’s words', { skip }, async (t) => {
     const theirs = await world.try('etcdutl', 'snapshot', 'restore', ...row, ...into);
     rmSync(world.path(`d${at}`), { recursive: true, force: true });
     const ours = await world.try('etcd-ts', 'db', 'restore', ...row, ...into);
-    // Behind the same words ours names what is in the way.
+    // etcd-ts appends the offending path to etcd's message.
     const words = errorOf(ours).replace(/( not empty or could not be read): it has "x"$/, '$1');
     assert.equal(words, errorOf(theirs), row.join(' '));
     assert.ok(!existsSync(world.path(`d${at}`)), row.join(' '));
   }
 });
 
-/** Exit code and message; what a command is called differs. */
+/** The exit code and message, ignoring the command's name. */
 function errorOf({ code, stderr }: CommandResult): string {
   const line = stderr.split('\n').find((found) => found.startsWith('Error: ')) ?? stderr;
   return `${code} ${line.replace('snapshot restore', 'restore')}`;
 }
 
-test('an export is what the running member’s snapshot was', { skip }, async (t) => {
+test("an export equals the running member's snapshot", { skip }, async (t) => {
   const world = new DbWorld(t);
   const member = await world.member('etcd-ts', 'm');
   await world.start(member);
@@ -157,7 +157,7 @@ test('an export is what the running member’s snapshot was', { skip }, async (t
   assert.equal(running.code, 1);
   assert.match(running.stderr, /^Error: a running member is using .*: stop it first\n$/);
   assert.ok(!existsSync(world.path('out.db')));
-  // What only the log has must be in the export too, and the log may stay as it is.
+  // The export must include writes that are only in the log.
   await member.kill('SIGKILL');
   const before = world.contents(dataDir);
   await world.run('etcd-ts', 'db', 'export', dataDir, 'out.db');
@@ -174,7 +174,7 @@ test('an export is what the running member’s snapshot was', { skip }, async (t
   );
 });
 
-test('a killed Go etcd goes on as the same member of etcd-ts', { skip }, async (t) => {
+test('a killed Go etcd member is imported with its identity', { skip }, async (t) => {
   const world = new DbWorld(t);
   const theirs = await world.member('etcd', 'theirs');
   await world.start(theirs);
@@ -306,7 +306,7 @@ test('members of both kinds are restored into one cluster', { skip }, async (t) 
   }
 });
 
-test('a database that etcd got from its leader and had not put in place counts', {
+test('a snapshot that etcd received but had not installed is used', {
   skip,
 }, async (t) => {
   const world = new DbWorld(t);
@@ -342,7 +342,7 @@ test('a database that etcd got from its leader and had not put in place counts',
   assert.ok(!existsSync(world.path('b')));
 });
 
-test('a snapshot goes on as the only member of its cluster', { skip }, async (t) => {
+test('an imported snapshot starts as a one-member cluster', { skip }, async (t) => {
   const world = new DbWorld(t);
   const theirs = await world.member('etcd', 'theirs');
   await world.start(theirs);
@@ -377,7 +377,7 @@ test('defrag works offline and changes no figure', { skip }, async (t) => {
   assert.deepEqual(await world.facts(member), before);
 });
 
-test('a killed restore or import leaves nothing, and is repeated as it was', {
+test('a killed restore or import leaves no partial member and can be repeated', {
   skip,
 }, async (t) => {
   const seed = randomInt(2 ** 31);
@@ -388,7 +388,7 @@ test('a killed restore or import leaves nothing, and is repeated as it was', {
   await world.start(theirs);
   const benchmark = [
     '--total=4000',
-    // Together, so that they share syncs of a slow disk.
+    // Concurrent writes share syncs, which matters on a slow disk.
     '--clients=50',
     '--key-space-size=4000',
     '--val-size=2000',

@@ -1,4 +1,4 @@
-/** Defragment with etcd's words, and with what etcd's lacks: nobody waits, nothing is lost. */
+/** Defragment responds as in etcd, but does not block requests, and loses nothing in a crash. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -21,7 +21,7 @@ import { until } from '../support/until.ts';
 const skip = missingPeers('etcdctl', 'etcd');
 const seed = testSeed();
 
-/** Old versions of a few keys, then compacted away: most of the file is free. */
+/** Writes many versions of a few keys and compacts them, leaving most of the file free. */
 async function bloat(cluster: ProcessCluster, puts: number): Promise<void> {
   const client = cluster.client(cluster.member(0));
   let revision = 0;

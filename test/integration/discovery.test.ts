@@ -80,7 +80,7 @@ for (const serviceKind of ['etcd', 'etcd-ts'] as const) {
   });
 }
 
-test('without its size a cluster is not founded, in the words of etcd', { skip }, async (t) => {
+test("discovery without a cluster size fails with etcd's message", { skip }, async (t) => {
   await withCluster(t, { size: 1, kind: 'etcd' }, async (service) => {
     const flags = [`--discovery-endpoints=${service.endpoints}`, '--discovery-token=unknown'];
     for (const kind of ['etcd', 'etcd-ts'] as const) {
@@ -92,7 +92,7 @@ test('without its size a cluster is not founded, in the words of etcd', { skip }
   });
 });
 
-test('the discovery service may ask for a user and his password', { skip }, async (t) => {
+test('the discovery service may require a user and password', { skip }, async (t) => {
   await withCluster(t, { size: 1 }, async (service) => {
     await service.etcdctl('put', '/_etcd/registry/token/_config/size', '1');
     await service.etcdctl('user', 'add', 'root:secret');

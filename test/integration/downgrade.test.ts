@@ -1,4 +1,4 @@
-/** Down to etcd 3.6 and up again, with members of Go etcd and of etcd-ts in one cluster. */
+/** Downgrades a mixed cluster to etcd 3.6 and upgrades it again. */
 import assert from 'node:assert/strict';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,7 +11,7 @@ import { until } from '../support/until.ts';
 
 const skip = missingPeers('etcd', 'etcd-3.6', 'etcdctl', 'etcdutl');
 
-/** cluster/store/downgrade target, as one member sees it. */
+/** The cluster version, storage version and downgrade target, as one member sees them. */
 async function versionsOf(cluster: ProcessCluster, member: MemberProcess): Promise<string> {
   const { storageVersion, downgradeInfo } = await cluster.client(member).status();
   const answer = await fetch(`${member.clientUrl}/version`);
@@ -28,7 +28,7 @@ async function reach(cluster: ProcessCluster, versions: string): Promise<void> {
   });
 }
 
-/** The member's folder goes on with another server. */
+/** Restarts the member on its data directory with a different server. */
 async function replaceServer(
   cluster: ProcessCluster,
   member: MemberProcess,
@@ -40,7 +40,9 @@ async function replaceServer(
   await cluster.restart(replacement);
 }
 
-test('whoever leads, all members go down and up together', { skip }, async (t) => {
+test('all members downgrade and upgrade together, under either kind of leader', {
+  skip,
+}, async (t) => {
   await withCluster(t, { size: 3, kinds: ['etcd', 'etcd-ts', 'etcd-ts'] }, async (cluster) => {
     await reach(cluster, '3.7.0 3.7.0 none');
     for (const [leader, asked] of [
@@ -69,7 +71,7 @@ test('whoever leads, all members go down and up together', { skip }, async (t) =
   });
 });
 
-test('while it goes down no server of either kind joins that is not meant to', {
+test('no server of the wrong version joins during a downgrade', {
   skip,
 }, async (t) => {
   await withCluster(t, { size: 1, kind: 'etcd-ts' }, async (cluster) => {
@@ -85,7 +87,7 @@ test('while it goes down no server of either kind joins that is not meant to', {
       const config = { kind, name: 'late', dataDir, logPath, clientPort, peerPort, flags: [] };
       const late = new MemberProcess(config);
       late.start(`${cluster.initialCluster()},late=${url}`, 'existing');
-      // What it said is whole only when its output has ended, which is what this waits for.
+      // Wait for the output to end, so that the message is complete.
       const why = await late.ready().catch(String);
       assert.match(why ?? 'it serves', /incompatible with current running cluster/, kind);
       assert.equal(await late.exited(), 'code 1', kind);
@@ -93,7 +95,7 @@ test('while it goes down no server of either kind joins that is not meant to', {
   });
 });
 
-test('a cluster with ours goes down to real 3.6, ours come back to it, and all go up again', {
+test('a mixed cluster downgrades to etcd 3.6, takes etcd-ts back and upgrades again', {
   skip,
 }, async (t) => {
   const flags = ['--snapshot-count=50', '--snapshot-catchup-entries=10'];
@@ -113,13 +115,13 @@ test('a cluster with ours goes down to real 3.6, ours come back to it, and all g
     }
     await reach(cluster, '3.6.0 3.6.0 3.6.0');
     await cluster.removeMember(cluster.member(2));
-    // Nobody is left who is not 3.6: the leader, a 3.6, ends the downgrade.
+    // All remaining members run 3.6, so the leader ends the downgrade.
     await reach(cluster, '3.6.0 3.6.0 none');
     const ours = await cluster.addMember('learner', 'etcd-ts');
     await cluster.promote(ours);
     await cluster.lead(ours);
     await putMany('ours');
-    // By a snapshot of ours: its store has to be one that 3.6 takes, also when it starts again.
+    // It joins from an etcd-ts snapshot, which 3.6 must accept, even after a restart.
     const old = await cluster.addMember('learner', 'etcd-3.6');
     await cluster.promote(old);
     await replaceServer(cluster, old, 'etcd-3.6');
@@ -136,7 +138,7 @@ test('a cluster with ours goes down to real 3.6, ours come back to it, and all g
   });
 });
 
-test('etcd 3.6 starts from a snapshot of ours when the cluster went down first', {
+test('etcd 3.6 starts from an etcd-ts snapshot taken after a downgrade', {
   skip,
 }, async (t) => {
   await withCluster(t, { size: 1, kind: 'etcd-ts' }, async (cluster) => {
@@ -148,7 +150,7 @@ test('etcd 3.6 starts from a snapshot of ours when the cluster went down first',
   });
 });
 
-/** Restores a snapshot of the cluster for etcd 3.6, and says how that one takes it. */
+/** Restores a snapshot of the cluster for etcd 3.6 and returns the result of starting it. */
 async function startOlder(cluster: ProcessCluster): Promise<string> {
   const file = join(cluster.folder, 'saved.db');
   const dataDir = join(cluster.folder, 'restored');

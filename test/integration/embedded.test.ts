@@ -1,4 +1,4 @@
-/** Members inside programs that are killed. */
+/** Embedded members whose host programs are killed. */
 import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, utimesSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,4 @@
-/** `--force-new-cluster`: one member goes on alone with its data, as with Go etcd, killed or not. */
+/** `--force-new-cluster` makes a one-member cluster as in Go etcd, even if it is interrupted. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { readdirSync } from 'node:fs';
@@ -13,14 +13,14 @@ import { until } from '../support/until.ts';
 
 const skip = missingPeers('etcd', 'etcdctl');
 
-/** What one of three members is after the others are lost, as far as two servers can agree. */
+/** The surviving member's state, limited to what etcd and etcd-ts can be compared on. */
 type Outcome = {
   readonly members: readonly object[];
   readonly keys: readonly (string | undefined)[];
   readonly revision: number | undefined;
 };
 
-/** The same member with other flags, none of its own by default. */
+/** Recreates the member with the given extra flags. */
 function withFlags(cluster: ProcessCluster, ...flags: readonly string[]): MemberProcess {
   const [old] = cluster.members;
   assert.ok(old !== undefined);
@@ -43,14 +43,14 @@ async function listMembers(cluster: ProcessCluster): Promise<readonly object[]> 
 }
 
 /**
- * Three members with twenty keys; two are lost, the first one is left, stopped. Killed, Go etcd may
- * not know of its last writes that they were committed, and drops them.
+ * Writes twenty keys to three members, loses two and stops the first. If it is killed instead, Go
+ * etcd may not know that its last writes were committed, and drops them.
  */
 async function loseTwo(cluster: ProcessCluster, how: 'stopped' | 'killed'): Promise<bigint> {
   const client = cluster.client(cluster.member(1));
   for (let i = 0; i < 20; i += 1) await client.put(`k${i}`, `v${i}`);
   const { header } = await client.put('last', 'acknowledged');
-  // Acknowledged by two of three: the one that is left has to be one of them.
+  // Only two members need to acknowledge a write, so wait until the survivor has it.
   await until('the first member has the last write', async () => {
     const left = cluster.client(cluster.member(0));
     return (await left.get('last', true)) === 'acknowledged';
@@ -87,7 +87,7 @@ test('ours and Go etcd end as the same cluster of one, with all that was acknowl
       const clusterId = await loseTwo(cluster, 'stopped');
       await force(cluster);
       outcomes.push(await outcome(cluster, clusterId));
-      // Without the flag from now on, and others can join.
+      // Restart without the flag so that others can join.
       await cluster.member(0).kill('SIGKILL');
       withFlags(cluster).start(cluster.initialCluster(), 'new');
       await cluster.member(0).ready();
@@ -104,7 +104,7 @@ test('ours and Go etcd end as the same cluster of one, with all that was acknowl
   assert.equal(outcomes[0]?.members.length, 1);
 });
 
-test('killed at any moment of it, it is done at the next attempt, and nothing is lost', {
+test('an interrupted --force-new-cluster finishes on the next start without loss', {
   skip,
 }, async (t) => {
   await withCluster(t, { size: 3, kind: 'etcd-ts' }, async (cluster) => {
@@ -122,7 +122,7 @@ test('killed at any moment of it, it is done at the next attempt, and nothing is
   });
 });
 
-test('alone already, a member with the flag loses no write however often it is killed', {
+test('a sole member with the flag loses no write, however often it is killed', {
   skip,
 }, async (t) => {
   await withCluster(t, { size: 1, kind: 'etcd-ts' }, async (cluster) => {
@@ -148,13 +148,13 @@ test('alone already, a member with the flag loses no write however often it is k
   });
 });
 
-test('with a word it is done once: the flag may stay when others join, and the old data is kept', {
+test('--force-new-cluster-once acts once, may stay set, and keeps the old data', {
   skip: missingPeers('etcdctl'),
 }, async (t) => {
   await withCluster(t, { size: 3, kind: 'etcd-ts' }, async (cluster) => {
     const clusterId = await loseTwo(cluster, 'killed');
     const once = '--force-new-cluster-once=first';
-    // Killed at any moment of the first attempt, it is finished by a later one.
+    // A later attempt finishes the job, whenever the first one is killed.
     for (const ms of [200, 400, 600, 900]) {
       const member = withFlags(cluster, once);
       member.start(cluster.initialCluster(), 'new');
@@ -173,7 +173,7 @@ test('with a word it is done once: the flag may stay when others join, and the o
     assert.equal((await listMembers(cluster)).length, 2, 'the second start forces nothing');
     await cluster.assertSameState();
 
-    // The copy is a data directory: a member of three that has no quorum.
+    // The copy is a valid data directory, of one member of three with no quorum.
     const { dataDir } = member.config;
     const kept = join(dataDir, 'before-recovery-first');
     assert.deepEqual(

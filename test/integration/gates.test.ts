@@ -35,7 +35,7 @@ for (const [text, isOn] of [
   ['AllBeta=false', () => false],
   ['AllAlpha=true,PriorityRequest=false,AllBeta=false', allAlphaButOne],
 ] as const) {
-  test(`members with the gates '${text}' say so, serve and come back`, { skip }, async (t) => {
+  test(`members with the gates '${text}' report them, serve and restart`, { skip }, async (t) => {
     const flags = [`--feature-gates=${text}`];
     await withCluster(t, { size: 2, flags }, async (cluster) => {
       const member = cluster.member(1);

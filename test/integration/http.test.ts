@@ -40,7 +40,7 @@ test('the gateway puts, reads and deletes with JSON', { skip }, async (t) => {
   });
 });
 
-test('the gateway answers errors with their code and words', { skip }, async (t) => {
+test('the gateway returns errors with their code and message', { skip }, async (t) => {
   await withCluster(t, { size: 1 }, async (cluster) => {
     const { clientUrl } = cluster.member(0);
     const empty = await post(`${clientUrl}/v3/kv/put`, {});
@@ -80,7 +80,7 @@ test('the gateway streams watch events', { skip }, async (t) => {
   });
 });
 
-test('health, liveness and readiness say that a member with a leader is well', {
+test('a member with a leader passes the health, liveness and readiness checks', {
   skip,
 }, async (t) => {
   await withCluster(t, { size: 1 }, async (cluster) => {

@@ -1,4 +1,4 @@
-/** A member takes part only with the data of its own life; the cluster around it does not notice. */
+/** A member participates only with its own current data, and wrong data never harms the cluster. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { cpSync, rmSync } from 'node:fs';
@@ -17,7 +17,7 @@ const skip = ours === false ? missingPeers('etcd', 'etcdctl') : ours;
 
 const precious = ['p1', 'p2', 'p3'];
 
-/** The member ends by itself, and its last line says why. */
+/** Asserts that the member exits on its own and logs the reason last. */
 async function endsWith(member: MemberProcess, words: RegExp): Promise<void> {
   await until(`${member.name} ends`, () => {
     if (!member.isRunning) return true;
@@ -44,7 +44,7 @@ for (const kinds of [
   ['etcd-ts', 'etcd-ts', 'etcd-ts'],
   ['etcd', 'etcd-ts', 'etcd'],
 ] as const) {
-  test(`an emptied founder votes nothing away (${kinds.join()})`, { skip }, async (t) => {
+  test(`an emptied founder's vote cannot lose writes (${kinds.join()})`, { skip }, async (t) => {
     await votesNothingAway(t, kinds);
   });
 }
@@ -56,7 +56,7 @@ async function votesNothingAway(t: TestContext, kinds: readonly ServerKind[]): P
       MemberProcess,
       MemberProcess,
     ];
-    // At once: it may have applied nothing yet of what its log says.
+    // Kill it immediately, possibly before it has applied any of its log.
     await behind.kill('SIGKILL');
     await writePrecious(cluster, full);
     await full.kill('SIGKILL');
@@ -66,7 +66,7 @@ async function votesNothingAway(t: TestContext, kinds: readonly ServerKind[]): P
     emptied.start(cluster.initialCluster(), 'new');
     await emptied.logs(/founding a new cluster[^]*founding a new cluster/);
     behind.start(cluster.initialCluster(), 'new');
-    // One that was killed may know of the last entries only when a leader tells it.
+    // A killed member may need a leader to learn of its last entries.
     const ended = emptied.exited();
     await Promise.race([ended, sleep(3_000)]);
     await cluster.restart(full);
@@ -124,7 +124,7 @@ for (const order of ['later', 'first'] as const) {
   });
 }
 
-/** With the flags of the cluster that was there before. */
+/** Restores with the previous cluster's flags. */
 async function restore(
   cluster: ProcessCluster,
   { name, peerUrl, config: { dataDir } }: MemberProcess,
@@ -148,7 +148,9 @@ async function restore(
   }
 }
 
-test('a copied directory is refused beside its original and without it', { skip }, async (t) => {
+test('a copied directory is refused whether or not the original is running', {
+  skip,
+}, async (t) => {
   await withCluster(t, { size: 3 }, async (cluster) => {
     const [original, one, other] = cluster.members as [MemberProcess, MemberProcess, MemberProcess];
     await writePrecious(cluster, one);
@@ -182,7 +184,7 @@ test('a first start with the wrong state leaves nothing in the way', { skip }, a
   });
 });
 
-test('a founder and one of Go etcd, which cannot do without it, form a cluster', {
+test('an etcd-ts founder forms a cluster with a Go etcd founder that needs its vote', {
   skip,
 }, async (t) => {
   await withCluster(t, { size: 2, kinds: ['etcd', 'etcd-ts'] }, async (cluster) => {

@@ -24,7 +24,7 @@ test('the methods listed as missing are the ones answered with Unimplemented', {
   skip,
 }, async (t) => {
   await withCluster(t, { size: 1 }, async (cluster) => {
-    // All at once: a stream called as if it were not one never ends by itself.
+    // Call them concurrently, because a stream called as a unary method runs until its timeout.
     const client = new EtcdClient(cluster.member(0).endpoint, 10_000);
     const paths = services.flatMap(({ methods }) => methods.map(({ path }) => path));
     const answers = await Promise.all(paths.map((path) => isMissing(client, path)));

@@ -1,6 +1,6 @@
 /**
- * What is left of a long lease outlives its leader, in mixed clusters too. etcd's interval of five
- * minutes cannot be set, so these wait for it, and run only when asked for: LEASE_CHECKPOINTS=1.
+ * A long lease's remaining TTL survives a leader change, in mixed clusters too. etcd's five-minute
+ * checkpoint interval is fixed, so these tests run only with LEASE_CHECKPOINTS=1.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -17,7 +17,7 @@ const skip =
 const flags = ['--feature-gates=LeaseCheckpoint=true,LeaseCheckpointPersist=true'];
 const ttlSeconds = 1_200;
 const intervalMs = 300_000;
-/** A checkpoint is at most this old and counts up, and a new leader adds an election timeout. */
+/** The margin covers the checkpoint's age, rounding, and a new leader's election timeout. */
 const secondsMost = ttlSeconds - intervalMs / 1_000 + 10;
 
 async function remainingSeconds(cluster: ProcessCluster, lease: string): Promise<number> {
@@ -39,7 +39,7 @@ for (const kinds of [
   ['etcd', 'etcd-ts', 'etcd-ts'],
   ['etcd-ts', 'etcd-ts', 'etcd-ts'],
 ] as const satisfies readonly (readonly ServerKind[])[]) {
-  test(`what is left of a lease of ${kinds.join(', ')} goes on after the first`, {
+  test(`the remaining TTL survives the first leader of ${kinds.join(', ')}`, {
     skip,
   }, async (t) => {
     await withCluster(t, { size: 3, kinds, flags }, async (cluster) => {

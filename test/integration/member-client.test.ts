@@ -33,7 +33,7 @@ function connect(
   return client;
 }
 
-/** How often anybody has logged in at the first member. */
+/** The number of logins that the first member has served. */
 async function loginsAt(cluster: ProcessCluster): Promise<number> {
   const answer = await fetch(new URL('/metrics', cluster.member(0).clientUrl));
   const line = /^grpc_server_started_total\{.*grpc_method="Authenticate".*\} (\d+)$/m;
@@ -60,23 +60,27 @@ for (const kind of ['etcd-ts', 'etcd'] as const) {
     },
   );
 
-  test(`${kind}: a new password counts at once, and a wrong one is named`, limit, async (t) => {
-    await withCluster(t, { kind, size: 1 }, async (cluster) => {
-      let user = root;
-      const client = connect(t, cluster, () => ({ user }));
-      await enableAuth(cluster);
-      await client.memberList(true);
-      user = { name: 'root', password: 'another' };
-      const refusal =
-        /user name is empty; no login as root: .*authentication failed, invalid user ID or password/;
-      for (let i = 0; i < 5; i += 1) await assert.rejects(client.memberList(true), refusal);
-      assert.equal(await loginsAt(cluster), 2, 'a refused password is not tried all the time');
-      user = root;
-      await client.memberList(true);
-    });
-  });
+  test(
+    `${kind}: a new password applies immediately, and a wrong one is reported`,
+    limit,
+    async (t) => {
+      await withCluster(t, { kind, size: 1 }, async (cluster) => {
+        let user = root;
+        const client = connect(t, cluster, () => ({ user }));
+        await enableAuth(cluster);
+        await client.memberList(true);
+        user = { name: 'root', password: 'another' };
+        const refusal =
+          /user name is empty; no login as root: .*authentication failed, invalid user ID or password/;
+        for (let i = 0; i < 5; i += 1) await assert.rejects(client.memberList(true), refusal);
+        assert.equal(await loginsAt(cluster), 2, 'a refused password is not tried all the time');
+        user = root;
+        await client.memberList(true);
+      });
+    },
+  );
 
-  test(`${kind}: new certificates lose no call`, limit, async (t) => {
+  test(`${kind}: replacing certificates fails no call`, limit, async (t) => {
     const folder = mkdtempSync(join(tmpdir(), 'certificates-'));
     t.after(() => rmSync(folder, { recursive: true }));
     const authority = new CertificateAuthority(folder);
@@ -97,7 +101,7 @@ for (const kind of ['etcd-ts', 'etcd'] as const) {
       for (const next of [first, ...later]) {
         texts = { ...next, serverName: 'main.example' };
         for (let i = 0; i < 20; i += 1) calls.push(client.memberList(true));
-        // Some on an open connection, some on one that is about to be replaced.
+        // Some calls use an open connection, others one that is about to be replaced.
         await calls.at(-1);
         for (let i = 0; i < 20; i += 1) calls.push(client.memberList(true));
       }
@@ -113,7 +117,7 @@ for (const kind of ['etcd-ts', 'etcd'] as const) {
 }
 
 for (const kind of ['etcd-ts', 'etcd'] as const) {
-  test(`${kind}: a user counts before the name in its certificate`, limit, async (t) => {
+  test(`${kind}: a login takes precedence over the certificate's name`, limit, async (t) => {
     const folder = mkdtempSync(join(tmpdir(), 'certificates-'));
     t.after(() => rmSync(folder, { recursive: true }));
     const authority = new CertificateAuthority(folder);

@@ -1,4 +1,4 @@
-/** Members of etcd-ts and of Go etcd in one cluster: the way in and out, member by member. */
+/** Mixed clusters of etcd-ts and Go etcd, migrating member by member in both directions. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { missingPeers } from '../support/processes/peers.ts';
@@ -11,7 +11,7 @@ async function putMany(cluster: ProcessCluster, prefix: string, count: number): 
   for (let i = 0; i < count; i += 1) await client.put(`${prefix}${i}`, `value ${i}`);
 }
 
-test('two members of Go etcd and one of ours agree on state, whoever leads', {
+test('two Go etcd members and one of ours agree on state under any leader', {
   skip,
 }, async (t) => {
   await withCluster(t, { size: 3, kinds: ['etcd', 'etcd', 'etcd-ts'] }, async (cluster) => {

@@ -1,4 +1,4 @@
-/** Users under the operator: a process of it, an API server inside the test, and a real member. */
+/** User management, tested with an operator process, a fake API server and a real member. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { randomInt } from 'node:crypto';
@@ -28,7 +28,7 @@ const run = promisify(execFile);
 const cluster = { namespace: 'db', name: 'main' };
 const peerUrl = 'http://main-0-0.main-peer.db.svc:2380';
 
-/** Everything of one test. The cluster has one member, at an address of its own on loopback. */
+/** The fixture for one test: a one-member cluster on its own loopback address. */
 class Bench implements AsyncDisposable {
   readonly api = new FakeApiServer();
   readonly #folder = mkdtempSync(join(tmpdir(), 'etcd-ts-users-'));
@@ -68,7 +68,7 @@ class Bench implements AsyncDisposable {
     this.api.store(resources.pod, podOf(workload, this.#host));
   }
 
-  /** A new manifest; as the API server does, with a new generation. */
+  /** Updates the spec and its generation, as the API server does. */
   specify(generation: number, spec: object): void {
     const before = this.#get(resources.etcdCluster, cluster) ?? {};
     const metadata = { ...cluster, generation };
@@ -136,13 +136,13 @@ class Bench implements AsyncDisposable {
     return this.#get(resource, { namespace: 'db', name })?.metadata?.finalizers ?? [];
   }
 
-  /** What it prints, or its complaint. */
+  /** Returns etcdctl's output or its error message. */
   async etcdctl(user: string, ...args: readonly string[]): Promise<string> {
     const as = user === '' ? [] : [`--user=${user}`];
     const to = `--endpoints=http://${this.#host}:2379`;
     try {
       const running = run(peerProgram('etcdctl'), [to, ...as, ...args]);
-      // Where a password is asked for.
+      // Answer a possible password prompt.
       running.child.stdin?.end('stolen\n');
       return (await running).stdout.trim();
     } catch (error) {
@@ -200,7 +200,7 @@ for (const kind of ['etcd-ts', 'etcd'] as const) {
     },
   );
 
-  test(`${kind}: what others change of declared users is put back`, limit, async () => {
+  test(`${kind}: outside changes to declared users are reverted`, limit, async () => {
     await using bench = new Bench(kind);
     const { api } = bench;
     bench.giveSecret('app-login', 'first');
@@ -255,7 +255,7 @@ for (const kind of ['etcd-ts', 'etcd'] as const) {
   });
 }
 
-test('authentication that was turned on by hand is told, and is taken over', limit, async () => {
+test('manually enabled authentication is reported and then adopted', limit, async () => {
   await using bench = new Bench('etcd-ts');
   await bench.start({ size: 1 });
   await bench.settled('Available', /^True/);

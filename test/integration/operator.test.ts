@@ -1,4 +1,4 @@
-/** The operator as a process, at an API server inside the test: flags, election, caches, writes. */
+/** The operator process against a fake API server: flags, election, caches and writes. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -19,7 +19,7 @@ const cluster = { namespace: 'db', name: 'main' };
 const claim = { ...cluster, name: 'data-main-0-0' };
 const lease = { namespace: 'ops', name: 'etcd-ts-operator' };
 
-test('an operator that stood still while another took its place ends', { skip }, async () => {
+test('a paused operator exits if another has taken its place', { skip }, async () => {
   const api = new FakeApiServer();
   api.store(resources.etcdCluster, { metadata: cluster, ...{ spec: { size: 1 } } });
   await using served = await serveApi(api);
@@ -43,7 +43,7 @@ test('an operator that stood still while another took its place ends', { skip },
   assert.equal(leaseOf(api)?.spec?.holderIdentity, '', 'the next one need not wait');
 });
 
-test('silent watches and namespaces that hang or are gone hold up no cluster', {
+test('stalled watches and hanging or deleted namespaces block no cluster', {
   skip,
 }, async () => {
   const api = new FakeApiServer();
@@ -90,7 +90,7 @@ function leaseOf(api: FakeApiServer): Lease | undefined {
   return api.objects.get(objectPath(resources.lease, lease));
 }
 
-/** As if the lease had run out: nobody need wait for that here. */
+/** Releases the lease so that the test need not wait for it to expire. */
 function release(api: FakeApiServer): void {
   const held = leaseOf(api);
   const spec = { ...held?.spec, holderIdentity: '' };

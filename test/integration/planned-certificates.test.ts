@@ -30,7 +30,7 @@ test('members and clients go on while every authority is changed', async (t) => 
     for (let turn = 0; turn < 6; turn += 1) {
       const written = world.pass();
       carry();
-      // Who starts anew meets all others with what the files hold now.
+      // A restart forces new handshakes with every peer, using the current files.
       const one = members.member(turn % 3);
       await one.kill('SIGTERM');
       await members.restart(one);
@@ -45,12 +45,12 @@ test('members and clients go on while every authority is changed', async (t) => 
   });
 });
 
-/** The Secrets of a cluster, and a folder that has them as pods do. */
+/** A cluster's Secrets, and a folder where they are laid out as in a pod. */
 function certificates(t: TestContext) {
   const folder = mkdtempSync(join(tmpdir(), 'planned-'));
   t.after(() => rmSync(folder, { recursive: true }));
   const world = new CertificateWorld(cluster);
-  // Its hours pass before ours: what it makes must be valid now.
+  // Start the simulated clock in the past so that its certificates are valid now.
   world.nowMs = Date.now() - 3 * hourMs;
   while (world.pass() !== '');
   const mounts = { peer: 'main-peer-tls', client: serverSecretName(cluster) };
@@ -66,7 +66,7 @@ function certificates(t: TestContext) {
   return { folder, world, carry };
 }
 
-/** Through every member, as an application that has just read its files. */
+/** Writes through every member, with freshly read certificate files. */
 async function write(
   members: ProcessCluster,
   world: CertificateWorld,
@@ -90,7 +90,7 @@ async function write(
   }
 }
 
-/** What openssl says of the port, as a client with a certificate of its own surface. */
+/** The output of openssl when it connects to the port with a matching client certificate. */
 function openssl(folder: string, port: number): string {
   const surfaces = ['app', 'peer'].map((surface) => {
     const at = (file: string): string => join(folder, surface, file);

@@ -1,6 +1,6 @@
 /**
- * The README's commands for this machine, typed as they stand there, in a network of their own:
- * etcd's ports may be taken here.
+ * Runs the README's local commands verbatim. They get a private network namespace because etcd's
+ * ports may be in use.
  */
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
@@ -18,14 +18,14 @@ const skip =
   (process.env['SERVER'] === 'etcd' && 'a program of etcd-ts only') ||
   (!canBeAlone && 'no network namespace can be made here');
 
-test('what the first screen says runs a cluster that takes and gives a value', { skip }, () => {
+test("the README's quick start runs a cluster that stores and returns a value", { skip }, () => {
   const [[up = ''] = []] = readmeBlocks('etcd-ts');
   const [typed = []] = readmeBlocks('Five minutes on this machine');
   assert.equal(up, 'make up');
   const folder = likeACheckout();
   try {
-    // The first command says when the cluster serves: until then it is asked again. The end of
-    // the script ends all that it started.
+    // The first command is retried until the cluster serves. When the script exits, so does
+    // everything it started.
     const script = `ip link set lo up
       ${up} >up.log 2>&1 & up=$!
       until ${typed[0]} >/dev/null 2>&1; do kill -0 $up 2>/dev/null || break; sleep 0.2; done
@@ -42,8 +42,8 @@ test('what the first screen says runs a cluster that takes and gives a value', {
 });
 
 /**
- * A folder with everything of this one, in which a run of `make up` leaves its data. Its lock file
- * is older than the packages: make must not install them anew while other tests run with them.
+ * A stand-in for this checkout that receives the data of `make up`. Its lock file is older than the
+ * packages, so make does not reinstall them while other tests use them.
  */
 function likeACheckout(): string {
   const folder = mkdtempSync(join(tmpdir(), 'readme-'));

@@ -1,4 +1,4 @@
-/** What a service manager hears of a member (systemd's Type=notify). */
+/** The notifications that a member sends to a service manager (systemd's Type=notify). */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -25,7 +25,7 @@ while True:
 const skip = spawnSync('python3', ['--version']).status === 0 ? false : 'needs python3';
 
 for (const kind of ['path', 'abstract'] as const) {
-  test(`the member itself says that it serves, to a socket with a ${kind} name`, {
+  test(`the member process reports readiness to a socket with a ${kind} name`, {
     skip,
   }, async () => {
     const folder = mkdtempSync(join(tmpdir(), 'service-manager-'));
@@ -43,7 +43,7 @@ for (const kind of ['path', 'abstract'] as const) {
     await manager.waitFor(`heard ${pid} READY=1\n`);
     await member.stop();
     assert.doesNotMatch(member.output, /Warning/);
-    // As etcd: nothing else is said, not at its end either.
+    // Like etcd, the member sends nothing else, even on exit.
     assert.equal(manager.output.match(/heard/g)?.length, 1);
     rmSync(folder, { recursive: true });
   });

@@ -40,7 +40,7 @@ function post(socketPath: string, path: string, body: string): Promise<string> {
   });
 }
 
-test('a member on sockets alone serves etcdctl, JSON and probes, and clears up', {
+test('a member with only Unix sockets serves etcdctl, JSON and probes, and cleans up', {
   skip,
 }, async (t) => {
   const folder = folderOf(t);
@@ -128,7 +128,7 @@ test('members of ours and of etcd reach each other over sockets', { skip }, asyn
   }
 });
 
-test('what cannot be a socket stops the start in the words of etcd', { skip }, async (t) => {
+test("an unusable socket path fails startup with etcd's message", { skip }, async (t) => {
   const folder = folderOf(t);
   const words = 'listen unix /none/x: bind: no such file or directory';
   for (const kind of ['etcd', 'etcd-ts'] as const) {

@@ -49,14 +49,14 @@ async function fill(client: EtcdClient): Promise<void> {
   for (let i = 0; i < 40; i += 1) await client.put('large', value);
 }
 
-test('a full member stops all, until there is room and somebody lowers its alarm', {
+test('a full member blocks all writes until space is freed and the alarm is disarmed', {
   skip,
 }, async (t) => {
   const flags = ['--quota-backend-bytes=1500000'];
   await withCluster(t, { size: 3, flags }, async (cluster) => {
     const [full, other] = [cluster.member(1), cluster.member(2)];
     await assert.rejects(fill(cluster.client(full)), noSpace);
-    // Of one member or more: all have the same quota, and whoever comes to it first raises it.
+    // All members have the same quota, so any of them, or several, may raise the alarm.
     const [id = 0n] = await alarmsAt(cluster, other);
     assert.notEqual(id, 0n, 'who is refused finds the alarm');
     await assert.rejects(cluster.client(other).put('small', 'x'), noSpace);
@@ -75,7 +75,7 @@ test('a full member stops all, until there is room and somebody lowers its alarm
   });
 });
 
-test('an alarm of one member is lowered alone, and each that is left refuses', {
+test('alarms are disarmed per member, and any remaining one blocks writes', {
   skip,
 }, async (t) => {
   await withCluster(t, { size: 1 }, async (cluster) => {

@@ -7,12 +7,14 @@ import type { ObserveResponse } from '../../src/etcd/proto/generated/etcdtspb.ts
 import { MemberClient } from '../../src/operator/member-client/member-client.ts';
 import { withCluster } from '../support/processes/process-cluster.ts';
 
-/** A tmpfs that everybody may write to, on Linux. */
+/** A world-writable tmpfs on Linux. */
 const memoryDir = '/dev/shm';
 const isOurs = process.env['SERVER'] !== 'etcd';
 const skip = isOurs && existsSync(memoryDir) ? false : 'a warning of ours, made with /dev/shm';
 
-test('a log in memory is a line, a metric and a field for the operator', { skip }, async (t) => {
+test('a WAL in memory is reported in the log, in a metric and to the operator', {
+  skip,
+}, async (t) => {
   const dir = mkdtempSync(join(memoryDir, 'storage-warnings-'));
   t.after(() => rmSync(dir, { recursive: true, force: true }));
   await withCluster(t, { size: 1, flags: [`--wal-dir=${dir}/wal`] }, async (cluster) => {

@@ -1,4 +1,4 @@
-/** Bytes that no good client sends, on every port of a member: it goes on to serve. */
+/** A member keeps serving after malformed input on any of its ports. */
 import assert from 'node:assert/strict';
 import { connect } from 'node:net';
 import { test } from 'node:test';
@@ -88,7 +88,7 @@ const heads: readonly string[] = [
   `${preface}${'\u00ff'.repeat(100)}`,
 ];
 
-test('strange bytes on any port end their connection at most', async (t) => {
+test('malformed input on any port at most closes its connection', async (t) => {
   const metricsPort = await freePort();
   const flags = [`--listen-metrics-urls=http://127.0.0.1:${metricsPort}`];
   await withCluster(t, { size: 1, flags }, async (cluster) => {
@@ -118,7 +118,7 @@ async function sendAndHear(port: number, text: string): Promise<void> {
   socket.destroy();
 }
 
-/** As a client that is killed while it sends. */
+/** Simulates a client that is killed while sending. */
 async function sendAndBreak(port: number, text: string): Promise<void> {
   const socket = connect(port, '127.0.0.1');
   await new Promise<void>((resolve) => {

@@ -1,4 +1,4 @@
-/** Changing the binary from Go etcd to etcd-ts is the whole move; the way back is there, too. */
+/** Migrating from Go etcd takes only a change of binary, and can be undone. */
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -29,7 +29,7 @@ async function facts(world: DbWorld, member: MemberProcess): Promise<Record<stri
 
 const kept = 'before-etcd-ts';
 
-/** Contents by name; segments that etcd had prepared and not begun are no data. */
+/** File contents by name, excluding segments that etcd preallocated but never used. */
 function filesOf(world: DbWorld, dataDir: string): readonly (readonly [string, string])[] {
   const member = join(dataDir, 'member');
   const names = readdirSync(member, { recursive: true, withFileTypes: true })
@@ -81,7 +81,7 @@ async function takesOverKilled(t: TestContext, kind: ServerKind): Promise<void> 
 
 for (const kind of ['etcd', 'etcd-3.6'] as const) {
   const skip = missingPeers(kind, 'etcdctl');
-  test(`the data of a killed ${kind} goes on with etcd-ts, and back`, { skip }, (t) =>
+  test(`the data of a killed ${kind} moves to etcd-ts and back`, { skip }, (t) =>
     takesOverKilled(t, kind),
   );
 }

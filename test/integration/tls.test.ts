@@ -57,7 +57,7 @@ async function withSecured(
   });
 }
 
-/** The handshake's end; rejects when the server ends it. */
+/** Resolves when the handshake completes; rejects if the server aborts it. */
 async function secured(port: number, made: Certificates, shown?: CertificateFiles) {
   const socket = connect({
     port,
@@ -265,7 +265,7 @@ test('auto-tls serves with certificates made at the first start and found by the
   );
 });
 
-test('certificate files that do not exist end the start with etcd’s words', { skip }, async (t) => {
+test("missing certificate files fail startup with etcd's message", { skip }, async (t) => {
   const flags = ['--cert-file=/missing.pem', '--key-file=/missing.key', '--peer-auto-tls'];
   await assert.rejects(
     withCluster(t, { size: 1, flags, isSecured: true }, async () => {}),

@@ -38,7 +38,7 @@ async function withUp(
   }
 }
 
-/** The line to copy, once it has both TLS and a user. */
+/** Waits until the suggested client command includes both TLS and a user, and returns it. */
 async function copiedLine(up: UpCluster): Promise<string> {
   return await until('a line with TLS and a user', () => {
     const { phase, client } = up.status();
@@ -47,7 +47,7 @@ async function copiedLine(up: UpCluster): Promise<string> {
   });
 }
 
-/** As typed into a shell that finds etcdctl. */
+/** Runs the line in a shell with etcdctl on its PATH. */
 async function inShell(line: string, cwd?: string): Promise<string> {
   const PATH = `${join(peerProgram('etcdctl'), '..')}:${process.env['PATH'] ?? ''}`;
   const env = { ...process.env, PATH };
@@ -55,7 +55,7 @@ async function inShell(line: string, cwd?: string): Promise<string> {
   return stdout.trim();
 }
 
-test('a new cluster with TLS and users serves who has both', limit, async (t) => {
+test('a new cluster with TLS and users serves clients with both credentials', limit, async (t) => {
   await withUp({ size: 3, spec: secured }, async (up) => {
     const line = await copiedLine(up);
     assert.equal(await inShell(`${line} put a 1`), 'OK');
@@ -88,7 +88,7 @@ test('a new cluster with TLS and users serves who has both', limit, async (t) =>
       await up.settled(4);
     });
 
-    await t.test('the next run goes on with certificates, users and password', async () => {
+    await t.test('the next run keeps the certificates, users and password', async () => {
       await up.stop();
       await up.run([]);
       await up.settled(4);
@@ -107,7 +107,7 @@ test('in the folder of a secured cluster ctl and status need no flags', limit, a
   await withUp({ size: 1, spec }, async (up) => {
     await copiedLine(up);
     const program = join(repositoryRoot, 'bin/etcd-ts');
-    // The test's data are elsewhere below the folder.
+    // Link the default folder name to where the test keeps its data.
     await run('ln', ['-s', 'data', join(up.folder, '.etcd-ts')]);
     assert.equal(await inShell(`${program} ctl put a 1`, up.folder), 'OK');
     const certificate = (): string => readFileSync(up.status().client?.cert ?? '', 'utf8');
@@ -171,7 +171,7 @@ function stagesOf(up: UpCluster): string {
   return [...new Set(urls.map((url) => url.replace(/:.*/, '')))].sort().join();
 }
 
-/** Nobody else on the machine can read a key or a password. */
+/** Asserts that other users cannot read keys or passwords. */
 function assertPrivate(folder: string): void {
   const files = readdirSync(folder, { recursive: true, withFileTypes: true });
   const modes = files.flatMap((one) => {

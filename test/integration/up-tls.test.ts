@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { repositoryRoot } from '../support/processes/peers.ts';
 
-test('certificates that this machine cannot have are refused, and nothing is served in plain', (t) => {
+test('an unavailable certificate source is refused, with no fallback to plaintext', (t) => {
   const cwd = mkdtempSync(join(tmpdir(), 'up-tls-'));
   t.after(() => rmSync(cwd, { recursive: true }));
   const manifest = {

@@ -1,4 +1,4 @@
-/** `etcd-ts up` as it is used: in the background, from a pipe, with what is wrong in a manifest. */
+/** Everyday use of `etcd-ts up`: in the background, from a pipe, and with invalid manifests. */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -25,7 +25,7 @@ type Status = {
   readonly members: readonly { readonly pid: number | null }[];
 };
 
-/** A folder in which somebody types commands; whatever runs there in the end is stopped. */
+/** A working folder for commands. Anything still running there is stopped after the test. */
 class Workplace {
   readonly folder = mkdtempSync(join(tmpdir(), 'up-use-'));
   readonly port: Promise<number> = freePorts(30);
@@ -89,7 +89,7 @@ async function useKey(endpoint: string, body: (client: EtcdClient) => Promise<un
   }
 }
 
-test('in the background it answers when the cluster serves, and goes on after down', {
+test('up -d returns once the cluster serves, and the cluster resumes after down', {
   skip,
 }, async (t) => {
   const place = new Workplace(t);
@@ -124,7 +124,7 @@ test('in the background it answers when the cluster serves, and goes on after do
   assert.doesNotMatch(said, /QuorumLost/, 'members that only start have lost nothing');
 });
 
-test('in its folder a cluster is found by itself, and elsewhere by the line to copy', {
+test('a cluster is found automatically in its folder, and elsewhere by the printed command', {
   skip,
 }, async (t) => {
   const place = new Workplace(t);
@@ -168,7 +168,9 @@ test('a manifest from standard input serves in the background', { skip }, async 
   assert.equal(fromPipe.code, 0, fromPipe.err);
 });
 
-test('what no member can start with is refused, in the background too', { skip }, async (t) => {
+test('settings that no member can start with are refused, in the background too', {
+  skip,
+}, async (t) => {
   const place = new Workplace(t);
   place.write('cluster.yaml', '{size: 1, replicas: 2, etcdOptions: [--snapshot-cuont=5]}');
   for (const args of [[], ['-d']]) {
@@ -188,7 +190,7 @@ test('what no member can start with is refused, in the background too', { skip }
   );
 });
 
-test('a member that ends again and again is the answer, and nothing is left running', {
+test('a crash-looping member is reported, and nothing is left running', {
   skip,
 }, async (t) => {
   const place = new Workplace(t);
@@ -200,7 +202,7 @@ test('a member that ends again and again is the answer, and nothing is left runn
   assert.equal(place.status.phase, 'Stopped');
 });
 
-test('of a killed run the file tells that its writer is gone, and down ends its members', {
+test('a killed run is detected from its status file, and down stops its members', {
   skip,
 }, async (t) => {
   const place = new Workplace(t);
@@ -216,7 +218,7 @@ test('of a killed run the file tells that its writer is gone, and down ends its 
   for (const member of members) assert.equal(isRunning(member), false);
 });
 
-test('down never ends a process that is not proved to be the one', { skip }, async (t) => {
+test('down never stops a process whose identity it cannot verify', { skip }, async (t) => {
   const place = new Workplace(t);
   const dir = join(place.folder, 'held');
   const bystander: ChildProcess = spawn('sleep', ['600']);
@@ -240,7 +242,7 @@ test('down never ends a process that is not proved to be the one', { skip }, asy
   }
 });
 
-test('who closes the output has an orderly end', { skip }, async (t) => {
+test('closing the output causes a clean shutdown', { skip }, async (t) => {
   const place = new Workplace(t);
   place.write('cluster.yaml', '{size: 1}');
   const up = `"${program}" up -f cluster.yaml --port ${await place.port} 2>errors`;
@@ -250,7 +252,7 @@ test('who closes the output has an orderly end', { skip }, async (t) => {
   assert.equal(readFileSync(join(place.folder, 'errors'), 'utf8'), '');
 });
 
-test('output that finds no room ends nothing', { skip }, async (t) => {
+test('a full output device does not stop the cluster', { skip }, async (t) => {
   const place = new Workplace(t);
   place.write('cluster.yaml', '{size: 1}');
   const up = `"${program}" up -f cluster.yaml --port ${await place.port} >/dev/full`;

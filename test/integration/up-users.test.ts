@@ -33,7 +33,7 @@ metadata: {name: ann}
 spec: {clusterRef: main, roles: [app], passwordSecretRef: {name: ann-login}}
 `;
 
-test('users and roles of the manifest are kept as declared, also over a stop', {
+test("the manifest's users and roles stay as declared, across a restart too", {
   skip,
 }, async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'up-users-'));

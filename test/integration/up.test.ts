@@ -30,7 +30,7 @@ async function withClient<T>(up: UpCluster, body: (client: EtcdClient) => Promis
   const endpoint = new URL(up.status().endpoints[0] ?? '').host;
   const client = new EtcdClient(endpoint, 10_000);
   try {
-    // Repeated, because the leader may change meanwhile; none of it does harm twice.
+    // Retry in case the leader changes; the commands are idempotent.
     const { answer } = await until('the cluster answers', async () => ({
       answer: await body(client),
     }));
@@ -105,7 +105,7 @@ test('a stopped cluster leaves no process, and the next run finds its data', { s
   });
 });
 
-test('a volume that comes back empty after a full stop is replaced and votes nothing away', {
+test('a volume emptied during a full stop is replaced without losing writes', {
   skip,
 }, async () => {
   await withUp(3, async (up) => {
@@ -158,7 +158,7 @@ for (const [what, folderOf] of [
   });
 }
 
-test('told to in the manifest, it goes on with what is left of a lost quorum', {
+test('a lost quorum is recovered from the survivors if the manifest allows it', {
   skip,
 }, async () => {
   await withUp(3, async (up) => {
@@ -213,7 +213,7 @@ test('a member whose store differs from the others is found, replaced, and write
   );
 });
 
-/** Types a command as a person would, and ends it when it has said the words. */
+/** Runs a shell command and stops it once it has printed the given text. */
 async function runUntil(command: string, words: string): Promise<void> {
   const child = spawn('/bin/sh', ['-c', `exec ${command} 2>&1`], { stdio: 'pipe' });
   const exited = new Promise((resolve) => child.once('exit', resolve));

@@ -1,4 +1,4 @@
-/** From the first released version to this one: its data, and its members, one by one, under load. */
+/** Upgrades from the first release: opening its data, and rolling its members under load. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { seededRandom } from '../../src/base/random.ts';
@@ -14,7 +14,7 @@ import { until } from '../support/until.ts';
 
 const skip = process.env['SERVER'] === 'etcd' ? 'a program of etcd-ts only' : missingRelease();
 
-/** The same member, on its data, by this version's program. */
+/** Restarts the member on its data with the current version. */
 async function upgrade(cluster: ProcessCluster, index: number): Promise<MemberProcess> {
   const member = new MemberProcess({ ...cluster.member(index).config, kind: 'etcd-ts' });
   cluster.members[index] = member;
@@ -26,7 +26,7 @@ test('three released members are rolled to this version under load', { skip }, a
   const seed = testSeed();
   t.diagnostic(`SEED=${seed}`);
   const random = seededRandom(seed);
-  // So that the log is cut and a member that was away may need a snapshot.
+  // Truncate the log often, so that a restarted member may need a snapshot.
   const flags = ['--snapshot-count=200', '--snapshot-catchup-entries=50'];
   await withCluster(t, { size: 3, kind: 'etcd-ts-released', flags }, async (cluster) => {
     const ledger = new Ledger('w/');
@@ -74,7 +74,7 @@ test('a released member that was killed alone has all of its data in this versio
   });
 });
 
-test("the folder of a released `up` goes on with this version's", { skip }, async () => {
+test("this version's `up` resumes the folder of a released one", { skip }, async () => {
   const up = await UpCluster.start({ size: 3, isReleased: true });
   try {
     const put = async (key: string): Promise<void> => {

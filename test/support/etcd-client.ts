@@ -55,7 +55,7 @@ export class EtcdClient {
       'grpc.initial_reconnect_backoff_ms': 50,
       'grpc.max_reconnect_backoff_ms': 200,
       'grpc.use_local_subchannel_pool': 1,
-      // Certificates of tests name it; an address is no server name.
+      // Test certificates include this name, and SNI does not allow an IP address.
       'grpc.ssl_target_name_override': 'localhost',
     });
   }
@@ -97,7 +97,7 @@ export class EtcdClient {
     await this.call(path, encodeMoveLeaderRequest({ targetID }), decodeMoveLeaderResponse);
   }
 
-  /** Logs in: what this client asks from now on it asks as that user. */
+  /** Logs in, so that later requests run as this user. */
   async login(name: string, password: string): Promise<string> {
     const path = '/etcdserverpb.Auth/Authenticate';
     const request = encodeAuthenticateRequest({ name, password });

@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 
-/** Longer than anything takes on a slow, crowded machine: who waits so long waits for a hang. */
+/** A timeout long enough that reaching it means a hang, even on a slow, busy machine. */
 export const patienceMs = 120_000;
 
-/** Asks until the answer is not undefined or false; fails with `what` and the last error. */
+/** Polls until the result is neither undefined nor false; fails with `what` and the last error. */
 export async function until<T>(
   what: string,
   ask: () => Promise<T | undefined | false> | T | undefined | false,

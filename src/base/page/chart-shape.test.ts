@@ -9,7 +9,7 @@ import {
   roundTop,
 } from './chart-shape.ts';
 
-test('a short history stands at the right edge', () => {
+test('a short history is aligned to the right edge', () => {
   const points = chartPoints([0, 50, 100], 100, 100);
   assert.deepEqual(points, [
     [294, 100],
@@ -21,7 +21,7 @@ test('a short history stands at the right edge', () => {
   assert.equal(areaPath([]), '');
 });
 
-test('a chart shows as much time as there is something to show of', () => {
+test('the time span of a chart grows with its history', () => {
   const minutes = [0, 1, 13, 14, 37, 38, 180].map((length) =>
     minutesShown(
       Array.from({ length }, () => 0),

@@ -22,7 +22,7 @@ function told(members: string, refusesWrites = false): string {
   return `${tone}: ${title}. ${detail}`;
 }
 
-test('the cluster in a sentence', () => {
+test('the verdict summarizes the cluster in a sentence', () => {
   assert.equal(told('m1*'), 'well: Serving. One member alone.');
   assert.equal(
     told('m1* m2 m3'),

@@ -4,7 +4,7 @@ import { der, derInteger, derObjectId, derTag, derTime, readDer } from './der.ts
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
 
-test('lengths from 128 bytes on say first how many bytes they take', () => {
+test('lengths of 128 and above use the long form', () => {
   const header = (length: number): string =>
     hex(der(derTag.octetString, Buffer.alloc(length))).slice(0, -2 * length);
   assert.equal(header(127), '047f');
@@ -17,7 +17,7 @@ test('object ids have seven bits to a byte, the first two arcs in one', () => {
   assert.equal(hex(derObjectId('2.5.29.17')), '0603551d11');
 });
 
-test('integers are not negative and have no useless zeros', () => {
+test('integers are non-negative and minimally encoded', () => {
   assert.equal(hex(derInteger(Buffer.of(0, 0, 5))), '020105');
   assert.equal(hex(derInteger(Buffer.of(0x80))), '02020080');
   assert.equal(hex(derInteger(Buffer.of(0))), '020100');
@@ -29,7 +29,7 @@ test('times change their form in 2050', () => {
   assert.equal(text('2050-01-01T00:00:00Z'), '20500101000000Z');
 });
 
-test('what was written is read back, and every cut of it is refused', () => {
+test('values round-trip, and every truncation is refused', () => {
   const bytes = der(derTag.sequence, derInteger(Buffer.of(7)), der(derTag.set, Buffer.alloc(200)));
   const [outer] = readDer(bytes);
   assert.deepEqual(

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { decimalSize, hasSpace, quotaNotices } from './quota.ts';
 
-test('a store that is full has room for what costs nothing', () => {
+test('a full store accepts requests that cost nothing', () => {
   assert.ok(hasSpace(100, 0, 100));
   assert.ok(!hasSpace(100, 1, 100));
   assert.ok(!hasSpace(99, 1, 100));
@@ -23,7 +23,7 @@ for (const [setting, notices] of [
     ],
   ],
 ] as const) {
-  test(`a start tells of the quota ${setting}`, () => {
+  test(`startup logs the quota ${setting}`, () => {
     const told = quotaNotices(setting).map(({ level, message, fields }) =>
       [level, message, fields['quota-size-bytes'], fields['quota-size'] ?? ''].join(' ').trim(),
     );

@@ -67,14 +67,14 @@ const read = 0;
 const write = 1;
 const readWrite = 2;
 
-test('auth is off at first, at revision 1, and everybody may do everything', () => {
+test('auth starts disabled at revision 1, with every request permitted', () => {
   const place = new Place();
   assert.deepEqual([place.store.isEnabled, place.store.revision], [false, 1]);
   place.store.checkPermitted({ username: '', revision: 0 }, 'write', b('a'), emptyBytes);
   place.store.checkRoot({ username: '', revision: 0 });
 });
 
-test('it is enabled only with a user root that has the role root, and that is no new revision', () => {
+test('enabling auth needs a root user with the root role, and keeps the revision', () => {
   const place = new Place();
   assert.throws(() => place.do((store, txn) => store.enable(txn)), { name: 'RootUserNotExist' });
   place.user('root');
@@ -87,7 +87,7 @@ test('it is enabled only with a user root that has the role root, and that is no
   assert.deepEqual([place.store.isEnabled, place.store.revision], [false, revision + 1]);
 });
 
-test('each change raises the revision, and what changes nothing does not', () => {
+test('each change raises the revision, but a no-op does not', () => {
   const place = new Place();
   place.role('r');
   place.user('ann', 'r');
@@ -111,7 +111,7 @@ test('a user has the union of the permissions of its roles', () => {
   assert.equal(place.as('nobody', 'read', 'a'), 'PermissionDenied');
 });
 
-test('a change is seen by the next check, and what was let in before it is old', () => {
+test('a change applies to the next check and makes earlier admissions stale', () => {
   const place = new Place();
   place.enable();
   place.role('r', [read, 'a', '']);
@@ -127,7 +127,7 @@ test('a change is seen by the next check, and what was let in before it is old',
   });
 });
 
-test('with auth on, root keeps its user, its role and the role itself', () => {
+test('with auth on, the root user, role and grant cannot be removed', () => {
   const place = new Place();
   place.enable();
   const name = 'InvalidAuthMgmt';
@@ -137,7 +137,7 @@ test('with auth on, root keeps its user, its role and the role itself', () => {
   assert.equal(place.as('root', 'write', 'a'), 'allowed');
 });
 
-test('a deleted role is taken from all who have it', () => {
+test('a deleted role is revoked from all users', () => {
   const place = new Place();
   place.role('r1');
   place.role('r2');
@@ -147,7 +147,7 @@ test('a deleted role is taken from all who have it', () => {
   assert.deepEqual(place.store.rolesOf('ann'), ['r2']);
 });
 
-test('tokens of a user end when it is deleted or gets a new password, all end with auth', () => {
+test('deleting a user, changing its password or disabling auth invalidates tokens', () => {
   const place = new Place();
   place.enable();
   for (const name of ['ann', 'bob', 'cy']) place.user(name);
@@ -176,7 +176,7 @@ test('a permission for the same range replaces the one that was there', () => {
   );
 });
 
-test('a permission needs a key, and an end behind it', () => {
+test('a permission needs a key, and its end must come after that key', () => {
   const place = new Place();
   const grant = (key: string, end: string) => () => place.role(`${key}-${end}`, [read, key, end]);
   for (const [key, end] of [
@@ -189,7 +189,7 @@ test('a permission needs a key, and an end behind it', () => {
   for (const end of ['', 'c', '\0']) grant('b', end)();
 });
 
-test('everything is there again after a reopening', () => {
+test('the auth state survives reopening', () => {
   const place = new Place();
   place.enable();
   place.role('r', [readWrite, 'a', '\0']);

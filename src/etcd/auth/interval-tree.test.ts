@@ -24,7 +24,7 @@ test('the tree covers a range exactly when the union has it', () => {
   );
 });
 
-test('one interval covers a range that ends before it starts where it has its first key', () => {
+test('a single interval covers an inverted range if it contains the start key', () => {
   const range = (from: string, to: string): KeyRange => ({
     from: utf8Bytes(from),
     to: utf8Bytes(to),
@@ -36,7 +36,7 @@ test('one interval covers a range that ends before it starts where it has its fi
   assert.equal(tree.covers(range('a', 'a')), false);
 });
 
-test('of several intervals, whether one is found depends on the shape of the tree, as in etcd', () => {
+test("with several intervals, the result depends on the tree's shape, as in etcd", () => {
   const point = (key: string): KeyRange => keyRange(utf8Bytes(key), utf8Bytes(''));
   const asked = { from: utf8Bytes('c'), to: utf8Bytes('a') };
   assert.equal(new IntervalTree([point('c'), point('b')]).covers(asked), true);

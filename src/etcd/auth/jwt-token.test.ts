@@ -41,7 +41,7 @@ function madeByHand(header: object, claims: object): string {
 }
 
 for (const method of ['RS256', 'PS384', 'ES256', 'ES384', 'ES512', 'EdDSA']) {
-  test(`what a private key signs with ${method} its public key alone verifies`, async () => {
+  test(`a token signed with ${method} is verified with only the public key`, async () => {
     const keys = pem(method);
     const token = await tokensOf(method, { privateKey: keys.privateKey }).sign(ann, 0);
     const verifier = tokensOf(method, { publicKey: keys.publicKey });
@@ -56,7 +56,7 @@ test('a token has the bytes that etcd would make of the same claims', async () =
   assert.equal(token, madeByHand({ alg: 'HS256', typ: 'JWT' }, claims));
 });
 
-test('a token ends with its time, also one that was verified before', async () => {
+test('a token expires even if it was verified before', async () => {
   const tokens = tokensOf('HS256', { privateKey: secret });
   const token = await tokens.sign(ann, 0);
   assert.deepEqual(await tokens.verify(token, 59_000), ann);
@@ -65,7 +65,7 @@ test('a token ends with its time, also one that was verified before', async () =
   await assert.rejects(async () => tokens.verify(token, 61_000), { name: 'InvalidAuthToken' });
 });
 
-test('only so many verified tokens are remembered', async () => {
+test('the cache of verified tokens is bounded', async () => {
   const tokens = tokensOf('HS256', { privateKey: secret });
   const [first = '', second = '', third = ''] = await Promise.all(
     [1, 2, 3].map((revision) => tokens.sign({ username: 'u', revision }, 0)),
@@ -75,7 +75,7 @@ test('only so many verified tokens are remembered', async () => {
   assert.deepEqual(tokens.verify(third, 0), { username: 'u', revision: 3 });
 });
 
-test('a token of another method, key or shape is none', async () => {
+test('a token with the wrong method, key or shape is invalid', async () => {
   const tokens = tokensOf('HS256', { privateKey: secret });
   const claims = { username: 'ann', revision: 7, exp: 60 };
   const header = { alg: 'HS256' };
@@ -98,7 +98,7 @@ test('a token of another method, key or shape is none', async () => {
   }
 });
 
-test('a token without an end is good, and verified each time', async () => {
+test('a token without an expiry is valid, and is verified each time', async () => {
   const tokens = tokensOf('HS256', { privateKey: secret });
   const token = madeByHand({ alg: 'HS256' }, { username: 'ann', revision: 7 });
   assert.deepEqual(await tokens.verify(token, 0), ann);
@@ -111,7 +111,7 @@ test('keys that are missing, do not fit the method or each other are refused at 
   assert.throws(() => tokensOf('HS256', { publicKey: rsa.publicKey }), /missing key data/);
   const mismatch = { publicKey: rsa.publicKey, privateKey: other.privateKey };
   assert.throws(() => tokensOf('RS256', mismatch), /don't match/);
-  assert.throws(() => tokensOf('RS256', ec), /not one for RS256/);
-  assert.throws(() => tokensOf('ES384', ec), /not one for ES384/);
+  assert.throws(() => tokensOf('RS256', ec), /not suitable for RS256/);
+  assert.throws(() => tokensOf('ES384', ec), /not suitable for ES384/);
   assert.throws(() => tokensOf('ES256', { privateKey: 'no key' }));
 });

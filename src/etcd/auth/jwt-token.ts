@@ -128,5 +128,5 @@ function assertFits(key: KeyObject, signMethod: string): void {
       : signMethod.startsWith('ES')
         ? type === 'ec' && details?.namedCurve === curves[signMethod]
         : type === 'rsa';
-  if (!fits) throw new Error(`auth: the key is not one for ${signMethod}`);
+  if (!fits) throw new Error(`auth: the key is not suitable for ${signMethod}`);
 }

@@ -35,7 +35,7 @@ test('only an open end covers an open end', () => {
   assert.equal(has(ranges(['b', '\0']), 'a', '\0'), false);
 });
 
-test('a range that ends before it starts asks for no more than its first key', () => {
+test('an inverted range requires only its start key', () => {
   assert.equal(has(ranges(['a', 'd']), 'c', 'b'), true);
   assert.equal(has(ranges(['a', 'd']), 'x', 'b'), false);
 });
@@ -63,7 +63,7 @@ test('a union has exactly the keys that one of its ranges has', () => {
   );
 });
 
-test('a union never has a range of which it lacks a key', () => {
+test('a union never covers a range if it lacks one of its keys', () => {
   fc.assert(
     fc.property(fc.array(anyRange, { maxLength: 6 }), anyKey, anyEnd, (all, key, end) => {
       const union = new KeyRanges(all);

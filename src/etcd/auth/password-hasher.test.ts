@@ -14,7 +14,7 @@ test('a hash is of the form that Go writes, and only its password matches it', a
   assert.equal(await passwords.matches('Secret', utf8Bytes(hash)), false);
 });
 
-test('a hash that Go made matches, under either of its names', async () => {
+test('a hash made by Go matches with either version prefix', async () => {
   const hash = '$2a$04$IFZy5WqTARkBgBq8j8Lug.Eu8faMfc3.Fzy1fcn4bB7HTtbCoNQe6';
   for (const name of ['$2a$', '$2b$']) {
     const named = utf8Bytes(hash.replace('$2a$', name));
@@ -23,7 +23,7 @@ test('a hash that Go made matches, under either of its names', async () => {
   }
 });
 
-test('nothing matches what is no hash', async () => {
+test('no password matches an invalid hash', async () => {
   assert.equal(await hasher().matches('', new Uint8Array(0)), false);
   assert.equal(await hasher().matches('x', utf8Bytes('x')), false);
 });
@@ -33,7 +33,7 @@ test('a password of more bytes than bcrypt takes is refused', async () => {
   assert.match(await hasher().hash('é'.repeat(36)), /^\$2a\$/);
 });
 
-test('passwords beyond the bound are refused, and all others get their turn', async () => {
+test('requests beyond the queue limit are refused, and all others complete', async () => {
   const passwords = hasher(3);
   const asked = Array.from({ length: 8 }, () => passwords.hash('x'));
   const settled = await Promise.allSettled(asked);

@@ -5,7 +5,7 @@ import { newTokenPrefix, SimpleTokens, simpleTokenIndex } from './simple-token.t
 
 const options = { ttlMs: 10_000, tokensMax: 3 };
 
-test('a token names the entry that made it and is known as its user', () => {
+test('a token contains its log index and resolves to its user', () => {
   const tokens = new SimpleTokens(options);
   const token = tokens.assign('ann', 'abc', 7, 0);
   assert.equal(token, 'abc.7');
@@ -13,7 +13,7 @@ test('a token names the entry that made it and is known as its user', () => {
   assert.equal(tokens.usernameOf('abc.8', 1), undefined);
 });
 
-test('each use starts the time to live anew, and without use a token ends', () => {
+test('each use restarts the TTL, and an unused token expires', () => {
   const tokens = new SimpleTokens(options);
   const token = tokens.assign('ann', 'abc', 7, 0);
   assert.equal(tokens.usernameOf(token, 9_000), 'ann');
@@ -22,7 +22,7 @@ test('each use starts the time to live anew, and without use a token ends', () =
   assert.equal(tokens.size, 0);
 });
 
-test('tokens of a user end with its password, those of others stay', () => {
+test("a password change invalidates only that user's tokens", () => {
   const tokens = new SimpleTokens(options);
   const [ann, bob] = [tokens.assign('ann', 'a', 1, 0), tokens.assign('bob', 'b', 2, 0)];
   tokens.invalidateUser('ann');
@@ -30,7 +30,7 @@ test('tokens of a user end with its password, those of others stay', () => {
   assert.equal(tokens.usernameOf(bob, 1), 'bob');
 });
 
-test('expired tokens make room, and beyond the bound the one used longest ago goes', () => {
+test('expired tokens are dropped, and the least recently used is evicted at the limit', () => {
   const tokens = new SimpleTokens(options);
   const first = tokens.assign('u', 'a', 1, 0);
   const second = tokens.assign('u', 'b', 2, 0);
@@ -45,14 +45,14 @@ test('expired tokens make room, and beyond the bound the one used longest ago go
   assert.equal(tokens.usernameOf(fourth, 14_000), 'u');
 });
 
-test('what is no token has no index', () => {
+test('a malformed token has no index', () => {
   assert.equal(simpleTokenIndex('abc.12'), 12);
   for (const text of ['', 'abc', 'a.b.1', 'a.', 'a.1x', 'a.-1', '.']) {
     assert.equal(simpleTokenIndex(text), undefined);
   }
 });
 
-test('entries that a restart applies again make no tokens', () => {
+test('entries replayed at startup create no tokens', () => {
   const tokens = new SimpleTokens(options);
   tokens.ignoreUpTo(8);
   assert.equal(tokens.usernameOf(tokens.assign('ann', 'abc', 7, 0), 0), undefined);

@@ -30,7 +30,7 @@ for (const [argv, problem] of bootstrapRows) {
   });
 }
 
-test('a host that cannot be looked up is named in etcd’s words', async () => {
+test("an unresolvable host is reported with etcd's message", async () => {
   const argv = ['--initial-cluster=default=http://x:1', '--initial-advertise-peer-urls=http://x:2'];
   const problem = await newClusterProblem(configOf(argv), async () => {
     throw new Error('no such host');

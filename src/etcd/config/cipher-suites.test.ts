@@ -5,7 +5,7 @@ import { configOf, refusalOf, warningsOf } from '../../../test/support/member/pa
 const chosen = (names: string): readonly string[] =>
   configOf([`--cipher-suites=${names}`]).security.clients.cipherSuites;
 
-test('without a choice every suite has forward secrecy, for clients and members', () => {
+test('all default suites have forward secrecy, for clients and peers', () => {
   const { clients, peers } = configOf([]).security;
   assert.ok(clients.cipherSuites.length > 0);
   for (const suite of clients.cipherSuites) assert.match(suite, /^(ECDHE-|TLS_)/);
@@ -13,14 +13,14 @@ test('without a choice every suite has forward secrecy, for clients and members'
   assert.deepEqual(peers.cipherSuites, clients.cipherSuites);
 });
 
-test('suites that only Go has are taken and not offered, which is said', () => {
+test('Go-only suites are accepted with a warning and not offered', () => {
   const names = 'TLS_RSA_WITH_3DES_EDE_CBC_SHA,TLS_RSA_WITH_AES_128_CBC_SHA';
   assert.deepEqual(chosen(names).slice(0, 2), ['AES128-SHA', 'TLS_AES_128_GCM_SHA256']);
   const warnings = warningsOf([`--cipher-suites=${names}`]).join();
   assert.match(warnings, /TLS_RSA_WITH_3DES_EDE_CBC_SHA can be broken and will not be offered/);
 });
 
-test('a suite, version or level that does not exist is refused, whatever objects inherit', () => {
+test('an unknown suite, version or level is refused, even an Object.prototype name', () => {
   const refused = [1, 'unexpected TLS cipher suite "constructor"'];
   assert.deepEqual(refusalOf(['--cipher-suites=constructor']), refused);
   assert.equal(refusalOf(['--tls-min-version=constructor'])[0], 1);

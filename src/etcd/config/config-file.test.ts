@@ -7,7 +7,7 @@ import {
   warningsOf,
 } from '../../../test/support/member/parsed-command.ts';
 
-test('a configuration file counts alone: flags and variables beside it change nothing', () => {
+test('a configuration file overrides all flags and variables', () => {
   const file =
     'name: n1\nlisten-client-urls: http://0.0.0.0:2379\nwatch-progress-notify-interval: 5000000000\n' +
     'log-outputs: [stdout, /tmp/x.log]\nunknown-key: 3\n';
@@ -43,16 +43,16 @@ discovery-config:
   ]);
 });
 
-test('keys of a file that are no settings are ignored with a word', () => {
+test('unknown keys in a file are ignored with a warning', () => {
   const file =
     'name: a\ndata-dir: b\ncert-file: c\nunknown: 1\nsocket-options: {x: 1}\n' +
     'peer-transport-security: {peer-client-cert-auth: true}\n';
   assert.deepEqual(warningsOf(['--config-file=f'], {}, file), [
-    'cert-file in f is no setting and is ignored; the setting is client-transport-security.cert-file',
-    'peer-transport-security.peer-client-cert-auth in f is no setting and is ignored; ' +
+    'cert-file in f is not a setting and is ignored; the setting is client-transport-security.cert-file',
+    'peer-transport-security.peer-client-cert-auth in f is not a setting and is ignored; ' +
       'the setting is peer-transport-security.client-cert-auth',
-    'socket-options.x in f is no setting and is ignored',
-    'unknown in f is no setting and is ignored',
+    'socket-options.x in f is not a setting and is ignored',
+    'unknown in f is not a setting and is ignored',
   ]);
 });
 
@@ -84,10 +84,10 @@ test('a file that was not saved as UTF-8 is refused: its paths would name other 
   const file = Buffer.from('name: a\ndata-dir: /donn\u00e9es\n', 'latin1');
   const [exitCode, message] = refusalOf(['--config-file=f'], {}, file);
   assert.equal(exitCode, 1);
-  assert.match(message, /^f: line 2, byte 16: 0xe9 is no UTF-8; .* save it as UTF-8$/);
+  assert.match(message, /^f: line 2, byte 16: 0xe9 is not UTF-8; .* save it as UTF-8$/);
 });
 
-test('what a configuration file hides is named', () => {
+test('settings overridden by a configuration file are listed in a warning', () => {
   const env = {
     ETCD_CONFIG_FILE: 'f',
     ETCD_SNAPSHOT_COUNT: '7',
@@ -96,11 +96,11 @@ test('what a configuration file hides is named', () => {
   };
   const argv = ['--name=b', '--experimental-max-learners=2'];
   const hidden =
-    'only the configuration file f counts: --name, --experimental-max-learners, ETCD_SNAPSHOT_COUNT ignored';
+    'only the configuration file f is used: --name, --experimental-max-learners, ETCD_SNAPSHOT_COUNT ignored';
   assert.deepEqual(warningsOf(argv, env, 'name: a\ndata-dir: b\n'), [hidden]);
 });
 
-test('keys of 3.6 with the prefix experimental- still set what they set', () => {
+test('the experimental- keys of 3.6 still work', () => {
   const file = `
 name: a
 data-dir: b
@@ -155,14 +155,14 @@ const numbers: readonly (readonly [written: string, read: number])[] = [
   ['9223372036854775807', Number.MAX_SAFE_INTEGER],
 ];
 for (const [written, read] of numbers) {
-  test(`a number in a file is what it is for etcd: ${written}`, () => {
+  test(`a number in a file has the same value as in etcd: ${written}`, () => {
     const file = `quota-backend-bytes: ${written}\nsnapshot-count: ${written}\n`;
     const config = configOf(['--config-file=f'], {}, file);
     assert.deepEqual([config.quotaSetting, config.snapshotCount], [read, read]);
   });
 }
 
-test('what is no number for etcd is none, and text that looks like one stays text', () => {
+test('numbers that etcd rejects are rejected, and a number-like name stays text', () => {
   for (const written of [
     '_1',
     '0x',

@@ -69,7 +69,7 @@ class FileReader {
       else if (outer.length > 0 || !this.#readOld(key, value, goType)) {
         const right = placeOfSetting(key);
         const hint = right === undefined ? '' : `; the setting is ${right}`;
-        const ignored = `${place.join('.')} in ${this.#path} is no setting and is ignored`;
+        const ignored = `${place.join('.')} in ${this.#path} is not a setting and is ignored`;
         this.#warnings.push(`${ignored}${hint}`);
       }
     }

@@ -25,7 +25,7 @@ test('the default route names the interface', () => {
   assert.equal(defaultInterface(''), undefined);
 });
 
-test('who listens everywhere and advertises the default is advertised by the machine’s address', () => {
+test("a wildcard listener with the default URL advertises the machine's address", () => {
   const everywhere = [
     '--listen-peer-urls=http://0.0.0.0:1',
     '--listen-client-urls=http://0.0.0.0:2',
@@ -38,7 +38,7 @@ test('who listens everywhere and advertises the default is advertised by the mac
   ]);
 });
 
-test('addresses that are given, or listened on alone, stay', () => {
+test('explicit advertised URLs and specific listen addresses are left unchanged', () => {
   const given = ['--name=a', '--initial-advertise-peer-urls=http://b:1'];
   assert.deepEqual(advertised(...given, '--listen-peer-urls=http://0.0.0.0:1'), [
     ['http://b:1'],

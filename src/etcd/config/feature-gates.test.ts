@@ -15,11 +15,11 @@ function configOf(argv: readonly string[], env: Record<string, string> = {}, fil
   return command;
 }
 
-test('without a word the beta gates are on and the alpha gates off', () => {
+test('beta gates default to on and alpha gates to off', () => {
   assert.deepEqual(onOf(readGates('')), byDefault);
 });
 
-test('a stage sets those of its gates that nobody named, in whatever order they stand', () => {
+test('a stage sets only the gates that are not named, regardless of order', () => {
   for (const text of [
     'AllAlpha=true,PriorityRequest=false',
     'PriorityRequest=false,AllAlpha=true',
@@ -33,7 +33,7 @@ test('a stage sets those of its gates that nobody named, in whatever order they 
   assert.deepEqual(onOf(readGates(mergeGates('', 'AllBeta=false'))), []);
 });
 
-test('gates add up; a stage that was set before is not set back as a whole', () => {
+test('gates accumulate, and setting a stage again does not reset its gates', () => {
   const first = mergeGates('', 'AllAlpha=true');
   const second = readGates(mergeGates(first, 'AllAlpha=false,PriorityRequest=false'));
   assert.equal(second.AllAlpha, false);
@@ -41,7 +41,7 @@ test('gates add up; a stage that was set before is not set back as a whole', () 
   assert.equal(second.CompactHashCheck, true);
 });
 
-test('what is no gate is refused with etcd’s words, what is empty is not', () => {
+test("invalid gates are refused with etcd's message, and empty entries are allowed", () => {
   assert.deepEqual(parseGates('CompactHashCheck=T, '), refusedAs('missing bool value for '));
   assert.ok(parseGates('').ok);
   assert.ok(parseGates(',CompactHashCheck = T,').ok);
@@ -73,7 +73,7 @@ test('flags, variables, files and the flags of 3.6 set the same gates', () => {
   assert.match(old.warnings.join('\n'), /old name of --feature-gates=InitialCorruptCheck/);
 });
 
-test('checkpoints of leases that are not stored are warned of', () => {
+test('lease checkpoints without persistence cause a warning', () => {
   const words = /checkpointing is enabled without persistence/;
   assert.match(configOf(['--feature-gates=LeaseCheckpoint=true']).warnings.join(), words);
   for (const gates of ['LeaseCheckpoint=true,LeaseCheckpointPersist=true', 'AllAlpha=true']) {

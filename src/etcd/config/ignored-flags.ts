@@ -5,11 +5,11 @@ const clustering = flagsOf('Clustering');
 
 /** Flags about bbolt, snapshot files and the v2 store, none of which this server has. */
 export const ignoredFlags: readonly Flag[] = [
-  member('max-snapshots', 'uint', '5', 'Snapshot files to keep; there are none here.'),
-  member('backend-bbolt-freelist-type', 'string', 'map', 'List of free pages in bbolt.'),
+  member('max-snapshots', 'uint', '5', 'Snapshot files to keep.'),
+  member('backend-bbolt-freelist-type', 'string', 'map', 'Freelist type of bbolt.'),
   member('backend-batch-interval', 'duration', '0', 'Time between commits of bbolt.'),
   member('backend-batch-limit', 'int', '0', 'Operations in one commit of bbolt.'),
-  clustering('v2-deprecation', 'v2-stage', 'write-only', 'How far the v2 store is gone.'),
+  clustering('v2-deprecation', 'v2-stage', 'write-only', 'Deprecation stage of the v2 store.'),
 ].map((flag) => ({ ...flag, isIgnored: true }));
 
 /** etcd's warnings for flags that it also accepts and ignores. */

@@ -15,7 +15,7 @@ function settingsOf(values: Parameters<typeof read>[0]): LogSettings {
   return result.value;
 }
 
-test('levels are those of zap, in any case', () => {
+test("levels are zap's and are case-insensitive", () => {
   const levelOf = (text: string) => settingsOf({ 'log-level': text }).level;
   const texts = ['', 'DEBUG', 'warning', 'error', 'dpanic', 'panic', 'fatal'];
   assert.deepEqual(texts.map(levelOf), [
@@ -28,7 +28,7 @@ test('/dev/null silences every other output', () => {
   assert.deepEqual(settingsOf({ 'log-outputs': ['a', '/dev/null'] }).outputs, ['/dev/null']);
 });
 
-test('a rotation leaves out what is not said', () => {
+test('rotation settings may be omitted', () => {
   const values = { 'enable-log-rotation': true, 'log-outputs': ['a', 'stderr'] };
   assert.deepEqual(settingsOf(values).rotation?.megabytesMax, 100);
   const json = '{"MaxSize": 3, "maxage": 2, "maxbackups": 1, "localtime": true, "compress": true}';

@@ -11,7 +11,7 @@ import { peerDialTimeoutMs, requestTimeoutMs } from './config.ts';
 import { readGates } from './feature-gates.ts';
 import { flagUsage } from './usage.ts';
 
-test('no flags give the defaults of etcd', () => {
+test("the defaults match etcd's", () => {
   const { listenPeerUrls, listenClientUrls, security, ...rest } = configOf([]);
   assert.deepEqual(
     listenPeerUrls.map((url) => url.text),
@@ -103,7 +103,7 @@ test('no flags give the defaults of etcd', () => {
   });
 });
 
-test('times of keepalive are those of Go’s gRPC unless they are set together', () => {
+test("keepalive uses gRPC-Go's defaults unless both times are set", () => {
   const keepaliveOf = (...argv: string[]) => Object.values(configOf(argv).keepalive);
   const off = ['--grpc-keepalive-min-time=0', '--grpc-keepalive-interval=0'];
   assert.deepEqual(keepaliveOf(...off), [300_000, 7_200_000, 20_000]);
@@ -111,14 +111,14 @@ test('times of keepalive are those of Go’s gRPC unless they are set together',
   assert.deepEqual(keepaliveOf(...quick, '--grpc-keepalive-min-time=1s'), [1_000, 1_000, 3_000]);
 });
 
-test('timeouts between members are raised to five seconds, with a word', () => {
+test('peer timeouts are raised to five seconds, with a warning', () => {
   const argv = ['--name=a', '--data-dir=b', '--raft-read-timeout=1s', '--raft-write-timeout=8s'];
   const { peerReadTimeoutMs, peerWriteTimeoutMs } = configOf(argv);
   assert.deepEqual([peerReadTimeoutMs, peerWriteTimeoutMs], [5_000, 8_000]);
   assert.deepEqual(warningsOf(argv), ['raft-read-timeout increased to minimum value: 5s']);
 });
 
-test('a start without fsync says what that means, and locked memory is refused', () => {
+test('disabling fsync causes a warning, and locking memory is refused', () => {
   assert.match(warningsOf(['--unsafe-no-fsync']).join(), /a power loss can cost data/);
   const [exitCode, message] = refusalOf(['--memory-mlock']);
   assert.equal(exitCode, 1);
@@ -145,7 +145,7 @@ test('tokens of users are configured as in etcd', () => {
   });
 });
 
-test('a bcrypt cost that there is not, and a TTL of zero, become the defaults', () => {
+test('an invalid bcrypt cost and a zero TTL fall back to the defaults', () => {
   const { auth } = configOf(['--bcrypt-cost=32', '--auth-token-ttl=0']);
   assert.deepEqual([auth.bcryptCost, auth.simpleTokenTtlMs], [10, 300_000]);
   const given = configOf(['--bcrypt-cost=4', '--auth-token-ttl=7']).auth;
@@ -203,7 +203,7 @@ test('a bad value in a variable names the variable', () => {
   ]);
 });
 
-test('unknown variables are named in a warning, others are none of our business', () => {
+test('unknown ETCD_ variables cause a warning, and other variables are ignored', () => {
   const warnings = warningsOf(['--name=a', '--data-dir=b'], {
     ETCD_FOO: '1',
     ETCD_VERSION: '3',
@@ -215,7 +215,7 @@ test('unknown variables are named in a warning, others are none of our business'
   ]);
 });
 
-test('what was to become of the v2 store is checked in flags and variables, and ignored', () => {
+test('v2-deprecation is validated as a flag or variable, then ignored', () => {
   const quiet = ['--name=a', '--data-dir=b'];
   const words =
     '--v2-deprecation is deprecated and scheduled for removal in v3.8. The default value is ' +
@@ -245,12 +245,12 @@ test('legacy and meaningless flags are accepted; deprecated ones with etcd’s w
   ]);
 });
 
-test('a setting we do not have is accepted with the value we behave by', () => {
+test('a fixed setting is accepted with the value that matches our behaviour', () => {
   const argv = ['--name=a', '--data-dir=b', '--logger=zap', '--cors=*', '--bcrypt-cost=10'];
   assert.deepEqual(warningsOf([...argv, '--client-cert-auth=false', '--auto-tls=0']), []);
 });
 
-test('the names of 3.6 with the prefix experimental- still set what they set', () => {
+test('the experimental- flags of 3.6 still work', () => {
   const argv = ['--name=a', '--data-dir=b', '--experimental-watch-progress-notify-interval=5s'];
   assert.equal(configOf(argv).watchProgressNotifyIntervalMs, 5_000);
   assert.deepEqual(warningsOf(argv), [
@@ -258,7 +258,7 @@ test('the names of 3.6 with the prefix experimental- still set what they set', (
   ]);
 });
 
-test('variables have all names that flags have; a present name beside an old one wins', () => {
+test('every flag name works as a variable, and a current name wins over an old one', () => {
   const old = 'ETCD_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL';
   const present = 'ETCD_WATCH_PROGRESS_NOTIFY_INTERVAL';
   const interval = (env: Record<string, string>, ...argv: string[]): number =>
@@ -307,7 +307,7 @@ test('auto-compaction counts hours, durations or revisions', () => {
   });
 });
 
-test('a negative quota means none', () => {
+test('a negative quota means unlimited', () => {
   assert.equal(configOf(['--quota-backend-bytes=-1']).quotaBytes, undefined);
   assert.equal(configOf(['--quota-backend-bytes=5']).quotaBytes, 5);
 });

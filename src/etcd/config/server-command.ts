@@ -45,7 +45,7 @@ export function parseServerCommand(
   if (refusal !== undefined) return refuse(refusal);
   const hidden = path === '' ? [] : settingsGiven(read.given, env);
   if (hidden.length > 0) {
-    warnings.unshift(`only the configuration file ${path} counts: ${hidden.join(', ')} ignored`);
+    warnings.unshift(`only the configuration file ${path} is used: ${hidden.join(', ')} ignored`);
   }
   const dnsServers = env[dnsServersVariable]?.split(',') ?? [];
   const built = buildConfig(settings, path === '' ? 'flags' : 'file', { argv, dnsServers, hostOf });

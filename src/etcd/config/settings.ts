@@ -82,7 +82,7 @@ export const clientCommonNames: Flag = {
   kind: 'list',
   group: 'Security',
   byDefault: '',
-  usage: 'Common names of which a client certificate must have one.',
+  usage: 'Common names allowed in client certificates.',
 };
 
 export const settingsByName: ReadonlyMap<string, Flag> = new Map([

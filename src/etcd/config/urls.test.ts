@@ -22,7 +22,7 @@ test('an IPv6 host loses its brackets for binding and keeps them in the text', (
   assert.deepEqual(clientAddress(url.value, false), address);
 });
 
-test('sockets of members are named by what stands for host and port, as etcd names them', () => {
+test("a peer socket is named by the URL's authority, as in etcd", () => {
   const files = (text: string) => {
     const url = parseUrl(text);
     assert.ok(url.ok);

@@ -20,7 +20,7 @@ function setUp(ttls: readonly number[]): {
   return { lessor, write, backend };
 }
 
-void test('a TTL below the least one is raised, one beyond the greatest refused', () => {
+void test('a TTL below the minimum is raised, and one above the maximum is refused', () => {
   const { lessor, write } = setUp([]);
   assert.equal(
     write((txn) => lessor.grant(txn, -5n, 0, 0)),
@@ -85,7 +85,7 @@ function setUpTelling(ttls: readonly number[]) {
   return { lessor, write, backend, tell };
 }
 
-void test('what is left of leases longer than the interval is told once per interval', () => {
+void test('a lease longer than the interval is checkpointed once per interval', () => {
   const { lessor, write, tell } = setUpTelling([60, 150]);
   assert.deepEqual(tell(59_999), []);
   assert.deepEqual(tell(60_000), ['2: 90']);
@@ -97,7 +97,7 @@ void test('what is left of leases longer than the interval is told once per inte
   assert.deepEqual(tell(209_000), ['9: 140']);
 });
 
-void test('leases that come and go leave nothing behind, and what is planned stays planned', () => {
+void test('lease churn does not grow the heaps or drop scheduled work', () => {
   const { lessor, write, tell } = setUpTelling([150]);
   for (let count = 0; count < 1_000; count++) {
     write((txn) => lessor.grant(txn, 9n, 100_000, 0));
@@ -107,7 +107,7 @@ void test('leases that come and go leave nothing behind, and what is planned sta
   assert.deepEqual(tell(60_000), ['1: 90']);
 });
 
-void test('a lease that was told of is renewed only when the others know that it starts anew', () => {
+void test('a checkpointed lease is renewed only after its checkpoint is cleared', () => {
   const { lessor, write, tell } = setUpTelling([150]);
   tell(60_000);
   assert.equal(lessor.renew(1n, 70_000), 'checkpointed');
@@ -117,14 +117,14 @@ void test('a lease that was told of is renewed only when the others know that it
   assert.deepEqual(tell(120_000), ['1: 100'], 'the interval counts from what was told last');
 });
 
-void test('a lease that is kept alive all the time is told of again after it is let go', () => {
+void test('a constantly renewed lease is checkpointed again once renewals stop', () => {
   const { lessor, tell } = setUpTelling([150]);
   lessor.renew(1n, 60_000);
   assert.deepEqual(tell(60_000), [], 'nothing of it has passed');
   assert.deepEqual(tell(120_000), ['1: 90']);
 });
 
-void test('what could not be told is told an interval later, as it is then', () => {
+void test('a failed checkpoint is retried an interval later with the current TTL', () => {
   const { lessor, tell } = setUpTelling([250]);
   const lost = lessor.dueCheckpoints(60_000, 10);
   assert.deepEqual(lost, [{ ID: 1n, remainingTTL: 190 }]);
@@ -135,7 +135,7 @@ void test('what could not be told is told an interval later, as it is then', () 
   assert.deepEqual(tell(249_999), [], 'what is left now is less than the interval');
 });
 
-void test('a new primary and a restarted one go on from what was told', () => {
+void test('a new or restarted primary resumes from the checkpoint', () => {
   const { lessor, backend, tell } = setUpTelling([150]);
   tell(60_000);
   lessor.demote();
@@ -149,7 +149,7 @@ void test('a new primary and a restarted one go on from what was told', () => {
   assert.equal(restarted.status(1n, 0)?.remainingSeconds, 90);
 });
 
-void test('no more leases are told of at once than asked for, and revoked or expired ones never', () => {
+void test('checkpoints respect the batch limit and skip revoked and expired leases', () => {
   const { lessor, write } = setUpTelling([100, 200, 300, 400]);
   write((txn) => lessor.revoke(txn, 3n));
   const due = [1, 9].map((limit) => lessor.dueCheckpoints(150_000, limit).map(({ ID }) => ID));
@@ -170,7 +170,7 @@ void test('a revoked lease is gone, also after a restart', () => {
   );
 });
 
-void test('many leases do not expire in one second after an election', () => {
+void test('an election spreads the expiries of many leases over time', () => {
   const { lessor } = setUp(Array.from({ length: 3_000 }, () => 10));
   lessor.promote(0, 0);
   for (let second = 10; second < 14; second++) {
@@ -195,7 +195,7 @@ void test('a thousand renewals of one lease do not grow the heap, and the last o
   assert.deepEqual(lessor.expired(10_999, 10, 1000), [1n]);
 });
 
-void test('any grants, renewals, revocations and elections expire what a plain list would', (t) => {
+void test('random grants, renewals, revocations and elections match a simple model', (t) => {
   const seed = Math.floor(Math.random() * 0x1_0000_0000);
   t.diagnostic(`seed ${seed}`);
   const random = seededRandom(seed);
@@ -237,7 +237,7 @@ void test('any grants, renewals, revocations and elections expire what a plain l
   }
 });
 
-void test('the heap gives what sorting gives', () => {
+void test('the heap returns entries in sorted order', () => {
   const random = seededRandom(42);
   const heap = new ExpiryHeap();
   const model: number[] = [];

@@ -328,7 +328,7 @@ export class Lessor {
 
   #addToHeap(lease: Lease): void {
     const { id, noticeMs } = lease;
-    assert(noticeMs < Number.POSITIVE_INFINITY, 'a primary knows when to look at each lease');
+    assert(noticeMs < Number.POSITIVE_INFINITY, 'a primary has scheduled every lease');
     lease.heapMs = noticeMs;
     this.#heap.push({ id, atMs: noticeMs });
   }

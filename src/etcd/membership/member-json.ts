@@ -57,7 +57,8 @@ export function confStateJson(state: Partial<ConfState>): string {
 /** Throws on anything that is not an object. */
 export function parseConfStateJson(text: string): ConfState {
   const read = parseBigJson(text);
-  if (typeof read !== 'object' || read === null) throw new Error('a configuration is an object');
+  if (typeof read !== 'object' || read === null)
+    throw new Error('a configuration must be an object');
   const value = read as Record<string, unknown>;
   return {
     voters: ids(value.voters),

@@ -29,7 +29,7 @@ function change(
 const { ConfChangeAddNode: add, ConfChangeAddLearnerNode: addLearner } = ConfChangeType;
 const { ConfChangeRemoveNode: remove, ConfChangeUpdateNode: update } = ConfChangeType;
 
-void test('every change is validated against the members of its moment', () => {
+void test('every change is validated against the current members', () => {
   const machine = new StateMachine(new MemoryBackend());
   assert.equal(change(machine, add, 1n), 'ok');
   assert.equal(change(machine, add, 1n), 'MemberExist');
@@ -88,7 +88,7 @@ void test('an ended downgrade has no target, whatever its entry names', () => {
   assert.deepEqual(machine.state.membership.downgrade, { enabled: false, targetVersion: '' });
 });
 
-void test('a member stops where its cluster outgrows it, and does not start on such a state', () => {
+void test('a member stops, and does not restart, if the cluster version is too new', () => {
   const tooNew = /server version is lower than determined cluster version/;
   const backend = new MemoryBackend();
   const machine = new StateMachine(backend);

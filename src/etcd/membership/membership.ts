@@ -201,7 +201,7 @@ function fittingVersion(clusterVersion: string): EtcdVersion {
   const version = maybeParseVersion(clusterVersion);
   const own = maybeParseVersion(servedEtcdVersion);
   if (version === undefined || own === undefined) {
-    throw broken(`the cluster version ${JSON.stringify(clusterVersion)} is none`);
+    throw broken(`the cluster version ${JSON.stringify(clusterVersion)} is invalid`);
   }
   if (compareVersions(own, version) < 0) {
     throw broken(

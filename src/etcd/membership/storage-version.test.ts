@@ -15,7 +15,7 @@ function usedStore(): MemoryBackend {
 
 const read = (backend: MemoryBackend) => backend.read(readStorageVersion);
 
-test('an empty store has no version, one that was used and says nothing has 3.5', () => {
+test('an empty store has no version, and a used one without a record has 3.5', () => {
   assert.equal(read(new MemoryBackend()), undefined);
   assert.deepEqual(read(usedStore()), v(5));
 });
@@ -36,7 +36,7 @@ test('a store follows the cluster up and down', () => {
   }
 });
 
-test('from 3.6 on the version is written down, below it is not', () => {
+test('the storage version is recorded only from 3.6 on', () => {
   const backend = usedStore();
   const stored = () => backend.read((txn) => txn.get('meta', utf8Bytes('storageVersion')));
   backend.write((txn) => moveStorageVersion(txn, v(6)));
@@ -45,7 +45,7 @@ test('from 3.6 on the version is written down, below it is not', () => {
   assert.equal(stored(), undefined);
 });
 
-test('a cluster older than 3.5, or not whole yet, leaves the store as it is', () => {
+test('a cluster older than 3.5, or still forming, leaves the store unchanged', () => {
   const backend = usedStore();
   backend.write((txn) => moveStorageVersion(txn, v(7)));
   for (const minor of [0, 4]) {

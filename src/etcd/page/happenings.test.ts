@@ -38,7 +38,7 @@ test('each change is a sentence', () => {
   assert.deepEqual(told({}, { members: more }), ['abc was added']);
   assert.deepEqual(told({ members: more }, {}), ['abc was removed']);
   assert.deepEqual(told({}, { alarms: ['NOSPACE of m1'] }), ['alarm NOSPACE of m1']);
-  assert.deepEqual(told({ alarms: ['NOSPACE of m1'] }, {}), ['no more alarm NOSPACE of m1']);
+  assert.deepEqual(told({ alarms: ['NOSPACE of m1'] }, {}), ['cleared alarm NOSPACE of m1']);
 });
 
 test('the last twenty are kept, the newest first', () => {

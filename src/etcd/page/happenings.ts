@@ -56,5 +56,5 @@ function* changes(before: Moment, now: Moment): Iterable<string> {
   }
   for (const alarm of now.alarms) if (!before.alarms.includes(alarm)) yield `alarm ${alarm}`;
   for (const alarm of before.alarms)
-    if (!now.alarms.includes(alarm)) yield `no more alarm ${alarm}`;
+    if (!now.alarms.includes(alarm)) yield `cleared alarm ${alarm}`;
 }

@@ -11,7 +11,7 @@ function kept(start: Partial<Counts> = {}) {
   return { counts, clock, history };
 }
 
-test('totals become rates, from the moment it is opened', () => {
+test('totals become rates once the history is opened', () => {
   const { counts, clock, history } = kept({ writes: 1_000 });
   counts.writes += 50;
   counts.reads += 1;
@@ -24,7 +24,7 @@ test('totals become rates, from the moment it is opened', () => {
   assert.deepEqual(databaseBytes, [4_096, 4_096]);
 });
 
-test('a process that stood still counts over the time that passed', () => {
+test('rates after a pause are averaged over the elapsed time', () => {
   const { counts, clock, history } = kept();
   clock.standStill(20_000);
   counts.writes += 200;
@@ -32,14 +32,14 @@ test('a process that stood still counts over the time that passed', () => {
   assert.deepEqual(history.shown().writesPerSecond, [10]);
 });
 
-test('it holds a quarter of an hour, however long the member runs', () => {
+test('the history holds fifteen minutes, however long the member runs', () => {
   const { clock, history } = kept();
   clock.advance(24 * 60 * 60 * 1_000);
   const { stepMs, ...lists } = history.shown();
   for (const values of Object.values(lists)) assert.equal(values.length * stepMs, 15 * 60 * 1_000);
 });
 
-test('closed, it reads nothing any more', () => {
+test('a closed history stops sampling', () => {
   const { clock, history } = kept();
   history.close();
   assert.equal(clock.timerCount, 0);

@@ -52,7 +52,7 @@ function started(changes: Partial<MemberPageParts> = {}) {
   return { page, asked, alarms };
 }
 
-test('however many look, the member is asked once a second', () => {
+test('the page data is built once a second, however many viewers there are', () => {
   const { page, asked } = started();
   const first = page.json();
   const before = asked.times;
@@ -63,7 +63,7 @@ test('however many look, the member is asked once a second', () => {
   assert.ok(asked.times > before);
 });
 
-test('of another member it says only whether that answers', () => {
+test('the page reports only reachability for other members', () => {
   const silent = JSON.parse(started().page.json()) as MemberPicture;
   assert.deepEqual(
     silent.members.map(({ name, isSelf, isLeader, answersSinceMs }) => [
@@ -81,7 +81,7 @@ test('of another member it says only whether that answers', () => {
   assert.equal(heard.members[0]?.answersSinceMs, clock.wallMs() - 400);
 });
 
-test('an alarm comes with the commands that end it', () => {
+test('an alarm comes with the commands that clear it', () => {
   const { page, alarms } = started();
   alarms.push({ memberID: 1n, alarm: AlarmType.NOSPACE });
   const { refusesWrites, troubles, happenings } = page.picture();
@@ -91,7 +91,7 @@ test('an alarm comes with the commands that end it', () => {
   assert.equal(happenings[0]?.text, 'alarm NOSPACE of m1');
 });
 
-test('closed, it reads nothing any more', () => {
+test('a closed page stops reading the state', () => {
   const timers = clock.timerCount;
   const { page } = started();
   page.close();

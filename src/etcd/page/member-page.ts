@@ -162,15 +162,15 @@ function adviceOn(alarm: number, revision: number): Pick<Trouble, 'text' | 'comm
     case AlarmType.NOSPACE:
       return {
         text:
-          'Its database has reached the quota. Delete keys that nobody needs, give the room of old ' +
-          'revisions back, and end the alarm; or allow more with --quota-backend-bytes.',
+          'Its database has reached the quota. Delete unneeded keys, compact old ' +
+          'revisions and disarm the alarm, or raise --quota-backend-bytes.',
         commands: [`etcdctl compaction ${revision}`, 'etcdctl alarm disarm'],
       };
     case AlarmType.CORRUPT:
       return {
         text:
           'Its data differ from those of the others. Remove this member, add it again with an empty ' +
-          'data directory, and end the alarm.',
+          'data directory, and disarm the alarm.',
         commands: ['etcdctl alarm list', 'etcdctl alarm disarm'],
       };
     default:

@@ -43,7 +43,7 @@ export type View = {
   readonly scheme: 'light' | 'dark';
 };
 
-/** Must not outlive this process, whatever ends it. */
+/** Browsers to kill when this process exits. */
 const running = new Set<ChildProcess>();
 process.on('exit', () => {
   for (const child of running) child.kill('SIGKILL');
@@ -70,7 +70,7 @@ export class Chromium implements AsyncDisposable {
       '--disable-background-networking',
       '--disable-component-update',
       '--disable-sync',
-      // Nothing but loopback has an address, so that nothing can be reached by accident.
+      // Only loopback resolves, so the browser cannot reach anything else by accident.
       '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1',
       ...(process.getuid?.() === 0 ? ['--no-sandbox'] : []),
       'about:blank',
@@ -98,7 +98,7 @@ export class Chromium implements AsyncDisposable {
   }
 
   async open(url: string, view: View): Promise<BrowserPage> {
-    // A tab behind others is hidden, and the pages do not ask for anything then.
+    // Use a new window: a background tab is hidden, and hidden pages do not poll.
     const window = { url: 'about:blank', newWindow: true };
     const { targetId } = await this.send('Target.createTarget', window);
     const attached = await this.send('Target.attachToTarget', { targetId, flatten: true });
@@ -128,7 +128,7 @@ export class Chromium implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#child.kill('SIGKILL');
     await this.#exited;
-    // Processes of its own may write for a moment longer.
+    // Chromium's child processes may keep writing for a moment.
     rmSync(this.#profile, { recursive: true, force: true, maxRetries: 20, retryDelay: 100 });
   }
 
@@ -152,7 +152,7 @@ export class Chromium implements AsyncDisposable {
   }
 }
 
-/** One tab. It notes what the page asked for and what went wrong in it. */
+/** One tab. It records the page's requests and errors. */
 export class BrowserPage {
   readonly requests: string[] = [];
   readonly errors: string[] = [];
@@ -188,7 +188,7 @@ export class BrowserPage {
     return (answer['result'] as { readonly value: T }).value;
   }
 
-  /** Waits until the page says it. */
+  /** Waits until the page contains the text. */
   async says(words: string | RegExp): Promise<void> {
     await until(`the page says ${words}`, async () => {
       const text = await this.value<string>('document.body.innerText');

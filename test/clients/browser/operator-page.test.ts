@@ -1,4 +1,4 @@
-/** The operator as a process, at an API server inside the test, and what its page is told. */
+/** The page of an operator process that runs against a fake API server. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -14,7 +14,7 @@ import { RunningCommand } from '../../support/processes/running-command.ts';
 import { until } from '../../support/until.ts';
 import { Chromium, findChromium, noChromium } from './chromium.ts';
 
-test('the operator tells of the clusters in the namespaces that it watches only', async (t) => {
+test("the operator's page lists only clusters in watched namespaces", async (t) => {
   const api = new FakeApiServer();
   for (const namespace of ['db', 'elsewhere']) {
     api.store(resources.etcdCluster, {

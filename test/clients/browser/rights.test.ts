@@ -1,4 +1,4 @@
-/** What a real member tells whom; the pages themselves need a browser, this does not. */
+/** Access control for a real member's page. Only the subtests that render it need a browser. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { type RequestOptions, request } from 'node:https';
@@ -25,7 +25,7 @@ async function told(url: string, authorization?: string): Promise<Told> {
 
 const skip = missingPeers('etcdctl');
 
-test('with authentication on only users see more than the health', { skip }, async (t) => {
+test('with authentication on, anonymous viewers see only the health', { skip }, async (t) => {
   const httpUrl = `http://127.0.0.1:${await freePort()}`;
   const flags = [`--listen-client-http-urls=${httpUrl}`, '--bcrypt-cost=4'];
   await withCluster(t, { size: 1, flags }, async (cluster) => {
@@ -61,7 +61,7 @@ test('with authentication on only users see more than the health', { skip }, asy
   });
 });
 
-test('a certificate opens the port, and with authentication on it names no user', {
+test('a client certificate allows connecting but does not log in to the page', {
   skip,
 }, async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'etcd-ts-page-'));

@@ -42,7 +42,7 @@ test('nothing is cut off on any screen', async (t) => {
   }
 });
 
-test('pointing at a chart tells the value of then, and nothing moves', async (t) => {
+test('hovering over a chart shows that value without shifting the layout', async (t) => {
   if (program === undefined) return t.skip(noChromium);
   await using browser = new Chromium(program);
   await withServer({ page: pageOf(calm) }, async ({ url }) => {
@@ -89,7 +89,7 @@ test('the operator shows its clusters, those in trouble first', async (t) => {
   }
 });
 
-test('what members are called is shown as it is and never run', async (t) => {
+test('member names are displayed literally and never executed', async (t) => {
   if (program === undefined) return t.skip(noChromium);
   await using browser = new Chromium(program);
   await withServer({ page: pageOf(hostileNames) }, async ({ url }) => {

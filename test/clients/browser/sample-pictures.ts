@@ -1,4 +1,4 @@
-/** Pages that are always the same, for pictures and for what real clusters seldom show. */
+/** Fixed page data, for screenshots and for states that real clusters rarely reach. */
 import type { MemberPicture, ShownMember } from '../../../src/base/page/member-picture.ts';
 import type {
   OperatorPicture,
@@ -23,7 +23,7 @@ function member(ordinal: number, more: Partial<ShownMember> = {}): ShownMember {
   };
 }
 
-/** Something like a working day: waves and a little unrest. */
+/** A plausible load curve: waves with a little noise. */
 function wave(base: number, swing: number, unrest: number): readonly number[] {
   return Array.from({ length: 180 }, (_, at) => {
     const slow = Math.sin(at / 23) * swing;
@@ -93,7 +93,7 @@ export const troubled: MemberPicture = {
   ],
 };
 
-/** What a member could be called by who wants to run something in a reader's browser. */
+/** A member name that attempts script injection. */
 const hostile = '<img src=x onerror=document.title=1><script>document.title=1</script>';
 
 export const hostileNames: MemberPicture = {

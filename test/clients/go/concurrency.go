@@ -11,9 +11,9 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 )
 
-// Several clients add to a counter under a mutex: read, then write what was read plus one, and with
-// it a key of that step. Some sessions end by expiry while they hold it, and a leader is killed. As
-// many steps as the counter says: nobody wrote over another's.
+// Several clients increment a counter under a mutex and write one key per increment. Some sessions
+// expire while holding the mutex, and a leader is killed. The number of keys must equal the
+// counter, which shows that no update was lost.
 func mutexWorkload() {
 	const clients, steps = 6, 25
 	var done, expired atomic.Int64
@@ -31,7 +31,7 @@ func mutexWorkload() {
 				continue
 			}
 			if i < 2 && step == steps/2 && expired.Load() <= int64(i) {
-				// Holds the lock and is heard of no more: the next gets it when the lease is over.
+				// Abandon the lock; the next client gets it when the lease expires.
 				expired.Add(1)
 				session = nextSession(c, session)
 				continue
@@ -68,7 +68,7 @@ func mutexWorkload() {
 	count("expired sessions", expired.Load())
 }
 
-// addOne is repeated until it is known to be done; false when the lock was lost before.
+// addOne retries until it is known to have succeeded. It returns false if the lock was lost first.
 func addOne(c *clientv3.Client, mutex *concurrency.Mutex, doneKey string) bool {
 	owned := false
 	eventually("a step under the lock", func(ctx context.Context) error {
@@ -98,7 +98,7 @@ func addOne(c *clientv3.Client, mutex *concurrency.Mutex, doneKey string) bool {
 func newSession(c *clientv3.Client) *concurrency.Session {
 	var session *concurrency.Session
 	eventually("a session", func(_ context.Context) error {
-		// Not the context of the try: the session lives as long as its own.
+		// Do not use the attempt's context: the session must outlive it.
 		made, err := concurrency.NewSession(c, concurrency.WithTTL(5))
 		session = made
 		return err
@@ -106,9 +106,8 @@ func newSession(c *clientv3.Client) *concurrency.Session {
 	return session
 }
 
-// nextSession replaces a session that is forgotten, or of which it is open what it still holds: when
-// an answer was lost with a leader, a key under its lease may be there. Kept alive it would be held
-// for ever; so it is over with its lease.
+// nextSession replaces a session that was abandoned or is in an unknown state. After a lost
+// response, a key may exist under its lease. Letting the lease expire releases that key.
 func nextSession(c *clientv3.Client, last *concurrency.Session) *concurrency.Session {
 	last.Orphan()
 	return newSession(c)
@@ -131,7 +130,7 @@ func electionWorkload() {
 		for answer := range election.Observe(observing) {
 			kv := answer.Kvs[0]
 			claim(kv.CreateRevision >= created, "leader of revision %d after %d", kv.CreateRevision, created)
-			// The next leader's proposal is as old as its candidacy.
+			// The next leader's proposal has the revision of its candidacy.
 			isSame := kv.CreateRevision == created
 			claim(!isSame || kv.ModRevision >= modified, "proclamation %d after %d", kv.ModRevision, modified)
 			created, modified = kv.CreateRevision, kv.ModRevision
@@ -152,7 +151,7 @@ func electionWorkload() {
 				continue
 			}
 			for range 2 {
-				// Lost leadership is an error here, and the turn begins anew.
+				// Losing leadership is an error here, and the turn starts again.
 				if election.Proclaim(ctx, name) == nil {
 					proclaimed.Add(1)
 				}
@@ -180,8 +179,8 @@ func electionWorkload() {
 	count("observations", seen.Load())
 }
 
-// Transfers between accounts under each isolation that excludes lost updates. Whatever fails, the
-// sum stays, for everybody who reads all accounts in one transaction.
+// Transfers between accounts under each isolation level that prevents lost updates. Despite faults,
+// a transaction that reads all accounts always sees the same sum.
 func stmWorkload() {
 	const accounts, start, writers = 10, 100, 6
 	c := newClient()
@@ -202,7 +201,7 @@ func stmWorkload() {
 		must(err)
 		return n
 	}
-	// One pair is only ever drawn from, and may not fall below zero together: write skew would do it.
+	// One pair only has withdrawals, and its sum must not go negative, as write skew would allow.
 	pair := []string{"stm-pair/a", "stm-pair/b"}
 	for _, key := range pair {
 		eventually("one of the pair", func(ctx context.Context) error {
@@ -229,7 +228,7 @@ func stmWorkload() {
 				transfers.Add(1)
 			}
 			ctx, cancel = brief()
-			// An error leaves it open whether it was done; the claim holds in both cases.
+			// After an error the outcome is unknown; the invariant holds either way.
 			_, _ = concurrency.NewSTM(c, func(s concurrency.STM) error {
 				if amount(s, pair[0])+amount(s, pair[1]) > 0 {
 					mine := pair[w%2]

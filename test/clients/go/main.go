@@ -53,7 +53,7 @@ func newClient(change ...func(*clientv3.Config)) *clientv3.Client {
 		apply(&config)
 	}
 	var c *clientv3.Client
-	// With a user it logs in, for which there must be a leader.
+	// Logging in requires a leader.
 	must(settled(func(_ context.Context) error {
 		made, err := clientv3.New(config)
 		c = made
@@ -62,7 +62,7 @@ func newClient(change ...func(*clientv3.Config)) *clientv3.Client {
 	return c
 }
 
-// claim ends the program unless it holds.
+// claim exits the program if the condition is false.
 func claim(holds bool, format string, args ...any) {
 	if holds {
 		return
@@ -85,7 +85,7 @@ var (
 	answers    = bufio.NewReader(os.Stdin)
 )
 
-// fault asks for one and returns when it was done.
+// fault requests a fault and waits until it has been injected.
 func fault(name string) {
 	faultMutex.Lock()
 	defer faultMutex.Unlock()
@@ -98,12 +98,12 @@ func fault(name string) {
 // hang is longer than anything takes on a slow, crowded machine.
 const hang = 3 * time.Minute
 
-// patient bounds what may last as long as a leader is missing.
+// patient is the timeout for calls that may have to wait for a leader.
 func patient() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.Background(), hang)
 }
 
-// brief is how long one try may take; what has failed is tried again.
+// brief is the timeout for one attempt of a retried call.
 func brief() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.Background(), 3*time.Second)
 }
@@ -123,8 +123,8 @@ func eventually(what string, try func(ctx context.Context) error) {
 	}
 }
 
-// settled tries until the answer is one, and not that it was lost with a leader; what is claimed of
-// a first answer thus also holds on a machine so slow that leaders change by themselves.
+// settled retries while responses are lost to leader changes, so that assertions also hold on a
+// machine slow enough to cause elections.
 func settled(try func(ctx context.Context) error) error {
 	deadline := time.Now().Add(hang)
 	for {
@@ -141,7 +141,7 @@ func settled(try func(ctx context.Context) error) error {
 	}
 }
 
-// inParallel runs n of them and waits for all.
+// inParallel runs n copies of a function and waits for all.
 func inParallel(n int, run func(i int)) *sync.WaitGroup {
 	var group sync.WaitGroup
 	for i := range n {
@@ -154,7 +154,7 @@ func inParallel(n int, run func(i int)) *sync.WaitGroup {
 	return &group
 }
 
-// reaches waits until the counter has come so far, however long: only standing still is a failure.
+// reaches waits for the counter to reach a value, failing only if it stops advancing.
 func reaches(counter *atomic.Int64, n int64) {
 	last, deadline := int64(-1), time.Time{}
 	for {
@@ -170,7 +170,7 @@ func reaches(counter *atomic.Int64, n int64) {
 	}
 }
 
-// putNew puts a key that is not there yet, once: a try whose answer was lost is not done again.
+// putNew creates a key exactly once, even if an attempt's response is lost.
 func putNew(c *clientv3.Client, key, value string, options ...clientv3.OpOption) {
 	eventually("a put of "+key, func(ctx context.Context) error {
 		isNew := clientv3.Compare(clientv3.Version(key), "=", 0)
@@ -179,7 +179,7 @@ func putNew(c *clientv3.Client, key, value string, options ...clientv3.OpOption)
 	})
 }
 
-// unless takes an error for none that says that a try before has done it, whose answer was lost.
+// unless ignores the error which shows that an earlier attempt already succeeded.
 func unless(isDone, err error) error {
 	if isDone != nil && errors.Is(err, isDone) {
 		return nil

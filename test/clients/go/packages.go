@@ -64,7 +64,7 @@ func namespaceWorkload() {
 		if answer.Succeeded {
 			claim(len(first.GetResponseRange().Kvs) == 50, "a range to the end stays in it")
 		} else {
-			// Only when it was done by a try before, whose answer was lost.
+			// This happens only if an earlier attempt succeeded but its response was lost.
 			claim(string(first.GetResponseRange().Kvs[0].Value) == "a", "the compare reads its own namespace")
 			claim(len(second.GetResponseRange().Kvs) == 0, "what is there is not deleted")
 		}
@@ -86,8 +86,7 @@ func namespaceWorkload() {
 	count("keys", 100)
 }
 
-// Reads that any member may answer from what it has never go back in time: the wrapper asks another
-// member when one is behind.
+// Serializable reads never go back in time: the ordering wrapper switches members if one is behind.
 func orderingWorkload() {
 	c := newClient()
 	defer c.Close()
@@ -218,8 +217,8 @@ func mirrorWorkload() {
 	count("changes followed", changes)
 }
 
-// Clients that cache keys under leases of their own: whoever writes takes the key from the others
-// first, so that nobody reads what is no longer so.
+// Clients cache keys under their own leases. A writer first revokes the others' cached copy, so no
+// client reads a stale value.
 func leasingWorkload() {
 	const clients, steps = 3, 40
 	var writes, reads atomic.Int64
@@ -253,7 +252,7 @@ func leasingWorkload() {
 						isDone = done.Succeeded
 						return nil
 					}
-					// The answer is lost, the step may be done.
+					// The response was lost, so the step may have succeeded.
 					eventually("a look whether a step was done", func(ctx context.Context) error {
 						found, err := c.Get(ctx, doneKey)
 						isDone = err == nil && found.Count > 0
@@ -278,8 +277,8 @@ func leasingWorkload() {
 	count("reads", reads.Load())
 }
 
-// With tokens that live for two seconds: clients log in again by themselves, when a token is over,
-// when users and roles change, and when the member that knew it is restarted.
+// With two-second tokens, clients log in again automatically when a token expires, when users or
+// roles change, and when a member restarts.
 func authWorkload() {
 	admin := newClient()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -366,7 +365,7 @@ func authWorkload() {
 	for next := int64(1); seen < puts; {
 		answer, open := <-watch
 		if !open || answer.Err() != nil {
-			// The client ends a watch whose token is not taken; it goes on behind what was seen.
+			// The client ends a watch whose token is rejected; resume after the last event.
 			opened++
 			watch = ann.Watch(ctx, "auth/n", clientv3.WithRev(next))
 			continue

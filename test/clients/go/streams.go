@@ -9,8 +9,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// Leases that are kept alive outlive a killed leader and the restart of every member; leases that
-// are not take their keys with them, once each.
+// Renewed leases survive a killed leader and a restart of every member. Other leases expire and
+// delete each of their keys exactly once.
 func leaseWorkload() {
 	const leases, leaseSeconds = 20, 20
 	c := newClient()

@@ -16,7 +16,7 @@ test('our HTTP/2 passes the generic, http2 and hpack suites of h2spec, strict ca
   }
 });
 
-/** What it printed, whatever came of it. */
+/** Returns h2spec's output regardless of its exit code. */
 function runH2spec(port: number): Promise<string> {
   const args = ['--host', '127.0.0.1', '--port', String(port), '--strict', '--timeout', '5'];
   return new Promise((resolve) => {

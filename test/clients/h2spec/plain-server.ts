@@ -1,4 +1,4 @@
-/** What h2spec talks to: our HTTP/2, answering any request with a short body, as h2spec wants it. */
+/** The server for h2spec: our HTTP/2 stack, answering every request with a short body. */
 import { createServer, type Server, type Socket } from 'node:net';
 import { systemClock } from '../../../src/base/clock.ts';
 import type { Http2Application } from '../../../src/etcd/transport/http2/application.ts';
@@ -6,7 +6,7 @@ import { Http2Connection } from '../../../src/etcd/transport/http2/connection.ts
 import type { HeaderList } from '../../../src/etcd/transport/http2/hpack-encoder.ts';
 import { OutputBlocks } from '../../../src/etcd/transport/http2/output.ts';
 
-/** h2spec opens one stream more than it may. */
+/** h2spec tests this limit by opening one stream too many. */
 const concurrentStreamsMax = 100;
 
 const head: HeaderList = {

@@ -116,7 +116,7 @@ def json_workload(host, port):
         own = connect()
         for _ in range(STEPS):
             with own.lock(id="gw-lock", ttl=20) as lock:
-                # The lock is tried once; who does not get it tries again.
+                # acquire() makes one attempt, so retry until it succeeds.
                 until("the lock", lambda: lock.is_acquired() or lock.acquire())
                 value = int(own.get("gw/counter")[0])
                 own.put("gw/counter", str(value + 1))

@@ -14,7 +14,7 @@ import { ProcessCluster } from '../../support/processes/process-cluster.ts';
 const cache = join(repositoryRoot, '.cache/interop');
 const python = join(cache, 'venv/bin/python');
 const generated = join(cache, 'generated');
-/** The newest of these that works together; the generator brings its own protobuf. */
+/** The newest version at which these packages work together; the generator brings protobuf. */
 const grpcVersion = '1.76.0';
 const claims = [
   'put_get_delete',
@@ -39,7 +39,7 @@ function run(program: string, args: readonly string[]): Promise<{ code: number; 
   });
 }
 
-/** Packages in an environment of their own; false, or why they cannot be had. */
+/** Installs packages in a virtual environment. Returns false, or a reason to skip. */
 function missingPackages(environment: string, ...packages: readonly string[]): string | false {
   const interpreter = join(cache, environment, 'bin/python');
   try {
@@ -55,7 +55,7 @@ function missingPackages(environment: string, ...packages: readonly string[]): s
   }
 }
 
-/** False, or why there is no grpc-python. */
+/** Returns false, or the reason that grpc-python is unavailable. */
 function missingGrpcPython(): string | false {
   const packages = [`grpcio==${grpcVersion}`, `grpcio-tools==${grpcVersion}`];
   const why = missingPackages('venv', ...packages);
@@ -71,7 +71,7 @@ function missingGrpcPython(): string | false {
   return false;
 }
 
-/** False, or that the program is not there or cannot do it. */
+/** Returns false, or a reason to skip if the program is missing or lacks the feature. */
 async function missing(program: string, ability: RegExp): Promise<string | false> {
   const { code, output } = await run(program, ['--version']);
   if (code !== 0) return `needs ${program}`;
@@ -79,7 +79,7 @@ async function missing(program: string, ability: RegExp): Promise<string | false
 }
 
 const skip = missingGrpcPython();
-/** etcd3 is of the time of protobuf 3, and its lock of that of an older tenacity. */
+/** etcd3 needs protobuf 3, and its lock needs an older tenacity. */
 const commonClients = ['etcd3==0.12.0', 'protobuf==3.20.3', 'tenacity==6.3.1', 'etcd3gw==2.4.2'];
 const skipCommon = missingPackages('common', ...commonClients);
 const skipCurl = await missing('curl', /HTTP2/);

@@ -1,7 +1,7 @@
 /**
- * Containers of the image that tools/image.sh built, without a container engine: what `docker run`
- * does with the image's user, environment, folder and command, as far as a start depends on it.
- * Needs root, buildah and iproute2.
+ * Runs the image built by tools/image.sh without a container engine. It applies the image's user,
+ * environment, working directory and command as `docker run` would. Needs root, buildah and
+ * iproute2.
  */
 import { execFileSync } from 'node:child_process';
 import { chownSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -10,11 +10,11 @@ import { join } from 'node:path';
 import { RunningCommand } from '../../support/processes/running-command.ts';
 
 export type Run = {
-  /** What stands behind the image's name in `docker run`, or in `command:` of a compose file. */
+  /** The arguments after the image name in `docker run`, or a compose file's `command:`. */
   readonly command?: readonly string[];
   readonly entrypoint?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
-  /** Folders of the host by their place in the container. */
+  /** Host folders, keyed by their mount point in the container. */
   readonly volumes?: Readonly<Record<string, string>>;
   readonly user?: string;
   /** Another container, whose network it shares. */
@@ -59,7 +59,7 @@ inside='cd "$1" && shift && exec "$@"'
 wait $!
 `;
 
-/** One machine of a test's own network, with a loopback device and maybe a way to the others. */
+/** A host in the test's private network, with loopback and optional links to other hosts. */
 export class Network implements Disposable {
   readonly name: string;
 
@@ -69,7 +69,7 @@ export class Network implements Disposable {
     run('ip', '-n', this.name, 'link', 'set', 'lo', 'up');
   }
 
-  /** A cable to a switch; the container's host has this address on it. */
+  /** Links this host to a switch with the given address. */
   connect(to: Network, address: string): void {
     const port = `port${address.split('.').at(-1)}`;
     const peer = ['peer', 'name', port, 'netns', to.name];
@@ -110,12 +110,12 @@ export class Image implements Disposable {
     rmSync(this.#folder, { recursive: true, force: true });
   }
 
-  /** As Docker makes the folder of a `./path:/place` that is not there. */
+  /** Creates a root-owned folder, as Docker does for a missing bind-mount source. */
   folderOfRoot(): string {
     return mkdtempSync(join(this.#folder, 'volume-'));
   }
 
-  /** As Docker makes a named volume: it takes over the owner of the image's folder. */
+  /** Creates a named volume, which inherits the owner of the image's folder as in Docker. */
   namedVolume(place: string): string {
     const folder = this.folderOfRoot();
     const { uid, gid } = statSync(join(this.#root, place));
@@ -139,7 +139,7 @@ export class Image implements Disposable {
     const isolated = ['unshare', '--mount', '--pid', '--fork', '--kill-child'];
     const given = [layer, this.#root, user ?? User, WorkingDir, pairs.join('\n')];
     const line = [...joined, ...isolated, 'sh', '-c', startScript, 'sh', ...given, ...all];
-    // The last one counts, as in a container.
+    // The last value of a variable wins, as in a container.
     const variables = [...Env, ...Object.entries(env).map(([name, value]) => `${name}=${value}`)];
     return new RunningCommand('env', ['-i', ...variables, ...line]);
   }

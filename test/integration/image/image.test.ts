@@ -1,6 +1,6 @@
 /**
- * Starts of the image as people have them in compose files and scripts for etcd's own image and for
- * Bitnami's: nothing but the image's name is changed.
+ * Starts the image as compose files and scripts start etcd's and Bitnami's images, changing only
+ * the image name.
  */
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
@@ -14,7 +14,7 @@ const ready = 'ready to serve client requests';
 const open = ['--advertise-client-urls', 'http://127.0.0.1:2379'];
 open.push('--listen-client-urls', 'http://0.0.0.0:2379');
 
-/** As the `healthcheck` of a compose file: inside, by the name of etcd's own tool. */
+/** Runs `etcdctl` inside the container, like a compose file's `healthcheck`. */
 async function isHealthy(network: Network): Promise<void> {
   await using check = image.run({ entrypoint: ['etcdctl', 'endpoint', 'health'], network });
   assert.equal(await check.ended(), 0, check.output);
@@ -53,7 +53,7 @@ test('etcd’s own image: the program’s path, flags and a named volume', async
   await serves({ command: flags, volumes });
 });
 
-test('a folder that root made is refused in a line that says what to do, and works for root', async () => {
+test('a root-owned folder is refused with advice, and works for root', async () => {
   const volumes = { '/etcd': image.folderOfRoot() };
   await using refused = image.run({ ...milvus, volumes });
   assert.equal(await refused.ended(), 1);
@@ -74,7 +74,7 @@ test('Bitnami’s image: variables alone, and the data in its volume', async () 
   assert.deepEqual(readdirSync(`${folder}/data`), ['member']);
 });
 
-test('Bitnami’s cluster of three finds itself by its names', async () => {
+test('a Bitnami-style cluster of three forms using host names', async () => {
   using wires = new Network('switch');
   wires.becomeSwitch();
   const names = ['etcd1', 'etcd2', 'etcd3'];

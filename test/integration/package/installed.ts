@@ -14,7 +14,7 @@ const COMMAND_MS_MAX = 600_000;
 const world = mkdtempSync(join(tmpdir(), 'etcd-ts-package-'));
 process.on('exit', () => rmSync(world, { recursive: true, force: true }));
 
-/** What `npm run` leaves in the environment would change what another npm does. */
+/** Drops the variables set by `npm run`, which would affect a nested npm. */
 const ownEnvironment = Object.fromEntries(
   Object.entries(process.env).filter(([name]) => !/^npm_/i.test(name)),
 );
@@ -29,7 +29,7 @@ export async function command(
   return await run(program, args, options);
 }
 
-/** A copy of what git knows of this tree: npm must not touch the tree itself. */
+/** Copies the files known to git, so that npm does not modify the working tree. */
 export async function copyOfTree(name: string): Promise<string> {
   const copy = join(world, name);
   const options = ['ls-files', '-z', '--cached', '--others', '--exclude-standard'];

@@ -59,7 +59,7 @@ for (const line of lines) {
     const port = String(await freePorts(50));
     const args = ['up', '-f', 'cluster.yaml', '--dir', `up-${line}`, '--port', port];
     await using up = new RunningCommand(program(project), args, { cwd: project, env });
-    // Stopped in any case: its members would outlive it.
+    // Always stop it, or its members would outlive the test.
     try {
       await up.waitFor('Healthy: 3/3 members ready');
     } finally {

@@ -1,4 +1,4 @@
-/** A program that uses the package as a library: checked by the compiler, then run as it stands. */
+/** A program that uses the package as a library. It is type-checked, then run unchanged. */
 import { closeSync, readdirSync, readlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { type MemberOptions, startMember } from 'etcd-ts';
@@ -29,7 +29,7 @@ await members[0].stop();
 say('ended', (await members[0].ended) ?? 'without an error');
 say('left in the temporary folder', folders());
 
-// A folder keeps its data.
+// A member with a data directory keeps its data.
 const kept: MemberOptions = { dataDir: 'kept', flags: { 'max-txn-ops': 7 } };
 {
   await using member = await startMember(kept);
@@ -43,7 +43,7 @@ say(
   lines.some((line) => JSON.parse(line).msg === 'ready to serve client requests'),
 );
 
-// What cannot start rejects, and what fails later tells so: the program goes on.
+// Startup failures reject and later failures are reported; neither ends the program.
 const refusal = await startMember(kept).catch((error: unknown) => String(error));
 say('second on the same data', refusal);
 say(
@@ -54,7 +54,7 @@ for (const name of readdirSync('/proc/self/fd')) {
   try {
     if (readlinkSync(`/proc/self/fd/${name}`).endsWith('.wal')) closeSync(Number(name));
   } catch {
-    // The descriptor of this very listing.
+    // This was the descriptor used for the listing itself.
   }
 }
 void put(again.endpoints[0], 'c').catch(() => {});

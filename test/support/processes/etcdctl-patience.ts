@@ -1,7 +1,7 @@
-/** What etcdctl waits for unless it is told otherwise: its own five seconds are for faster machines. */
+/** Default etcdctl timeouts for tests; its own five seconds are too short on a slow machine. */
 const patience = { 'command-timeout': '60s', 'dial-timeout': '30s' };
 
-/** As variables of the environment, for the flags that are not given: both together are refused. */
+/** The timeouts as variables, except those given as flags: etcdctl rejects having both. */
 export function etcdctlPatience(args: readonly string[]): Readonly<Record<string, string>> {
   const given = (flag: string): boolean => args.some((arg) => arg.startsWith(`--${flag}`));
   return Object.fromEntries(

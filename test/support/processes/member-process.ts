@@ -1,4 +1,4 @@
-/** One real member: a process of ours, of this version or the released one, or of Go etcd. */
+/** One member process: the current etcd-ts, the released one, or Go etcd. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, existsSync, openSync, readFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
@@ -19,11 +19,11 @@ export type MemberConfig = {
   readonly clientPort: number;
   readonly peerPort: number;
   readonly flags: readonly string[];
-  /** A command that runs the one behind it, such as a shell that sets a limit first. */
+  /** A wrapper command, such as a shell that sets a limit first. */
   readonly runBy?: readonly [string, ...string[]] | undefined;
-  /** https on both ports, with what `flags` say about certificates. */
+  /** Uses https on both ports, with the certificates given in `flags`. */
   readonly isSecured?: boolean;
-  /** Ours as the image runs it, from dist/, which must have been built; otherwise the sources. */
+  /** Runs the prebuilt bundle in dist/, as the image does, instead of the sources. */
   readonly isBuilt?: boolean;
 };
 
@@ -89,7 +89,7 @@ export class MemberProcess {
     running.add(child);
     this.#exited = new Promise((resolve) => {
       child.once('error', (error) => resolve(error.message));
-      // Its pipes are empty too, so that all it said is in the log.
+      // By `close` the pipes are drained, so the log is complete.
       child.once('close', (code, signal) => resolve(signal ?? `code ${code}`));
     }).then((how) => {
       running.delete(child);
@@ -120,7 +120,7 @@ export class MemberProcess {
     return await this.#exited;
   }
 
-  /** A shutdown in good order, killed when it takes longer than ten seconds. */
+  /** Shuts down gracefully, and kills the process after ten seconds. */
   async stop(): Promise<string> {
     const child = this.#child;
     if (child === undefined) return 'not running';
@@ -131,7 +131,7 @@ export class MemberProcess {
     return how;
   }
 
-  /** How the process ended; resolves only then. */
+  /** Resolves with the exit code or signal once the process has ended. */
   exited(): Promise<string> {
     return this.#exited;
   }
@@ -140,7 +140,7 @@ export class MemberProcess {
     return existsSync(this.config.logPath) ? readFileSync(this.config.logPath, 'utf8') : '';
   }
 
-  /** A line of a member that runs may come later than the answer that it is about. */
+  /** Waits for a log line, which may arrive after the response that it describes. */
   async logs(words: RegExp): Promise<void> {
     await until(`${this.name} logs ${words}`, () => {
       if (words.test(this.logText())) return true;
@@ -153,10 +153,7 @@ export class MemberProcess {
     return `--- log of ${this.name} (${this.config.kind})\n${text}`;
   }
 
-  /**
-   * Every line is in the log file before anybody hears of it; the promise waits for the words that
-   * say "I serve".
-   */
+  /** Copies output to the log file before inspecting it. Resolves on the "ready to serve" line. */
   #watchOutput(child: ChildProcess): Promise<void> {
     const log = openSync(this.config.logPath, 'a');
     return new Promise((resolve, reject) => {

@@ -27,9 +27,9 @@ export type ClusterOptions = {
   readonly flags?: readonly string[];
   /** See MemberConfig. */
   readonly runBy?: MemberConfig['runBy'];
-  /** The folder in which the cluster makes its own. */
+  /** The parent of the cluster's temporary folder. */
   readonly under?: string;
-  /** All connections are secured, and whoever connects shows a certificate. */
+  /** Enables mutual TLS on all connections. */
   readonly tls?: ClusterTls | undefined;
   /** https URLs, with certificates that `flags` name. */
   readonly isSecured?: boolean;
@@ -130,8 +130,8 @@ export class ProcessCluster {
   }
 
   /**
-   * Makes a learner a voter, once it has caught up, and waits until it knows: the answer comes from
-   * the leader, and until the learner has applied its promotion too, it refuses what learners do.
+   * Promotes a learner once it has caught up, then waits until it has applied the promotion. Until
+   * then it still rejects requests as a learner.
    */
   async promote(learner: MemberProcess): Promise<void> {
     const id = (await this.client(learner).status()).header?.memberId ?? 0n;
@@ -167,7 +167,7 @@ export class ProcessCluster {
     });
   }
 
-  /** Hands leadership to `member`, as often as it takes. */
+  /** Transfers leadership to `member`, retrying until it leads. */
   async lead(member: MemberProcess): Promise<void> {
     const id = (await this.client(member).status()).header?.memberId ?? 0n;
     await until(`${member.name} leads`, async () => {
@@ -201,7 +201,7 @@ export class ProcessCluster {
     throw new Error(`etcdctl ${args.join(' ')}: ${result.stderr}${result.stdout}`);
   }
 
-  /** A change of members, which may have been made by a try before, whose answer was lost. */
+  /** Changes the membership, allowing for an earlier attempt whose response was lost. */
   async #changed(done: string, ...args: readonly string[]): Promise<true> {
     await this.etcdctl(...args).catch((error: unknown) => {
       if (!String(error).includes(done)) throw error;
@@ -261,7 +261,7 @@ export class ProcessCluster {
   }
 }
 
-/** What etcdctl is told about certificates, its endpoints being https. */
+/** etcdctl's certificate flags for https endpoints. */
 export function etcdctlTls(caFile: string, { cert, key }: CertificateFiles): readonly string[] {
   return ['--insecure-transport=false', `--cacert=${caFile}`, `--cert=${cert}`, `--key=${key}`];
 }

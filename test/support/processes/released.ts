@@ -1,6 +1,6 @@
 /**
- * The first released version, run from its own sources: what it stored must open in every later
- * version, whole. Its data is format 1.
+ * The first release, run from its own sources. Every later version must open its data (format 1)
+ * without loss.
  */
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from 'node:fs';
@@ -21,7 +21,7 @@ export function missingRelease(): string | false {
   }
 }
 
-/** Its bin/etcd-ts; made at the first call, also when several processes ask at once. */
+/** The release's bin/etcd-ts, extracted on first use. Safe to call from concurrent processes. */
 export function releasedProgram(): string {
   const root = join(folder, releasedCommit);
   if (!existsSync(root)) unpack(root);

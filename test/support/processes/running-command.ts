@@ -3,7 +3,7 @@ import { until } from '../until.ts';
 
 export type CommandSurroundings = {
   readonly cwd?: string;
-  /** Besides PATH and HOME. */
+  /** Variables in addition to PATH and HOME. */
   readonly env?: Readonly<Record<string, string>>;
 };
 

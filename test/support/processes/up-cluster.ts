@@ -30,7 +30,7 @@ export type UpClientFiles = {
 export type UpStatus = {
   readonly phase: string;
   readonly endpoints: readonly string[];
-  /** What clients need, as files; undefined: nothing. */
+  /** The clients' credential files; undefined for an open cluster. */
   readonly client?: UpClientFiles;
   readonly leader: string | null;
   readonly members: readonly UpMember[];
@@ -42,18 +42,18 @@ export class UpCluster {
   readonly #env: Readonly<Record<string, string>>;
   #child: ChildProcess | undefined;
   #exited: Promise<unknown> = Promise.resolve();
-  /** Of the first member, the same in every run; the others' follow ten apart. */
+  /** The first member's port, kept across runs. The others follow in steps of ten. */
   #port: number | undefined;
 
   /** Starts `etcd-ts up` with `size` members and waits until each says its role. */
   static async start(options: {
     readonly size: number;
     readonly args?: readonly string[];
-    /** More of the manifest's spec, a line each. */
+    /** Extra lines for the manifest's spec. */
     readonly spec?: readonly string[];
-    /** The first run is the released version's. */
+    /** Uses the released version for the first run. */
     readonly isReleased?: boolean;
-    /** More variables, of every run. */
+    /** Extra environment variables for every run. */
     readonly env?: Readonly<Record<string, string>>;
   }): Promise<UpCluster> {
     const cluster = new UpCluster(options.env ?? {});
@@ -91,7 +91,7 @@ export class UpCluster {
     writeFileSync(this.manifestPath, lines.join('\n'));
   }
 
-  /** Starts the program; also again, on the data of an earlier run. */
+  /** Starts the program, reusing the data of any earlier run. */
   async run(args: readonly string[], program = ownProgram): Promise<void> {
     this.#port ??= await freePorts(50);
     const log = openSync(join(this.folder, 'output.log'), 'a');
@@ -170,7 +170,7 @@ export class UpCluster {
   };
 }
 
-/** A pid may have been given to somebody else since it was written down. */
+/** Guards against a recorded pid having been reused by another process. */
 function isOurs(pid: number, dir: string): boolean {
   return readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes(dir);
 }

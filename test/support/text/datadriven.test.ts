@@ -34,7 +34,7 @@ test('a command has a name, arguments, lists, bare words and input', async () =>
   assert.equal(put.input, 'more');
 });
 
-test('output that holds an empty line stands between doubled markers', async () => {
+test('output with an empty line is enclosed in doubled markers', async () => {
   await run('show\n----\n----\na\n\nb\n----\n----\n\nnext\n----\nok\n', (command) =>
     command.name === 'show' ? 'a\n\nb' : 'ok',
   );

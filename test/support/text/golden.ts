@@ -1,4 +1,4 @@
-/** Golden files: what the code produced once, read by people, compared by machines. */
+/** Golden files: recorded output that later runs are compared with. */
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';

@@ -3,7 +3,7 @@ import { cpus } from 'node:os';
 import { join } from 'node:path';
 import { repositoryRoot } from '../processes/peers.ts';
 
-/** Replaces what stands between `<!-- NAME:begin -->` and `<!-- NAME:end -->`; the words stay. */
+/** Replaces the text between `<!-- NAME:begin -->` and `<!-- NAME:end -->`, keeping the markers. */
 export function writeMarkedSection(document: string, name: string, content: string): void {
   const path = join(repositoryRoot, document);
   const text = readFileSync(path, 'utf8');
@@ -16,7 +16,7 @@ export function writeMarkedSection(document: string, name: string, content: stri
   console.log(`wrote ${document}`);
 }
 
-/** Command, day and machine: without them a figure means nothing. */
+/** The command, date and machine, which must accompany every published figure. */
 export function measuredBy(command: string): string {
   const machine = `${cpus().length} × ${cpus()[0]?.model ?? 'unknown CPU'}`;
   const day = new Date().toISOString().slice(0, 10);

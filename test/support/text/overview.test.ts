@@ -15,7 +15,7 @@ test('README and its picture show what docs/benchmarks.md says', () => {
   assert.ok(bare(read('README.md')).includes(bare(formatOverview(rows))));
 });
 
-test('columns are found by their heads, and rows without figures are left out', () => {
+test('columns are found by their headings, and rows without figures are skipped', () => {
   const report = [
     '|  | per second | CPU µs |',
     '|---|---|---|',

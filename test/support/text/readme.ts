@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { repositoryRoot } from '../processes/peers.ts';
 
 /**
- * Each indented block under `heading`, its comments left out, a command over several lines in one.
- * Throws when there is none: a test of no commands would always pass.
+ * The indented blocks under `heading`, with comments removed and continued lines joined. Throws if
+ * it finds no block, since a test without commands would always pass.
  */
 export function readmeBlocks(heading: string): readonly (readonly string[])[] {
   const text = readFileSync(join(repositoryRoot, 'README.md'), 'utf8');

@@ -26,7 +26,7 @@ export class Headline {
     this.show({
       tone: 'broken',
       title: `${name} does not answer`,
-      detail: `Since ${clockText(sinceMs)}. What is below is from then.`,
+      detail: `Since ${clockText(sinceMs)}. The data below is from that time.`,
     });
   }
 }

@@ -42,7 +42,7 @@ function verdictOf({ state, clusters: all, moreClusters }: OperatorPicture): Ver
     return { tone: 'well', title: 'Ready to take over', detail: 'Another replica acts.' };
   }
   if (state === 'starts') {
-    return { tone: 'look', title: 'Starting', detail: 'It reads what there is in Kubernetes.' };
+    return { tone: 'look', title: 'Starting', detail: 'It is loading objects from Kubernetes.' };
   }
   const count = all.length + moreClusters;
   if (count === 0) {
