@@ -64,9 +64,9 @@ const server = rules('src/etcd', '../base ../version.ts proto errors.ts config/l
   apply: [`backend ${state} ${timing}`],
   watch: ['mvcc'],
   consensus: [
-    `raft wal snap apply watch membership lease io peer/transport.ts ${timing}`,
-    'node:*',
-    'metrics config/config.ts backend mvcc',
+    `raft alarm config/config.ts ${timing}`,
+    'node:events',
+    'bootstrap state wal apply watch membership mvcc peer/transport.ts',
   ],
   service: [`consensus watch config ${state} ${timing}`, 'node:crypto', 'metrics snap'],
   transport: ['', 'node:*', 'config/tls-settings.ts'],

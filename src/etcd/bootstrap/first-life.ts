@@ -1,7 +1,7 @@
 import type { Member } from '../membership/member.ts';
 import type { FetchedMembers } from '../peer/peer-client.ts';
 import { formatId } from '../proto/ids.ts';
-import type { Boot } from './booted.ts';
+import type { Boot } from './boot.ts';
 
 /** Who a member takes itself for, and where it keeps its data. */
 export type ClaimedIdentity = {

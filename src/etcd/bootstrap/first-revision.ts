@@ -1,6 +1,6 @@
 import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import type { Backend, ReadTxn } from '../backend/backend.ts';
-import type { Boot } from './booted.ts';
+import type { Boot } from './boot.ts';
 
 /**
  * The revision that the cluster began with, in every member's store: 1, or that of the snapshot

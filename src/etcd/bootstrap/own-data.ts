@@ -3,7 +3,7 @@ import type { Member } from '../membership/member.ts';
 import { fetchMembers } from '../peer/peer-client.ts';
 import type { PeerDialer } from '../peer/peer-dialer.ts';
 import { formatId } from '../proto/ids.ts';
-import type { Boot } from './booted.ts';
+import type { Boot } from './boot.ts';
 
 type StartedMember = {
   readonly name: string;

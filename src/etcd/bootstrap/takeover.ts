@@ -19,7 +19,7 @@ import { checkKeptEtcd, noteKeptEtcd } from './kept-etcd.ts';
 import { checkRoom } from './takeover-room.ts';
 import { chooseStore } from './two-stores.ts';
 
-export type TakeoverParts = {
+type TakeoverOptions = {
   readonly dir: DataDir;
   readonly disk: Disk;
   readonly clock: Clock;
@@ -41,20 +41,20 @@ export type TakeoverParts = {
  * been moved, a crash leaves its files whole and the next start does all of this again; from then
  * on the next start does the rest. `member.tmp` keeps every version of ours from serving meanwhile.
  */
-export async function takeOverEtcd(parts: TakeoverParts): Promise<void> {
-  const { dir, disk } = parts;
+export async function takeOverEtcd(options: TakeoverOptions): Promise<void> {
+  const { dir, disk } = options;
   const isUnderWay = await dir.isBeingTakenOver(disk);
   if (await hasEtcdDatabase(disk, dir)) {
-    if (isUnderWay) await discard(parts);
-    if ((await dir.hasState(disk)) && (await chooseStore(parts)) === 'state') {
-      return await checkKeptEtcd(parts);
+    if (isUnderWay) await discard(options);
+    if ((await dir.hasState(disk)) && (await chooseStore(options)) === 'state') {
+      return await checkKeptEtcd(options);
     }
     try {
-      await fill(parts);
+      await fill(options);
       await disk.rename(dir.snap, join(dir.staging, 'member', 'snap'));
     } catch (cause) {
       // A renaming may end with an error and be done all the same: then the files are in there.
-      if (await hasEtcdDatabase(disk, dir)) await discard(parts);
+      if (await hasEtcdDatabase(disk, dir)) await discard(options);
       throw refusal(dir, cause);
     }
   }
@@ -64,17 +64,17 @@ export async function takeOverEtcd(parts: TakeoverParts): Promise<void> {
     await disk.syncDir(join(dir.root, 'member'));
   }
   await keepEtcdOut(disk, dir);
-  if (!(await dir.isBeingTakenOver(disk))) return await checkKeptEtcd(parts);
-  const taken = await takenOver(parts);
+  if (!(await dir.isBeingTakenOver(disk))) return await checkKeptEtcd(options);
+  const taken = await takenOver(options);
   const kept = await dir.freeKeptPath(disk);
-  await noteKeptEtcd(parts, basename(kept), join(dir.staging, 'member'));
+  await noteKeptEtcd(options, basename(kept), join(dir.staging, 'member'));
   await disk.rename(dir.staging, kept);
   await disk.syncDir(dir.root);
-  tellWayBack(parts, kept, taken);
+  tellWayBack(options, kept, taken);
 }
 
 /** Nobody was served from this state: `member.tmp` is there. */
-async function discard({ dir, disk }: TakeoverParts): Promise<void> {
+async function discard({ dir, disk }: TakeoverOptions): Promise<void> {
   await disk.removeDir(dir.state);
   await disk.syncDir(join(dir.root, 'member'));
   // `member` in it says what it is, so that goes last.
@@ -82,26 +82,26 @@ async function discard({ dir, disk }: TakeoverParts): Promise<void> {
   await disk.removeDir(dir.staging);
 }
 
-async function fill(parts: TakeoverParts): Promise<void> {
-  const { dir, disk, clock, log } = parts;
+async function fill(options: TakeoverOptions): Promise<void> {
+  const { dir, disk, clock, log } = options;
   const wal = join(dir.staging, 'member', 'wal');
   await disk.makeDir(wal);
   // Before anything else is there: by this folder the next start knows what the rest of it is.
   await disk.syncDir(dir.staging);
   await disk.syncDir(dir.root);
-  if (await isVoid(parts)) {
+  if (await isVoid(options)) {
     log.info('a start of etcd left a database without data', { path: dir.etcdDatabase });
     return;
   }
   const startMs = clock.monotonicMs();
-  const bytes = await checkRoom(dir, disk, parts.freeBytes);
+  const bytes = await checkRoom(dir, disk, options.freeBytes);
   log.info('taking over the data of etcd', { 'data-dir': dir.root, 'wal-dir': dir.wal, ...bytes });
   const state = join(dir.staging, 'state');
   const source = {
     dataDir: dir.root,
     walDir: dir.wal,
     walDirFlag: '--wal-dir',
-    leaseTtlSecondsMin: leaseTtlSecondsMin(parts.electionTimeoutMs),
+    leaseTtlSecondsMin: leaseTtlSecondsMin(options.electionTimeoutMs),
     log,
     progress: loggedProgress(clock, log),
   };
@@ -123,7 +123,7 @@ async function fill(parts: TakeoverParts): Promise<void> {
 }
 
 /** etcd makes its database before its log, so a first start that failed leaves an empty one. */
-async function isVoid({ dir, disk }: TakeoverParts): Promise<boolean> {
+async function isVoid({ dir, disk }: TakeoverOptions): Promise<boolean> {
   if (await Wal.exists(dir.wal, disk)) return false;
   return await withBbolt(
     dir.etcdDatabase,
@@ -150,7 +150,7 @@ function causesOf(error: unknown): readonly unknown[] {
 type TakenOver = { readonly members: number; readonly clusterVersion: string | undefined };
 
 function tellWayBack(
-  { dir, log }: TakeoverParts,
+  { dir, log }: TakeoverOptions,
   kept: string,
   { members, clusterVersion }: TakenOver,
 ): void {
@@ -173,7 +173,7 @@ function tellWayBack(
 }
 
 /** Of the new state: what etcd wrote last, such as its version, may be in its log alone. */
-async function takenOver({ dir, disk, log }: TakeoverParts): Promise<TakenOver> {
+async function takenOver({ dir, disk, log }: TakeoverOptions): Promise<TakenOver> {
   if (!(await dir.hasState(disk))) return { members: 0, clusterVersion: undefined };
   const state = await LmdbBackend.open({ dir: await dir.currentState(disk), disk, log });
   try {

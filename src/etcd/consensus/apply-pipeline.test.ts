@@ -6,6 +6,8 @@ import type { AppliedEntry, Applier } from '../apply/applier.ts';
 import { EtcdError } from '../errors.ts';
 import type { Change } from '../mvcc/store.ts';
 import type { ConfChange } from '../proto/generated/raftpb.ts';
+import type { OpenState } from '../state/live-state.ts';
+import { untimed } from '../timing/timing.ts';
 import { ApplyPipeline } from './apply-pipeline.ts';
 import { type Caller, promised } from './caller.ts';
 import type { Answer } from './consensus.ts';
@@ -29,7 +31,7 @@ function applied(entry: Partial<AppliedEntry>): AppliedEntry {
   } as AppliedEntry;
 }
 
-function setUp(results: readonly AppliedEntry[]) {
+function setUp(results: readonly AppliedEntry[] | Error) {
   const clock = new ManualClock();
   const done: string[] = [];
   const proposals = new Proposals({
@@ -41,17 +43,26 @@ function setUp(results: readonly AppliedEntry[]) {
   });
   const applier = {
     appliedIndex: 9,
-    applyBatch: () => results,
+    applyBatch: () => {
+      if (results instanceof Error) throw results;
+      return results;
+    },
   } as unknown as Applier;
   const pipeline = new ApplyPipeline({
-    applier: () => applier,
+    owner: {
+      confChangeApplied: ({ nodeId }) => void done.push(`conf change ${nodeId}`),
+      leaderEntryApplied: (term) => void done.push(`leader entry ${term}`),
+      compactionStarted: ({ revision }) => void done.push(`compaction ${revision}`),
+      raiseAlarm: async () => void done.push('alarm'),
+    },
+    state: { current: { applier, store: { currentRevision: 4 } } as OpenState },
     proposals,
+    hub: {
+      publish: (changes) => void done.push(`publish ${changes.map(({ main }) => main).join()}`),
+    },
+    policy: { applied: () => {} },
     clock,
-    onConfChange: ({ nodeId }) => void done.push(`conf change ${nodeId}`),
-    onLeaderEntry: (term) => void done.push(`leader entry ${term}`),
-    publish: (changes) => void done.push(`publish ${changes.map(({ main }) => main).join()}`),
-    onCompaction: ({ revision }) => void done.push(`compaction ${revision}`),
-    raiseAlarm: async () => void done.push('alarm'),
+    timing: untimed,
   });
   return { pipeline, proposals, done };
 }
@@ -114,19 +125,7 @@ test('who is told that there is no room is told after the alarm was raised', asy
 });
 
 test('an exception of the applier goes up: nobody is answered', async () => {
-  const { proposals, done } = setUp([]);
-  const broken = new ApplyPipeline({
-    applier: () => {
-      throw new Error('the state is wrong');
-    },
-    proposals,
-    clock: new ManualClock(),
-    onConfChange: () => {},
-    onLeaderEntry: () => {},
-    publish: () => {},
-    onCompaction: () => {},
-    raiseAlarm: async () => {},
-  });
-  assert.throws(() => broken.apply([]), /the state is wrong/);
+  const { pipeline, done } = setUp(new Error('the state is wrong'));
+  assert.throws(() => pipeline.apply([]), /the state is wrong/);
   assert.deepEqual(done, []);
 });

@@ -1,25 +1,35 @@
 import type { Clock } from '../../base/clock.ts';
-import type { AppliedEntry, Applier, OwnRequest } from '../apply/applier.ts';
+import type { AppliedEntry, OwnRequest } from '../apply/applier.ts';
 import type { Change } from '../mvcc/store.ts';
+import type { AlarmRequest } from '../proto/generated/etcdserverpb.ts';
 import type { ConfChange, Entry } from '../proto/generated/raftpb.ts';
-import { type RequestTiming, untimed } from '../timing/timing.ts';
+import type { LiveState } from '../state/live-state.ts';
+import type { RequestTiming } from '../timing/timing.ts';
+import type { WatchHub } from '../watch/watch-hub.ts';
+import { sumOfBytes } from './log-bytes.ts';
+import type { StateMachine } from './loop.ts';
 import type { Proposals } from './proposals.ts';
+import type { SnapshotPolicy } from './snapshot-policy.ts';
 
-export type ApplyPipelineParts = {
-  readonly applier: () => Applier;
+/** Acts on the entries whose effects reach beyond the state; `ReplicatedLog` in a member. */
+export interface PipelineOwner {
+  /** A membership change was applied, or rejected if its node id is 0n. */
+  confChangeApplied(change: ConfChange): void;
+  /** The empty entry that starts a leader's term was applied. */
+  leaderEntryApplied(term: number): void;
+  compactionStarted(compaction: NonNullable<AppliedEntry['compaction']>): void;
+  /** An entry exceeded the quota. Resolves once the alarm is raised or cannot be; never rejects. */
+  raiseAlarm(alarm: AlarmRequest): Promise<void>;
+}
+
+type PipelineOptions = {
+  readonly owner: PipelineOwner;
+  readonly state: Pick<LiveState, 'current'>;
   readonly proposals: Proposals;
+  readonly hub: Pick<WatchHub, 'publish'>;
+  readonly policy: Pick<SnapshotPolicy, 'applied'>;
   readonly clock: Clock;
-  /** Hands an applied (or refused: node id 0n) membership change to raft and to the peer transport. */
-  readonly onConfChange: (change: ConfChange) => void;
-  /** The empty entry a leader starts its term with was applied. */
-  readonly onLeaderEntry: (term: number) => void;
-  /** Changes for watchers, in (main, sub) order, once per batch. */
-  readonly publish: (changes: readonly Change[]) => void;
-  readonly onCompaction: (compaction: NonNullable<AppliedEntry['compaction']>) => void;
-  /** An entry exceeded the quota: the alarm that stops writes everywhere has to be proposed. */
-  /** Never rejects; resolves when the alarm is raised or cannot be. */
-  readonly raiseAlarm: (alarm: NonNullable<AppliedEntry['alarmToRaise']>) => Promise<void>;
-  readonly timing?: RequestTiming;
+  readonly timing: RequestTiming;
 };
 
 /**
@@ -27,19 +37,30 @@ export type ApplyPipelineParts = {
  * call. The applier stores the applied index in the transaction that holds the entries' effects, so
  * after a crash anywhere in here an entry is either entirely applied or applied again from the log.
  */
-export class ApplyPipeline {
-  readonly #parts: ApplyPipelineParts;
+export class ApplyPipeline implements StateMachine {
+  readonly #options: PipelineOptions;
 
-  constructor(parts: ApplyPipelineParts) {
-    this.#parts = parts;
+  constructor(options: PipelineOptions) {
+    this.#options = options;
   }
 
-  /** Returns the new applied index. */
+  get appliedIndex(): number {
+    return this.#options.state.current.applier.appliedIndex;
+  }
+
+  room(): Promise<void> | undefined {
+    return this.#options.state.current.backend.room();
+  }
+
+  readAhead(entries: readonly Entry[]): Promise<void> | undefined {
+    return this.#options.state.current.applier.readAhead(entries);
+  }
+
   apply(entries: readonly Entry[]): number {
-    const { proposals, clock, timing = untimed } = this.#parts;
+    const { state, proposals, hub, policy, clock, timing } = this.#options;
     const startMs = clock.monotonicMs();
     timing.applyBegins(startMs);
-    const applier = this.#parts.applier();
+    const { applier, store } = state.current;
     const isAwaited = (requestId: bigint): boolean => proposals.isAwaited(requestId);
     const ownRequest = (entry: Entry): OwnRequest | undefined => proposals.ownRequest(entry);
     const applied = applier.applyBatch(entries, isAwaited, startMs, ownRequest, timing);
@@ -48,21 +69,23 @@ export class ApplyPipeline {
       this.#finish(entry);
       for (const change of entry.changes) changes.push(change);
     }
-    if (changes.length > 0) this.#parts.publish(changes);
+    if (changes.length > 0) hub.publish(changes, store.currentRevision);
+    policy.applied(applier.appliedIndex, sumOfBytes(entries));
     return applier.appliedIndex;
   }
 
   #finish(entry: AppliedEntry): void {
-    if (entry.confChange !== undefined) this.#parts.onConfChange(entry.confChange.change);
-    if (entry.leaderNoop) this.#parts.onLeaderEntry(entry.term);
-    if (entry.compaction !== undefined) this.#parts.onCompaction(entry.compaction);
+    const { owner } = this.#options;
+    if (entry.confChange !== undefined) owner.confChangeApplied(entry.confChange.change);
+    if (entry.leaderNoop) owner.leaderEntryApplied(entry.term);
+    if (entry.compaction !== undefined) owner.compactionStarted(entry.compaction);
     if (entry.alarmToRaise === undefined) return this.#tellCaller(entry);
     // As in etcd: whoever hears that there is no room finds the alarm raised.
-    void this.#parts.raiseAlarm(entry.alarmToRaise).then(() => this.#tellCaller(entry));
+    void owner.raiseAlarm(entry.alarmToRaise).then(() => this.#tellCaller(entry));
   }
 
   #tellCaller(entry: AppliedEntry): void {
-    const { proposals } = this.#parts;
+    const { proposals } = this.#options;
     if (entry.requestId === 0n) return;
     switch (entry.outcome.kind) {
       case 'answer':

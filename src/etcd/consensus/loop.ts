@@ -1,28 +1,78 @@
+import type { Clock } from '../../base/clock.ts';
 import { atEndOfTurn } from '../../base/end-of-turn.ts';
+import type { Log } from '../../base/log.ts';
+import type { DecodedRequest } from '../apply/applier.ts';
+import { limits } from '../config/limits.ts';
 import { EtcdError, type EtcdErrorName } from '../errors.ts';
 import type { Member } from '../membership/member.ts';
-import type { InternalRaftRequestInit } from '../proto/generated/etcdserverpb.ts';
-import { type ConfChangeInit, type Message, MessageType } from '../proto/generated/raftpb.ts';
+import type { PeerTransport } from '../peer/transport.ts';
+import {
+  encodeInternalRaftRequest,
+  type InternalRaftRequestInit,
+} from '../proto/generated/etcdserverpb.ts';
+import {
+  type ConfChangeInit,
+  type Entry,
+  type Message,
+  MessageType,
+} from '../proto/generated/raftpb.ts';
+import type { Raft } from '../raft/raft.ts';
 import type { AppendWork, Ready, SoftState } from '../raft/ready.ts';
-import { Applying } from './applying.ts';
+import type { Wal } from '../wal/wal.ts';
 import { type Caller, promised } from './caller.ts';
-import { changeOr } from './change-or.ts';
-import { CommitNews } from './commit-news.ts';
 import type {
   Answer,
   Consensus,
   ConsensusStatus,
-  DecodedRequest,
   ForgetLeaderOutcome,
   ForgetLeaderRequest,
 } from './consensus.ts';
-import { isFromLeader } from './from-leader.ts';
 import { HeldProposals } from './held-proposals.ts';
-import type { LoopParts } from './loop-parts.ts';
-import type { Proposal } from './proposals.ts';
+import type { Proposal, Proposals } from './proposals.ts';
 import { ReadIndex } from './read-barrier.ts';
-import { encodeDecoded, encodeEntry } from './request-entry.ts';
+import type { SnapshotExchange } from './snapshot-exchange.ts';
 import { areTooMany } from './too-many-requests.ts';
+
+/** What the loop applies committed entries to; `ApplyPipeline` in a member. */
+export interface StateMachine {
+  readonly appliedIndex: number;
+  /** Applies the entries in order, synchronously, and returns the new applied index. */
+  apply(entries: readonly Entry[]): number;
+  /** Prefetches what the entries touch; undefined if that is in memory. Never rejects. */
+  readAhead(entries: readonly Entry[]): Promise<void> | undefined;
+  /** Backpressure: undefined if `apply` may be called now. Rejects if the store has failed. */
+  room(): Promise<void> | undefined;
+}
+
+/** The loop's owner; `ReplicatedLog` in a member. */
+export interface LoopOwner {
+  members(): readonly Member[];
+  isLearner(): boolean;
+  /** Called after the leader or this member's role changed, before the `onChange` listeners. */
+  softStateChanged(now: SoftState, before: SoftState | undefined): void;
+  /** The disk or the state machine failed, so the member must stop. Called at most once. */
+  fail(error: Error): void;
+}
+
+type LoopOptions = {
+  readonly memberId: bigint;
+  readonly clusterId: bigint;
+  readonly owner: LoopOwner;
+  readonly proposals: Proposals;
+  readonly raft: Raft;
+  readonly wal: Pick<Wal, 'append'>;
+  readonly peers: Pick<PeerTransport, 'send'>;
+  readonly machine: StateMachine;
+  readonly snapshots: Pick<SnapshotExchange, 'send' | 'install'>;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly heartbeatMs: number;
+  readonly electionTimeoutMs: number;
+  readonly requestTimeoutMs: number;
+  readonly requestBytesMax: number;
+  /** etcd's PriorityRequest feature gate. */
+  readonly prefersRevokes: boolean;
+};
 
 /** etcd asks a lost ReadIndex again after this time. */
 const READ_INDEX_RETRY_MS = 500;
@@ -38,14 +88,14 @@ const AWAKE_HEARTBEATS = 3;
 export class ConsensusLoop implements Consensus {
   readonly memberId: bigint;
   readonly clusterId: bigint;
-  readonly #parts: LoopParts;
+  readonly #options: LoopOptions;
   readonly #readIndex: ReadIndex;
   /** For metrics: ticks of a leader that came late. */
   lateHeartbeats = 0;
   readonly #listeners = new Set<() => void>();
   readonly #held: HeldProposals;
-  readonly #commitNews: CommitNews;
-  readonly #applying: Applying;
+  readonly #stopping = new AbortController();
+  #commitBroadcastScheduled = false;
   #retryIsDue = false;
   #queued: Proposal[] = [];
   #soft: SoftState | undefined;
@@ -66,28 +116,26 @@ export class ConsensusLoop implements Consensus {
   #refusing = false;
   #ended: Promise<void> | undefined;
 
-  constructor(parts: LoopParts) {
-    this.#parts = parts;
-    this.memberId = parts.memberId;
-    this.clusterId = parts.clusterId;
-    this.#lastTickMs = parts.clock.monotonicMs();
+  constructor(options: LoopOptions) {
+    this.#options = options;
+    this.memberId = options.memberId;
+    this.clusterId = options.clusterId;
+    this.#lastTickMs = options.clock.monotonicMs();
     this.#leaderHeardMs = this.#lastTickMs;
-    this.#held = new HeldProposals(parts.electionTimeoutMs);
-    this.#commitNews = new CommitNews(parts.raft, parts.clock, this.#handIn);
-    this.#applying = new Applying(parts, this.#handIn);
+    this.#held = new HeldProposals(options.electionTimeoutMs);
     this.#readIndex = new ReadIndex({
-      clock: parts.clock,
-      timeoutMs: parts.requestTimeoutMs,
+      clock: options.clock,
+      timeoutMs: options.requestTimeoutMs,
       retryMs: READ_INDEX_RETRY_MS,
-      nextRequestId: () => parts.proposals.nextRequestId(),
+      nextRequestId: () => options.proposals.nextRequestId(),
       ask: (requestId) => {
-        parts.raft.readIndex(requestId);
+        options.raft.readIndex(requestId);
       },
     });
   }
 
   start(): void {
-    this.#stopTicks = this.#parts.clock.every(this.#parts.heartbeatMs, () => this.#tick());
+    this.#stopTicks = this.#options.clock.every(this.#options.heartbeatMs, () => this.#tick());
     this.#schedule();
   }
 
@@ -100,7 +148,7 @@ export class ConsensusLoop implements Consensus {
   async #end(): Promise<void> {
     this.#stopped = true;
     this.#stopTicks?.();
-    this.#commitNews.stop();
+    this.#stopping.abort();
     this.refuseRequests();
     await this.#appending;
   }
@@ -112,32 +160,32 @@ export class ConsensusLoop implements Consensus {
   refuseRequests(): void {
     this.#refusing = true;
     this.#queued = [];
-    this.#parts.proposals.failAll(new EtcdError('Stopped'));
+    this.#options.proposals.failAll(new EtcdError('Stopped'));
     this.#readIndex.failAll(new EtcdError('Stopped'));
   }
 
   /** Lets ticks pass at once; see raft's advanceTicks. */
   advanceTicks(count: number): void {
-    if (this.#parts.raft.lead !== 0n) return;
-    this.#handIn(() => this.#parts.raft.advanceTicks(count));
+    if (this.#options.raft.lead !== 0n) return;
+    this.#handIn(() => this.#options.raft.advanceTicks(count));
   }
 
   /** Stands for election now; raft refuses where that would be wrong. */
   campaign(): void {
-    if (this.#parts.raft.lead !== 0n || this.#parts.raft.role !== 'follower') return;
-    this.#handIn(() => this.#parts.raft.campaign());
+    if (this.#options.raft.lead !== 0n || this.#options.raft.role !== 'follower') return;
+    this.#handIn(() => this.#options.raft.campaign());
   }
 
   /** A message from a peer. */
   step(message: Message): void {
     if (this.#stopped) return;
     if (message.from === this.#soft?.lead && isFromLeader(message)) {
-      this.#leaderHeardMs = this.#parts.clock.monotonicMs();
+      this.#leaderHeardMs = this.#options.clock.monotonicMs();
     }
     this.#handIn(() => {
-      const isTaken = this.#parts.raft.step(message) === 'accepted';
+      const isTaken = this.#options.raft.step(message) === 'accepted';
       if (isTaken || message.type !== MessageType.MsgProp) return;
-      this.#held.hold(message, this.#parts.clock.monotonicMs());
+      this.#held.hold(message, this.#options.clock.monotonicMs());
     });
   }
 
@@ -146,46 +194,46 @@ export class ConsensusLoop implements Consensus {
   }
 
   reportUnreachable(member: bigint): void {
-    this.#handIn(() => this.#parts.raft.reportUnreachable(member));
+    this.#handIn(() => this.#options.raft.reportUnreachable(member));
   }
 
   reportSnapshot(member: bigint, ok: boolean): void {
-    this.#handIn(() => this.#parts.raft.reportSnapshot(member, ok));
+    this.#handIn(() => this.#options.raft.reportSnapshot(member, ok));
   }
 
   status(): ConsensusStatus {
-    const { raft } = this.#parts;
+    const { raft } = this.#options;
     return {
       term: raft.term,
       leader: raft.lead,
       role: raft.role,
-      isLearner: this.#parts.isLearner(),
+      isLearner: this.#options.owner.isLearner(),
       lastIndex: raft.lastIndex,
       lastTerm: raft.lastTerm,
       commitIndex: raft.commitIndex,
-      appliedIndex: this.#parts.appliedIndex(),
+      appliedIndex: this.#options.machine.appliedIndex,
       millisSinceLeaderHeard:
         raft.role === 'leader'
           ? 0
-          : Math.round(this.#parts.clock.monotonicMs() - this.#leaderHeardMs),
+          : Math.round(this.#options.clock.monotonicMs() - this.#leaderHeardMs),
     };
   }
 
   get term(): number {
-    return this.#parts.raft.term;
+    return this.#options.raft.term;
   }
 
   get leader(): bigint {
-    return this.#parts.raft.lead;
+    return this.#options.raft.lead;
   }
 
   get isLearner(): boolean {
-    this.#isLearner ??= this.#parts.isLearner();
+    this.#isLearner ??= this.#options.owner.isLearner();
     return this.#isLearner;
   }
 
   get canReadNow(): boolean {
-    return !this.#refusing && this.#parts.raft.canReadAlone;
+    return !this.#refusing && this.#options.raft.canReadAlone;
   }
 
   propose(request: InternalRaftRequestInit, signal?: AbortSignal): Promise<Answer> {
@@ -198,9 +246,9 @@ export class ConsensusLoop implements Consensus {
     decoded?: DecodedRequest,
   ): void {
     this.#assertAccepting(request);
-    const requestId = this.#parts.proposals.nextRequestId();
+    const requestId = this.#options.proposals.nextRequestId();
     const bytes = decoded ? encodeDecoded(decoded, requestId) : encodeEntry(request, requestId);
-    const { proposals, requestBytesMax } = this.#parts;
+    const { proposals, requestBytesMax } = this.#options;
     if (bytes.length > requestBytesMax) throw proposals.tooLarge(request);
     this.#queued.push(proposals.wait(requestId, caller, request, bytes, decoded));
     this.#schedule();
@@ -214,15 +262,15 @@ export class ConsensusLoop implements Consensus {
     if (this.#refusing) return Promise.reject(new EtcdError('Stopped'));
     // Not the soft state of the last drive: a message of this very turn may have deposed this
     // leader.
-    const { raft } = this.#parts;
+    const { raft } = this.#options;
     if (raft.role !== 'leader' || raft.term !== term) {
       return Promise.reject(new EtcdError('NotLeader'));
     }
-    const requestId = this.#parts.proposals.nextRequestId();
+    const requestId = this.#options.proposals.nextRequestId();
     const bytes = encodeEntry(request, requestId);
     return promised(undefined, (caller) => {
-      const proposal = this.#parts.proposals.wait(requestId, caller, request);
-      const isAccepted = this.#parts.raft.propose([bytes]) === 'accepted';
+      const proposal = this.#options.proposals.wait(requestId, caller, request);
+      const isAccepted = this.#options.raft.propose([bytes]) === 'accepted';
       this.#handedIn(proposal, isAccepted, 'NotLeader');
     });
   }
@@ -233,17 +281,17 @@ export class ConsensusLoop implements Consensus {
   ): Promise<readonly Member[]> {
     this.#assertAccepting();
     await promised<Answer>(signal, (caller) => {
-      const requestId = this.#parts.proposals.nextRequestId();
-      const proposal = this.#parts.proposals.wait(requestId, caller);
-      const result = this.#parts.raft.proposeConfChange({ ...change, id: requestId });
+      const requestId = this.#options.proposals.nextRequestId();
+      const proposal = this.#options.proposals.wait(requestId, caller);
+      const result = this.#options.raft.proposeConfChange({ ...change, id: requestId });
       this.#handedIn(proposal, result === 'accepted', 'NoLeader');
     });
-    return this.#parts.members();
+    return this.#options.owner.members();
   }
 
   #handedIn(proposal: Proposal, isAccepted: boolean, refusal: EtcdErrorName): void {
-    if (isAccepted) proposal.sentInTerm = this.#parts.raft.term;
-    else this.#parts.proposals.refuse(proposal.requestId, new EtcdError(refusal));
+    if (isAccepted) proposal.sentInTerm = this.#options.raft.term;
+    else this.#options.proposals.refuse(proposal.requestId, new EtcdError(refusal));
     this.#schedule();
   }
 
@@ -258,30 +306,44 @@ export class ConsensusLoop implements Consensus {
   }
 
   async transferLeadership(target: bigint, signal?: AbortSignal): Promise<void> {
-    if (this.#parts.raft.role !== 'leader') throw new EtcdError('NotLeader');
-    this.#parts.raft.transferLeader(target);
+    if (this.#options.raft.role !== 'leader') throw new EtcdError('NotLeader');
+    this.#options.raft.transferLeader(target);
     this.#schedule();
-    const deadlineMs = this.#parts.clock.monotonicMs() + this.#parts.requestTimeoutMs;
+    const deadlineMs = this.#options.clock.monotonicMs() + this.#options.requestTimeoutMs;
     while (this.#soft?.lead !== target) {
-      const late = this.#parts.clock.monotonicMs() > deadlineMs;
+      const late = this.#options.clock.monotonicMs() > deadlineMs;
       if (late || signal?.aborted === true || this.#stopped) {
         throw new EtcdError('TimeoutLeaderTransfer');
       }
-      await changeOr(this, this.#parts.clock, this.#parts.heartbeatMs);
+      await this.#waitForChange(this.#options.heartbeatMs);
     }
   }
 
+  /** Resolves at the next change of leader or role, or after `timeoutMs`. */
+  #waitForChange(timeoutMs: number): Promise<void> {
+    return new Promise((resolve) => {
+      const done = (): void => {
+        stopListening();
+        timer.abort();
+        resolve();
+      };
+      const timer = new AbortController();
+      const stopListening = this.onChange(done);
+      this.#options.clock.after(timeoutMs, timer.signal).then(done, () => undefined);
+    });
+  }
+
   forgetLeader(request: ForgetLeaderRequest): ForgetLeaderOutcome {
-    const { role, lead, term } = this.#parts.raft;
+    const { role, lead, term } = this.#options.raft;
     if (role === 'leader') return { did: 'is-leader', campaigning: false };
     const follows = lead !== 0n;
     if (term !== request.term || (follows && lead !== request.leaderId)) {
       return { did: 'no-longer-so', campaigning: false };
     }
-    if (follows) this.#parts.raft.forgetLeader();
+    if (follows) this.#options.raft.forgetLeader();
     // Refused for a learner, and while a conf change is committed but not applied.
-    if (request.campaign) this.#parts.raft.campaign();
-    const campaigning = request.campaign && this.#parts.raft.role !== 'follower';
+    if (request.campaign) this.#options.raft.campaign();
+    const campaigning = request.campaign && this.#options.raft.role !== 'follower';
     this.#drive();
     return { did: follows ? 'forgotten' : 'already-leaderless', campaigning };
   }
@@ -293,13 +355,13 @@ export class ConsensusLoop implements Consensus {
 
   /** The first tick after a pause may come before the messages that depose this leader. */
   leadsForCertain(nowMs: number): boolean {
-    if (this.#parts.raft.role !== 'leader') return false;
+    if (this.#options.raft.role !== 'leader') return false;
     return this.#pauseCount === this.#pausesOutlived && !this.#ticksLate(nowMs);
   }
 
   async ensureLeadership(signal?: AbortSignal): Promise<boolean> {
-    if (this.#parts.raft.role !== 'leader') return false;
-    if (this.leadsForCertain(this.#parts.clock.monotonicMs())) return true;
+    if (this.#options.raft.role !== 'leader') return false;
+    if (this.leadsForCertain(this.#options.clock.monotonicMs())) return true;
     const pauses = this.#pauseCount;
     try {
       await this.readBarrier(signal);
@@ -307,47 +369,47 @@ export class ConsensusLoop implements Consensus {
       return false;
     }
     this.#pausesOutlived = pauses;
-    return this.#parts.raft.role === 'leader';
+    return this.#options.raft.role === 'leader';
   }
 
   matchIndexOf(member: bigint): number | undefined {
-    return this.#parts.raft.progressOf(member)?.match;
+    return this.#options.raft.progressOf(member)?.match;
   }
 
   /** The first entry of this term has been applied: what older leaders still held is lost. */
   leaderEntryApplied(term: number): void {
     this.#readIndex.askAgain();
-    this.#parts.proposals.leaderEntryApplied(term, this.#parts.heartbeatMs);
+    this.#options.proposals.leaderEntryApplied(term, this.#options.heartbeatMs);
   }
 
   #assertAccepting(request?: InternalRaftRequestInit): void {
     if (this.#refusing) throw new EtcdError('Stopped');
-    if (areTooMany(this.#parts, request)) throw new EtcdError('RequestTooManyRequests');
+    if (areTooMany(this.#options, request)) throw new EtcdError('RequestTooManyRequests');
   }
 
   #ticksLate(nowMs: number): boolean {
-    return nowMs - this.#lastTickMs >= AWAKE_HEARTBEATS * this.#parts.heartbeatMs;
+    return nowMs - this.#lastTickMs >= AWAKE_HEARTBEATS * this.#options.heartbeatMs;
   }
 
   #tick(): void {
-    const nowMs = this.#parts.clock.monotonicMs();
+    const nowMs = this.#options.clock.monotonicMs();
     const isLate = this.#ticksLate(nowMs);
     if (isLate) this.#pauseCount += 1;
-    if (isLate && this.#parts.raft.role === 'leader') this.lateHeartbeats += 1;
+    if (isLate && this.#options.raft.role === 'leader') this.lateHeartbeats += 1;
     this.#lastTickMs = nowMs;
     this.#readIndex.tick();
-    this.#parts.proposals.expire(this.#leaderSinceMs, this.#parts.electionTimeoutMs);
-    const lost = this.#parts.proposals.failLost();
-    if (lost > 0) this.#parts.log.warn('requests went to an earlier leader', { requests: lost });
+    this.#options.proposals.expire(this.#leaderSinceMs, this.#options.electionTimeoutMs);
+    const lost = this.#options.proposals.failLost();
+    if (lost > 0) this.#options.log.warn('requests went to an earlier leader', { requests: lost });
     // Callers that gave up while there was no leader must not leave their requests in the queue.
     if (this.#queued.length > 0) this.#queued = this.#stillAwaited();
     this.#retryIsDue = true;
-    this.#handIn(() => this.#parts.raft.tick());
+    this.#handIn(() => this.#options.raft.tick());
     this.#drive();
   }
 
   /** Raft throws only when an invariant is broken: wherever the input came from, the member stops. */
-  readonly #handIn = (input: () => void): void => {
+  #handIn(input: () => void): void {
     if (this.#stopped) return;
     try {
       input();
@@ -355,7 +417,7 @@ export class ConsensusLoop implements Consensus {
       this.#fail(error);
     }
     this.#schedule();
-  };
+  }
 
   #schedule(): void {
     if (this.#driveScheduled || this.#stopped) return;
@@ -375,7 +437,7 @@ export class ConsensusLoop implements Consensus {
       this.#proposeQueued();
       this.#readIndex.askGathered();
       for (;;) {
-        const ready = this.#parts.raft.takeReady(this.#mayApply());
+        const ready = this.#options.raft.takeReady(this.#mayApply());
         if (ready === undefined) break;
         this.#perform(ready);
         if (ready.apply !== undefined) {
@@ -385,8 +447,8 @@ export class ConsensusLoop implements Consensus {
           break;
         }
       }
-      this.#readIndex.applied(this.#parts.appliedIndex());
-      this.#commitNews.sent();
+      this.#readIndex.applied(this.#options.machine.appliedIndex);
+      this.#scheduleCommitBroadcast();
     } catch (error) {
       this.#fail(error);
     } finally {
@@ -398,7 +460,7 @@ export class ConsensusLoop implements Consensus {
   /** While the state has no room only applying waits: heartbeats and the log go on. */
   #mayApply(): boolean {
     if (this.#awaitsRoom) return false;
-    const room = this.#parts.room();
+    const room = this.#options.machine.room();
     if (room === undefined) return true;
     this.#awaitsRoom = true;
     room
@@ -416,20 +478,20 @@ export class ConsensusLoop implements Consensus {
     const batch = this.#stillAwaited();
     this.#queued = [];
     if (batch.length === 0) return;
-    const result = this.#parts.raft.propose(batch.map(({ bytes }) => bytes));
+    const result = this.#options.raft.propose(batch.map(({ bytes }) => bytes));
     if (result !== 'accepted') {
       // No leader or leadership in transfer: they wait for the next leader, at most until their
       // deadline.
       this.#queued = batch;
       return;
     }
-    const { term, role, lastIndex } = this.#parts.raft;
+    const { term, role, lastIndex } = this.#options.raft;
     for (const proposal of batch) proposal.sentInTerm = term;
-    if (role === 'leader') this.#parts.proposals.appended(batch, lastIndex);
+    if (role === 'leader') this.#options.proposals.appended(batch, lastIndex);
   }
 
   #retryHeld(): void {
-    const { raft, clock } = this.#parts;
+    const { raft, clock } = this.#options;
     const retry = (message: Message): boolean => raft.step(message) === 'accepted';
     this.#retryIsDue = false;
     this.#held.retry(clock.monotonicMs(), retry);
@@ -440,20 +502,20 @@ export class ConsensusLoop implements Consensus {
   }
 
   #perform(ready: Ready): void {
-    for (const note of ready.notes) this.#parts.log.info(note);
+    for (const note of ready.notes) this.#options.log.info(note);
     if (ready.soft !== undefined) this.#softChanged(ready.soft);
     if (ready.send.length > 0) this.#send(ready.send);
     if (ready.append !== undefined) this.#append(ready.append);
     for (const read of ready.reads) this.#readIndex.confirmed(read.requestId, read.index);
-    if (ready.apply !== undefined) this.#applying.apply(ready.apply.entries);
+    if (ready.apply !== undefined) this.#apply(ready.apply.entries);
   }
 
   #send(messages: readonly Message[]): void {
     const direct = messages.filter((message) => message.type !== MessageType.MsgSnap);
-    if (direct.length > 0) this.#parts.peers.send(direct);
+    if (direct.length > 0) this.#options.peers.send(direct);
     if (direct.length === messages.length) return;
     for (const message of messages) {
-      if (message.type === MessageType.MsgSnap) this.#parts.sendSnapshot(message);
+      if (message.type === MessageType.MsgSnap) this.#options.snapshots.send(message);
     }
   }
 
@@ -462,7 +524,7 @@ export class ConsensusLoop implements Consensus {
     this.#appending = this.#persist(work)
       .then(() => {
         if (this.#stopped) return;
-        this.#parts.raft.appendDone(work);
+        this.#options.raft.appendDone(work);
         this.#send(work.thenSend);
         this.#drive();
       })
@@ -470,22 +532,57 @@ export class ConsensusLoop implements Consensus {
   }
 
   async #persist(work: AppendWork): Promise<void> {
-    if (work.snapshot !== undefined) await this.#parts.installSnapshot(work.snapshot);
+    if (work.snapshot !== undefined) await this.#options.snapshots.install(work.snapshot);
     if (work.entries.length > 0 || work.hardState !== undefined) {
-      await this.#parts.wal.append(work.entries, work.hardState, work.mustSync);
+      await this.#options.wal.append(work.entries, work.hardState, work.mustSync);
     }
+  }
+
+  /**
+   * Applies committed entries at once. If that would block on the disk, applies a few at a time,
+   * each batch after its pages were prefetched, so that heartbeats still go out.
+   */
+  #apply(entries: readonly Entry[]): void {
+    const { raft, machine } = this.#options;
+    const batch = entries.slice(0, limits.slowApplyEntriesMax);
+    const loading = machine.readAhead(batch);
+    if (loading === undefined) return raft.appliedTo(machine.apply(entries));
+    void loading.then(() => {
+      this.#handIn(() => {
+        // A snapshot may have superseded these entries.
+        if (!raft.isToApply(batch)) return;
+        raft.appliedTo(machine.apply(batch));
+        if (batch.length < entries.length) this.#apply(entries.slice(batch.length));
+      });
+    });
+  }
+
+  /**
+   * Followers normally learn the commit index from the next append. If no append follows soon, it
+   * is sent in a message of its own.
+   */
+  #scheduleCommitBroadcast(): void {
+    const { raft, clock } = this.#options;
+    if (this.#commitBroadcastScheduled || !raft.commitIsUntold) return;
+    this.#commitBroadcastScheduled = true;
+    const index = raft.commitIndex;
+    const sent = clock.after(limits.raftCommitNewsMs, this.#stopping.signal).then(() => {
+      this.#commitBroadcastScheduled = false;
+      this.#handIn(() => raft.tellCommit(index));
+    });
+    sent.catch(() => undefined); // The loop has stopped.
   }
 
   #softChanged(soft: SoftState): void {
     const before = this.#soft;
     this.#soft = soft;
     if (soft.lead !== before?.lead && soft.lead !== 0n) {
-      this.#leaderSinceMs = this.#parts.clock.monotonicMs();
+      this.#leaderSinceMs = this.#options.clock.monotonicMs();
       this.#leaderHeardMs = this.#leaderSinceMs;
       // etcd fails the waiting reads here; asking the new leader is as safe and spares the retry.
       this.#readIndex.askAgain();
     }
-    this.#parts.onSoftState(soft, before);
+    this.#options.owner.softStateChanged(soft, before);
     for (const listener of this.#listeners) listener();
     // Both are handed to whoever leads now, by the next drive.
     this.#retryIsDue = true;
@@ -495,6 +592,36 @@ export class ConsensusLoop implements Consensus {
   #fail(error: unknown): void {
     if (this.#stopped) return;
     void this.stop();
-    this.#parts.onFatal(error instanceof Error ? error : new Error(String(error)));
+    this.#options.owner.fail(error instanceof Error ? error : new Error(String(error)));
   }
+}
+
+/** What only a leader sends: its sender leads, or did when it sent it. */
+function isFromLeader(message: Message): boolean {
+  return (
+    message.type === MessageType.MsgApp ||
+    message.type === MessageType.MsgHeartbeat ||
+    message.type === MessageType.MsgSnap
+  );
+}
+
+type ScratchRequest = { -readonly [K in 'put' | 'txn' | 'header']: InternalRaftRequestInit[K] };
+
+/** Scratch objects, refilled for every request that carries no user. */
+const scratchHeader = { ID: 0n };
+const scratchRequest: ScratchRequest = { put: undefined, txn: undefined, header: scratchHeader };
+
+/** The header may say in whose name it is proposed; the id is put in here. */
+function encodeEntry(request: InternalRaftRequestInit, requestId: bigint): Uint8Array {
+  const by = request.header;
+  const header = by === undefined ? { ID: requestId } : { ...by, ID: requestId };
+  return encodeInternalRaftRequest({ ...request, header });
+}
+
+/** The same for a client's request in nobody's name, without new objects. */
+function encodeDecoded(request: DecodedRequest, requestId: bigint): Uint8Array {
+  scratchHeader.ID = requestId;
+  scratchRequest.put = request.put;
+  scratchRequest.txn = request.txn;
+  return encodeInternalRaftRequest(scratchRequest as InternalRaftRequestInit);
 }

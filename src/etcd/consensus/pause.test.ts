@@ -4,7 +4,7 @@ import type { Clock } from '../../base/clock.ts';
 import { yieldToLoop } from '../../base/end-of-turn.ts';
 import { silentLog } from '../../base/log.ts';
 import { seededRandom } from '../../base/random.ts';
-import { type Message, MessageType } from '../proto/generated/raftpb.ts';
+import { type Entry, type Message, MessageType } from '../proto/generated/raftpb.ts';
 import { etcdRaftConfig } from '../raft/config.ts';
 import { buildMessage } from '../raft/message.ts';
 import { Raft } from '../raft/raft.ts';
@@ -19,7 +19,6 @@ class LonelyMember {
   readonly sent: Message[] = [];
   #nowMs = 0;
   #onTick: () => void = () => {};
-  #applied = 0;
 
   constructor() {
     const clock: Clock = {
@@ -50,19 +49,21 @@ class LonelyMember {
         appliedIndex: 0,
       },
     );
+    const machine = {
+      appliedIndex: 0,
+      apply: (entries: readonly Entry[]): number => {
+        machine.appliedIndex = entries.at(-1)?.index ?? machine.appliedIndex;
+        return machine.appliedIndex;
+      },
+      room: () => undefined,
+      readAhead: () => undefined,
+    };
     this.loop = new ConsensusLoop({
       memberId: 1n,
       clusterId: 9n,
       raft,
       wal: { append: () => Promise.resolve() },
-      peers: {
-        start: () => Promise.resolve(),
-        send: (messages) => void this.sent.push(...messages),
-        sendSnapshot: () => {},
-        setPeers: () => {},
-        activeSinceMs: () => 0,
-        stop: () => Promise.resolve(),
-      },
+      peers: { send: (messages) => void this.sent.push(...messages) },
       clock,
       log: silentLog,
       proposals: new Proposals({
@@ -72,19 +73,13 @@ class LonelyMember {
         pendingMax: 10,
         pendingBytesMax: 1_000,
       }),
-      apply: (entries) => {
-        this.#applied = entries.at(-1)?.index ?? this.#applied;
-        return this.#applied;
-      },
-      room: () => undefined,
-      appliedIndex: () => this.#applied,
-      members: () => [],
-      isLearner: () => false,
-      installSnapshot: () => Promise.resolve(),
-      sendSnapshot: () => {},
-      onSoftState: () => {},
-      onFatal: (error) => {
-        throw error;
+      machine,
+      snapshots: { install: () => Promise.resolve(), send: () => {} },
+      owner: {
+        members: () => [],
+        isLearner: () => false,
+        softStateChanged: () => {},
+        fail: (error) => assert.fail(error),
       },
       heartbeatMs,
       electionTimeoutMs: 1_000,
@@ -114,7 +109,7 @@ class LonelyMember {
     await this.hear(MessageType.MsgVoteResp);
     await this.hear(MessageType.MsgAppResp, { index: 1 });
     assert.equal(this.loop.status().role, 'leader');
-    assert.equal(this.#applied, 1);
+    assert.equal(this.loop.status().appliedIndex, 1);
   }
 }
 

@@ -13,8 +13,8 @@ import { type RequestTiming, type TimedProposal, untimed } from '../timing/timin
 import type { Caller, Cancelable } from './caller.ts';
 import type { Answer } from './consensus.ts';
 import { OwnEntries } from './own-entries.ts';
-import { assertMayWait, type PendingBound } from './pending-bound.ts';
 import { SequentialIds } from './sequential-ids.ts';
+import { assertMayWait, type PendingBound } from './too-many-requests.ts';
 
 /** A request of this member that is on its way through the log, and who waits for it. */
 export class Proposal implements Cancelable, Link<Proposal>, TimedProposal {

@@ -7,7 +7,8 @@ import { silentLog } from '../../base/log.ts';
 import type { PeerTransport, SnapshotDatabase } from '../peer/transport.ts';
 import { type Message, MessageType } from '../proto/generated/raftpb.ts';
 import { buildMessage } from '../raft/message.ts';
-import { SnapshotExchange, type SnapshotExchangeParts } from './snapshot-exchange.ts';
+import type { LiveState, OpenState } from '../state/live-state.ts';
+import { SnapshotExchange } from './snapshot-exchange.ts';
 
 const positionAt = (index: number) => ({ index, term: 3, confState: noConfState });
 
@@ -17,7 +18,7 @@ function snapshotMessage(to: bigint, index: number): Message {
   return buildMessage({ type: MessageType.MsgSnap, to, snapshot }, 1n, 3);
 }
 
-function setUp(changes: Partial<SnapshotExchangeParts> = {}) {
+function setUp(changes: Partial<Pick<LiveState, 'openDatabase' | 'receive'>> = {}) {
   const done: string[] = [];
   const sent: { message: Message; database: SnapshotDatabase }[] = [];
   const peers = {
@@ -27,26 +28,37 @@ function setUp(changes: Partial<SnapshotExchangeParts> = {}) {
   } as PeerTransport;
   const exchange = new SnapshotExchange({
     log: silentLog,
-    peers: () => peers,
-    openDatabase: async () => ({
-      position: positionAt(42),
-      storeV2: emptyBytes,
-      sizeBytes: 4_096,
-      chunks: [],
-      close: () => void done.push('close'),
-    }),
-    storeReceived: async (index) => void done.push(`store ${index}`),
-    replaceState: async (index) => {
-      done.push(`replace ${index}`);
-      return positionAt(index);
+    peers,
+    hub: { restored: () => {} },
+    state: {
+      current: {} as OpenState,
+      openDatabase: async () => ({
+        position: positionAt(42),
+        storeV2: emptyBytes,
+        sizeBytes: 4_096,
+        chunks: [],
+        close: () => void done.push('close'),
+      }),
+      receive: async (index) => void done.push(`store ${index}`),
+      install: async (index) => {
+        done.push(`replace ${index}`);
+        return positionAt(index);
+      },
+      ...changes,
     },
-    saveWalSnapshot: async ({ index }) => void done.push(`marker ${index}`),
-    step: (message) => void done.push(`step ${message.snapshot?.metadata?.index}`),
-    reportSnapshot: (member, ok) => void done.push(`report ${member} ${ok}`),
-    transferStarted: () => void done.push('started'),
-    transferEnded: () => void done.push('ended'),
-    installed: ({ index }) => void done.push(`installed ${index}`),
-    ...changes,
+    policy: {
+      saveMarker: async ({ index }) => void done.push(`marker ${index}`),
+      transferStarted: () => void done.push('started'),
+      transferEnded: () => void done.push('ended'),
+      installed: (index) => void done.push(`installed ${index}`),
+    },
+    owner: {
+      loop: {
+        step: (message) => void done.push(`step ${message.snapshot?.metadata?.index}`),
+        reportSnapshot: (member, ok) => void done.push(`report ${member} ${ok}`),
+      },
+      updatePeers: () => {},
+    },
   });
   return { exchange, done, sent };
 }
@@ -85,7 +97,7 @@ test('raft hears of a received snapshot only when it is stored', async () => {
 });
 
 test('a snapshot that cannot be stored is not stepped', async () => {
-  const { exchange, done } = setUp({ storeReceived: () => Promise.reject(new Error('ENOSPC')) });
+  const { exchange, done } = setUp({ receive: () => Promise.reject(new Error('ENOSPC')) });
   const received = exchange.receive(snapshotMessage(1n, 90), (async function* () {})());
   await assert.rejects(received, /ENOSPC/);
   assert.deepEqual(done, []);
@@ -96,7 +108,7 @@ test('two transfers of one index never write the same file at once', async () =>
   const storing = new Promise<void>((resolve) => {
     finish = resolve;
   });
-  const { exchange, done } = setUp({ storeReceived: () => storing });
+  const { exchange, done } = setUp({ receive: () => storing });
   const first = exchange.receive(snapshotMessage(1n, 90), (async function* () {})());
   const second = exchange.receive(snapshotMessage(1n, 90), (async function* () {})());
   await assert.rejects(second, /being received already/);

@@ -9,33 +9,43 @@ import { SnapshotPolicy } from './snapshot-policy.ts';
 function setUp(options: { snapshotCount?: number; failAt?: string } = {}) {
   const clock = new ManualClock();
   const done: string[] = [];
-  const state = { index: 0, firstLogIndex: 1, growthBytes: 0, fatal: '' };
+  const state = { index: 0, growthBytes: 0, fatal: '' };
   let release: (() => void) | undefined;
   const step = async (what: string): Promise<void> => {
     done.push(what);
     if (what === options.failAt) throw new Error(`${what} failed`);
   };
+  const raft = {
+    firstIndex: 1,
+    hardState: () => ({ term: 1, vote: 0n, commit: state.index }),
+    compactLog: (to: number) => {
+      done.push(`cut ${to}`);
+      raft.firstIndex = to + 1;
+    },
+  };
   const policy = new SnapshotPolicy(
     {
       clock,
       log: silentLog,
-      position: () => ({ index: state.index, term: 1, confState: noConfState }),
-      checkpoint: async () => {
-        await step(`checkpoint ${state.index}`);
-        if (release !== undefined) await held;
+      state: {
+        position: () => ({ index: state.index, term: 1, confState: noConfState }),
+        checkpoint: async () => {
+          await step(`checkpoint ${state.index}`);
+          if (release !== undefined) await held;
+        },
+        growthSinceCheckpointBytes: () => state.growthBytes,
       },
-      growthSinceCheckpointBytes: () => state.growthBytes,
-      saveWalSnapshot: ({ index }) => step(`marker ${index}`),
-      releaseWalBefore: (index) => step(`release ${index}`),
-      firstLogIndex: () => state.firstLogIndex,
-      compactLog: (to) => {
-        done.push(`cut ${to}`);
-        state.firstLogIndex = to + 1;
+      wal: {
+        append: async () => {},
+        saveSnapshot: ({ index }) => step(`marker ${index}`),
+        releaseBefore: (index) => step(`release ${index}`),
       },
-      snapshotCount: options.snapshotCount ?? 100,
-      catchUpEntries: 5_000,
-      onFatal: (error) => {
-        state.fatal = error.message;
+      raft,
+      config: { snapshotCount: options.snapshotCount ?? 100, snapshotCatchUpEntries: 5_000 },
+      owner: {
+        fail: (error) => {
+          state.fatal = error.message;
+        },
       },
     },
     0,

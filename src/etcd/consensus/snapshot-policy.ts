@@ -1,36 +1,20 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
+import type { Config } from '../config/config.ts';
 import { limits } from '../config/limits.ts';
-import type { ConfState } from '../proto/generated/raftpb.ts';
+import type { Raft } from '../raft/raft.ts';
+import type { AppliedPosition, LiveState } from '../state/live-state.ts';
+import type { Wal } from '../wal/wal.ts';
 import { LogBytes } from './log-bytes.ts';
 
-/** A position in the log that the state on disk has reached. */
-export type AppliedPosition = {
-  readonly index: number;
-  readonly term: number;
-  readonly confState: ConfState;
-};
-
-export type SnapshotPolicyParts = {
+type PolicyOptions = {
+  readonly owner: { fail(error: Error): void };
+  readonly state: Pick<LiveState, 'position' | 'checkpoint' | 'growthSinceCheckpointBytes'>;
+  readonly raft: Pick<Raft, 'firstIndex' | 'compactLog' | 'hardState'>;
+  readonly wal: Pick<Wal, 'append' | 'saveSnapshot' | 'releaseBefore'>;
+  readonly config: Pick<Config, 'snapshotCount' | 'snapshotCatchUpEntries'>;
   readonly clock: Clock;
   readonly log: Log;
-  /** What the state machine has applied now. */
-  readonly position: () => AppliedPosition;
-  /** Makes everything applied before the call survive a power loss. */
-  readonly checkpoint: () => Promise<void>;
-  readonly growthSinceCheckpointBytes: () => number;
-  /**
-   * Writes the marker from which the next start replays, durably, behind a hard state whose commit
-   * has reached it: a marker beyond the last written commit index does not count.
-   */
-  readonly saveWalSnapshot: (position: AppliedPosition) => Promise<void>;
-  readonly releaseWalBefore: (index: number) => Promise<void>;
-  /** First entry that raft keeps in memory. */
-  readonly firstLogIndex: () => number;
-  readonly compactLog: (toIndex: number) => void;
-  readonly snapshotCount: number;
-  readonly catchUpEntries: number;
-  readonly onFatal: (error: Error) => void;
 };
 
 /** At most this much of a power loss has to be replayed from the WAL, and freed pages rest this long. */
@@ -44,26 +28,28 @@ const LOG_CUT_STEP = 1_000;
  * any two of them replays more than needed, never less.
  */
 export class SnapshotPolicy {
-  readonly #parts: SnapshotPolicyParts;
+  readonly #options: PolicyOptions;
   #checkpointed: number;
   #snapshotted: number;
   /** What raft knows to be applied: it hears of a batch only after `applied` was called for it. */
   #appliedBefore = 0;
   readonly #logBytes = new LogBytes();
   #running: Promise<void> | undefined;
+  /** The highest commit index written with a marker. */
+  #markedCommit = 0;
   #transfers = 0;
   #holdUntilMs = 0;
   #stopStep: (() => void) | undefined;
 
   /** `snapshotIndex`: the newest marker that the WAL already has. */
-  constructor(parts: SnapshotPolicyParts, snapshotIndex: number) {
-    this.#parts = parts;
+  constructor(options: PolicyOptions, snapshotIndex: number) {
+    this.#options = options;
     this.#snapshotted = snapshotIndex;
     this.#checkpointed = snapshotIndex;
   }
 
   start(): void {
-    this.#stopStep = this.#parts.clock.every(CHECKPOINT_STEP_MS, () => this.#step());
+    this.#stopStep = this.#options.clock.every(CHECKPOINT_STEP_MS, () => this.#step());
   }
 
   /** Waits for a running checkpoint, so that the state can be closed. */
@@ -77,9 +63,22 @@ export class SnapshotPolicy {
     this.#cutLog(this.#appliedBefore);
     this.#appliedBefore = index;
     this.#logBytes.applied(index, bytes);
-    const growth = this.#parts.growthSinceCheckpointBytes();
-    const due = index - this.#snapshotted >= this.#parts.snapshotCount;
+    const growth = this.#options.state.growthSinceCheckpointBytes();
+    const due = index - this.#snapshotted >= this.#options.config.snapshotCount;
     if (due || growth > limits.checkpointGrowthBytesMax) this.#step();
+  }
+
+  /**
+   * Durably writes the WAL marker that the next start replays from. A hard state goes first,
+   * because a restart ignores a marker beyond the last written commit index.
+   */
+  async saveMarker(position: AppliedPosition): Promise<void> {
+    const { raft, wal } = this.#options;
+    const { term, vote } = raft.hardState();
+    // The commit index must not go back when a checkpoint races with a snapshot from the leader.
+    this.#markedCommit = Math.max(this.#markedCommit, position.index);
+    await wal.append([], { term, vote, commit: this.#markedCommit }, false);
+    await wal.saveSnapshot(position);
   }
 
   /** A snapshot was received and installed; its marker is in the WAL already. */
@@ -95,16 +94,16 @@ export class SnapshotPolicy {
 
   transferEnded(): void {
     this.#transfers -= 1;
-    this.#holdUntilMs = this.#parts.clock.monotonicMs() + limits.snapshotHoldMs;
+    this.#holdUntilMs = this.#options.clock.monotonicMs() + limits.snapshotHoldMs;
   }
 
   #step(): void {
     if (this.#running !== undefined) return;
-    const position = this.#parts.position();
+    const position = this.#options.state.position();
     if (position.index <= this.#checkpointed) return;
     this.#running = this.#checkpoint(position)
       .catch((error: unknown) => {
-        this.#parts.onFatal(new Error('failed to force the state to disk', { cause: error }));
+        this.#options.owner.fail(new Error('failed to force the state to disk', { cause: error }));
       })
       .finally(() => {
         this.#running = undefined;
@@ -112,31 +111,31 @@ export class SnapshotPolicy {
   }
 
   async #checkpoint(position: AppliedPosition): Promise<void> {
-    await this.#parts.checkpoint();
+    await this.#options.state.checkpoint();
     // A snapshot was installed meanwhile: a marker for the older position behind the one it wrote
     // would make the next start begin where the log has a gap.
     if (position.index <= this.#checkpointed) return;
     this.#checkpointed = position.index;
-    if (position.index - this.#snapshotted < this.#parts.snapshotCount) return;
-    await this.#parts.saveWalSnapshot(position);
+    if (position.index - this.#snapshotted < this.#options.config.snapshotCount) return;
+    await this.saveMarker(position);
     this.#snapshotted = position.index;
-    await this.#parts.releaseWalBefore(position.index);
-    this.#parts.log.info('saved snapshot to disk', { snapshot_index: position.index });
+    await this.#options.wal.releaseBefore(position.index);
+    this.#options.log.info('saved snapshot to disk', { snapshot_index: position.index });
   }
 
   #cutLog(appliedIndex: number): void {
-    const first = this.#parts.firstLogIndex();
-    const held = this.#transfers > 0 || this.#parts.clock.monotonicMs() < this.#holdUntilMs;
-    const keep = held ? limits.snapshotHoldEntriesMax : this.#parts.catchUpEntries;
+    const first = this.#options.raft.firstIndex;
+    const held = this.#transfers > 0 || this.#options.clock.monotonicMs() < this.#holdUntilMs;
+    const keep = held ? limits.snapshotHoldEntriesMax : this.#options.config.snapshotCatchUpEntries;
     const cut = appliedIndex - keep;
     if (cut - first >= LOG_CUT_STEP) this.#compactLog(cut);
     const bytesMax = held ? limits.snapshotHoldBytesMax : limits.logBytesMax;
     const tooLarge = Math.min(this.#logBytes.cutFor(bytesMax), appliedIndex);
-    if (tooLarge >= this.#parts.firstLogIndex()) this.#compactLog(tooLarge);
+    if (tooLarge >= this.#options.raft.firstIndex) this.#compactLog(tooLarge);
   }
 
   #compactLog(toIndex: number): void {
-    this.#parts.compactLog(toIndex);
+    this.#options.raft.compactLog(toIndex);
     this.#logBytes.cut(toIndex);
   }
 }

@@ -8,7 +8,7 @@ const put = { put: {} };
 test('with 5,000 entries to apply requests are taken, with more they are refused', () => {
   const load = (commitIndex: number, prefersRevokes = false) => ({
     raft: { commitIndex },
-    appliedIndex: () => 100,
+    machine: { appliedIndex: 100 },
     prefersRevokes,
   });
   for (const request of [put, revoke, undefined]) {

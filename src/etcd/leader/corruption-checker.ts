@@ -11,7 +11,7 @@ export type PeerHash = {
   readonly error: unknown;
 };
 
-export type CorruptionCheckerParts = {
+type CorruptionCheckerOptions = {
   readonly memberId: bigint;
   readonly log: Log;
   /** Of this member; 0: the current revision. */
@@ -31,25 +31,25 @@ export type CorruptionCheckerParts = {
  * of different moments say nothing: only what was compacted at the same revision is compared.
  */
 export class CorruptionChecker {
-  readonly #parts: CorruptionCheckerParts;
+  readonly #options: CorruptionCheckerOptions;
   /** Compactions up to here were found alike everywhere. */
   #checkedRevision = 0;
 
-  constructor(parts: CorruptionCheckerParts) {
-    this.#parts = parts;
+  constructor(options: CorruptionCheckerOptions) {
+    this.#options = options;
   }
 
   /** Before a member serves anybody. Throws when another one has a different store. */
   async initialCheck(): Promise<void> {
-    const { log, requestTimeoutMs } = this.#parts;
-    const id = formatId(this.#parts.memberId);
+    const { log, requestTimeoutMs } = this.#options;
+    const id = formatId(this.#options.memberId);
     log.info('starting initial corruption check', {
       'local-member-id': id,
       'timeout-ms': requestTimeoutMs,
     });
-    const own = await this.#parts.hash(0);
+    const own = await this.#options.hash(0);
     let mismatches = 0;
-    for (const peer of await this.#parts.peerHashes(own.hashRevision)) {
+    for (const peer of await this.#options.peerHashes(own.hashRevision)) {
       if (this.#differsAtStart(own, peer)) mismatches += 1;
     }
     if (mismatches > 0) throw new Error(`${id} found data inconsistency with peers`);
@@ -61,11 +61,11 @@ export class CorruptionChecker {
    * the leader has, and has had.
    */
   async periodicCheck(): Promise<void> {
-    const { log, memberId } = this.#parts;
-    const before = await this.#parts.hash(0);
-    const peers = await this.#parts.peerHashes(before.hashRevision);
-    await this.#parts.readBarrier();
-    const after = await this.#parts.hash(0);
+    const { log, memberId } = this.#options;
+    const before = await this.#options.hash(0);
+    const peers = await this.#options.peerHashes(before.hashRevision);
+    await this.#options.readBarrier();
+    const after = await this.#options.hash(0);
     let suspect: bigint | undefined;
     if (differsFromItself(before, after)) {
       log.warn('found hash mismatch', {
@@ -85,13 +85,13 @@ export class CorruptionChecker {
       if (this.#isImpossible(id, answer, before, after)) suspect ??= id;
     }
     // One member at most, as in etcd: to a leader that differs from all each of them looks wrong.
-    if (suspect !== undefined) this.#parts.raiseAlarm(suspect);
+    if (suspect !== undefined) this.#options.raiseAlarm(suspect);
     log.info('finished peer corruption check', { 'number-of-peers-checked': checked });
   }
 
   /** By the leader: the newest compaction that all have done and that was not compared yet. */
   async compactHashCheck(): Promise<void> {
-    const { log, memberId, requestTimeoutMs } = this.#parts;
+    const { log, memberId, requestTimeoutMs } = this.#options;
     log.info('starting compact hash check', {
       'local-member-id': formatId(memberId),
       'timeout-ms': requestTimeoutMs,
@@ -100,14 +100,14 @@ export class CorruptionChecker {
     let count = 0;
     for (const hash of hashes) {
       count += 1;
-      const peers = await this.#parts.peerHashes(hash.hashRevision);
+      const peers = await this.#options.peerHashes(hash.hashRevision);
       if (peers.length > 0 && this.#compareCompactions(hash, peers)) break;
     }
     log.info('finished compaction hash check', { 'number-of-hashes-checked': count });
   }
 
   #differsAtStart(own: HashKvAnswer, { id, urls, answer, error }: PeerHash): boolean {
-    const { log, memberId } = this.#parts;
+    const { log, memberId } = this.#options;
     const fields = {
       'local-member-id': formatId(memberId),
       'local-member-revision': own.hashRevision,
@@ -139,7 +139,7 @@ export class CorruptionChecker {
     before: HashKvAnswer,
     after: HashKvAnswer,
   ): boolean {
-    const { log } = this.#parts;
+    const { log } = this.#options;
     const follower = { 'follower-peer-id': formatId(id) };
     let isImpossible = false;
     if (answer.revision > after.revision) {
@@ -175,7 +175,7 @@ export class CorruptionChecker {
 
   /** Newest first. */
   #uncheckedHashes(): HashKvResult[] {
-    return this.#parts
+    return this.#options
       .compactionHashes()
       .filter(({ hashRevision }) => hashRevision > this.#checkedRevision)
       .sort((a, b) => b.hashRevision - a.hashRevision);
@@ -183,7 +183,7 @@ export class CorruptionChecker {
 
   /** False: somebody could not be compared, so an older compaction is worth a look. */
   #compareCompactions(own: HashKvResult, peers: readonly PeerHash[]): boolean {
-    const byHash = new Map<number, bigint[]>([[own.hash, [this.#parts.memberId]]]);
+    const byHash = new Map<number, bigint[]>([[own.hash, [this.#options.memberId]]]);
     let compared = 0;
     for (const { id, answer } of peers) {
       if (answer === undefined || answer.compactRevision !== own.compactRevision) {
@@ -201,7 +201,7 @@ export class CorruptionChecker {
   }
 
   #noteConsistent(own: HashKvResult, compared: number, peers: number): boolean {
-    const { log } = this.#parts;
+    const { log } = this.#options;
     const fields = {
       'number-of-peers-checked': compared,
       'number-of-peers': peers,
@@ -226,7 +226,7 @@ export class CorruptionChecker {
     byHash: ReadonlyMap<number, readonly bigint[]>,
     members: number,
   ): void {
-    const { log, memberId, raiseAlarm } = this.#parts;
+    const { log, memberId, raiseAlarm } = this.#options;
     const quorum = Math.floor(members / 2) + 1;
     const right = [...byHash.values()].find((ids) => ids.length >= quorum);
     const leader = {
@@ -261,7 +261,7 @@ export class CorruptionChecker {
     own: HashKvResult,
     peers: number,
   ): void {
-    const { log, memberId } = this.#parts;
+    const { log, memberId } = this.#options;
     const reason =
       answer === undefined
         ? 'no response'

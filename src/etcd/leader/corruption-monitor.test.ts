@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
 import { silentLog } from '../../base/log.ts';
-import { CorruptionMonitor, type CorruptionMonitorParts } from './corruption-monitor.ts';
+import { CorruptionMonitor } from './corruption-monitor.ts';
 
-function setUp(changes: Partial<CorruptionMonitorParts>) {
+function setUp(changes: Partial<ConstructorParameters<typeof CorruptionMonitor>[0]>) {
   const clock = new ManualClock();
   const world = { leads: true, periodic: 0, compactions: 0, pending: Promise.resolve() };
   const monitor = new CorruptionMonitor({

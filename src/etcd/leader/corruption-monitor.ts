@@ -2,7 +2,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import { formatId } from '../proto/ids.ts';
 
-export type CorruptionMonitorParts = {
+type CorruptionMonitorOptions = {
   readonly memberId: bigint;
   readonly clock: Clock;
   readonly log: Log;
@@ -19,17 +19,17 @@ export type CorruptionMonitorParts = {
 
 /** When a leader compares the members' stores. Every member counts the time; only a leader asks. */
 export class CorruptionMonitor {
-  readonly #parts: CorruptionMonitorParts;
+  readonly #options: CorruptionMonitorOptions;
   readonly #stopping = new AbortController();
   #stopPeriodic: () => void = () => {};
   #checking = false;
 
-  constructor(parts: CorruptionMonitorParts) {
-    this.#parts = parts;
+  constructor(options: CorruptionMonitorOptions) {
+    this.#options = options;
   }
 
   start(): void {
-    const { clock, log, memberId, periodicMs, compactHashMs } = this.#parts;
+    const { clock, log, memberId, periodicMs, compactHashMs } = this.#options;
     if (periodicMs > 0) {
       log.info('enabled corruption checking', {
         'local-member-id': formatId(memberId),
@@ -47,10 +47,10 @@ export class CorruptionMonitor {
 
   /** A tick within a check that takes longer is left out. */
   async #checkPeriodically(): Promise<void> {
-    if (this.#checking || !this.#parts.isLeader()) return;
+    if (this.#checking || !this.#options.isLeader()) return;
     this.#checking = true;
     try {
-      await this.#parts.checks.periodicCheck();
+      await this.#options.checks.periodicCheck();
     } catch (error) {
       this.#warn('failed to check hash KV', error);
     } finally {
@@ -60,7 +60,7 @@ export class CorruptionMonitor {
 
   /** The time counts from the end of the last check. */
   async #checkCompactions(everyMs: number): Promise<void> {
-    const { clock, isLeader, checks } = this.#parts;
+    const { clock, isLeader, checks } = this.#options;
     const { signal } = this.#stopping;
     while (!signal.aborted) {
       await clock.after(everyMs, signal).catch(() => {});
@@ -72,6 +72,6 @@ export class CorruptionMonitor {
   }
 
   #warn(message: string, error: unknown): void {
-    if (!this.#stopping.signal.aborted) this.#parts.log.warn(message, { error });
+    if (!this.#stopping.signal.aborted) this.#options.log.warn(message, { error });
   }
 }

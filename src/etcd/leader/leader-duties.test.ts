@@ -4,9 +4,9 @@ import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
 import { silentLog } from '../../base/log.ts';
 import { EtcdError } from '../errors.ts';
 import type { InternalRaftRequestInit } from '../proto/generated/etcdserverpb.ts';
-import { LeaderDuties, type LeaderDutiesParts } from './leader-duties.ts';
+import { LeaderDuties } from './leader-duties.ts';
 
-function setUp(changes: Partial<LeaderDutiesParts> = {}) {
+function setUp(changes: Partial<ConstructorParameters<typeof LeaderDuties>[0]> = {}) {
   const clock = new ManualClock();
   const world = {
     leads: true,

@@ -18,15 +18,19 @@ export interface ExpiringLeases {
   dueCheckpoints(nowMs: number, limit: number): readonly LeaseCheckpointInit[];
 }
 
-export type LeaderDutiesParts = {
+/** The replicated log as a leader's background work sees it. */
+export interface Leadership {
+  readonly isLeader: () => boolean;
+  readonly term: () => number;
+  /** Rejects unless this member leads in `term`: a decision from an older term is void. */
+  readonly proposeAsLeader: (request: InternalRaftRequestInit, term: number) => Promise<unknown>;
+}
+
+type LeaderDutiesOptions = Leadership & {
   readonly clock: Clock;
   readonly log: Log;
   readonly leases: () => ExpiringLeases;
-  readonly isLeader: () => boolean;
   readonly ensureLeadership: () => Promise<boolean>;
-  readonly term: () => number;
-  /** Refused unless this member leads in that term: what was decided in an older one is void. */
-  readonly proposeAsLeader: (request: InternalRaftRequestInit, term: number) => Promise<unknown>;
   readonly currentRevision: () => number;
   readonly electionTimeoutMs: number;
   /** A revoke that brought no answer within this time is proposed again. */
@@ -41,24 +45,24 @@ const EXPIRED_PER_STEP_MAX = 500;
 
 /** What only a leader does: lease expiry and auto-compaction. */
 export class LeaderDuties {
-  readonly #parts: LeaderDutiesParts;
+  readonly #options: LeaderDutiesOptions;
   readonly #stops: (() => void)[] = [];
   #checkingLeases = false;
   #tellingLeases = false;
 
-  constructor(parts: LeaderDutiesParts) {
-    this.#parts = parts;
+  constructor(options: LeaderDutiesOptions) {
+    this.#options = options;
   }
 
   start(): void {
-    const { clock } = this.#parts;
+    const { clock } = this.#options;
     const step = (): void => {
       void this.#revokeExpired();
       void this.#checkpointLeases();
     };
     this.#stops.push(clock.every(EXPIRY_STEP_MS, step));
-    const revision = this.#parts.currentRevision();
-    const compactor = createCompactor(this.#parts.autoCompaction, clock.monotonicMs(), revision);
+    const revision = this.#options.currentRevision();
+    const compactor = createCompactor(this.#options.autoCompaction, clock.monotonicMs(), revision);
     if (compactor === undefined) return;
     this.#stops.push(clock.every(compactor.stepMs, () => void this.#compact(compactor)));
   }
@@ -72,11 +76,13 @@ export class LeaderDuties {
    * The first entry of this member's own term was applied: from here it owns the leases' clocks.
    */
   leadershipStarted(): void {
-    this.#parts.leases().promote(this.#parts.electionTimeoutMs, this.#parts.clock.monotonicMs());
+    this.#options
+      .leases()
+      .promote(this.#options.electionTimeoutMs, this.#options.clock.monotonicMs());
   }
 
   leadershipEnded(): void {
-    this.#parts.leases().demote();
+    this.#options.leases().demote();
   }
 
   /**
@@ -86,15 +92,15 @@ export class LeaderDuties {
    * it once thought expired (etcd issue 15247).
    */
   async #revokeExpired(): Promise<void> {
-    if (this.#checkingLeases || !this.#parts.isLeader()) return;
+    if (this.#checkingLeases || !this.#options.isLeader()) return;
     this.#checkingLeases = true;
     try {
-      const nowMs = this.#parts.clock.monotonicMs();
-      const { requestTimeoutMs } = this.#parts;
-      const leases = this.#parts.leases();
-      const term = this.#parts.term();
+      const nowMs = this.#options.clock.monotonicMs();
+      const { requestTimeoutMs } = this.#options;
+      const leases = this.#options.leases();
+      const term = this.#options.term();
       const expired = leases.expired(nowMs, EXPIRED_PER_STEP_MAX, requestTimeoutMs);
-      if (expired.length === 0 || !(await this.#parts.ensureLeadership())) return;
+      if (expired.length === 0 || !(await this.#options.ensureLeadership())) return;
       await this.#revokeAll([...expired], term);
     } finally {
       this.#checkingLeases = false;
@@ -103,7 +109,7 @@ export class LeaderDuties {
 
   async #revokeAll(pending: bigint[], term: number): Promise<void> {
     const worker = async (): Promise<void> => {
-      while (this.#parts.term() === term) {
+      while (this.#options.term() === term) {
         const id = pending.shift();
         if (id === undefined) return;
         await this.#revoke(id, term);
@@ -115,10 +121,10 @@ export class LeaderDuties {
 
   async #revoke(id: bigint, term: number): Promise<void> {
     try {
-      await this.#parts.proposeAsLeader({ leaseRevoke: { ID: id } }, term);
-      this.#parts.onLeaseExpired(1);
+      await this.#options.proposeAsLeader({ leaseRevoke: { ID: id } }, term);
+      this.#options.onLeaseExpired(1);
     } catch (error) {
-      this.#parts.log.warn('failed to revoke an expired lease; it will be tried again', {
+      this.#options.log.warn('failed to revoke an expired lease; it will be tried again', {
         lease: id.toString(16),
         error,
       });
@@ -127,16 +133,16 @@ export class LeaderDuties {
 
   /** Tells the others what is left of long leases, one entry after the other. */
   async #checkpointLeases(): Promise<void> {
-    if (this.#tellingLeases || !this.#parts.isLeader()) return;
+    if (this.#tellingLeases || !this.#options.isLeader()) return;
     this.#tellingLeases = true;
-    const { clock, leases, term, proposeAsLeader, log } = this.#parts;
+    const { clock, leases, term, proposeAsLeader, log } = this.#options;
     const atTerm = term();
     try {
       for (let i = 0; i < limits.leaseCheckpointEntriesPerStep; i += 1) {
         const most = limits.leaseCheckpointsPerEntry;
         const checkpoints = leases().dueCheckpoints(clock.monotonicMs(), most);
         if (checkpoints.length === 0) return;
-        if (!(await this.#parts.ensureLeadership())) {
+        if (!(await this.#options.ensureLeadership())) {
           log.warn("Ignore the checkpoint request because current member isn't a leader");
           return;
         }
@@ -151,11 +157,11 @@ export class LeaderDuties {
   }
 
   async #compact(compactor: Compactor): Promise<void> {
-    const { clock, log } = this.#parts;
+    const { clock, log } = this.#options;
     const due = compactor.due(
       clock.monotonicMs(),
-      this.#parts.currentRevision(),
-      this.#parts.isLeader(),
+      this.#options.currentRevision(),
+      this.#options.isLeader(),
     );
     if (due === undefined) return;
     const fields = { revision: due, ...compactor.retention };
@@ -168,7 +174,7 @@ export class LeaderDuties {
     };
     log.info(`starting auto ${compactor.mode} compaction`, fields);
     try {
-      await this.#parts.proposeAsLeader({ compaction: { revision: due } }, this.#parts.term());
+      await this.#options.proposeAsLeader({ compaction: { revision: due } }, this.#options.term());
       done();
     } catch (error) {
       if (error instanceof Error && error.name === 'Compacted') return done();

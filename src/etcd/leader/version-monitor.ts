@@ -11,15 +11,11 @@ import {
   versionText,
 } from '../membership/etcd-version.ts';
 import type { Downgrade } from '../membership/membership.ts';
-import type { InternalRaftRequestInit } from '../proto/generated/etcdserverpb.ts';
+import type { Leadership } from './leader-duties.ts';
 
-export type VersionMonitorParts = {
+type VersionMonitorOptions = Leadership & {
   readonly clock: Clock;
   readonly log: Log;
-  readonly isLeader: () => boolean;
-  readonly term: () => number;
-  /** Refused unless this member leads in that term. */
-  readonly proposeAsLeader: (request: InternalRaftRequestInit, term: number) => Promise<unknown>;
   /** Of every member's server, this one's too; undefined where it cannot be asked. */
   readonly serverVersions: () => Promise<readonly (EtcdVersion | undefined)[]>;
   readonly clusterVersion: () => string | undefined;
@@ -38,17 +34,17 @@ const VERSION_STEP_MS = 4_000;
  * downgraded. The leader decides; each member's store follows by itself.
  */
 export class VersionMonitor {
-  readonly #parts: VersionMonitorParts;
+  readonly #options: VersionMonitorOptions;
   readonly #stops: (() => void)[] = [];
   #deciding = false;
   #endingDowngrade = false;
 
-  constructor(parts: VersionMonitorParts) {
-    this.#parts = parts;
+  constructor(options: VersionMonitorOptions) {
+    this.#options = options;
   }
 
   start(): void {
-    const { clock, downgradeCheckMs } = this.#parts;
+    const { clock, downgradeCheckMs } = this.#options;
     this.#stops.push(clock.every(VERSION_STEP_MS, () => this.#step()));
     if (downgradeCheckMs <= 0) return;
     this.#stops.push(clock.every(downgradeCheckMs, () => void this.#endDowngrade()));
@@ -66,18 +62,18 @@ export class VersionMonitor {
 
   #step(): void {
     void this.#decide();
-    const cluster = maybeParseVersion(this.#parts.clusterVersion() ?? '');
-    if (cluster !== undefined) this.#parts.followClusterVersion(cluster);
+    const cluster = maybeParseVersion(this.#options.clusterVersion() ?? '');
+    if (cluster !== undefined) this.#options.followClusterVersion(cluster);
   }
 
   async #decide(): Promise<void> {
-    const { isLeader, term, log, proposeAsLeader, serverVersions } = this.#parts;
+    const { isLeader, term, log, proposeAsLeader, serverVersions } = this.#options;
     if (this.#deciding || !isLeader()) return;
     this.#deciding = true;
     try {
       const lowest = lowestVersion(await serverVersions());
-      const current = maybeParseVersion(this.#parts.clusterVersion() ?? '');
-      const next = nextClusterVersion(current, lowest, this.#parts.downgrade());
+      const current = maybeParseVersion(this.#options.clusterVersion() ?? '');
+      const next = nextClusterVersion(current, lowest, this.#options.downgrade());
       if (next === undefined || !isLeader()) return;
       await proposeAsLeader({ clusterVersionSet: { ver: versionText(next) } }, term());
       const from = current === undefined ? 'none' : shortVersion(current);
@@ -91,7 +87,7 @@ export class VersionMonitor {
 
   /** A downgrade is over when every member's server has the version that it was for. */
   async #endDowngrade(): Promise<void> {
-    const { isLeader, term, log, downgrade, proposeAsLeader, serverVersions } = this.#parts;
+    const { isLeader, term, log, downgrade, proposeAsLeader, serverVersions } = this.#options;
     const { enabled, targetVersion } = downgrade();
     if (!enabled || this.#endingDowngrade || !isLeader()) return;
     this.#endingDowngrade = true;

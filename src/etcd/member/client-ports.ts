@@ -11,7 +11,7 @@ import { addressText, type ListenAddress } from '../transport/listen.ts';
 import { PortMux, type PortMuxSides, type PortSecurity } from '../transport/port-mux.ts';
 import { certificateSubject } from '../transport/tls/peer-certificate.ts';
 
-export type ClientPortsParts = {
+type ClientPortsOptions = {
   readonly clientUrls: readonly MemberUrl[];
   /** Empty: the client URLs serve HTTP too. */
   readonly httpUrls: readonly MemberUrl[];
@@ -35,17 +35,17 @@ const STOP_GRACE_MS = 1_000;
 
 /** The ports that clients and probes reach. */
 export class ClientPorts {
-  readonly #parts: ClientPortsParts;
+  readonly #options: ClientPortsOptions;
   readonly #muxes: PortMux[] = [];
 
-  constructor(parts: ClientPortsParts) {
-    this.#parts = parts;
+  constructor(options: ClientPortsOptions) {
+    this.#options = options;
   }
 
   /** Probes must be answered before the member has joined: liveness never needs a quorum. */
   async listenForProbes(): Promise<void> {
-    const { metricsHttp } = this.#parts;
-    for (const port of clientPortsOf(this.#parts).probes) {
+    const { metricsHttp } = this.#options;
+    for (const port of clientPortsOf(this.#options).probes) {
       await this.#listen(port, 'probe', {
         http1: (socket) => metricsHttp.accept(socket),
       });
@@ -53,7 +53,7 @@ export class ClientPorts {
   }
 
   async listenForClients(): Promise<void> {
-    const { grpc, http, httpUrls, tls } = this.#parts;
+    const { grpc, http, httpUrls, tls } = this.#options;
     const refuse = (socket: Socket): void => void socket.destroy();
     const subjectOf = (socket: Socket): string | undefined =>
       isTlsSocket(socket) && tls.clientCertAuth ? certificateSubject(socket) : undefined;
@@ -68,7 +68,7 @@ export class ClientPorts {
       const others = isSplit ? undefined : bridge;
       grpc.accept(socket, { others, certificateSubject: subject });
     };
-    const { clients, gateways } = clientPortsOf(this.#parts);
+    const { clients, gateways } = clientPortsOf(this.#options);
     for (const port of clients) {
       await this.#listen(port, 'client', { http1: isSplit ? refuse : http1, http2 });
     }
@@ -80,14 +80,14 @@ export class ClientPorts {
   /** Takes no new connections, lets calls finish for a moment, then closes everything. */
   async stop(): Promise<void> {
     for (const mux of this.#muxes) mux.stopAccepting();
-    await this.#parts.grpc.stop(STOP_GRACE_MS);
-    await Promise.all([this.#parts.http.stop(), this.#parts.metricsHttp.stop()]);
+    await this.#options.grpc.stop(STOP_GRACE_MS);
+    await Promise.all([this.#options.http.stop(), this.#options.metricsHttp.stop()]);
     await Promise.all(this.#muxes.map((mux) => mux.close()));
-    await this.#parts.stopped();
+    await this.#options.stopped();
   }
 
   async #listen(port: UrlPort, who: 'client' | 'probe', sides: PortMuxSides): Promise<void> {
-    const { connections } = this.#parts;
+    const { connections } = this.#options;
     const room = { enter: () => connections.enter(who), leave: () => connections.leave() };
     try {
       const security = this.#securityOf(port);
@@ -99,7 +99,7 @@ export class ClientPorts {
 
   #securityOf({ urls }: UrlPort): PortSecurity {
     if (!urls.some(isSecured)) return { kind: 'plain' };
-    const { tls, log } = this.#parts;
+    const { tls, log } = this.#options;
     return { kind: urls.every(isSecured) ? 'tls' : 'both', tls, log };
   }
 }
@@ -119,7 +119,10 @@ export function cannotServe(url: string, cause: unknown): Error {
   return new Error(`cannot serve ${url}`, { cause });
 }
 
-type ClientUrls = Pick<ClientPortsParts, 'clientUrls' | 'httpUrls' | 'metricsUrls' | 'sharesPorts'>;
+type ClientUrls = Pick<
+  ClientPortsOptions,
+  'clientUrls' | 'httpUrls' | 'metricsUrls' | 'sharesPorts'
+>;
 
 /** Every port of a member besides those for its peers. */
 export function clientPortsOf(urls: ClientUrls): {

@@ -1,71 +1,170 @@
-import type { Clock } from '../../base/clock.ts';
+import { systemClock } from '../../base/clock.ts';
 import { requestTimeoutMs } from '../config/config.ts';
-import type { ConsensusLoop } from '../consensus/loop.ts';
-import { LeaderDuties } from '../leader/leader-duties.ts';
+import type { ReplicatedLog } from '../consensus/replicated-log.ts';
+import { CorruptionChecker } from '../leader/corruption-checker.ts';
+import { CorruptionMonitor } from '../leader/corruption-monitor.ts';
+import { LeaderDuties, type Leadership } from '../leader/leader-duties.ts';
+import { VersionMonitor } from '../leader/version-monitor.ts';
+import { versionText } from '../membership/etcd-version.ts';
 import type { Member } from '../membership/member.ts';
-import type { EtcdMetrics } from '../metrics/etcd-metrics.ts';
-import type { InternalRaftRequestInit } from '../proto/generated/etcdserverpb.ts';
-import type { Raft } from '../raft/raft.ts';
+import { isStorageBehind, moveStorageVersion } from '../membership/storage-version.ts';
+import { peerHashes } from '../peer/peer-hashes.ts';
+import { serverVersions } from '../peer/server-versions.ts';
+import { AlarmRequest_AlarmAction, AlarmType } from '../proto/generated/etcdserverpb.ts';
+import { formatId } from '../proto/ids.ts';
 import { asRoot } from '../service/access.ts';
-import { type CorruptionParts, createCorruptionMonitor } from './corruption.ts';
-import { createVersionMonitor } from './versions.ts';
+import type { OpenedMember } from './open-member.ts';
 
-export type MemberDutiesParts = CorruptionParts & {
-  readonly raft: Raft;
-  readonly loop: ConsensusLoop;
-  readonly members: () => readonly Member[];
-  readonly metrics: EtcdMetrics;
-  readonly clock: Clock;
-};
+/** A member's background work. Most of it runs only while the member leads; see `leader/`. */
+export class MemberDuties {
+  readonly #all: readonly { start(): void; stop(): void }[];
+  readonly #stopping = new AbortController();
 
-/** What a member does by itself, and most of it only while it leads. */
-export type MemberDuties = {
-  start(): void;
-  stop(): void;
-  /** The first entry of this member's own term was applied. */
-  leadershipStarted(): void;
-  leadershipEnded(): void;
-};
+  constructor(member: OpenedMember, replicatedLog: ReplicatedLog) {
+    const duties = createLeaderDuties(member, replicatedLog);
+    const versions = createVersionMonitor(member, replicatedLog);
+    const corruption = createCorruptionMonitor(member, replicatedLog, this.#stopping.signal);
+    this.#all = [duties, versions, corruption];
+    replicatedLog.on('leadershipStarted', () => {
+      duties.leadershipStarted();
+      versions.leadershipStarted();
+    });
+    replicatedLog.on('leadershipEnded', () => duties.leadershipEnded());
+  }
 
-export function createDuties(parts: MemberDutiesParts): MemberDuties {
-  const { config, state, raft, loop, members, metrics, clock, log } = parts;
-  const isLeader = (): boolean => raft.role === 'leader';
-  const proposeAsLeader = (request: InternalRaftRequestInit, term: number): Promise<unknown> =>
-    loop.proposeAsLeader(asRoot(state.current.auth, request), term);
-  const duties = new LeaderDuties({
-    clock,
+  start(): void {
+    for (const duty of this.#all) duty.start();
+  }
+
+  stop(): void {
+    for (const duty of this.#all) duty.stop();
+    this.#stopping.abort();
+  }
+}
+
+function createLeaderDuties(member: OpenedMember, replicatedLog: ReplicatedLog): LeaderDuties {
+  const { config, state, metrics, log } = member;
+  return new LeaderDuties({
+    ...leadershipOf(member, replicatedLog),
+    clock: systemClock,
     log: log.child('leader'),
     leases: () => state.current.lessor,
-    isLeader,
-    ensureLeadership: () => loop.ensureLeadership(),
-    term: () => raft.term,
-    proposeAsLeader,
+    ensureLeadership: () => replicatedLog.loop.ensureLeadership(),
     currentRevision: () => state.current.store.currentRevision,
     electionTimeoutMs: config.electionTimeoutMs,
     requestTimeoutMs: requestTimeoutMs(config),
     autoCompaction: config.autoCompaction,
     onLeaseExpired: (count) => metrics.server.leaseExpired.inc(count),
   });
-  const versions = createVersionMonitor({
-    memberId: parts.boot.memberId,
-    state,
-    raft,
-    members,
-    proposeAsLeader,
-    dialer: parts.security.dialer,
+}
+
+function createVersionMonitor(member: OpenedMember, replicatedLog: ReplicatedLog): VersionMonitor {
+  const { config, boot, state, security } = member;
+  const log = member.log.child('version');
+  return new VersionMonitor({
+    ...leadershipOf(member, replicatedLog),
+    clock: systemClock,
+    log,
     downgradeCheckMs: config.downgradeCheckMs,
-    clock,
-    log: log.child('version'),
-  });
-  const corruption = createCorruptionMonitor({ ...parts, isLeader });
-  const all = [duties, versions, corruption];
-  return {
-    start: () => all.forEach((each) => each.start()),
-    stop: () => all.forEach((each) => each.stop()),
-    leadershipStarted: () => {
-      duties.leadershipStarted();
-      versions.leadershipStarted();
+    serverVersions: () => serverVersions(boot.memberId, replicatedLog.members(), security.dialer),
+    clusterVersion: () => state.current.membership.clusterVersion,
+    downgrade: () => state.current.membership.downgrade,
+    followClusterVersion: (cluster) => {
+      const { backend } = state.current;
+      if (!backend.read((txn) => isStorageBehind(txn, cluster))) return;
+      backend.write((txn) => moveStorageVersion(txn, cluster));
+      log.info('updated storage version', { 'new-storage-version': versionText(cluster) });
     },
-    leadershipEnded: () => duties.leadershipEnded(),
+  });
+}
+
+/** A leader's own proposals are made as root. */
+function leadershipOf({ state }: OpenedMember, replicatedLog: ReplicatedLog): Leadership {
+  const { loop } = replicatedLog;
+  return {
+    isLeader: () => replicatedLog.isLeader(),
+    term: () => loop.term,
+    proposeAsLeader: (request, term) =>
+      loop.proposeAsLeader(asRoot(state.current.auth, request), term),
   };
+}
+
+function createCorruptionMonitor(
+  opened: OpenedMember,
+  replicatedLog: ReplicatedLog,
+  stopping: AbortSignal,
+): CorruptionMonitor {
+  const { config, boot } = opened;
+  const { loop } = replicatedLog;
+  const log = opened.log.child('corruption');
+  const raiseAlarm = (member: bigint): void => {
+    const alarm = {
+      action: AlarmRequest_AlarmAction.ACTIVATE,
+      memberID: member,
+      alarm: AlarmType.CORRUPT,
+    };
+    loop.propose({ alarm }).catch((error: unknown) => {
+      log.warn('failed to raise an alarm', { 'member-id': formatId(member), error });
+    });
+  };
+  return new CorruptionMonitor({
+    memberId: boot.memberId,
+    clock: systemClock,
+    log,
+    isLeader: () => replicatedLog.isLeader(),
+    periodicMs: config.corruptCheckMs,
+    compactHashMs: config.gates.CompactHashCheck ? config.compactHashCheckMs : undefined,
+    checks: checkerOf(opened, {
+      members: () => replicatedLog.members(),
+      stopping,
+      raiseAlarm,
+      readBarrier: () => loop.readBarrier(stopping),
+    }),
+  });
+}
+
+/**
+ * With the gate InitialCorruptCheck, before a member that has data serves or votes. Throws when its
+ * store is another one than that of a member that answers.
+ */
+export async function checkAtStart(member: OpenedMember): Promise<void> {
+  const { config, boot, state } = member;
+  if (!boot.isRestart || !config.gates.InitialCorruptCheck) return;
+  const checker = checkerOf(member, {
+    members: () => state.current.membership.members(),
+    stopping: new AbortController().signal,
+    raiseAlarm: () => {},
+    readBarrier: async () => {},
+  });
+  try {
+    await checker.initialCheck();
+  } catch (error) {
+    member.log.error('checkInitialHashKV failed', { error });
+    throw error;
+  }
+}
+
+type Actions = {
+  readonly members: () => readonly Member[];
+  readonly stopping: AbortSignal;
+  readonly raiseAlarm: (member: bigint) => void;
+  readonly readBarrier: () => Promise<void>;
+};
+
+function checkerOf(member: OpenedMember, actions: Actions): CorruptionChecker {
+  const { config, boot, state, security } = member;
+  const { memberId, clusterId } = boot;
+  const common = {
+    memberId,
+    requestTimeoutMs: requestTimeoutMs(config),
+    log: member.log.child('corruption'),
+    ...actions,
+  };
+  const asking = { ...common, clusterId, dialer: security.dialer };
+  return new CorruptionChecker({
+    ...common,
+    hash: (revision) => state.current.store.hashKv(revision),
+    compactionHashes: () => state.current.store.compactionHashes(),
+    peerHashes: (revision) => peerHashes(asking, revision),
+  });
 }

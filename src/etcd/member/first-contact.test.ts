@@ -4,10 +4,9 @@ import { startPeerMember } from '../../../test/support/network/peer-member.ts';
 import { freePort } from '../../../test/support/network/ports.ts';
 import { systemClock } from '../../base/clock.ts';
 import { silentLog } from '../../base/log.ts';
-import { EntryGate } from '../bootstrap/entry-gate.ts';
 import type { Member } from '../membership/member.ts';
 import { plainPeers } from '../peer/peer-dialer.ts';
-import { hearPeers } from './first-contact.ts';
+import { EntryGate, hearPeers } from './first-contact.ts';
 
 const ours = 7n;
 const clientUrls = ['http://127.0.0.1:2379'];

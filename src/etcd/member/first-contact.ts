@@ -1,13 +1,43 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
-import type { EntryGate } from '../bootstrap/entry-gate.ts';
 import type { ClaimedIdentity } from '../bootstrap/first-life.ts';
 import { PeerVerdicts, type Statement } from '../bootstrap/peer-verdicts.ts';
 import type { Member } from '../membership/member.ts';
 import { fetchDowngradeEnabled, fetchMembers } from '../peer/peer-client.ts';
 import type { PeerDialer } from '../peer/peer-dialer.ts';
+import type { Message } from '../proto/generated/raftpb.ts';
 
-export type FirstContactParts = {
+/**
+ * Closed while a member may not take part in raft: see first-contact.ts. Its peers' messages are
+ * lost on it then, like on a network, but for what they tell about their senders.
+ */
+export class EntryGate {
+  #isClosed: boolean;
+  #listener: (message: Message) => void = () => {};
+
+  constructor(isClosed: boolean) {
+    this.#isClosed = isClosed;
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  open(): void {
+    this.#isClosed = false;
+    this.#listener = () => {};
+  }
+
+  listen(listener: (message: Message) => void): void {
+    this.#listener = listener;
+  }
+
+  overhear(message: Message): void {
+    this.#listener(message);
+  }
+}
+
+type FirstContactOptions = {
   readonly claimed: ClaimedIdentity;
   /** Closed for an untried log (first-life.ts): the others must also know of no earlier life then. */
   readonly gate: EntryGate;
@@ -30,19 +60,19 @@ const REMINDER_MS = 30_000;
  * this one. Rejects with what speaks against it. It asks for as long as that takes: a founder could
  * not do anything alone either.
  */
-export async function hearPeers(parts: FirstContactParts): Promise<void> {
-  const { gate, clock } = parts;
-  const { memberId } = parts.claimed;
+export async function hearPeers(options: FirstContactOptions): Promise<void> {
+  const { gate, clock } = options;
+  const { memberId } = options.claimed;
   // Learners have no say in a quorum.
-  const members = parts.claimed.members.filter((one) => !one.isLearner || one.id === memberId);
-  const verdicts = new PeerVerdicts({ ...parts.claimed, members }, gate.isClosed);
+  const members = options.claimed.members.filter((one) => !one.isLearner || one.id === memberId);
+  const verdicts = new PeerVerdicts({ ...options.claimed, members }, gate.isClosed);
   const others = members.filter(({ id }) => id !== memberId);
   const done = new AbortController();
-  const reminder = clock.every(REMINDER_MS, () => remind(parts, others, verdicts));
+  const reminder = clock.every(REMINDER_MS, () => remind(options, others, verdicts));
   try {
     await new Promise<void>((resolve, reject) => {
       const weigh = (): void => {
-        if (verdicts.isEnough || parts.isOver()) resolve();
+        if (verdicts.isEnough || options.isOver()) resolve();
       };
       gate.listen((message) => {
         verdicts.overheard(message);
@@ -50,7 +80,7 @@ export async function hearPeers(parts: FirstContactParts): Promise<void> {
       });
       weigh();
       for (const other of others) {
-        void askUntilDone(parts, other, verdicts, done.signal, (problem) => {
+        void askUntilDone(options, other, verdicts, done.signal, (problem) => {
           if (problem !== undefined) reject(new Error(problem));
           else weigh();
         });
@@ -63,7 +93,7 @@ export async function hearPeers(parts: FirstContactParts): Promise<void> {
 }
 
 function remind(
-  { gate, log, claimed }: FirstContactParts,
+  { gate, log, claimed }: FirstContactOptions,
   others: readonly Member[],
   verdicts: PeerVerdicts,
 ): void {
@@ -78,7 +108,7 @@ function remind(
 
 /** Until nobody waits any more. One that has agreed is asked again when that is not enough. */
 async function askUntilDone(
-  parts: FirstContactParts,
+  options: FirstContactOptions,
   other: Member,
   verdicts: PeerVerdicts,
   done: AbortSignal,
@@ -88,16 +118,16 @@ async function askUntilDone(
   while (!done.aborted) {
     const said = verdicts.hasAgreed(other.id)
       ? undefined
-      : await askMember(parts, other, verdicts.needsCurrent, done);
+      : await askMember(options, other, verdicts.needsCurrent, done);
     if (done.aborted) return;
     onAnswer(said === undefined ? undefined : verdicts.heard(other.id, said));
-    await parts.clock.after(waitMs, done).catch(() => undefined);
+    await options.clock.after(waitMs, done).catch(() => undefined);
     waitMs = Math.min(waitMs * 1.5, ASK_AGAIN_MS.longest);
   }
 }
 
 async function askMember(
-  { dialer }: FirstContactParts,
+  { dialer }: FirstContactOptions,
   { peerUrls }: Member,
   isCurrent: boolean,
   done: AbortSignal,

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
 import { silentLog } from '../../base/log.ts';
-import { advanceElection, type JoiningParts } from './joining.ts';
+import { advanceElection, type Participant } from './joining.ts';
 
 test('a member that is alone stands for election until raft lets it lead', async () => {
   const clock = new ManualClock();
@@ -14,16 +14,15 @@ test('a member that is alone stands for election until raft lets it lead', async
       campaigns += 1;
     },
   };
-  const parts = {
+  const member = {
     config: { electionTimeoutTicks: 10 },
-    loop,
-    members: () => [{ id: 1n }],
-    isStopping: () => false,
+    replicatedLog: { loop, members: () => [{ id: 1n }] },
+    isStopping: false,
     clock,
     log: silentLog,
-  } as unknown as JoiningParts;
+  } as unknown as Participant;
   let isOver = false;
-  const led = advanceElection(parts).then(() => {
+  const led = advanceElection(member).then(() => {
     isOver = true;
   });
   for (let i = 0; i < 10 && !isOver; i += 1) {

@@ -1,20 +1,19 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import type { Config } from '../config/config.ts';
-import type { ConsensusLoop } from '../consensus/loop.ts';
-import type { Member } from '../membership/member.ts';
+import type { ReplicatedLog } from '../consensus/replicated-log.ts';
 import type { PeerTransport } from '../peer/transport.ts';
 import { formatId } from '../proto/ids.ts';
 
-export type JoiningParts = {
+/** The running member, as far as joining and leaving the cluster need it. */
+export interface Participant {
   readonly config: Config;
-  readonly loop: ConsensusLoop;
+  readonly replicatedLog: ReplicatedLog;
   readonly peers: PeerTransport;
-  readonly members: () => readonly Member[];
-  readonly isStopping: () => boolean;
+  readonly isStopping: boolean;
   readonly clock: Clock;
   readonly log: Log;
-};
+}
 
 /** How often a member that starts looks whether a peer is connected, and for how long. */
 const PEER_POLL_MS = 50;
@@ -28,18 +27,19 @@ const ALONE_TRIES = 100;
  * etcd's initial-election-tick-advance: a member that starts alone need not wait for a leader that
  * cannot exist; one whose peers answer would have heard from a leader within two ticks.
  */
-export async function advanceElection(parts: JoiningParts): Promise<void> {
-  const { config, loop, peers, members, isStopping, clock } = parts;
+export async function advanceElection(member: Participant): Promise<void> {
+  const { config, replicatedLog, peers, clock } = member;
+  const { loop } = replicatedLog;
   const ticks = config.electionTimeoutTicks;
-  if (members().length === 1) {
-    await leadAlone(parts);
+  if (replicatedLog.members().length === 1) {
+    await leadAlone(member);
     return;
   }
   const deadlineMs = clock.monotonicMs() + PEER_WAIT_MS;
-  while (clock.monotonicMs() < deadlineMs && !isStopping()) {
-    const isConnected = members().some(
-      ({ id }) => id !== loop.memberId && peers.activeSinceMs(id) !== undefined,
-    );
+  while (clock.monotonicMs() < deadlineMs && !member.isStopping) {
+    const isConnected = replicatedLog
+      .members()
+      .some(({ id }) => id !== loop.memberId && peers.activeSinceMs(id) !== undefined);
     if (isConnected) {
       loop.advanceTicks(Math.max(ticks - 2, 0));
       return;
@@ -52,9 +52,11 @@ export async function advanceElection(parts: JoiningParts): Promise<void> {
  * Nobody else can lead, so not even the last, random part of the election timeout is worth waiting
  * for. Tried again, because raft refuses while the log's own configuration is not applied yet.
  */
-async function leadAlone({ loop, isStopping, clock }: JoiningParts): Promise<void> {
+async function leadAlone(member: Participant): Promise<void> {
+  const { replicatedLog, clock } = member;
+  const { loop } = replicatedLog;
   for (let tries = 0; tries < ALONE_TRIES; tries += 1) {
-    if (loop.status().leader !== 0n || isStopping()) return;
+    if (loop.status().leader !== 0n || member.isStopping) return;
     loop.campaign();
     await clock.after(ALONE_POLL_MS);
   }
@@ -64,15 +66,16 @@ async function leadAlone({ loop, isStopping, clock }: JoiningParts): Promise<voi
  * Tells the cluster this member's name and client URLs, until that is in the log. A member that
  * told the same before is done at once: its clients may need it to get a leader.
  */
-export async function publish(parts: JoiningParts): Promise<void> {
-  const { config, loop, members, isStopping, clock, log } = parts;
+export async function publish(member: Participant): Promise<void> {
+  const { config, replicatedLog, clock, log } = member;
+  const { loop } = replicatedLog;
   const attributes = { name: config.name, clientUrls: config.advertiseClientUrls };
-  const self = members().find(({ id }) => id === loop.memberId);
+  const self = replicatedLog.members().find(({ id }) => id === loop.memberId);
   const isKnown =
     self?.name === attributes.name && self.clientUrls.join() === attributes.clientUrls.join();
   if (isKnown) return;
   const request = { memberID: loop.memberId, memberAttributes: attributes };
-  while (!isStopping()) {
+  while (!member.isStopping) {
     try {
       await loop.propose({ clusterMemberAttrSet: request });
       log.info('published local member to cluster through raft', attributes);
@@ -88,10 +91,12 @@ export async function publish(parts: JoiningParts): Promise<void> {
  * Gives leadership to the voter that has the most of the log. Without one that answers there is
  * nobody to take over, and the others elect somebody when this member is gone.
  */
-export async function handOver(parts: JoiningParts): Promise<void> {
-  const { config, loop, peers, members, log } = parts;
+export async function handOver(member: Participant): Promise<void> {
+  const { config, replicatedLog, peers, log } = member;
+  const { loop } = replicatedLog;
   if (loop.status().role !== 'leader') return;
-  const [best] = members()
+  const [best] = replicatedLog
+    .members()
     .filter(({ id, isLearner }) => id !== loop.memberId && !isLearner)
     .filter(({ id }) => peers.activeSinceMs(id) !== undefined)
     .map(({ id }) => ({ id, match: loop.matchIndexOf(id) ?? 0 }))

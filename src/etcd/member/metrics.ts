@@ -3,9 +3,8 @@ import type { Log } from '../../base/log.ts';
 import { systemRandom } from '../../base/random.ts';
 import { servedEtcdVersion } from '../../version.ts';
 import type { Config } from '../config/config.ts';
-import { type FeatureGates, type GateName, gateStage } from '../config/feature-gates.ts';
-import type { ConsensusLoop } from '../consensus/loop.ts';
-import type { Proposals } from '../consensus/proposals.ts';
+import { type GateName, gateStage } from '../config/feature-gates.ts';
+import type { ReplicatedLog } from '../consensus/replicated-log.ts';
 import type { EtcdMetrics } from '../metrics/etcd-metrics.ts';
 import { AlarmType } from '../proto/generated/etcdserverpb.ts';
 import { formatId } from '../proto/ids.ts';
@@ -16,34 +15,32 @@ import { MemberTiming } from '../timing/request-timing.ts';
 import type { RequestTiming } from '../timing/timing.ts';
 import type { WatchHub } from '../watch/watch-hub.ts';
 
-export type SampledParts = {
-  readonly metrics: EtcdMetrics;
-  readonly loop: ConsensusLoop;
-  readonly proposals: Proposals;
-  readonly state: LiveState;
-  readonly hub: WatchHub;
-  readonly quotaBytes: number;
-  readonly gates: FeatureGates;
-};
-
 /** Gauges that are read when somebody scrapes, so that they cost nothing while nobody does. */
-export function sampleBeforeScrapes(parts: SampledParts): void {
-  const { metrics, loop } = parts;
+export function sampleBeforeScrapes(
+  { config, metrics, state }: { config: Config; metrics: EtcdMetrics; state: LiveState },
+  replicatedLog: ReplicatedLog,
+  hub: WatchHub,
+): void {
+  const { loop } = replicatedLog;
   metrics.server.version.set({ server_version: servedEtcdVersion }, 1);
   metrics.server.id.set({ server_id: formatId(loop.memberId) }, 1);
-  metrics.server.quotaBytes.set(parts.quotaBytes);
-  for (const [name, on] of Object.entries(parts.gates)) {
+  metrics.server.quotaBytes.set(config.quotaShownBytes);
+  for (const [name, on] of Object.entries(config.gates)) {
     const stage = gateStage(name as GateName);
     metrics.server.featureEnabled.set({ name, stage }, on ? 1 : 0);
   }
   metrics.beforeScrape(() => {
-    sampleServer(parts);
+    sampleServer(metrics, state, replicatedLog);
     sampleProcess(metrics);
-    sampleStore(parts);
+    sampleStore(metrics, state, hub);
   });
 }
 
-function sampleServer({ metrics, loop, proposals, state }: SampledParts): void {
+function sampleServer(
+  metrics: EtcdMetrics,
+  state: LiveState,
+  { loop, proposals }: ReplicatedLog,
+): void {
   const { server, network } = metrics;
   const status = loop.status();
   server.hasLeader.set(status.leader === 0n ? 0 : 1);
@@ -76,7 +73,7 @@ function sampleServer({ metrics, loop, proposals, state }: SampledParts): void {
   }
 }
 
-function sampleStore({ metrics, state, hub }: SampledParts): void {
+function sampleStore(metrics: EtcdMetrics, state: LiveState, hub: WatchHub): void {
   const { backend, store, lessor, auth } = state.current;
   metrics.store.dbSizeBytes.set(backend.sizeBytes());
   metrics.store.dbSizeInUseBytes.set(backend.sizeInUseBytes());

@@ -6,10 +6,12 @@ import type { RpcServices } from '../api/grpc/rpcs.ts';
 import type { VersionSource } from '../api/http/version.ts';
 import type { State } from '../apply/state.ts';
 import { type Config, requestTimeoutMs } from '../config/config.ts';
+import { limits } from '../config/limits.ts';
 import type { Consensus } from '../consensus/consensus.ts';
 import { EtcdError } from '../errors.ts';
 import type { Member } from '../membership/member.ts';
 import type { EtcdMetrics } from '../metrics/etcd-metrics.ts';
+import type { MvccStore } from '../mvcc/store.ts';
 import { MemberPage } from '../page/member-page.ts';
 import {
   leaseTimeToLiveOnLeader,
@@ -32,9 +34,8 @@ import { SpaceGuard } from '../service/space-guard.ts';
 import { WatchService } from '../service/watch.ts';
 import type { LiveState } from '../state/live-state.ts';
 import type { StorageWarning } from '../storage/storage-warnings.ts';
-import type { RequestTiming } from '../timing/timing.ts';
-import { pageTiming } from '../timing/timing.ts';
-import type { WatchHub } from '../watch/watch-hub.ts';
+import { pageTiming, type RequestTiming } from '../timing/timing.ts';
+import { WatchHub } from '../watch/watch-hub.ts';
 import type { MemberAuth } from './auth.ts';
 
 /** The part of the live state that services use. */
@@ -65,7 +66,7 @@ type ServiceParts = {
 
 type MemberParts = ServiceParts & {
   readonly state: LiveState;
-  readonly peers: () => PeerTransport;
+  readonly peers: PeerTransport;
   readonly dialer: PeerDialer;
 };
 
@@ -229,7 +230,7 @@ function createClusterService(
 function peerRequests(parts: MemberParts): PeerRequests {
   return {
     connectedForMs: (id) => {
-      const sinceMs = parts.peers().activeSinceMs(id);
+      const sinceMs = parts.peers.activeSinceMs(id);
       return sinceMs === undefined ? undefined : parts.clock.monotonicMs() - sinceMs;
     },
     renewAtLeader: (id, signal) =>
@@ -286,4 +287,25 @@ function usedBytes(state: ServedState, quotaBytes: number | undefined): number {
 function hasOwnAlarm(state: ServedState, memberId: bigint): boolean {
   const alarms = state.current.alarms.list(AlarmType.NOSPACE);
   return alarms.some(({ memberID }) => memberID === memberId);
+}
+
+/** The member's watchers, with etcd's bounds. */
+export function createHub(config: Config, store: MvccStore, clock: Clock): WatchHub {
+  return new WatchHub({
+    store,
+    clock,
+    random: systemRandom,
+    schedule: (run) => void setImmediate(run),
+    progressIntervalMs: config.watchProgressNotifyIntervalMs,
+    streamLimits: {
+      fragmentBytesMax: config.requestBytesMax + limits.requestOverheadBytes,
+      responseBytesSoftMax: limits.watchResponseBytesSoftMax,
+      unreadRepliesMax: limits.watchUnreadRepliesMax,
+    },
+    catchUpLimits: {
+      changesMax: limits.watchCatchUpChangesMax,
+      bytesTarget: limits.watchCatchUpBytesTarget,
+      watchersMax: limits.watchCatchUpWatchersMax,
+    },
+  });
 }

@@ -18,7 +18,6 @@ import { TlsAcceptor } from '../transport/tls/tls-acceptor.ts';
 import { EntryFrames } from './append-stream.ts';
 import type { PeerEndpointContext } from './endpoint.ts';
 import { readBody } from './http-answers.ts';
-import { linkTickMs } from './link-ticks.ts';
 import type { PeerDialer } from './peer-dialer.ts';
 import { handlePeerRequest, peerServerOptions } from './peer-handler.ts';
 import { PeerLink } from './peer-link.ts';
@@ -31,6 +30,7 @@ import type {
   PeerTransport,
   SnapshotDatabase,
 } from './transport.ts';
+import { linkTickMs } from './transport.ts';
 import { UrlPicker } from './url-picker.ts';
 
 export type PeerListener = {

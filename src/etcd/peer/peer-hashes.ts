@@ -5,7 +5,7 @@ import { formatId } from '../proto/ids.ts';
 import { hashKvOf } from './peer-client.ts';
 import type { PeerDialer } from './peer-dialer.ts';
 
-export type PeerHashesParts = {
+type PeerHashesOptions = {
   readonly memberId: bigint;
   readonly clusterId: bigint;
   readonly members: () => readonly Member[];
@@ -18,19 +18,19 @@ export type PeerHashesParts = {
 
 /** Asks the other members for the hash of one revision, one after the other, as etcd does. */
 export async function peerHashes(
-  parts: PeerHashesParts,
+  options: PeerHashesOptions,
   revision: number,
 ): Promise<readonly PeerHash[]> {
   const found: PeerHash[] = [];
-  for (const { id, peerUrls } of parts.members()) {
-    if (id === parts.memberId || peerUrls.length === 0) continue;
-    found.push({ id, urls: peerUrls, ...(await ask(parts, peerUrls, revision)) });
+  for (const { id, peerUrls } of options.members()) {
+    if (id === options.memberId || peerUrls.length === 0) continue;
+    found.push({ id, urls: peerUrls, ...(await ask(options, peerUrls, revision)) });
   }
   return found;
 }
 
 async function ask(
-  { memberId, clusterId, dialer, requestTimeoutMs, stopping, log }: PeerHashesParts,
+  { memberId, clusterId, dialer, requestTimeoutMs, stopping, log }: PeerHashesOptions,
   urls: readonly string[],
   revision: number,
 ): Promise<Pick<PeerHash, 'answer' | 'error'>> {

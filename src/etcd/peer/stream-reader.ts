@@ -4,11 +4,11 @@ import { limits } from '../config/limits.ts';
 import type { Message } from '../proto/generated/raftpb.ts';
 import { formatId } from '../proto/ids.ts';
 import { readBody } from './http-answers.ts';
-import { ticksOf } from './link-ticks.ts';
 import type { StreamDecoder } from './message-stream.ts';
 import type { PeerDialer } from './peer-dialer.ts';
 import { identityHeaders } from './peer-headers.ts';
 import type { PeerIdentity } from './transport.ts';
+import { ticksOf } from './transport.ts';
 import type { UrlPicker } from './url-picker.ts';
 
 export type StreamReaderEvents = {

@@ -2,8 +2,8 @@ import type { ServerResponse } from 'node:http';
 import { limits } from '../config/limits.ts';
 import type { Message } from '../proto/generated/raftpb.ts';
 import { FrameWriter } from './frames.ts';
-import { ticksOf } from './link-ticks.ts';
 import type { StreamEncoder } from './message-stream.ts';
+import { ticksOf } from './transport.ts';
 
 export type StreamWriterEvents = {
   /** The connection ended, by the peer or because it took no bytes for too long. */

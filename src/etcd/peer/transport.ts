@@ -1,3 +1,4 @@
+import { limits } from '../config/limits.ts';
 import type { Member } from '../membership/member.ts';
 import type { LeaseTimeToLiveResponseInit } from '../proto/generated/etcdserverpb.ts';
 import type { Message } from '../proto/generated/raftpb.ts';
@@ -116,3 +117,14 @@ export const noPeerMetrics: PeerMetrics = {
   snapshotSend: () => {},
   snapshotReceive: () => {},
 };
+
+/**
+ * How often links are looked after. Every tick sends a heartbeat of the link, so that it does not
+ * depend on this member's own timeouts: the peer's may be the shortest there are.
+ */
+export const linkTickMs = limits.peerDeadlineMs / 3;
+
+/** Ticks that pass before a timeout has. */
+export function ticksOf(timeoutMs: number): number {
+  return Math.round(timeoutMs / linkTickMs);
+}

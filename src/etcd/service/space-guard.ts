@@ -1,7 +1,7 @@
 import { hasSpace } from '../alarm/quota.ts';
 import { limits } from '../config/limits.ts';
 import type { Consensus } from '../consensus/consensus.ts';
-import { assertMayWait, type PendingBound } from '../consensus/pending-bound.ts';
+import { assertMayWait, type PendingBound } from '../consensus/too-many-requests.ts';
 import { EtcdError } from '../errors.ts';
 import { AlarmRequest_AlarmAction as Action, AlarmType } from '../proto/generated/etcdserverpb.ts';
 

@@ -12,19 +12,34 @@ import { WriteBehindBackend } from '../backend/write-behind.ts';
 import type { DataDir } from '../bootstrap/data-dir.ts';
 import { keepFirstRevision } from '../bootstrap/first-revision.ts';
 import { limits } from '../config/limits.ts';
-import type { OpenedDatabase } from '../consensus/snapshot-exchange.ts';
-import type { AppliedPosition } from '../consensus/snapshot-policy.ts';
 import { EtcdError } from '../errors.ts';
 import type { Disk } from '../io/disk.ts';
 import type { LeaseCheckpoints } from '../lease/lessor.ts';
 import type { BlockCacheBounds } from '../mvcc/block-cache.ts';
 import type { CompactionBatch } from '../mvcc/compaction.ts';
 import type { HashObserver } from '../mvcc/store.ts';
+import type { SnapshotDatabase } from '../peer/transport.ts';
+import type { ConfState } from '../proto/generated/raftpb.ts';
 import { openBbolt } from '../snap/bbolt-reader.ts';
 import { planBboltInTurns, streamBbolt } from '../snap/bbolt-writer.ts';
 import { hashBucketsInTurns } from '../snap/bucket-hash.ts';
+import { writeChunks } from '../snap/snapshot-file.ts';
 import { encodeStoreV2 } from '../snap/store-v2.ts';
 import type { StateMeter } from './state-meter.ts';
+
+/** The log position that the state has applied. */
+export type AppliedPosition = {
+  readonly index: number;
+  readonly term: number;
+  readonly confState: ConfState;
+};
+
+/** This member's whole state as of `position`, about to be streamed as a bbolt file. */
+export type OpenedDatabase = SnapshotDatabase & {
+  readonly position: AppliedPosition;
+  /** The membership in etcd's older form: members up to 3.6 read it. */
+  readonly storeV2: Uint8Array;
+};
 
 export type OpenState = State & {
   readonly backend: ReplaceableBackend;
@@ -86,6 +101,30 @@ export class LiveState {
 
   get current(): OpenState {
     return this.#current;
+  }
+
+  /** Makes everything applied so far survive a power loss. */
+  checkpoint(): Promise<void> {
+    const done = this.#current.backend.checkpoint();
+    return this.#options.meter?.synced(done) ?? done;
+  }
+
+  growthSinceCheckpointBytes(): number {
+    return this.#current.backend.growthSinceCheckpointBytes();
+  }
+
+  /** Durably stores a database received from the leader, for `install`. */
+  async receive(index: number, chunks: AsyncIterable<Uint8Array>): Promise<void> {
+    const { dir, disk, meter } = this.#options;
+    const path = dir.receivedDatabase(index);
+    if (meter === undefined) await writeChunks(disk, path, chunks);
+    else await meter.received((syncing) => writeChunks(disk, path, chunks, syncing));
+  }
+
+  /** `replace`, shown in the metrics while it runs. */
+  install(index: number, replaced: () => void): Promise<AppliedPosition> {
+    const done = this.replace(index, replaced);
+    return this.#options.meter?.replacing(done) ?? done;
   }
 
   position(): AppliedPosition {

@@ -2,7 +2,6 @@ import { emptyBytes } from '../../../src/base/bytes.ts';
 import { silentLog } from '../../../src/base/log.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import { ConsensusLoop } from '../../../src/etcd/consensus/loop.ts';
-import type { LoopParts } from '../../../src/etcd/consensus/loop-parts.ts';
 import { Proposals } from '../../../src/etcd/consensus/proposals.ts';
 import type { PeerTransport } from '../../../src/etcd/peer/transport.ts';
 import { decodeInternalRaftRequest } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
@@ -16,6 +15,7 @@ import {
 import { bootstrapLog } from '../../../src/etcd/raft/bootstrap.ts';
 import { etcdRaftConfig } from '../../../src/etcd/raft/config.ts';
 import { Raft } from '../../../src/etcd/raft/raft.ts';
+import type { Wal } from '../../../src/etcd/wal/wal.ts';
 import { ManualClock, turns } from '../manual-clock.ts';
 import { noConfState } from './raft-member.ts';
 
@@ -46,7 +46,7 @@ export class MemoryWal {
 
 /** A log on a disk, and what was read from it. */
 export type KeptLog = {
-  readonly wal: LoopParts['wal'];
+  readonly wal: Pick<Wal, 'append'>;
   readonly hardState: HardState;
   readonly entries: readonly Entry[];
 };
@@ -68,7 +68,12 @@ export class LoopMember {
   room: Promise<void> | undefined;
   /** What is to be applied waits for the disk until this resolves. */
   loading: Promise<void> | undefined;
-  #appliedIndex = 0;
+  readonly #machine = {
+    appliedIndex: 0,
+    apply: (entries: readonly Entry[]) => this.#apply(entries),
+    room: () => this.room,
+    readAhead: () => this.loading,
+  };
 
   constructor(
     id: bigint,
@@ -94,44 +99,46 @@ export class LoopMember {
     );
     const bounds = { timeoutMs: 7_000, pendingMax: 100, pendingBytesMax: 1_000_000 };
     this.proposals = new Proposals({ memberId: id, clock, ...bounds });
-    this.loop = new ConsensusLoop(this.#parts(clock, send, log?.wal ?? this.wal));
+    this.loop = this.#createLoop(clock, send, log?.wal ?? this.wal);
   }
 
   keys(): readonly string[] {
     return this.applied;
   }
 
-  #parts(clock: ManualClock, send: PeerTransport['send'], wal: LoopParts['wal']): LoopParts {
-    return {
+  #createLoop(
+    clock: ManualClock,
+    send: PeerTransport['send'],
+    wal: Pick<Wal, 'append'>,
+  ): ConsensusLoop {
+    return new ConsensusLoop({
       memberId: this.id,
       clusterId: 1n,
       raft: this.raft,
       wal,
-      peers: { send } as PeerTransport,
+      peers: { send },
       clock,
       log: silentLog,
       proposals: this.proposals,
-      apply: (entries) => this.#apply(entries),
-      room: () => this.room,
-      readAhead: () => this.loading,
-      appliedIndex: () => this.#appliedIndex,
-      members: () => [],
-      isLearner: () => false,
-      installSnapshot: () => Promise.reject(new Error('no snapshots here')),
-      sendSnapshot: () => {},
-      onSoftState: () => {},
-      onFatal: (error) => void this.fatal.push(error),
+      machine: this.#machine,
+      snapshots: { install: () => Promise.reject(new Error('no snapshots here')), send: () => {} },
+      owner: {
+        members: () => [],
+        isLearner: () => false,
+        softStateChanged: () => {},
+        fail: (error) => void this.fatal.push(error),
+      },
       heartbeatMs: HEARTBEAT_MS,
       electionTimeoutMs: HEARTBEAT_MS * ELECTION_TICKS,
       requestTimeoutMs: 7_000,
       requestBytesMax: 10_000,
       prefersRevokes: false,
-    };
+    });
   }
 
   #apply(entries: readonly Entry[]): number {
     for (const entry of entries) {
-      this.#appliedIndex = entry.index;
+      this.#machine.appliedIndex = entry.index;
       if (entry.type === EntryType.EntryConfChange) {
         this.raft.applyConfChange(decodeConfChange(entry.data));
       } else if (entry.data.length === 0) {
@@ -140,7 +147,7 @@ export class LoopMember {
         this.#applyRequest(entry);
       }
     }
-    return this.#appliedIndex;
+    return this.#machine.appliedIndex;
   }
 
   #applyRequest(entry: Entry): void {

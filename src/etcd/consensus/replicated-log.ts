@@ -1,0 +1,218 @@
+import { EventEmitter } from 'node:events';
+import type { Clock } from '../../base/clock.ts';
+import type { Log } from '../../base/log.ts';
+import { systemRandom } from '../../base/random.ts';
+import { decimalSize } from '../alarm/quota.ts';
+import type { Boot } from '../bootstrap/boot.ts';
+import { type Config, requestTimeoutMs } from '../config/config.ts';
+import { limits } from '../config/limits.ts';
+import type { Member } from '../membership/member.ts';
+import type { PeerTransport } from '../peer/transport.ts';
+import type { AlarmRequest } from '../proto/generated/etcdserverpb.ts';
+import type { ConfChange } from '../proto/generated/raftpb.ts';
+import { etcdRaftConfig } from '../raft/config.ts';
+import { Raft } from '../raft/raft.ts';
+import type { SoftState } from '../raft/ready.ts';
+import type { AppliedPosition, LiveState } from '../state/live-state.ts';
+import type { RequestTiming } from '../timing/timing.ts';
+import type { WatchHub } from '../watch/watch-hub.ts';
+import { ApplyPipeline, type PipelineOwner } from './apply-pipeline.ts';
+import { ConsensusLoop, type LoopOwner } from './loop.ts';
+import { Proposals } from './proposals.ts';
+import { type ExchangeOwner, SnapshotExchange } from './snapshot-exchange.ts';
+import { SnapshotPolicy } from './snapshot-policy.ts';
+
+type ReplicatedLogOptions = {
+  readonly boot: Boot;
+  readonly state: LiveState;
+  readonly peers: PeerTransport;
+  readonly hub: WatchHub;
+  readonly config: Config;
+  readonly timing: RequestTiming;
+  readonly clock: Clock;
+  readonly log: Log;
+};
+
+type Events = {
+  leaderChanged: [];
+  /** This member leads and has applied the first entry of its term. */
+  leadershipStarted: [];
+  leadershipEnded: [];
+  /** This member has applied its own removal from the cluster. */
+  removed: [];
+  /** The disk or the state machine failed, so the member must stop. */
+  failed: [error: unknown];
+};
+
+type Compaction = { readonly revision: number; readonly done: Promise<void> };
+
+/**
+ * A member's replicated log. Builds and owns everything between a service and the state.
+ *
+ * The path of a Put:
+ *
+ * 1. `ConsensusLoop.proposeFor` encodes the request; `Proposals.wait` registers its caller.
+ * 2. `ConsensusLoop.#drive` passes the turn's proposals to raft and takes a `Ready`: `#send` ships
+ *    the entries to the peers while `#append` writes them to the WAL.
+ * 3. The finished write and the peers' acknowledgements (`step`) advance the commit index, and the
+ *    next drive passes the committed entries to `#apply`.
+ * 4. `ApplyPipeline.apply` changes the state, answers the caller (`Proposals.answer`) and notifies
+ *    the watchers.
+ * 5. `SnapshotPolicy.applied` later checkpoints the state and trims the log. A follower that needs
+ *    trimmed entries gets the whole state through `SnapshotExchange`.
+ */
+export class ReplicatedLog
+  extends EventEmitter<Events>
+  implements LoopOwner, PipelineOwner, ExchangeOwner
+{
+  readonly proposals: Proposals;
+  /** The entry point for requests and peer messages. Services see it as `Consensus`. */
+  readonly loop: ConsensusLoop;
+  readonly snapshots: SnapshotExchange;
+  readonly #options: ReplicatedLogOptions;
+  readonly #raft: Raft;
+  readonly #policy: SnapshotPolicy;
+  #compaction: Compaction | undefined;
+
+  constructor(options: ReplicatedLogOptions) {
+    super();
+    const { boot, state, peers, hub, config, timing, clock } = options;
+    const { memberId, clusterId, wal } = boot;
+    const raft = createRaft(config, boot, state.position());
+    const proposals = new Proposals({
+      memberId,
+      clock,
+      timing,
+      timeoutMs: requestTimeoutMs(config),
+      pendingMax: limits.pendingProposalsMax,
+      pendingBytesMax: limits.pendingProposalBytesMax,
+    });
+    const log = options.log.child('snapshot');
+    const policy = new SnapshotPolicy(
+      { owner: this, state, raft, wal, config, clock, log },
+      boot.snapshotIndex,
+    );
+    this.#options = options;
+    this.#raft = raft;
+    this.#policy = policy;
+    this.proposals = proposals;
+    this.snapshots = new SnapshotExchange({ owner: this, state, peers, hub, policy, log });
+    this.loop = new ConsensusLoop({
+      memberId,
+      clusterId,
+      owner: this,
+      proposals,
+      raft,
+      wal,
+      peers,
+      machine: new ApplyPipeline({ owner: this, state, proposals, hub, policy, clock, timing }),
+      snapshots: this.snapshots,
+      clock,
+      log: options.log.child('raft'),
+      heartbeatMs: config.heartbeatIntervalMs,
+      electionTimeoutMs: config.electionTimeoutMs,
+      requestTimeoutMs: requestTimeoutMs(config),
+      requestBytesMax: config.requestBytesMax,
+      prefersRevokes: config.gates.PriorityRequest,
+    });
+  }
+
+  /** Connects to the peers and starts checkpointing. Raft stays idle until `loop.start()`. */
+  async start(): Promise<void> {
+    this.updatePeers();
+    await this.#options.peers.start();
+    this.#policy.start();
+  }
+
+  /** Resolves when the last write and checkpoint are done, so the state and WAL can be closed. */
+  async stop(): Promise<void> {
+    await this.loop.stop();
+    await this.#options.peers.stop();
+    await this.#policy.stop();
+  }
+
+  members(): readonly Member[] {
+    return membersOf(this.#options.state, this.#options.boot);
+  }
+
+  isLeader(): boolean {
+    return this.#raft.role === 'leader';
+  }
+
+  isLearner(): boolean {
+    return this.#options.state.current.membership.member(this.loop.memberId)?.isLearner ?? false;
+  }
+
+  /** Resolves when the compaction at `revision` has deleted its old revisions. */
+  async compactionDone(revision: number): Promise<void> {
+    if (this.#compaction?.revision === revision) await this.#compaction.done;
+  }
+
+  // The loop, the pipeline, the policy and the exchange call the methods below.
+
+  softStateChanged(now: SoftState, before: SoftState | undefined): void {
+    if (before?.role === 'leader' && now.role !== 'leader') this.emit('leadershipEnded');
+    if (now.lead !== 0n && now.lead !== before?.lead) this.emit('leaderChanged');
+  }
+
+  leaderEntryApplied(term: number): void {
+    this.loop.leaderEntryApplied(term);
+    if (this.isLeader() && this.#raft.term === term) this.emit('leadershipStarted');
+  }
+
+  confChangeApplied(change: ConfChange): void {
+    this.#raft.applyConfChange(change);
+    this.updatePeers();
+    if (this.#options.state.current.membership.isRemoved(this.loop.memberId)) this.emit('removed');
+  }
+
+  updatePeers(): void {
+    const { membership } = this.#options.state.current;
+    this.#options.peers.setPeers(this.members(), (id) => membership.isRemoved(id));
+  }
+
+  compactionStarted(compaction: Compaction): void {
+    this.#compaction = compaction;
+    compaction.done.catch((error: unknown) => this.fail(error));
+  }
+
+  async raiseAlarm(alarm: AlarmRequest): Promise<void> {
+    const { config, log } = this.#options;
+    log.warn('message exceeded backend quota; raising alarm', {
+      'quota-size-bytes': config.quotaShownBytes,
+      'quota-size': decimalSize(config.quotaShownBytes),
+    });
+    try {
+      await this.loop.propose({ alarm });
+    } catch (error) {
+      log.warn('failed to raise an alarm', { error });
+    }
+  }
+
+  fail(error: unknown): void {
+    this.emit('failed', error);
+  }
+}
+
+/** The cluster's members: from the state or, while that is empty, from flags or peers. */
+export function membersOf(state: LiveState, { knownMembers }: Boot): readonly Member[] {
+  const members = state.current.membership.members();
+  return members.length > 0 ? members : knownMembers;
+}
+
+/** Creates raft with etcd's settings, restored from the WAL and the applied state. */
+function createRaft(config: Config, boot: Boot, applied: AppliedPosition): Raft {
+  const { memberId, hardState, snapshotIndex, snapshotTerm, entries } = boot;
+  const { index: appliedIndex, confState } = applied;
+  const settings = etcdRaftConfig({
+    id: memberId,
+    electionTicks: config.electionTimeoutTicks,
+    heartbeatTicks: 1,
+    preVote: config.preVote,
+    random: systemRandom,
+  });
+  return new Raft(
+    { ...settings, tellsCommitAtOnce: false },
+    { hardState, confState, snapshotIndex, snapshotTerm, entries, appliedIndex },
+  );
+}

@@ -1,0 +1,174 @@
+import { systemClock } from '../../base/clock.ts';
+import type { Log } from '../../base/log.ts';
+import { servedEtcdVersion } from '../../version.ts';
+import { type VersionSource, versionJson } from '../api/http/version.ts';
+import type { Boot } from '../bootstrap/boot.ts';
+import { readFirstRevision } from '../bootstrap/first-revision.ts';
+import { peerDialTimeoutMs } from '../config/config.ts';
+import type { ConsensusLoop } from '../consensus/loop.ts';
+import type { ReplicatedLog } from '../consensus/replicated-log.ts';
+import { EtcdError } from '../errors.ts';
+import type { Member } from '../membership/member.ts';
+import { HttpPeerTransport } from '../peer/http-transport.ts';
+import type {
+  DisconnectEvidence,
+  PeerHandlers,
+  PeerHashKv,
+  PeerTransport,
+} from '../peer/transport.ts';
+import {
+  decodeLeaseTimeToLiveResponse,
+  type LeaseTimeToLiveResponseInit,
+} from '../proto/generated/etcdserverpb.ts';
+import type { Message } from '../proto/generated/raftpb.ts';
+import { formatId } from '../proto/ids.ts';
+import type { ClusterService } from '../service/cluster.ts';
+import type { LeaseService } from '../service/lease.ts';
+import type { LiveState } from '../state/live-state.ts';
+import type { EntryGate } from './first-contact.ts';
+import type { OpenedMember } from './open-member.ts';
+import { peerListeners } from './security.ts';
+
+/** The running member as its peer port sees it. Its fields are read only once the port listens. */
+interface PortOwner {
+  readonly gate: EntryGate;
+  readonly version: VersionSource;
+  readonly replicatedLog: ReplicatedLog;
+  readonly services: { readonly cluster: ClusterService; readonly lease: LeaseService };
+  removed(): void;
+}
+
+/** Creates the transport that connects this member to its peers. */
+export function createPeerPort(opened: OpenedMember, owner: PortOwner): PeerTransport {
+  const { config, boot, state, security, metrics } = opened;
+  return new HttpPeerTransport({
+    identity: {
+      memberId: boot.memberId,
+      clusterId: boot.clusterId,
+      serverVersion: servedEtcdVersion,
+      advertisePeerUrls: config.initialAdvertisePeerUrls,
+      firstRevision: () => state.current.backend.read(readFirstRevision),
+    },
+    handlers: new MemberPeerHandlers(opened, owner),
+    metrics: metrics.peerMeter(boot.memberId),
+    clock: systemClock,
+    log: opened.log.child('peer'),
+    listen: peerListeners(config, security),
+    dialer: security.dialer,
+    dialTimeoutMs: peerDialTimeoutMs(config),
+    readTimeoutMs: config.peerReadTimeoutMs,
+    writeTimeoutMs: config.peerWriteTimeoutMs,
+  });
+}
+
+/** etcd's patience for the applied index to reach what was committed when a peer asked. */
+const APPLY_WAIT_MS = 1_000;
+const APPLY_WAIT_STEP_MS = 10;
+
+/** What other members ask of this one on its peer port. */
+class MemberPeerHandlers implements PeerHandlers {
+  readonly #boot: Boot;
+  readonly #state: LiveState;
+  readonly #log: Log;
+  readonly #owner: PortOwner;
+
+  constructor({ boot, state, log }: OpenedMember, owner: PortOwner) {
+    this.#boot = boot;
+    this.#state = state;
+    this.#log = log.child('peer');
+    this.#owner = owner;
+  }
+
+  get #loop(): ConsensusLoop {
+    return this.#owner.replicatedLog.loop;
+  }
+
+  step(message: Message): 'ok' | 'removed' | 'not-for-us' {
+    if (this.#state.current.membership.isRemoved(message.from)) return 'removed';
+    if (message.to !== this.#boot.memberId) return 'not-for-us';
+    // Lost, as far as raft is concerned: no vote and no acknowledgement may leave.
+    if (this.#owner.gate.isClosed) this.#owner.gate.overhear(message);
+    else this.#loop.step(message);
+    return 'ok';
+  }
+
+  reportUnreachable(id: bigint): void {
+    this.#loop.reportUnreachable(id);
+  }
+
+  reportSnapshot(id: bigint, ok: boolean): void {
+    this.#owner.replicatedLog.snapshots.delivered(id, ok);
+  }
+
+  peerDisconnected(id: bigint, evidence: DisconnectEvidence): void {
+    this.#log.warn('lost the connection to a peer', { peer: formatId(id), evidence });
+  }
+
+  async receiveSnapshot(message: Message, database: AsyncIterable<Uint8Array>): Promise<void> {
+    if (this.#owner.gate.isClosed) throw new Error('this member takes no part yet');
+    await this.#owner.replicatedLog.snapshots.receive(message, database);
+  }
+
+  async members(): Promise<readonly Member[]> {
+    if (!this.#owner.gate.isClosed) await this.#applied(this.#boot.hardState.commit);
+    return this.#owner.replicatedLog.members();
+  }
+
+  logTerm(): number {
+    return this.#loop.status().lastTerm;
+  }
+
+  versionJson(): string {
+    return versionJson(this.#owner.version);
+  }
+
+  hashKv(revision: number, signal: AbortSignal): Promise<PeerHashKv> {
+    return this.#state.current.store.hashKv(revision, signal);
+  }
+
+  promoteMember(id: bigint, token: string | undefined): Promise<readonly Member[]> {
+    const metadata = (name: string): string | undefined => (name === 'token' ? token : undefined);
+    return this.#owner.services.cluster.promoteHere(id, { metadata, viaGateway: false });
+  }
+
+  async renewLease(id: bigint): Promise<number> {
+    await this.#appliedWhatIsCommitted();
+    this.#assertLeads();
+    return await this.#owner.services.lease.renew(id);
+  }
+
+  async leaseTimeToLive(id: bigint, keys: boolean): Promise<LeaseTimeToLiveResponseInit> {
+    await this.#appliedWhatIsCommitted();
+    this.#assertLeads();
+    const answer = await this.#owner.services.lease.timeToLiveForPeer({ ID: id, keys });
+    const response = decodeLeaseTimeToLiveResponse(answer.body);
+    if (response.TTL === -1) throw new EtcdError('LeaseNotFound');
+    return response;
+  }
+
+  async downgradeEnabled(): Promise<boolean> {
+    await this.#loop.readBarrier();
+    return this.#state.current.membership.downgrade.enabled;
+  }
+
+  removedByPeers(): void {
+    this.#owner.removed();
+  }
+
+  /** A forwarded request is answered here or refused, never forwarded again. */
+  #assertLeads(): void {
+    if (this.#loop.status().role !== 'leader') throw new EtcdError('NotPrimaryLessor');
+  }
+
+  #appliedWhatIsCommitted(): Promise<void> {
+    return this.#applied(this.#loop.status().commitIndex);
+  }
+
+  async #applied(commitIndex: number): Promise<void> {
+    const deadlineMs = systemClock.monotonicMs() + APPLY_WAIT_MS;
+    while (this.#state.current.applier.appliedIndex < commitIndex) {
+      if (systemClock.monotonicMs() > deadlineMs) throw new EtcdError('TimeoutWaitAppliedIndex');
+      await systemClock.after(APPLY_WAIT_STEP_MS);
+    }
+  }
+}
