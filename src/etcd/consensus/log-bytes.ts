@@ -19,12 +19,12 @@ export class LogBytes {
   }
 
   /** The index up to which the log must be cut so that at most `bytesMax` remain; 0: nowhere. */
-  cutFor(bytesMax: number): number {
+  cutFor(bytesMax: number, indexMax = Infinity): number {
     let index = 0;
     let total = this.#total;
     for (let at = this.#oldest; total > bytesMax; at += 1) {
       const batch = this.#batches[at];
-      if (batch === undefined) break;
+      if (batch === undefined || batch.lastIndex > indexMax) break;
       total -= batch.bytes;
       index = batch.lastIndex;
     }

@@ -1,6 +1,7 @@
 import { EventEmitter } from 'node:events';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
+import { memoryShare } from '../../base/memory-share.ts';
 import { systemRandom } from '../../base/random.ts';
 import { decimalSize } from '../alarm/quota.ts';
 import type { Boot } from '../bootstrap/boot.ts';
@@ -85,7 +86,7 @@ export class ReplicatedLog
       timing,
       timeoutMs: requestTimeoutMs(config),
       pendingMax: limits.pendingProposalsMax,
-      pendingBytesMax: limits.pendingProposalBytesMax,
+      pendingBytesMax: memoryShare(limits.pendingProposalBytesMax, 1 / 4),
     });
     const log = options.log.child('snapshot');
     const policy = new SnapshotPolicy(

@@ -17,6 +17,7 @@ function setUp(options: { snapshotCount?: number; failAt?: string } = {}) {
   };
   const raft = {
     firstIndex: 1,
+    replicatedIndex: undefined as number | undefined,
     hardState: () => ({ term: 1, vote: 0n, commit: state.index }),
     compactLog: (to: number) => {
       done.push(`cut ${to}`);
@@ -57,11 +58,11 @@ function setUp(options: { snapshotCount?: number; failAt?: string } = {}) {
     });
     return () => release?.();
   };
-  const applied = (index: number): void => {
+  const applied = (index: number, mib = 0): void => {
     state.index = index;
-    policy.applied(index, 0);
+    policy.applied(index, mib * 2 ** 20);
   };
-  return { clock, policy, done, state, applied, holdCheckpoints };
+  return { clock, raft, policy, done, state, applied, holdCheckpoints };
 }
 
 test('state is synced, then the marker, then old segments go', async () => {
@@ -157,4 +158,34 @@ test('while a snapshot travels, and shortly after, its receiver’s entries are 
   clock.advance(1);
   applied(50_002);
   assert.deepEqual(done, ['cut 45001']);
+});
+
+for (const { name, replicatedIndex, firstIndex } of [
+  { name: 'a leader keeps 4 MiB of what every member has', replicatedIndex: 90, firstIndex: 86 },
+  { name: 'a leader keeps what a lagging member needs', replicatedIndex: 40, firstIndex: 41 },
+  { name: 'a leader keeps at most 64 MiB for a dead member', replicatedIndex: 0, firstIndex: 26 },
+  { name: 'a follower keeps 24 MiB', replicatedIndex: undefined, firstIndex: 66 },
+]) {
+  test(name, () => {
+    const { applied, raft } = setUp();
+    raft.replicatedIndex = replicatedIndex;
+    for (let index = 1; index <= 90; index += 1) applied(index, 1);
+    assert.equal(raft.firstIndex, firstIndex);
+  });
+}
+
+test('a few large entries get a marker, so that a restart does not load them all', async () => {
+  const { applied, done, clock, policy } = setUp();
+  const markers = (): string[] => done.filter((step) => step.startsWith('marker'));
+  policy.start();
+  for (const index of [1, 2, 3]) {
+    applied(index, 10);
+    clock.advance(1_000);
+    await turns(2);
+  }
+  assert.deepEqual(markers(), ['marker 2']);
+  applied(4, 64);
+  await turns(2);
+  assert.deepEqual(markers(), ['marker 2', 'marker 4'], 'a burst does not wait for the timer');
+  await policy.stop();
 });

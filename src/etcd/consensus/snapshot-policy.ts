@@ -1,5 +1,6 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
+import { memoryShare } from '../../base/memory-share.ts';
 import type { Config } from '../config/config.ts';
 import { limits } from '../config/limits.ts';
 import type { Raft } from '../raft/raft.ts';
@@ -10,7 +11,7 @@ import { LogBytes } from './log-bytes.ts';
 type PolicyOptions = {
   readonly owner: { fail(error: Error): void };
   readonly state: Pick<LiveState, 'position' | 'checkpoint' | 'growthSinceCheckpointBytes'>;
-  readonly raft: Pick<Raft, 'firstIndex' | 'compactLog' | 'hardState'>;
+  readonly raft: Pick<Raft, 'firstIndex' | 'replicatedIndex' | 'compactLog' | 'hardState'>;
   readonly wal: Pick<Wal, 'append' | 'saveSnapshot' | 'releaseBefore'>;
   readonly config: Pick<Config, 'snapshotCount' | 'snapshotCatchUpEntries'>;
   readonly clock: Clock;
@@ -21,6 +22,15 @@ type PolicyOptions = {
 const CHECKPOINT_STEP_MS = 1_000;
 /** The log in memory is cut in steps of this many entries, not entry by entry. */
 const LOG_CUT_STEP = 1_000;
+/** Log that a leader keeps although every member has it; spares a young cluster snapshots. */
+const REPLICATED_BYTES_MAX = 4 * 1024 * 1024;
+/** Log that a follower keeps, for the members that lag behind it if it is elected. */
+const FOLLOWER_BYTES_MAX = 24 * 1024 * 1024;
+/**
+ * A checkpoint writes a marker once this much was applied, however few entries that is: a restart
+ * loads every entry after the last marker into memory.
+ */
+const MARKER_BYTES = 16 * 1024 * 1024;
 
 /**
  * Decides when the state is forced to disk and how much log is kept. The order is what makes it
@@ -37,6 +47,9 @@ export class SnapshotPolicy {
   #running: Promise<void> | undefined;
   /** The highest commit index written with a marker. */
   #markedCommit = 0;
+  #bytesSinceMarker = 0;
+  readonly #logBytesMax = memoryShare(limits.logBytesMax, 1 / 8);
+  readonly #heldBytesMax = memoryShare(limits.snapshotHoldBytesMax, 1 / 4);
   #transfers = 0;
   #holdUntilMs = 0;
   #stopStep: (() => void) | undefined;
@@ -63,9 +76,11 @@ export class SnapshotPolicy {
     this.#cutLog(this.#appliedBefore);
     this.#appliedBefore = index;
     this.#logBytes.applied(index, bytes);
+    this.#bytesSinceMarker += bytes;
     const growth = this.#options.state.growthSinceCheckpointBytes();
     const due = index - this.#snapshotted >= this.#options.config.snapshotCount;
-    if (due || growth > limits.checkpointGrowthBytesMax) this.#step();
+    const isLarge = this.#bytesSinceMarker >= Math.max(MARKER_BYTES, this.#logBytesMax);
+    if (due || isLarge || growth > limits.checkpointGrowthBytesMax) this.#step();
   }
 
   /**
@@ -85,6 +100,7 @@ export class SnapshotPolicy {
   installed(index: number): void {
     this.#snapshotted = index;
     this.#checkpointed = index;
+    this.#bytesSinceMarker = 0;
   }
 
   /** While a snapshot travels its receiver will need the entries after it. */
@@ -111,12 +127,15 @@ export class SnapshotPolicy {
   }
 
   async #checkpoint(position: AppliedPosition): Promise<void> {
+    const bytes = this.#bytesSinceMarker;
     await this.#options.state.checkpoint();
     // A snapshot was installed meanwhile: a marker for the older position behind the one it wrote
     // would make the next start begin where the log has a gap.
     if (position.index <= this.#checkpointed) return;
     this.#checkpointed = position.index;
-    if (position.index - this.#snapshotted < this.#options.config.snapshotCount) return;
+    const entries = position.index - this.#snapshotted;
+    if (entries < this.#options.config.snapshotCount && bytes < MARKER_BYTES) return;
+    this.#bytesSinceMarker -= bytes;
     await this.saveMarker(position);
     this.#snapshotted = position.index;
     await this.#options.wal.releaseBefore(position.index);
@@ -129,9 +148,20 @@ export class SnapshotPolicy {
     const keep = held ? limits.snapshotHoldEntriesMax : this.#options.config.snapshotCatchUpEntries;
     const cut = appliedIndex - keep;
     if (cut - first >= LOG_CUT_STEP) this.#compactLog(cut);
-    const bytesMax = held ? limits.snapshotHoldBytesMax : limits.logBytesMax;
-    const tooLarge = Math.min(this.#logBytes.cutFor(bytesMax), appliedIndex);
+    const tooLarge = Math.min(this.#cutByBytes(held), appliedIndex);
     if (tooLarge >= this.#options.raft.firstIndex) this.#compactLog(tooLarge);
+  }
+
+  /** The index up to which the log exceeds its byte limit; 0 if it fits. */
+  #cutByBytes(held: boolean): number {
+    const log = this.#logBytes;
+    if (held) return log.cutFor(this.#heldBytesMax);
+    const { replicatedIndex } = this.#options.raft;
+    const unneeded =
+      replicatedIndex === undefined
+        ? log.cutFor(FOLLOWER_BYTES_MAX)
+        : log.cutFor(REPLICATED_BYTES_MAX, replicatedIndex);
+    return Math.max(unneeded, log.cutFor(this.#logBytesMax));
   }
 
   #compactLog(toIndex: number): void {

@@ -27,17 +27,19 @@ const kindEntries = 1;
 const kindMessage = 2;
 
 /**
- * The entries of a short frame as bytes. Followers that are equally far get the same entries from
- * raft, as one array: they are encoded once.
+ * Encodes the entries of a short frame. Followers that are equally far get the same entries, so
+ * each run of entries is encoded once per flush.
  */
 export class EntryFrames {
-  #entries: readonly Entry[] = [];
-  #bytes: Uint8Array = emptyBytes;
+  /** Keyed by the last entry: with the count it identifies the run (Log Matching). */
+  readonly #encoded = new Map<Entry, { readonly count: number; readonly bytes: Uint8Array }>();
 
-  /** Must not be changed: others may send it too. */
+  /** The result is shared between peers and must not be modified. */
   of(entries: readonly Entry[]): Uint8Array {
-    if (entries.length === 0) return emptyBytes;
-    if (entries === this.#entries) return this.#bytes;
+    const last = entries.at(-1);
+    if (last === undefined) return emptyBytes;
+    const known = this.#encoded.get(last);
+    if (known?.count === entries.length) return known.bytes;
     let size = 0;
     for (const entry of entries) size += 8 + entryBytes(entry);
     const bytes = Buffer.allocUnsafe(size);
@@ -49,9 +51,13 @@ export class EntryFrames {
       bytes.writeUInt32BE(end - start, at + 4);
       at = end;
     }
-    this.#entries = entries;
-    this.#bytes = bytes;
+    this.#encoded.set(last, { count: entries.length, bytes });
     return bytes;
+  }
+
+  /** Called after every flush to all peers. */
+  clear(): void {
+    if (this.#encoded.size > 0) this.#encoded.clear();
   }
 }
 

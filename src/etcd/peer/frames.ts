@@ -30,16 +30,16 @@ export class ByteQueue {
       this.#skip(length);
       return new Uint8Array(chunk.buffer, start, length);
     }
-    const piece = new Uint8Array(length);
+    const joined = new Uint8Array(length);
     let filled = 0;
     while (filled < length) {
       const next = this.#chunks[this.#head] as Uint8Array;
       const part = next.subarray(this.#headOffset, this.#headOffset + length - filled);
-      piece.set(part, filled);
+      joined.set(part, filled);
       filled += part.length;
       this.#skip(part.length);
     }
-    return piece;
+    return joined;
   }
 
   /** Eight bytes, big endian; Infinity for what no frame can be. */
@@ -85,6 +85,9 @@ export class ByteQueue {
   }
 }
 
+/** From this size on, a separate socket write is cheaper than a copy. */
+const UNCOPIED_BYTES_MIN = 16 * 1024;
+
 /** Bytes on their way out, collected so that one write carries everything of one turn. */
 export class FrameWriter {
   #parts: Uint8Array[] = [];
@@ -109,6 +112,22 @@ export class FrameWriter {
     if (value.length === 0) return;
     this.#parts.push(value);
     this.#length += value.length;
+  }
+
+  /** Like `take`, but does not copy large buffers, so that all followers share them. */
+  takeChunks(): Uint8Array[] {
+    const chunks: Uint8Array[] = [];
+    let from = 0;
+    for (const [at, part] of this.#parts.entries()) {
+      if (part.length < UNCOPIED_BYTES_MIN) continue;
+      if (at > from) chunks.push(Buffer.concat(this.#parts.slice(from, at)));
+      chunks.push(part);
+      from = at + 1;
+    }
+    if (from < this.#parts.length) chunks.push(Buffer.concat(this.#parts.slice(from)));
+    this.#parts = [];
+    this.#length = 0;
+    return chunks;
   }
 
   take(): Uint8Array {

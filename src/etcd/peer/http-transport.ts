@@ -108,6 +108,7 @@ export class HttpPeerTransport implements PeerTransport {
       else this.#remotes.get(message.to)?.send(message);
     }
     for (const peer of this.#peers.values()) peer.flush();
+    this.#entryFrames.clear();
   }
 
   sendSnapshot(message: Message, database: SnapshotDatabase): void {

@@ -1,4 +1,5 @@
 import type { ServerResponse } from 'node:http';
+import { memoryShare } from '../../base/memory-share.ts';
 import { limits } from '../config/limits.ts';
 import type { Message } from '../proto/generated/raftpb.ts';
 import { FrameWriter } from './frames.ts';
@@ -19,6 +20,7 @@ export class StreamWriter {
   readonly #newEncoder: () => StreamEncoder;
   readonly #events: StreamWriterEvents;
   readonly #stuckTicksMax: number;
+  readonly #unsentBytesMax = memoryShare(limits.peerStreamUnsentBytesMax, 1 / 8);
   readonly #frames = new FrameWriter();
   #response: ServerResponse | undefined;
   #encoder: StreamEncoder;
@@ -57,7 +59,7 @@ export class StreamWriter {
     const response = this.#response;
     if (response === undefined) return false;
     if (this.#waiting.length >= limits.peerStreamQueueMax) return false;
-    if (response.writableLength > limits.peerStreamUnsentBytesMax) return false;
+    if (response.writableLength > this.#unsentBytesMax) return false;
     this.#waiting.push(message);
     return true;
   }
@@ -110,7 +112,7 @@ export class StreamWriter {
     // Node would keep the bytes until the end of the turn; our own disk is asked meanwhile.
     const { socket } = response;
     socket?.cork();
-    response.write(this.#frames.take());
+    for (const chunk of this.#frames.takeChunks()) response.write(chunk);
     socket?.uncork();
   }
 

@@ -230,3 +230,26 @@ test('a byte queue gives back what was put in, like one long array', () => {
     }
   }
 });
+
+test('followers share the bytes of large entries, also over several messages', () => {
+  const shared = new EntryFrames();
+  const log = [1, 2].map((index) => ({
+    type: 0,
+    term: 1,
+    index,
+    data: Buffer.alloc(20_000, index),
+  }));
+  const write = (): FrameWriter => {
+    const frames = new FrameWriter();
+    for (const one of log) {
+      frames.byte(1);
+      frames.bytes(shared.of([one]));
+      frames.uint64(7);
+    }
+    return frames;
+  };
+  const [first, second] = [write().takeChunks(), write().takeChunks()];
+  assert.deepEqual(Buffer.concat(first), write().take());
+  assert.equal(first.filter((chunk) => second.includes(chunk)).length, 2);
+  assert.ok(shared.of(log).length > 40_000, 'a longer run with the same end is encoded anew');
+});

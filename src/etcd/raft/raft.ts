@@ -224,6 +224,15 @@ export class Raft {
     return this.#core.log.lastTerm;
   }
 
+  /** The highest index that every member, learners included, has. Only a leader knows it. */
+  get replicatedIndex(): number | undefined {
+    const { role, log, tracker } = this.#core;
+    if (role !== 'leader') return undefined;
+    let index = log.lastIndex;
+    for (const { match } of tracker.progress.values()) index = Math.min(index, match);
+    return index;
+  }
+
   /** What a leader knows of a member. */
   progressOf(id: bigint): ProgressStatus | undefined {
     const progress = this.#core.role === 'leader' ? this.#core.tracker.progress.get(id) : undefined;

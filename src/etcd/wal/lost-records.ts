@@ -1,7 +1,7 @@
 import { crc32c } from '@node-rs/crc32';
 import type { DiskFile } from '../io/disk.ts';
 import { decodeRecord } from '../proto/generated/walpb.ts';
-import { LENGTH_FIELD_BYTES, RecordType } from './record.ts';
+import { LENGTH_FIELD_BYTES, padField, RecordType } from './record.ts';
 import { readSyncedMark } from './synced-mark.ts';
 
 /** What stands in a segment behind its last good record. */
@@ -95,8 +95,7 @@ function recordAt(bytes: Buffer, at: number, bytesAt: number): FoundRecord | und
   const recordBytes = bytes.readUInt32LE(at);
   const pad = -recordBytes & 7;
   if (recordBytes === 0 || start + recordBytes + pad > bytes.length) return undefined;
-  if (bytes.readUInt32LE(at + 4) !== (pad === 0 ? 0 : (0x80 | pad) * 0x1_00_00_00))
-    return undefined;
+  if (bytes.readUInt32LE(at + 4) !== padField(pad)) return undefined;
   const record = bytes.subarray(start, start + recordBytes);
   try {
     const { type, crc, data } = decodeRecord(record);

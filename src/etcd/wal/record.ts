@@ -32,6 +32,11 @@ const FIXED_BYTES = LENGTH_FIELD_BYTES + 2 + 1 + 5 + 1;
 /** A larger buffer left over from an unusual batch is not kept. */
 const KEPT_BUFFER_BYTES = 4 * 1024 * 1024;
 
+/** The upper half of the length field of a record with `pad` bytes of padding. */
+export function padField(pad: number): number {
+  return pad === 0 ? 0 : (0x80 | pad) * 0x1_00_00_00;
+}
+
 /**
  * Encodes records one after the other into one buffer and keeps the running CRC. The encoder owns
  * the buffer: what `bytes()` returns is valid until `clear()` or the next record.
@@ -135,15 +140,15 @@ export class RecordEncoder {
     const recordBytes = at - begin - LENGTH_FIELD_BYTES;
     const pad = -recordBytes & 7;
     buffer.writeUInt32LE(recordBytes, begin);
-    buffer.writeUInt32LE(pad === 0 ? 0 : (0x80 | pad) * 0x1_00_00_00, begin + 4);
-    buffer.fill(0, at, at + pad);
+    buffer.writeUInt32LE(padField(pad), begin + 4);
+    for (let i = 0; i < pad; i += 1) buffer[at + i] = 0;
     this.#end = at + pad;
   }
 
   #ensure(more: number): void {
     const needed = this.#end + more;
     if (needed <= this.#buffer.length) return;
-    const grown = Buffer.allocUnsafe(Math.max(needed, this.#buffer.length * 2));
+    const grown = Buffer.allocUnsafe(2 ** Math.ceil(Math.log2(needed)));
     grown.set(this.#buffer.subarray(0, this.#end));
     this.#buffer = grown;
   }

@@ -10,7 +10,7 @@ import { decodeSnapshot, type Snapshot as WalSnapshot } from '../proto/generated
 import { lookBehind } from './lost-records.ts';
 import { RecordType } from './record.ts';
 import type { Segment } from './segment.ts';
-import { type Piece, SegmentReader } from './segment-reader.ts';
+import { type Chunk, SegmentReader } from './segment-reader.ts';
 
 /** The log says something that cannot be true. Nobody repairs this silently: the operator must know. */
 export class WalCorruptError extends Error {
@@ -65,7 +65,7 @@ export type SegmentEnd = {
   /** Behind it there are only the zeros that the file was made with. */
   readonly isEmptyBehind: boolean;
   /** The good records as they were read: the disk may lack any of them. */
-  readonly pieces: readonly Piece[];
+  readonly chunks: readonly Chunk[];
   /** Up to here every block of the file has been written to before; 0: that is not known. */
   readonly filledBytes: number;
 };
@@ -110,7 +110,7 @@ export async function replaySegments(
   const replay = new Replay(from);
   let crc = 0;
   let offset = 0;
-  let end: SegmentEnd = { torn: undefined, isEmptyBehind: true, pieces: [], filledBytes: 0 };
+  let end: SegmentEnd = { torn: undefined, isEmptyBehind: true, chunks: [], filledBytes: 0 };
   for (const segment of segments) {
     const path = `${dir}/${segment.name}`;
     const isLast = segment === segments.at(-1);
@@ -119,7 +119,8 @@ export async function replaySegments(
       const fileBytes = await file.size();
       const reader = new SegmentReader(file, fileBytes, isLast, crc);
       const isOpening = isLast && purpose.startsWith('open');
-      if (isOpening) reader.keepPieces();
+      if (isOpening) reader.keepChunks();
+      if (purpose === 'markers') reader.reuseBuffer();
       const torn = await readSegment(reader, path, isLast, replay);
       ({ crc, offset } = reader);
       if (!isLast || purpose === 'markers') continue;
@@ -127,8 +128,8 @@ export async function replaySegments(
       if (loss !== undefined && purpose !== 'open-lossy')
         throw new WalLossError(path, offset, loss);
       const filledBytes = reader.endsOwn || purpose === 'open-lossy' ? fileBytes : 0;
-      const pieces = isOpening ? reader.pieces() : [];
-      end = { torn, isEmptyBehind: isEmpty, pieces, filledBytes };
+      const chunks = isOpening ? reader.chunks() : [];
+      end = { torn, isEmptyBehind: isEmpty, chunks, filledBytes };
     } finally {
       await file.close();
     }
@@ -144,6 +145,7 @@ async function readSegment(
   replay: Replay,
 ): Promise<string | undefined> {
   for (;;) {
+    replay.skipApplied(reader);
     const offset = reader.offset;
     const step = reader.next();
     if (step.kind === 'more') await reader.fill(step.bytes);
@@ -168,6 +170,15 @@ class Replay {
 
   constructor(from: Position) {
     this.#from = from;
+  }
+
+  /** Has the same effect as passing each of the skipped entries to `record`. */
+  skipApplied(reader: SegmentReader): void {
+    const last = reader.skipEntriesBelow(this.#from.index);
+    if (last === undefined) return;
+    this.#lastIndex = last;
+    this.#termAtFrom = undefined;
+    this.#entries.length = 0;
   }
 
   record(type: number, data: Uint8Array, path: string, offset: number): void {

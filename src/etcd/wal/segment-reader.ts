@@ -2,7 +2,7 @@ import { crc32c } from '@node-rs/crc32';
 import { assert } from '../../base/assert.ts';
 import type { DiskFile } from '../io/disk.ts';
 import { decodeRecord } from '../proto/generated/walpb.ts';
-import { LENGTH_FIELD_BYTES, RecordType } from './record.ts';
+import { LENGTH_FIELD_BYTES, padField, RecordType } from './record.ts';
 import { readSyncedMark } from './synced-mark.ts';
 
 /** The unit in which a disk keeps or loses a write. */
@@ -25,7 +25,7 @@ export type ReadStep =
   | { readonly kind: 'more'; readonly bytes: number };
 
 /** Bytes as they were read, and where in the file they stand. */
-export type Piece = { readonly at: number; readonly bytes: Uint8Array };
+export type Chunk = { readonly at: number; readonly bytes: Uint8Array };
 
 const end: ReadStep = { kind: 'end' };
 const noData = new Uint8Array(0);
@@ -46,7 +46,12 @@ export class SegmentReader {
   #endsOwn = false;
   #isInOwnSave = false;
   /** What was read before the buffer; undefined: it is not kept. */
-  #pieces: Piece[] | undefined;
+  #chunks: Chunk[] | undefined;
+
+  /** Set by `reuseBuffer`. */
+  #reused: Buffer<ArrayBuffer> | undefined;
+  /** Buffer position of `#field`. */
+  #cursor = 0;
 
   constructor(file: DiskFile, fileBytes: number, isLast: boolean, crc: number) {
     this.#file = file;
@@ -73,36 +78,92 @@ export class SegmentReader {
     return this.#endsOwn;
   }
 
-  /** Before the first record: what `pieces` returns is to be kept. */
-  keepPieces(): void {
-    this.#pieces = [];
+  /** Before the first record: what `chunks` returns is to be kept. */
+  keepChunks(): void {
+    this.#chunks = [];
   }
 
   /**
    * All good records, from the beginning of the file. Not to be read again: of pages that the disk
    * never got the kernel may have let go.
    */
-  pieces(): readonly Piece[] {
-    assert(this.#pieces !== undefined, 'the bytes of a segment are kept before they are asked for');
-    return [...this.#pieces, this.#consumed()].filter(({ bytes }) => bytes.length > 0);
+  chunks(): readonly Chunk[] {
+    assert(this.#chunks !== undefined, 'the bytes of a segment are kept before they are asked for');
+    return [...this.#chunks, this.#consumed()].filter(({ bytes }) => bytes.length > 0);
   }
 
-  #consumed(): Piece {
+  /** Reads into one buffer throughout. A record's data is then valid only until the next `fill`. */
+  reuseBuffer(): void {
+    this.#reused = Buffer.allocUnsafe(Math.min(this.#fileBytes, READ_BYTES));
+  }
+
+  #consumed(): Chunk {
     const bytes = this.#buffer.subarray(0, this.#offset - this.#bufferStart);
     return { at: this.#bufferStart, bytes };
   }
 
   async fill(bytes: number): Promise<void> {
-    this.#pieces?.push(this.#consumed());
+    this.#chunks?.push(this.#consumed());
     const rest = this.#buffer.subarray(this.#offset - this.#bufferStart);
     const left = this.#fileBytes - this.#offset;
-    const next = Buffer.allocUnsafe(Math.min(left, Math.max(bytes, READ_BYTES)));
+    const size = Math.min(left, Math.max(bytes, READ_BYTES));
+    const reused = size <= READ_BYTES ? this.#reused : undefined;
+    const next = reused?.subarray(0, size) ?? Buffer.allocUnsafe(size);
     next.set(rest);
     const from = this.#offset + rest.length;
     const count = await this.#file.read(next.subarray(rest.length), from);
     assert(count === next.length - rest.length, 'a WAL segment shrank while it was being read');
     this.#buffer = next;
     this.#bufferStart = this.#offset;
+  }
+
+  /**
+   * Verifies and skips the entries below `index` without decoding them: most of what a restart
+   * reads is already applied (wal.bench.ts measures this). Stops at any other record, marked or
+   * damaged ones included, and leaves it to `next`. Returns the last index skipped, if any.
+   */
+  skipEntriesBelow(index: number): number | undefined {
+    const bytes = this.#buffer;
+    const { buffer, byteOffset, length } = bytes;
+    let last: number | undefined;
+    let at = this.#offset - this.#bufferStart;
+    while (at + LENGTH_FIELD_BYTES <= length) {
+      const recordEnd = at + LENGTH_FIELD_BYTES + bytes.readUInt32LE(at);
+      const pad = (at - recordEnd) & 7;
+      if (recordEnd + pad > length || bytes.readUInt32LE(at + 4) !== padField(pad)) break;
+      this.#cursor = at + LENGTH_FIELD_BYTES;
+      if (this.#field(0x08) !== RecordType.entry) break;
+      const crc = this.#field(0x10);
+      const size = this.#field(0x1a);
+      const dataAt = this.#cursor;
+      if (size < 0 || dataAt + size !== recordEnd) break;
+      this.#field(0x08); // The entry's type is optional.
+      const entryIndex = this.#field(0x10) < 0 ? -1 : this.#field(0x18);
+      if (entryIndex < 0 || entryIndex >= index || this.#cursor > recordEnd) break;
+      if (crc32c(new Uint8Array(buffer, byteOffset + dataAt, size), this.#crc) !== crc) break;
+      this.#crc = crc;
+      last = entryIndex;
+      at = recordEnd + pad;
+    }
+    if (last !== undefined) this.#noteMark(RecordType.entry, false);
+    this.#offset = this.#bufferStart + at;
+    return last;
+  }
+
+  /** Consumes the varint field with this tag at the cursor; -1 if it is absent or too long. */
+  #field(tag: number): number {
+    const bytes = this.#buffer;
+    if (bytes[this.#cursor] !== tag) return -1;
+    const limit = Math.min(bytes.length, this.#cursor + 8);
+    let value = 0;
+    for (let at = this.#cursor + 1, scale = 1; at < limit; at += 1, scale *= 0x80) {
+      const byte = bytes[at] as number;
+      value += (byte & 0x7f) * scale;
+      if (byte >= 0x80) continue;
+      this.#cursor = at + 1;
+      return value;
+    }
+    return -1;
   }
 
   next(): ReadStep {
@@ -123,7 +184,8 @@ export class SegmentReader {
   }
 
   #decode(at: number, recordBytes: number, pad: number, total: number): ReadStep {
-    const record = maybeDecode(this.#buffer.subarray(at, at + recordBytes));
+    const bytes = this.#buffer.subarray(at, at + recordBytes);
+    const record = maybeDecode(bytes);
     if (record === undefined) return this.#tornOr('unreadable record', at, recordBytes + pad);
     const data = record.data ?? noData;
     if (record.type === RecordType.crc) {
@@ -139,7 +201,6 @@ export class SegmentReader {
       if (crc !== record.crc) return this.#tornOr('crc mismatch', at, recordBytes + pad);
       this.#crc = crc;
     }
-    const bytes = this.#buffer.subarray(at, at + recordBytes);
     this.#noteMark(record.type, readSyncedMark(bytes, this.#offset, record.crc) !== undefined);
     this.#offset += total;
     return { kind: 'record', type: record.type, data };

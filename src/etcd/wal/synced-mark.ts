@@ -17,7 +17,7 @@ export const SYNCED_MARK_BYTES = 9;
 
 const TAG = 0x79;
 const SYNCED_MAX = 0xffff_ffff;
-const checked = Buffer.alloc(16);
+const scratch = Buffer.alloc(16);
 
 /** `recordAt` is where the record begins in its file. */
 export function writeSyncedMark(
@@ -46,8 +46,8 @@ export function readSyncedMark(
 }
 
 function checkOf(synced: number, recordAt: number, recordCrc: number): number {
-  checked.writeUInt32LE(synced, 0);
-  checked.writeDoubleLE(recordAt, 4);
-  checked.writeUInt32LE(recordCrc, 12);
-  return crc32c(checked);
+  scratch.writeUInt32LE(synced, 0);
+  scratch.writeDoubleLE(recordAt, 4);
+  scratch.writeUInt32LE(recordCrc, 12);
+  return crc32c(scratch);
 }

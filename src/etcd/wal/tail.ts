@@ -3,7 +3,7 @@ import { limits } from '../config/limits.ts';
 import { copyFile } from '../io/copy-file.ts';
 import type { Disk, DiskFile } from '../io/disk.ts';
 import type { Replayed } from './replay.ts';
-import type { Piece } from './segment-reader.ts';
+import type { Chunk } from './segment-reader.ts';
 
 export type OpenedTail = {
   readonly file: DiskFile;
@@ -35,7 +35,7 @@ export async function openTail(
   const isWhole = end.torn === undefined && end.isEmptyBehind;
   // The last write may have gone beyond the size that the file was filled to.
   const isFilled = offset <= segmentBytes && segmentBytes <= end.filledBytes;
-  if (isWhole && isFilled) return { file: await writeInPlace(disk, path, end.pieces), isFilled };
+  if (isWhole && isFilled) return { file: await writeInPlace(disk, path, end.chunks), isFilled };
   if (end.torn !== undefined) await keepCopy(disk, dir, `${name}.broken`, path);
   let file: DiskFile;
   try {
@@ -43,7 +43,7 @@ export async function openTail(
   } catch (error) {
     // A member on a full disk must come up, so that room can be made.
     if (!isWhole || !isFull(error)) throw error;
-    return { file: await writeInPlace(disk, path, end.pieces), isFilled: false };
+    return { file: await writeInPlace(disk, path, end.chunks), isFilled: false };
   }
   if (end.torn !== undefined) {
     const copy = `${path}.broken`;
@@ -52,11 +52,11 @@ export async function openTail(
   return { file, isFilled: true };
 }
 
-async function writeInPlace(disk: Disk, path: string, pieces: readonly Piece[]): Promise<DiskFile> {
+async function writeInPlace(disk: Disk, path: string, chunks: readonly Chunk[]): Promise<DiskFile> {
   const file = await disk.open(path, 'write');
   try {
     // The first sync may tell of what an earlier process wrote, which is written here once more.
-    await writeAndSync(file, pieces).catch(() => writeAndSync(file, pieces));
+    await writeAndSync(file, chunks).catch(() => writeAndSync(file, chunks));
     return file;
   } catch (error) {
     await file.close();
@@ -64,8 +64,8 @@ async function writeInPlace(disk: Disk, path: string, pieces: readonly Piece[]):
   }
 }
 
-async function writeAndSync(file: DiskFile, pieces: readonly Piece[]): Promise<void> {
-  for (const { at, bytes } of pieces) await file.write(bytes, at);
+async function writeAndSync(file: DiskFile, chunks: readonly Chunk[]): Promise<void> {
+  for (const { at, bytes } of chunks) await file.write(bytes, at);
   await file.sync();
 }
 
@@ -79,7 +79,7 @@ async function replace(
   const temporary = `${path}.tmp`;
   const file = await disk.open(temporary, 'create');
   try {
-    await writeAndSync(file, [...end.pieces, ...zerosBetween(offset, segmentBytes)]);
+    await writeAndSync(file, [...end.chunks, ...zerosBetween(offset, segmentBytes)]);
     await disk.rename(temporary, path);
     return file;
   } catch (error) {
@@ -89,7 +89,7 @@ async function replace(
   }
 }
 
-function* zerosBetween(from: number, to: number): Generator<Piece> {
+function* zerosBetween(from: number, to: number): Generator<Chunk> {
   const zeros = Buffer.alloc(Math.max(0, Math.min(limits.walFillStepBytes, to - from)));
   for (let at = from; at < to; at += zeros.length) {
     yield { at, bytes: zeros.subarray(0, Math.min(zeros.length, to - at)) };

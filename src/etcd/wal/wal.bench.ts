@@ -52,4 +52,10 @@ const started = performance.now();
 const opened = await Wal.open(join(dir, 'wal'), { index: 0, term: 0 }, nodeDisk, silentLog);
 report(`open and read ${opened.entries.length} entries`, [performance.now() - started]);
 await opened.wal.close();
+
+const restarted = performance.now();
+await Wal.readSnapshots(join(dir, 'wal'), index, nodeDisk);
+const reopened = await Wal.open(join(dir, 'wal'), { index, term: 1 }, nodeDisk, silentLog);
+report('restart with every entry applied', [performance.now() - restarted]);
+await reopened.wal.close();
 rmSync(dir, { recursive: true });

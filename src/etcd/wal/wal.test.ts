@@ -4,6 +4,7 @@ import fc from 'fast-check';
 import { loggingDisk } from '../../../test/support/storage/logging-disk.ts';
 import { MemoryDisk } from '../../../test/support/storage/memory-disk.ts';
 import { silentLog } from '../../base/log.ts';
+import { seededRandom } from '../../base/random.ts';
 import { limits } from '../config/limits.ts';
 import type { Disk } from '../io/disk.ts';
 import type { Entry, HardState } from '../proto/generated/raftpb.ts';
@@ -396,3 +397,37 @@ function failingSync(disk: Disk, isFailing: () => boolean): Disk {
     syncDir: (path: string) => disk.syncDir(path),
   });
 }
+
+test('a large batch is written in bounded chunks and is durable when its append resolves', async () => {
+  const writes: number[] = [];
+  const metrics = { onFsync: () => {}, onWrite: (bytes: number) => void writes.push(bytes) };
+  const options = { segmentBytes: 7_000_000, metrics };
+  const { disk, wal } = await newWal(options);
+  await wal.append(entries(1, 6, 1, 1_100_000), undefined, true);
+  assert.equal(writes.length, 3);
+  disk.crash(seededRandom(1));
+  assert.deepEqual(indexes(await reopen(disk, start, options)), [1, 2, 3, 4, 5, 6]);
+});
+
+test('damage to an applied entry is judged like damage to any other', async () => {
+  const { disk, wal } = await newWal();
+  await wal.append(entries(1, 6), state(1, 6), true);
+  await wal.append(entries(7, 8), state(1, 8), true);
+  await wal.close();
+  const file = await disk.open(`${DIR}/${(await disk.list(DIR))[0]}`, 'write');
+  const bytes = Buffer.alloc(400);
+  await file.read(bytes, 0);
+  const verdict = (index: number): Promise<unknown> =>
+    Wal.read(DIR, { index, term: 1 }, disk).then(({ hardState }) => hardState.commit, String);
+  for (const [at, byte] of bytes.entries()) {
+    for (const bit of [0x01, 0x80]) {
+      await file.write(Uint8Array.of(byte ^ bit), at);
+      const decoded = await verdict(1);
+      // The CRC does not cover a record's type, and a gap matters only among entries to replay.
+      if (String(decoded).includes('follows a gap')) continue;
+      assert.equal(await verdict(8), decoded, `byte ${at}, bit ${bit}`);
+    }
+    await file.write(Uint8Array.of(byte), at);
+  }
+  assert.equal(await verdict(8), 8);
+});

@@ -42,6 +42,9 @@ export type OpenedWal = {
   readonly snapshots: readonly WalSnapshot[];
 };
 
+/** A larger batch is written in chunks and synced once, which bounds the encoder's buffer. */
+const WRITE_CHUNK_BYTES = 2 * 1024 * 1024;
+
 type Append = {
   readonly entries: readonly Entry[];
   readonly hardState: HardState | undefined;
@@ -320,8 +323,14 @@ export class Wal {
       if (append.mustSync && this.#marksSyncs && !isNothing(append)) {
         encoder.markSynced(this.#syncedOffset, this.#offset);
       }
-      for (const entry of append.entries) encoder.entry(entry);
       const last = append.entries.at(-1);
+      for (const entry of append.entries) {
+        encoder.entry(entry);
+        // The last entry stays in the encoder, so that the final write, which syncs, is not empty.
+        if (encoder.byteLength >= WRITE_CHUNK_BYTES && entry !== last) {
+          await this.#writeEncoded(this.#tail, false);
+        }
+      }
       if (last !== undefined) this.#lastIndex = last.index;
       if (append.hardState !== undefined) {
         encoder.state(append.hardState);
