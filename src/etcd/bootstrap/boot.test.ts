@@ -38,7 +38,7 @@ function configOf(state: 'new' | 'existing' = 'new'): Config {
   return command.config;
 }
 
-/** The data directory itself is made, durably, before anything is looked for in it. */
+/** Creates the data directory durably, as a start does before it looks inside. */
 async function newDisk(): Promise<MemoryDisk> {
   const disk = new MemoryDisk();
   await disk.makeDir('/data/member');
@@ -149,7 +149,7 @@ test('a state from a leader’s snapshot is ahead of the log: the log goes on be
 test('entries that a leader’s snapshot contradicts are not part of the log any more', async () => {
   const disk = await newDisk();
   const first = await start(disk);
-  // Never committed: a leader of term 2 wrote them and was deposed.
+  // These entries were never committed: the leader of term 2 wrote them and was deposed.
   await first.wal.append(entriesOf(2, 2, 9), { term: 2, vote: 1n, commit: 1 }, true);
   await first.wal.close();
   const again = await start(disk, stateAt(5, 3));
@@ -164,7 +164,7 @@ test('the newest marker that the state has reached decides where the log is read
   await first.wal.saveSnapshot({ index: 4, term: 2, confState: noConfState });
   await first.wal.saveSnapshot({ index: 8, term: 2, confState: noConfState });
   await first.wal.close();
-  // The machine lost its power after the second marker, and the state came back older than it.
+  // Power failed after the second marker, and the recovered state is older than that marker.
   const again = await start(disk, stateAt(6, 2));
   assert.deepEqual([again.snapshotIndex, indexesOf(again)], [4, '5@2 6@2 7@2 8@2 9@2']);
 });

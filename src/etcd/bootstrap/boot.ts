@@ -18,26 +18,26 @@ import { forceNewCluster } from './force-new-cluster.ts';
 import { checkFirstLife, checkVersions, joinIdentity, peerQuestions } from './join-cluster.ts';
 import { foundersIn, foundingLog, type Identity, newClusterIdentity } from './new-cluster.ts';
 
-/** A member's log, open, and what raft starts from. */
+/** A member's open WAL and the data that raft starts from. */
 export type Boot = {
   readonly wal: Wal;
   readonly memberId: bigint;
   readonly clusterId: bigint;
-  /** Members known from flags or peers while the state knows none yet. */
+  /** Members known from flags or peers, used while the state is still empty. */
   readonly knownMembers: readonly Member[];
   readonly hardState: HardState;
   readonly snapshotIndex: number;
   readonly snapshotTerm: number;
   readonly entries: readonly Entry[];
-  /** There was a log already. */
+  /** True if a WAL already existed. */
   readonly isRestart: boolean;
-  /** Whether this member has lived before is for the others to say: see first-life.ts. */
+  /** True if only the peers can tell whether this member ran before; see first-life.ts. */
   readonly isUntried: boolean;
-  /** Of the cluster that this member joins: see first-revision.ts. */
+  /** The first revision of the cluster being joined; see first-revision.ts. */
   readonly firstRevision?: number | undefined;
 };
 
-/** What the state on disk says about the log; zeros for a state that is empty. */
+/** The log position of the state on disk; zeros for an empty state. */
 export type StatePosition = {
   readonly index: number;
   readonly term: number;
@@ -49,14 +49,14 @@ export type BootOptions = {
   readonly dir: DataDir;
   readonly disk: Disk;
   readonly state: StatePosition;
-  /** For what is asked of the members that are there. */
+  /** Used to query existing members. */
   readonly dialer: PeerDialer;
   readonly clock: Clock;
   readonly log: Log;
   readonly walOptions: WalOptions;
 };
 
-/** Restarts from the log that is there, founds a new cluster, or joins one. */
+/** Restarts from an existing WAL, founds a new cluster, or joins one. */
 export async function boot(options: BootOptions): Promise<Boot> {
   const { dir, disk, log } = options;
   const ask = peerQuestions(options.dialer, options.clock);
@@ -85,7 +85,7 @@ export async function boot(options: BootOptions): Promise<Boot> {
   if (problem !== undefined) throw new Error(problem);
   const self = newClusterIdentity(config);
   const identity = newClusterIdentity(await withDiscoveredCluster({ ...options, config }, self));
-  // Before anything is written: the corrected start must not find what this one left behind.
+  // Check before writing anything, so that a start with corrected flags finds no leftovers.
   await checkFirstLife({ ...identity, dataDir: dir.root, firstRevision: emptyRevision }, ask);
   const { entries, hardState } = foundingLog(identity.members);
   return await create(options, identity, entries, hardState);
@@ -156,9 +156,9 @@ async function restart(options: BootOptions): Promise<Boot> {
 }
 
 /**
- * A marker is written only when the state it names is durable, so a marker beyond the state means
- * that the state was lost or replaced by an older one. As long as the log has every entry since, it
- * brings the state back; where a snapshot or a released segment stands in between it cannot.
+ * Opens the WAL at `marker`. Markers are written only for durable states, so a marker beyond the
+ * state means that the state was lost or replaced by an older one. Replay can rebuild it only if
+ * the WAL has every entry since, with no received snapshot or released segment in between.
  */
 async function openLog(
   { dir, disk, state, log, walOptions }: BootOptions,
@@ -188,14 +188,14 @@ async function openLog(
   return opened;
 }
 
-/** Joining too: a member with fewer learners allowed would refuse what the others accept. */
+/** Also checked when joining: a lower learner limit would reject changes that the others accept. */
 function checkLearners({ learnersMax }: Config, learners: number): void {
   if (learners > learnersMax) throw new Error('membership: too many learner members in cluster');
 }
 
 type BootBase = Omit<Boot, 'hardState' | 'entries' | 'snapshotIndex' | 'snapshotTerm'>;
 
-/** The log ends before the state, or is another one there: entries that never were committed. */
+/** True if the log ends before the state's index, or has a different, uncommitted entry there. */
 function isBehind(
   state: StatePosition,
   opened: OpenedWal,
@@ -205,14 +205,14 @@ function isBehind(
   return opened.entries[state.index - marker.index - 1]?.term !== state.term;
 }
 
-/** The founding entries and their hard state are one write; without the latter it was torn. */
+/** True if the founding write was torn: it holds the first entries and then their hard state. */
 function wasNotFounded({ hardState }: OpenedWal, state: StatePosition): boolean {
   return state.index === 0 && hardState.term === 0 && hardState.commit === 0;
 }
 
 /**
- * The state came from a leader's snapshot, and the process ended before the log had its marker.
- * Everything in the state was committed, so the log goes on behind it.
+ * Recovers from a crash between installing a leader's snapshot and writing its marker. Everything
+ * in the state was committed, so the log continues after it.
  */
 async function behindState(options: BootOptions, opened: OpenedWal, base: BootBase): Promise<Boot> {
   const { index, term, confState } = options.state;
@@ -227,7 +227,7 @@ async function behindState(options: BootOptions, opened: OpenedWal, base: BootBa
   return { ...base, hardState, snapshotIndex: index, snapshotTerm: term, entries: [] };
 }
 
-/** The process ended before the founding entries were whole. What is there of them is replaced. */
+/** Rewrites the founding entries after a crash left them incomplete. */
 async function finishFounding(config: Config, wal: Wal, base: BootBase): Promise<Boot> {
   const identity = newClusterIdentity(config);
   if (identity.memberId !== base.memberId || identity.clusterId !== base.clusterId) {

@@ -4,7 +4,7 @@ import { MemoryDisk } from '../../../test/support/storage/memory-disk.ts';
 import { type Log, silentLog } from '../../base/log.ts';
 import { checkDataDirKind, StartRefusal } from './data-dir-kind.ts';
 
-/** `ok` or exit code and words, then the names that were warned about. */
+/** Returns `ok` or the exit code and message, followed by the names that caused warnings. */
 async function check(...names: readonly string[]): Promise<readonly string[]> {
   const disk = new MemoryDisk();
   for (const name of names) await disk.makeDir(`/data/${name}`);

@@ -2,7 +2,7 @@ import type { Log } from '../../base/log.ts';
 import type { Disk } from '../io/disk.ts';
 import { beforeRecoveryName, keptName, stagingName } from './data-dir.ts';
 
-/** Why a member does not start, with the code that etcd's process ends with. */
+/** A refusal to start, with the exit code that etcd uses for it. */
 export class StartRefusal extends Error {
   override readonly name = 'StartRefusal';
   readonly exitCode: 1 | 2;
@@ -14,8 +14,8 @@ export class StartRefusal extends Error {
 }
 
 /**
- * Looks at a data directory before anything is written to it. One that was a v2 proxy's is refused:
- * whoever started this had something else in mind.
+ * Checks a data directory before anything is written to it. A v2 proxy's directory is refused,
+ * because the user cannot have meant to start a member on it.
  */
 export async function checkDataDirKind(disk: Disk, root: string, log: Log): Promise<void> {
   if (!(await disk.exists(root))) return;

@@ -22,7 +22,7 @@ export class DataDir {
   readonly wal: string;
   readonly snap: string;
   readonly state: string;
-  /** Beside `member`: what is being made and is no data yet. */
+  /** A sibling of `member` that holds data still being built. */
   readonly staging: string;
   readonly etcdDatabase: string;
 
@@ -44,7 +44,7 @@ export class DataDir {
     return join(this.state, stateFolderName(index));
   }
 
-  /** What a restore or import fills is no data until it is whole, and nothing to start beside. */
+  /** Throws if a restore or import is unfinished: its data is not valid yet. */
   async refuseUnfinished(disk: Disk): Promise<void> {
     if (!(await disk.exists(this.staging)) || (await this.isBeingTakenOver(disk))) return;
     throw new Error(
@@ -53,16 +53,16 @@ export class DataDir {
     );
   }
 
-  /** A start began to take over a Go etcd's files and did not get to its end. */
+  /** True if an earlier start began taking over Go etcd's files and did not finish. */
   async isBeingTakenOver(disk: Disk): Promise<boolean> {
     if (!(await disk.exists(this.staging))) return false;
     if (await disk.exists(join(this.staging, 'member'))) return true;
-    // Its very first or last moment. A restore does not begin beside data.
+    // An empty folder is a takeover's first or last step: a restore never starts next to data.
     const isEmpty = (await disk.list(this.staging)).length === 0;
     return isEmpty && (await disk.exists(this.etcdDatabase));
   }
 
-  /** Where the files of the etcd that is taken over will stay. */
+  /** Picks an unused path for the files of the etcd being taken over. */
   async freeKeptPath(disk: Disk): Promise<string> {
     for (let count = 1; ; count += 1) {
       const path = join(this.root, count === 1 ? keptName : `${keptName}-${count}`);
@@ -78,16 +78,16 @@ export class DataDir {
     return (await disk.list(this.state)).filter((name) => stateName.test(name)).toSorted();
   }
 
-  /** The state to open; the first one is made for index 0. */
+  /** The path of the state to open. A new member's state is named for index 0. */
   async currentState(disk: Disk): Promise<string> {
     await disk.makeDir(this.state);
     return join(this.state, (await this.#states(disk)).at(-1) ?? stateFolderName(0));
   }
 
-  /** Removes states that a newer one replaced and everything that was never finished. */
+  /** Removes superseded states and unfinished files. */
   async removeLeftovers(disk: Disk, current: string): Promise<void> {
-    // A process may have been killed between the renaming of this state and its sync. Nothing may
-    // be built on a name that only the page cache has.
+    // A process may have been killed between renaming this state and syncing the directory. Nothing
+    // may depend on a name that exists only in the page cache.
     await disk.syncDir(this.state);
     await disk.syncDir(join(this.root, 'member'));
     await disk.syncDir(this.root);
@@ -100,7 +100,7 @@ export class DataDir {
     }
   }
 
-  /** Removes received databases up to this index: nobody will ask for them any more. */
+  /** Removes received databases up to this index, which are no longer needed. */
   async removeReceived(disk: Disk, index: number): Promise<void> {
     for (const name of await disk.list(this.snap)) {
       const found = receivedName.exec(name);
@@ -111,11 +111,11 @@ export class DataDir {
   }
 }
 
-/** Beside `member`: the same folder while `etcd-ts db` fills it. */
+/** The name of `member` while `etcd-ts db` fills it. */
 export const stagingName = 'member.tmp';
-/** Beside `member`: a data directory for Go etcd, with the files that it had here. */
+/** A sibling of `member`: a Go etcd data directory with the files from before the takeover. */
 export const keptName = 'before-etcd-ts';
-/** Beside `member`: a data directory with what it had before it was forced (force-once.ts). */
+/** A sibling of `member`: a copy of the data from before a forced new cluster (force-once.ts). */
 export const beforeRecoveryName = 'before-recovery';
 const stateName = /^[0-9a-f]{16}(-[0-9a-f]{8})?$/;
 const keptNames = new RegExp(`^${keptName}(-\\d+)?$`);
@@ -130,7 +130,7 @@ export function indexOfState(path: string): number {
   return Number.parseInt(basename(path).slice(0, 16), 16);
 }
 
-/** Of a directory that was taken over more than once there are several. */
+/** Matches `keptName` and its variants: each takeover of a directory leaves one. */
 export function isKeptName(name: string): boolean {
   return keptNames.test(name);
 }

@@ -28,12 +28,12 @@ import {
 import type { KeyValue } from '../proto/generated/mvccpb.ts';
 import type { DiscoveryService, RegisteredMember } from './discovery.ts';
 
-/** A client of the cluster that keeps the lists; asks its endpoints in turn until one answers. */
+/** A client of the discovery cluster. Tries its endpoints in turn until one answers. */
 export class DiscoveryClient implements DiscoveryService {
   readonly #settings: ServiceDiscovery;
   readonly #clock: Clock;
   readonly #clients: readonly Client[];
-  /** The one that answered last. */
+  /** Index of the endpoint that answered last. */
   #at = 0;
   #token: string | undefined;
 
@@ -180,7 +180,7 @@ export class DiscoveryClient implements DiscoveryService {
   }
 }
 
-/** Where to connect, and whether with TLS: the scheme says, or the flags do. */
+/** Parses an endpoint. Its scheme decides about TLS; without one the flags do. */
 function read(endpoint: string, settings: ServiceDiscovery): { target: string; security: string } {
   const socket = parseSocketUrl(endpoint);
   if (socket !== undefined) {

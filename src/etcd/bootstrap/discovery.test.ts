@@ -7,7 +7,7 @@ import { type DiscoveryService, joinDiscovered, type RegisteredMember } from './
 const sizeKey = '/_etcd/registry/t/_config/size';
 const memberKey = (id: string): string => `/_etcd/registry/t/members/${id}`;
 
-/** The other cluster, in memory. */
+/** An in-memory discovery cluster. */
 class Registry implements DiscoveryService {
   readonly #values = new Map<string, RegisteredMember>();
   #revision = 1;

@@ -22,7 +22,7 @@ export type RegisteredMember = {
   readonly createRevision: number;
 };
 
-/** The few things asked of the cluster that keeps the lists. */
+/** The calls made to the discovery cluster. */
 export interface DiscoveryService {
   get(key: string): Promise<string | undefined>;
   list(prefix: string): Promise<{
@@ -30,7 +30,7 @@ export interface DiscoveryService {
     readonly members: readonly RegisteredMember[];
   }>;
   put(key: string, value: string): Promise<void>;
-  /** What is put from a revision on; ends or throws when the connection does. */
+  /** Yields the puts from a revision on. Ends or throws when the connection does. */
   watch(prefix: string, fromRevision: number): AsyncIterable<readonly RegisteredMember[]>;
 }
 
@@ -43,18 +43,18 @@ export type JoinOptions = {
   readonly log: Log;
 };
 
-/** What asking again cannot mend; the words are etcd's. */
+/** An error that retrying cannot fix, with etcd's message. */
 class DiscoveryError extends Error {
   override readonly name = 'DiscoveryError';
 }
 
-/** Waits between attempts double from two seconds up to this. */
+/** The retry delay doubles from two seconds up to this limit. */
 const RETRY_MS_MAX = 256_000;
 const WATCH_AGAIN_MS = 1_000;
 
 /**
- * Registers this member and waits until as many as the cluster is to have are there. The members
- * that found it; throws when it is full, or its size is not known.
+ * Registers this member, waits until the cluster has reached its size, and returns the founding
+ * members. Throws if the cluster is full or its size is unknown.
  */
 export function joinDiscovered(options: JoinOptions): Promise<readonly NamedPeerUrls[]> {
   return new Discovery(options).join();
@@ -92,7 +92,7 @@ class Discovery {
     return cluster.value;
   }
 
-  /** The list as it is now. A cluster that is full without this member takes no more. */
+  /** Reads the current list. Throws if the cluster is full without this member. */
   async #check(): Promise<Found> {
     const found = await this.#retried('cluster status check', async () => {
       const size = await this.#size();
@@ -132,7 +132,7 @@ class Discovery {
         log.warn('lost the discovery service while waiting for peers', { error });
       }
       if (members.count >= size) break;
-      // What the watch missed is in the list, whatever was compacted meanwhile.
+      // Listing again finds what the watch missed, even after a compaction.
       await clock.after(WATCH_AGAIN_MS);
       const again = await this.#check();
       for (const member of again.members.all()) members.add(member);
@@ -160,7 +160,7 @@ class Discovery {
     }
   }
 
-  /** As etcd: for ever, the waits growing to minutes. */
+  /** Retries forever, as etcd does, with delays that grow to minutes. */
   async #retried<T>(reason: string, attempt: () => Promise<T>): Promise<T> {
     const { clock, log } = this.#options;
     for (let waitMs = 2_000; ; waitMs = Math.min(2 * waitMs, RETRY_MS_MAX)) {
@@ -176,7 +176,7 @@ class Discovery {
   }
 }
 
-/** In the order in which they registered. */
+/** The registered members, in order of registration. */
 class Registered {
   #members: readonly RegisteredMember[] = [];
 
@@ -188,7 +188,7 @@ class Registered {
     return this.#members;
   }
 
-  /** Why it was left out, in etcd's words. */
+  /** Adds a member, or returns etcd's reason for skipping it. */
   add({ key, value, createRevision }: RegisteredMember): string | undefined {
     const member = { key: key.trim(), value: value.trim(), createRevision };
     if (!member.value.includes('=')) return 'invalid peer info returned from discovery service';

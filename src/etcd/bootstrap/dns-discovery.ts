@@ -3,14 +3,14 @@ import type { Log } from '../../base/log.ts';
 import type { Config } from '../config/config.ts';
 import { type NamedPeerUrls, parseInitialCluster } from '../config/urls.ts';
 
-/** The answers of DNS that are needed here. */
+/** The DNS lookups that discovery needs. */
 export type NameService = {
   /** Targets of a name's SRV records, in the order to use them. */
   services(name: string): Promise<readonly { readonly name: string; readonly port: number }[]>;
   address(host: string): Promise<string>;
 };
 
-/** Records come from the given servers, or the system's; addresses always from the system. */
+/** Looks up SRV records on `servers`, if any. Addresses always come from the system resolver. */
 export function systemNames(servers: readonly string[]): NameService {
   const resolver = new Resolver();
   if (servers.length > 0) resolver.setServers(servers);
@@ -19,7 +19,7 @@ export function systemNames(servers: readonly string[]): NameService {
       const records = await resolver.resolveSrv(name);
       return records.sort((a, b) => a.priority - b.priority);
     },
-    // Go takes the IPv4 address where there are both.
+    // Go prefers the IPv4 address when a host has both.
     address: async (host) => {
       const found = await lookup(host, { family: 4 }).catch(() => lookup(host));
       return found.address;
@@ -28,9 +28,9 @@ export function systemNames(servers: readonly string[]): NameService {
 }
 
 /**
- * The first members by the SRV records of a domain, `_etcd-server-ssl._tcp` for https and
- * `_etcd-server._tcp` for http. The record whose address this member advertises is the member
- * itself; records carry no names, so the others are called `0`, `1`, ….
+ * Finds the initial members in a domain's SRV records: `_etcd-server-ssl._tcp` for https and
+ * `_etcd-server._tcp` for http. The record with this member's advertised address is the member
+ * itself. Records carry no names, so the others are called `0`, `1`, ….
  */
 export async function dnsCluster(
   config: Config,
@@ -72,7 +72,7 @@ export async function dnsCluster(
   return cluster.value;
 }
 
-/** `name=url` of every record; throws when there is not one that can be used. */
+/** Returns `name=url` for every record. Throws if no record is usable. */
 async function membersOf(
   config: Config,
   scheme: 'http' | 'https',

@@ -5,8 +5,8 @@ import type { DataDir } from './data-dir.ts';
 const firstWords = 'This is no database of etcd: ';
 
 /**
- * In the place of etcd's database, so that etcd does not start on a directory of ours. It can read
- * the log, but not the state: it would serve what the log still has, and take writes.
+ * The text put in place of etcd's database so that Go etcd cannot start on our directory. It can
+ * read our log but not our state, so it would serve incomplete data and accept writes.
  */
 function noticeFor({ root }: DataDir): string {
   return `${firstWords}the data of this member belongs to etcd-ts (member/state).
@@ -30,7 +30,7 @@ export async function hasEtcdDatabase(disk: Disk, { etcdDatabase }: DataDir): Pr
   }
 }
 
-/** Nothing happens when there is a file already. */
+/** Writes the notice unless the file already exists. */
 export async function keepEtcdOut(disk: Disk, dir: DataDir): Promise<void> {
   if (await disk.exists(dir.etcdDatabase)) return;
   await disk.makeDir(dir.snap);

@@ -3,7 +3,7 @@ import type { FetchedMembers } from '../peer/peer-client.ts';
 import { formatId } from '../proto/ids.ts';
 import type { Boot } from './boot.ts';
 
-/** Who a member takes itself for, and where it keeps its data. */
+/** The identity that a member claims, and its data directory. */
 export type ClaimedIdentity = {
   readonly memberId: bigint;
   readonly clusterId: bigint;
@@ -14,17 +14,17 @@ export type ClaimedIdentity = {
 };
 
 /**
- * A log that has never seen an elected leader: their terms begin at 2. A new founder has one, a
- * restored snapshot, and a disk that was emptied and founded again: only the others can tell which.
+ * True if the log has never seen an elected leader, whose terms start at 2. That fits a new
+ * founder, a restored snapshot and a wiped disk alike; only the peers can tell them apart.
  */
 export function isUntried(boot: Pick<Boot, 'hardState' | 'entries' | 'snapshotIndex'>): boolean {
   return boot.hardState.term <= 1 && boot.entries.length + boot.snapshotIndex > 0;
 }
 
 /**
- * Why a member with an untried log must not take part, by what another member of its cluster says;
- * undefined when that one knows of no earlier life. Taking part would mean voting twice in a term,
- * forgetting what was acknowledged, or applying the log on top of another state.
+ * Returns why a member with an untried log must stay out, based on one peer's answer; undefined if
+ * that peer has no record of it running before. Taking part could mean voting twice in a term,
+ * forgetting acknowledged entries, or applying the log to a different state.
  */
 export function earlierLife(claimed: ClaimedIdentity, said: FetchedMembers): string | undefined {
   const { memberId, members, dataDir } = claimed;
@@ -51,7 +51,7 @@ export function earlierLife(claimed: ClaimedIdentity, said: FetchedMembers): str
   return secondLife(memberId, dataDir);
 }
 
-/** A member that has published its client URLs has served. */
+/** The refusal for a member that has published client URLs and so has served before. */
 export function secondLife(memberId: bigint, dataDir: string): string {
   return (
     `member ${formatId(memberId)} has already been bootstrapped, but the data directory ${dataDir} ` +
@@ -60,7 +60,7 @@ export function secondLife(memberId: bigint, dataDir: string): string {
   );
 }
 
-/** Why a data directory and the members around it do not belong together. */
+/** The refusal for a data directory that belongs to a different cluster than its peers. */
 export function foreignCluster(claimed: ClaimedIdentity, others: readonly bigint[]): string {
   const found = [...new Set(others.map(formatId))].join(', ');
   return (
@@ -71,7 +71,7 @@ export function foreignCluster(claimed: ClaimedIdentity, others: readonly bigint
   );
 }
 
-/** The ids are the same, but the others have gone on from other data. */
+/** The refusal for a member whose peers have the same ids but started from different data. */
 export function otherBeginning(
   { memberId, dataDir, firstRevision }: ClaimedIdentity,
   theirs: number | undefined,

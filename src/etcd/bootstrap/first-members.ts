@@ -12,7 +12,7 @@ export type FirstMembersOptions = {
   readonly log: Log;
 };
 
-/** The configuration with the first members that DNS names, if it is to be asked. */
+/** Fills in the initial members from DNS, if SRV discovery is configured. */
 export async function withDnsCluster(options: FirstMembersOptions): Promise<Config> {
   const { config, log } = options;
   if (config.discovery.kind !== 'dns') return config;
@@ -22,7 +22,7 @@ export async function withDnsCluster(options: FirstMembersOptions): Promise<Conf
   return { ...config, initialCluster };
 }
 
-/** The same with the members that the discovery service names, once all of them are there. */
+/** Fills in the initial members from the discovery service, once all have registered. */
 export async function withDiscoveredCluster(
   { config, clock, log }: FirstMembersOptions,
   { memberId }: Identity,
@@ -35,7 +35,7 @@ export async function withDiscoveredCluster(
   });
   const self = config.initialCluster.find(({ name }) => name === config.name);
   assert(self !== undefined, 'a member knows itself before it is discovered');
-  // A gRPC client takes long to load, and nobody else needs one.
+  // Imported lazily: the gRPC client is slow to load and needed only here.
   const { DiscoveryClient } = await import('./discovery-client.ts');
   const join = async (): Promise<Config> => {
     const service = await DiscoveryClient.connect(discovery, clock);

@@ -3,17 +3,17 @@ import type { Backend, ReadTxn } from '../backend/backend.ts';
 import type { Boot } from './boot.ts';
 
 /**
- * The revision that the cluster began with, in every member's store: 1, or that of the snapshot
- * that was restored. A restored cluster may have the ids of the former one, and a member that is
- * left of that has the longer log: elected, it would bring the old data back. Members that know of
- * different first revisions do not speak raft with each other.
+ * The key of the revision that the cluster started with: 1, or that of a restored snapshot. A
+ * restored cluster may reuse the old cluster's ids. A leftover old member has the longer log and,
+ * if elected, would bring the old data back. Members with different first revisions therefore
+ * exchange no raft messages.
  *
- * It is noted before there is a leader, whatever restored the store. A member that joins is told by
- * the others. Go etcd and older data have none, and nothing is compared then.
+ * Every member records it before there is a leader, whichever tool restored the store. A joining
+ * member learns it from its peers. Go etcd and older data lack it, and then nothing is compared.
  */
 const key = utf8Bytes('firstRevision');
 
-/** Of a cluster that is founded without data. */
+/** The first revision of a cluster founded without data. */
 export const emptyRevision = 1;
 
 export function readFirstRevision(txn: ReadTxn): number | undefined {
@@ -26,7 +26,7 @@ type NotingState = {
   readonly store: { readonly currentRevision: number };
 };
 
-/** Durable before the member speaks to the others: the log does not bring it back. */
+/** Records the first revision durably before peers are contacted: replay cannot restore it. */
 export async function noteFirstRevision(
   { backend, store }: NotingState,
   { isUntried, firstRevision }: Pick<Boot, 'isUntried' | 'firstRevision'>,
@@ -37,7 +37,7 @@ export async function noteFirstRevision(
   await backend.checkpoint();
 }
 
-/** A leader's snapshot has etcd's buckets only. */
+/** Copies the first revision to a new state, because a snapshot holds only etcd's buckets. */
 export function keepFirstRevision(from: Backend, to: Backend): void {
   const text = from.read((txn) => txn.get('local', key));
   if (text !== undefined) to.write((txn) => txn.put('local', key, text));

@@ -74,7 +74,7 @@ async function usedDisk(): Promise<MemoryDisk> {
   return disk;
 }
 
-/** `add 1`, `remove 2`, of what was appended behind entry 8. */
+/** Describes the changes appended after entry 8, such as `add 1` or `remove 2`. */
 function changesOf({ entries }: Boot): string[] {
   return entries
     .filter(({ index }) => index > 8)
@@ -113,7 +113,7 @@ test('a power loss at any operation leaves the old cluster or the new one, nothi
   const counting = new CrashingDisk(await usedDisk(), Infinity, seededRandom(0));
   await (await start(counting, true)).wal.close();
   const outcomes = new Set<string>();
-  // The last one comes right after the flag has done its work.
+  // The last crash comes right after the flag has taken effect.
   for (let crashAt = 1; crashAt <= counting.operations + 1; crashAt += 1) {
     for (let seed = 1; seed <= 10; seed += 1) {
       const note = `crash at operation ${crashAt}, seed ${seed}`;

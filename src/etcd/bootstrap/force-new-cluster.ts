@@ -17,11 +17,10 @@ import type { Boot } from './boot.ts';
 const unknownPeerUrl = 'http://localhost:2380';
 
 /**
- * `--force-new-cluster`: a cluster of this member alone, with its data, when the others are lost.
- * The log gets changes that remove everybody else, and a hard state by which it is committed to its
- * end, in one durable write: a crash leaves the old cluster or the new one. Entries that this
- * member does not know to be committed stay, unlike in etcd: one of them may have been acknowledged
- * by a leader that did not live to tell.
+ * `--force-new-cluster`: turns this member and its data into a single-member cluster. One durable
+ * write appends the removal of all other members and a hard state that commits the whole log, so a
+ * crash leaves the old cluster or the new one. Unlike etcd, it keeps entries not known to be
+ * committed: the leader may have acknowledged one just before it died.
  */
 export async function forceNewCluster(boot: Boot, applied: ConfState, log: Log): Promise<Boot> {
   const { wal, memberId, entries } = boot;
@@ -50,7 +49,7 @@ export async function forceNewCluster(boot: Boot, applied: ConfState, log: Log):
 
 type Kind = 'voter' | 'learner';
 
-/** By id. Changes that were refused when they were applied count too: removing twice is harmless. */
+/** The members after `entries`, by id. Rejected changes count too: removing twice is harmless. */
 function membersAfter(applied: ConfState, entries: readonly Entry[]): ReadonlyMap<bigint, Kind> {
   const members = new Map<bigint, Kind>();
   for (const id of applied.voters) members.set(id, 'voter');
@@ -75,7 +74,7 @@ function membersAfter(applied: ConfState, entries: readonly Entry[]): ReadonlyMa
   return members;
 }
 
-/** This member first: there must be a voter at any time. */
+/** This member's own change comes first, because the cluster must always have a voter. */
 function changesToOneMember(
   self: bigint,
   members: ReadonlyMap<bigint, Kind>,

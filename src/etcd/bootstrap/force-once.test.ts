@@ -33,7 +33,7 @@ test('each word counts once, and every copy stays as it was', async () => {
     };
     writeFileSync(file, 'first');
     assert.equal(await isToBeForced(dir, 'a', silentLog), true);
-    // It ended before it was noted: again, and the copy is of the first time.
+    // After a crash before the note, the start forces again and keeps the first copy.
     writeFileSync(file, 'changed');
     assert.equal(await isToBeForced(dir, 'a', silentLog), true);
     await noteForced(dir, 'a');

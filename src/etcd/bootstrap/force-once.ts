@@ -8,17 +8,16 @@ import { nodeDisk } from '../io/node-disk.ts';
 import { Wal } from '../wal/wal.ts';
 import { beforeRecoveryName, type DataDir } from './data-dir.ts';
 
-/** In `member`: the word of the last time that it was forced. */
+/** The file in `member` that holds the word of the last forced start. */
 const noteName = 'forced-new-cluster';
 const spareBytes = 32 * 1024 * 1024;
 const wordPattern = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
 
 /**
- * `--force-new-cluster-once=WORD`: what `--force-new-cluster` does, in the first start with this
- * word and in no later one, so the flag may stay. The data as it was is kept beside it. Returns
- * whether this start is to force. A crash leaves a copy that is begun (it is made again), a whole
- * copy (it stays), or a forced log without the note: forcing once more changes nothing, because no
- * other member can have joined one that never served.
+ * Decides whether this start forces a new cluster. `--force-new-cluster-once=WORD` acts only on the
+ * first start with that word, so the flag may stay set. The old data is copied first. A crash
+ * leaves a partial copy (made again), a complete copy (kept), or a forced log without the note.
+ * Forcing that again is harmless, because no member can have joined one that never served.
  */
 export async function isToBeForced(dir: DataDir, word: string, log: Log): Promise<boolean> {
   if (word === '') return false;
@@ -34,7 +33,7 @@ export async function isToBeForced(dir: DataDir, word: string, log: Log): Promis
   return true;
 }
 
-/** To be called when the log is forced, and before anybody is served. */
+/** Records the word. Call it after the log is forced and before clients are served. */
 export async function noteForced(dir: DataDir, word: string): Promise<void> {
   await replaceFile(nodeDisk, memberOf(dir), noteName, utf8Bytes(word));
 }
@@ -60,7 +59,7 @@ async function keepCopy(dir: DataDir, kept: string): Promise<void> {
     );
   }
   const member = join(begun, 'member');
-  // Whoever opens a lock's file a second time loses the lock.
+  // Lock files are not copied: opening one a second time drops the lock.
   await copyFolder(memberOf(dir), member, ['lock', 'wal.lock', noteName]);
   if (isLogElsewhere) await copyFolder(dir.wal, join(member, 'wal'));
   await syncFolder(begun);

@@ -25,7 +25,7 @@ function member(name: string, id: bigint, changes: Partial<Member> = {}): Member
   return { id, name, peerUrls: [urlOf(name)], clientUrls: [], isLearner: false, ...changes };
 }
 
-/** Peers that answer with these members, or that nobody reaches. */
+/** Fake peers that answer with these members or are unreachable. */
 function peers(
   members: readonly Member[],
   unreachable: readonly string[] = [],
@@ -114,7 +114,7 @@ test('a founding member whose disk was emptied is found by its peers’ list', a
 
 type Said = { readonly versions: readonly string[]; readonly downgrading?: boolean };
 
-/** Members b, c, … that name these cluster versions, one per round for a list of lists. */
+/** Joins peers b, c, … that report these cluster versions, one list per round. */
 async function join(...rounds: readonly Said[]): Promise<string> {
   const names = (rounds[0] as Said).versions.map((_, i) => String.fromCharCode(98 + i));
   const members = [member('a', 1n), ...names.map((name, i) => member(name, BigInt(i + 2)))];

@@ -21,12 +21,12 @@ import { type ClaimedIdentity, secondLife } from './first-life.ts';
 import type { Identity } from './new-cluster.ts';
 import { PeerVerdicts } from './peer-verdicts.ts';
 
-/** What a joining member asks of the members that are there; the real ones are in peer-client.ts. */
+/** The requests that a joining member sends to existing members; see peer-client.ts. */
 export type PeerQuestions = {
   readonly members: (url: string, signal: AbortSignal) => Promise<FetchedMembers>;
   readonly clusterVersion: (url: string, signal: AbortSignal) => Promise<string>;
   readonly downgradeEnabled: (url: string, signal: AbortSignal) => Promise<boolean>;
-  /** Between two attempts. */
+  /** Waits between two attempts. */
   readonly pause: () => Promise<void>;
 };
 
@@ -39,17 +39,17 @@ export function peerQuestions(dialer: PeerDialer, clock: Clock): PeerQuestions {
   };
 }
 
-/** etcd's patience with each peer. */
+/** etcd's timeout for each peer. */
 const MEMBERS_TIMEOUT_MS = 10_000;
-/** A cluster has a version moments after its first leader. */
+/** A cluster gets its version shortly after its first election. */
 const VERSION_ATTEMPTS_MAX = 20;
 const VERSION_STEP_MS = 500;
-/** A new cluster's members ask each other too, but only to find a mistake. */
+/** Founding members query each other only to detect a mistake, so their timeout is short. */
 const CHECK_TIMEOUT_MS = 1_000;
 
 /**
- * A member that joins takes its id from the member list of the cluster: the operator's MemberAdd
- * has put it there. Peers are asked one after the other; the first that answers decides.
+ * Finds a joining member's id in the cluster's member list, where MemberAdd put it. Peers are asked
+ * in turn, and the first answer decides.
  */
 export async function joinIdentity(
   config: Config,
@@ -80,7 +80,7 @@ export async function joinIdentity(
   return { memberId: self.id, clusterId, members, firstRevision };
 }
 
-/** What helps when the lists differ: one that is a member already needs no MemberAdd. */
+/** Advice for member lists that differ. An existing member needs no MemberAdd. */
 function unequalAdvice(
   self: Member | undefined,
   expected: readonly string[],
@@ -100,8 +100,8 @@ function unequalAdvice(
 }
 
 /**
- * A founding member asks too, before it writes anything: its disk may have been emptied after the
- * cluster had formed. Those that do not answer are heard before it takes part (first-contact.ts).
+ * Checks, before anything is written, that a founding member's disk was not wiped after the cluster
+ * formed. Peers that do not answer now are asked again before it takes part (first-contact.ts).
  */
 export async function checkFirstLife(claimed: ClaimedIdentity, ask: PeerQuestions): Promise<void> {
   const verdicts = new PeerVerdicts(claimed, true);
@@ -118,9 +118,9 @@ export async function checkFirstLife(claimed: ClaimedIdentity, ask: PeerQuestion
 }
 
 /**
- * Whether this server may work in the cluster. During a downgrade etcd lets only servers in that
- * are one version below the cluster: those that are to replace its members. A cluster that has no
- * version yet is given some time to get one.
+ * Checks that this server's version fits the cluster. During a downgrade etcd admits only the
+ * replacement servers, one version below the cluster. A cluster without a version is given some
+ * time to get one.
  */
 export async function checkVersions(
   identity: Identity,
@@ -144,7 +144,7 @@ function incompatible(why: string): Error {
   return new Error(`incompatible with current running cluster: ${why}`);
 }
 
-/** Members that do not answer, or know none yet, decide nothing. */
+/** The cluster versions that peers report. Unreachable peers and those without one are skipped. */
 async function clusterVersions(
   members: readonly Member[],
   log: Log,

@@ -38,7 +38,7 @@ async function keysOf({ root, wal }: DataDir): Promise<readonly string[]> {
 
 type World = { readonly dir: DataDir; readonly kept: string; readonly note: string };
 
-/** A member that was taken over and ended. */
+/** A member that was taken over and then stopped. */
 async function takenOver(t: TestContext, walDir = ''): Promise<World> {
   const folder = mkdtempSync(join(tmpdir(), 'kept-etcd-'));
   t.after(() => rmSync(folder, { recursive: true }));
@@ -50,7 +50,7 @@ async function takenOver(t: TestContext, walDir = ''): Promise<World> {
   return { dir, kept, note };
 }
 
-/** What an etcd that starts there appends: its election, and what it is asked for. */
+/** Appends what Go etcd would if it ran on the kept files: its election, then the requests. */
 async function runEtcd({ kept }: World, ...requests: InternalRaftRequestInit[]): Promise<void> {
   const from = { index: 1, term: 1 };
   const { wal, entries } = await Wal.open(join(kept, 'member/wal'), from, nodeDisk, silentLog);

@@ -12,19 +12,19 @@ import { type DataDir, isKeptName } from './data-dir.ts';
 import { compareWithEtcd } from './two-stores.ts';
 
 /**
- * What is known of the files of an etcd that were kept, in `member/before-etcd-ts.json`. After
- * a way back to etcd those files have writes that the state of ours lacks.
+ * The record of Go etcd's kept files, in `member/before-etcd-ts.json`. It detects a rollback to
+ * etcd, after which those files hold writes that our state lacks.
  */
 type Note = {
-  /** Names, sizes and times: while they are the same, nothing else is read. */
+  /** File names, sizes and times. If they are unchanged, nothing else is read. */
   readonly files: string;
-  /** Of the log at the takeover. An etcd that starts elects itself, in a higher one. */
+  /** The log's term at the takeover. An etcd that starts elects itself in a higher term. */
   readonly term: number;
 };
 
 type Parts = { readonly dir: DataDir; readonly disk: Disk; readonly log: Log };
 
-/** Before the files in `member` get that name beside ours; a crash in between is repeated. */
+/** Records etcd's files before they are renamed to `name`. After a crash the step is repeated. */
 export async function noteKeptEtcd(parts: Parts, name: string, member: string): Promise<void> {
   const { dir, disk } = parts;
   const term = await lastTerm(join(member, 'wal'), disk);
@@ -39,8 +39,8 @@ async function lastTerm(wal: string, disk: Disk): Promise<number> {
 }
 
 /**
- * Throws when clients wrote to an etcd that ran on the kept files since the takeover: which of the
- * two goes on is for a person to say. Copied files have new times and the same log, and pass.
+ * Throws if clients wrote to an etcd running on the kept files since the takeover: the user must
+ * choose which data to keep. Copied files have new times but the same log, so they pass.
  */
 export async function checkKeptEtcd(parts: Parts): Promise<void> {
   const { dir, disk, log } = parts;
@@ -48,7 +48,7 @@ export async function checkKeptEtcd(parts: Parts): Promise<void> {
   for (const name of await disk.list(dir.root)) {
     if (!isKeptName(name)) continue;
     const use = await useOf(parts, name).catch((error: unknown) => {
-      // They are not needed as long as the member has its own data.
+      // The kept files are not needed as long as the member has its own data.
       log.warn("etcd's old files cannot be read", { path: join(dir.root, name), error });
       return 'none' as const;
     });
@@ -57,11 +57,11 @@ export async function checkKeptEtcd(parts: Parts): Promise<void> {
   }
 }
 
-/** What etcd has written to the kept files since the takeover; `older` than what this member has. */
+/** Whether etcd wrote to the kept files since the takeover; `older` means before our last write. */
 async function useOf(parts: Parts, name: string): Promise<'none' | 'older' | 'newer'> {
   const { dir, disk } = parts;
   const member = join(dir.root, name, 'member');
-  // Empty when its files were moved to where etcd had them.
+  // The folder is empty if its files were moved back to their original place.
   if (!(await disk.exists(join(member, 'snap', 'db')))) return 'none';
   const note = await readNote(dir, disk, name);
   const files = await filesOf(disk, member);
@@ -71,7 +71,7 @@ async function useOf(parts: Parts, name: string): Promise<'none' | 'older' | 'ne
     await saveNote(dir, disk, name, { ...note, files });
     return 'none';
   }
-  // A version that made no notes took them over, or they were brought here by hand.
+  // No record exists: an older version took the files over, or they were copied here by hand.
   const use = await compareWithEtcd(parts, join(member, 'snap', 'db'));
   if (use === 'none') await noteKeptEtcd(parts, name, member);
   return use;
@@ -96,13 +96,13 @@ async function hasWritesSince(wal: string, term: number, disk: Disk): Promise<bo
   if (!(await Wal.exists(wal, disk))) return false;
   const markers = await Wal.readSnapshots(wal, 0, disk);
   const from = markers.findLast((marker) => marker.term <= term);
-  // So much was written that the log does not reach back.
+  // So much was written that the log no longer reaches back to the takeover.
   if (from === undefined) return true;
   const { entries } = await Wal.read(wal, from, disk);
   return entries.some((entry) => entry.term > term && isWrite(entry));
 }
 
-/** What clients alone ask for. Leases also end, and histories are compacted, without them. */
+/** Requests that only clients make. Lease revocations and compactions also happen without them. */
 const writes: readonly (RequestKind | undefined)[] = [
   'Put',
   'DeleteRange',
@@ -126,7 +126,7 @@ function isWrite({ type, data }: Entry): boolean {
   try {
     return writes.includes(requestKindOf(decodeInternalRaftRequest(data)));
   } catch {
-    // etcd 3.5 notes a member's client URLs in a form of its own.
+    // etcd 3.5 publishes a member's client URLs in a different format.
     return false;
   }
 }

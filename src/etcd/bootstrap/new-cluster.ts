@@ -6,15 +6,15 @@ import { memberJson, parseMemberJson } from '../membership/member-json.ts';
 import { decodeConfChange, type Entry, EntryType } from '../proto/generated/raftpb.ts';
 import { bootstrapLog } from '../raft/bootstrap.ts';
 
-/** What makes a new cluster: the same on all its members, except for the name. */
+/** The settings that define a new cluster. Only the name differs between its members. */
 export type NewClusterSettings = Pick<Config, 'name' | 'initialCluster' | 'initialClusterToken'>;
 
-/** Who a member is, and the members it knows of before it has read any log. */
+/** A member's identity, and the members it knows before it has read any log. */
 export type Identity = {
   readonly memberId: bigint;
   readonly clusterId: bigint;
   readonly members: readonly Member[];
-  /** Told by the members of a cluster that is there. */
+  /** Reported by the members of an existing cluster. */
   readonly firstRevision?: number | undefined;
 };
 
@@ -45,7 +45,7 @@ export function foundingLog(members: readonly Member[]): ReturnType<typeof boots
   );
 }
 
-/** The founding members as a log begins with them; none for a member that joined later. */
+/** The founding members named at the start of a log; empty for a member that joined later. */
 export function foundersIn(entries: readonly Entry[]): readonly Member[] {
   return entries
     .filter(({ type, term }) => term === 1 && type === EntryType.EntryConfChange)

@@ -20,7 +20,7 @@ const member = (id: bigint, ...peerUrls: readonly string[]): Member => ({
   isLearner: false,
 });
 
-/** Member 1's data, started under this name and URL; `at` is where the cluster finds member 1. */
+/** Starts member 1's data under this name and URL. `at` is member 1's URL in the member list. */
 function start(name: string, advertised: string, at = url1): Promise<void> {
   const config = { name, dataDir: '/data', initialAdvertisePeerUrls: [advertised] };
   const members = [member(1n, at), member(2n, url2)];

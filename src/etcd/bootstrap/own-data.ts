@@ -9,19 +9,19 @@ type StartedMember = {
   readonly name: string;
   readonly advertisePeerUrls: readonly string[];
   readonly dataDir: string;
-  /** From the log. */
+  /** The id stored in the WAL. */
   readonly memberId: bigint;
   readonly clusterId: bigint;
-  /** As the data directory knows them. */
+  /** The member list stored in the data directory. */
   readonly members: readonly Member[];
 };
 
-/** Usually the port is closed and says so at once; a silent network must not hold up a restart. */
+/** A closed port refuses at once. This timeout keeps a silent network from delaying a restart. */
 const ASK_TIMEOUT_MS = 1_000;
 
 /**
- * Throws when the data directory is a copy of another member's. Two processes that vote as one
- * member can elect two leaders, so this comes before the member speaks to anybody.
+ * Throws if the data directory is a copy of another member's. Two processes voting as one member
+ * can elect two leaders, so this runs before any raft message is sent.
  */
 export async function requireOwnData(
   config: Pick<Config, 'name' | 'dataDir' | 'initialAdvertisePeerUrls'>,
@@ -36,7 +36,7 @@ export async function requireOwnData(
   if (problem !== undefined) throw new Error(problem);
 }
 
-/** Its own members say that the flags are those of another one. */
+/** Detects flags that, according to the stored member list, belong to another member. */
 function ownerOfCopy(started: StartedMember): string | undefined {
   const { name, advertisePeerUrls, dataDir, memberId, members } = started;
   const isAdvertised = ({ peerUrls }: Member): boolean =>

@@ -9,19 +9,21 @@ import {
   secondLife,
 } from './first-life.ts';
 
-/** What a member answers; `isCurrent`: it had a leader, and had applied all that was committed. */
+/**
+ * A peer's answer. `isCurrent` means that it had a leader and had applied all committed entries.
+ */
 export type Statement = FetchedMembers & { readonly isCurrent?: boolean };
 
 /**
- * What the other members say about one that starts, put together. A single one of its own cluster
- * can say that it has lived before. That it is of another cluster, or of another life of this one,
- * takes so many that no quorum is left: one misled member must not keep the others from forming
- * theirs.
+ * Combines the peers' answers about a starting member. One peer of its own cluster is enough to
+ * prove that it ran before. Proving that it belongs to another cluster, or another incarnation of
+ * this one, takes enough peers to leave it no quorum: one misconfigured member must not keep the
+ * others from forming their cluster.
  *
- * That a member with an untried log has never served is believed
- * - while no leader was ever elected: of a quorum, this member included, whose logs say so;
- * - afterwards: of one that follows a leader. Others may have been away, or may not have applied
- *   yet what they know about this member; what it had acknowledged would be voted away.
+ * A member with an untried log is accepted as new in two cases. Before any election, the logs of a
+ * quorum, its own included, must show that none took place. Afterwards, a peer that follows a
+ * leader must confirm it. Other peers may be out of date, and trusting them could lose entries that
+ * this member had acknowledged.
  */
 export class PeerVerdicts {
   readonly #claimed: ClaimedIdentity;
@@ -44,7 +46,7 @@ export class PeerVerdicts {
     return agreeing.length >= this.#needed;
   }
 
-  /** Only a member that follows a leader can say more. */
+  /** True if only a peer that follows a leader can settle the question. */
   get needsCurrent(): boolean {
     return this.#isUntried && this.#hasFormed;
   }
@@ -54,7 +56,7 @@ export class PeerVerdicts {
     return !this.#isUntried || (!this.#hasFormed && this.#logTerms.has(peer));
   }
 
-  /** Go etcd does not answer how far its log is, but a candidate and a leader show it in raft. */
+  /** Learns log terms from raft messages, because Go etcd does not report them when asked. */
   overheard({ from, type, term, logTerm }: Message): void {
     if (!this.#claimed.members.some(({ id }) => id === from)) return;
     const isVote = type === MessageType.MsgVote || type === MessageType.MsgPreVote;
@@ -62,7 +64,7 @@ export class PeerVerdicts {
     if (isVote || isLeaders) this.#noteLogTerm(from, isVote ? logTerm : term);
   }
 
-  /** Returns why the member must end, if it must. */
+  /** Records an answer. Returns the reason if the member must stop. */
   heard(peer: bigint, said: Statement): string | undefined {
     if (this.#isForeign(said)) {
       this.#foreign.set(peer, said.clusterId);
@@ -98,7 +100,7 @@ export class PeerVerdicts {
     const { memberId, members, dataDir } = this.#claimed;
     const problem = earlierLife(this.#claimed, said);
     if (problem !== undefined || !this.#hasFormed) return problem;
-    // Without its vote there was no leader.
+    // No leader can have been elected without this member's vote.
     return members.length - 1 <= this.#needed ? secondLife(memberId, dataDir) : undefined;
   }
 
@@ -107,7 +109,7 @@ export class PeerVerdicts {
     if (term > 1) this.#hasFormed = true;
   }
 
-  /** Others that make a quorum with this member. */
+  /** The number of peers that form a quorum with this member. */
   get #needed(): number {
     return Math.floor(this.#claimed.members.length / 2);
   }

@@ -5,11 +5,11 @@ import type { Disk } from '../io/disk.ts';
 import { segmentsAmong } from '../wal/segment.ts';
 import type { DataDir } from './data-dir.ts';
 
-/** The store of ours is 1.3 times as large as a database of a million small keys. */
+/** With a million small keys, our store is 1.3 times the size of etcd's database. */
 const stateBytesPerDatabaseByte = 1.5;
 const spareBytes = 128 * 1024 * 1024;
 
-/** Sizes for the log; refuses when there is no room for a second store and a copy of the log. */
+/** Throws unless the disk has room for a second store and a WAL copy. Returns sizes to log. */
 export async function checkRoom(
   dir: DataDir,
   disk: Disk,

@@ -32,7 +32,7 @@ async function takeOver(dir: DataDir, disk: Disk = nodeDisk): Promise<void> {
   await takeOverEtcd({ dir, disk, clock: new ManualClock(), log: silentLog, ...options });
 }
 
-/** Three in the database and two that only the log has. */
+/** Three keys are in the database and two only in the log. */
 const keys = ['a', 'b', 'c', 'logged-1', 'logged-2'];
 
 /** What a member would serve after its start. */
@@ -177,7 +177,7 @@ test('a database without its log is refused, unless a failed first start left it
   assert.equal(await new DataDir(first, '').hasState(nodeDisk), false);
 });
 
-/** What a version that ignored the database of etcd left: a state of its own. */
+/** Creates the separate state left by an older version that ignored etcd's database. */
 async function makeState(dir: DataDir, from: Omit<EtcdDataDir, 'dataDir'>): Promise<void> {
   const other = new DataDir(`${dir.root}-other`, '');
   await makeEtcdDataDir({ dataDir: other.root, ...from });

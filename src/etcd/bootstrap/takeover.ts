@@ -25,7 +25,7 @@ type TakeoverOptions = {
   readonly clock: Clock;
   readonly log: Log;
   readonly electionTimeoutMs: number;
-  /** Of the file system; tests have their own. */
+  /** Free space of the file system. Tests replace it. */
   readonly freeBytes?: (path: string) => Promise<number>;
 };
 
@@ -53,13 +53,13 @@ export async function takeOverEtcd(options: TakeoverOptions): Promise<void> {
       await fill(options);
       await disk.rename(dir.snap, join(dir.staging, 'member', 'snap'));
     } catch (cause) {
-      // A renaming may end with an error and be done all the same: then the files are in there.
+      // A rename can report an error yet succeed, and then the staging folder holds etcd's files.
       if (await hasEtcdDatabase(disk, dir)) await discard(options);
       throw refusal(dir, cause);
     }
   }
   if (await disk.exists(join(dir.staging, 'member'))) {
-    // Also for an earlier start that ended right behind the renaming.
+    // This sync also covers an earlier start that crashed right after the rename.
     await disk.syncDir(join(dir.staging, 'member'));
     await disk.syncDir(join(dir.root, 'member'));
   }
@@ -73,11 +73,11 @@ export async function takeOverEtcd(options: TakeoverOptions): Promise<void> {
   tellWayBack(options, kept, taken);
 }
 
-/** Nobody was served from this state: `member.tmp` is there. */
+/** Discards an unfinished takeover. No client saw its state, because `member.tmp` still exists. */
 async function discard({ dir, disk }: TakeoverOptions): Promise<void> {
   await disk.removeDir(dir.state);
   await disk.syncDir(join(dir.root, 'member'));
-  // `member` in it says what it is, so that goes last.
+  // Remove the inner `member` last: it identifies the folder as a takeover.
   await disk.removeDir(join(dir.staging, 'state'));
   await disk.removeDir(dir.staging);
 }
@@ -86,7 +86,7 @@ async function fill(options: TakeoverOptions): Promise<void> {
   const { dir, disk, clock, log } = options;
   const wal = join(dir.staging, 'member', 'wal');
   await disk.makeDir(wal);
-  // Before anything else is there: by this folder the next start knows what the rest of it is.
+  // Make this folder durable first: it tells the next start that the rest is from a takeover.
   await disk.syncDir(dir.staging);
   await disk.syncDir(dir.root);
   if (await isVoid(options)) {
@@ -172,7 +172,9 @@ function tellWayBack(
   });
 }
 
-/** Of the new state: what etcd wrote last, such as its version, may be in its log alone. */
+/**
+ * Describes the new state, since etcd's last writes, such as its version, may be only in its log.
+ */
 async function takenOver({ dir, disk, log }: TakeoverOptions): Promise<TakenOver> {
   if (!(await dir.hasState(disk))) return { members: 0, clusterVersion: undefined };
   const state = await LmdbBackend.open({ dir: await dir.currentState(disk), disk, log });

@@ -23,9 +23,9 @@ import { type DataDir, indexOfState } from './data-dir.ts';
 type Parts = { readonly dir: DataDir; readonly disk: Disk; readonly log: Log };
 
 /**
- * Which store a member goes on with that finds both, one of ours and a database of Go etcd. Both
- * servers have used the directory, one after the other, with the same log. A store counts when it
- * has what the other one has; where neither does, a person has to say.
+ * Chooses between our store and a Go etcd database when the directory has both, because both
+ * servers used it in turn with the same log. A store wins if it contains everything the other has.
+ * If neither does, the user must decide.
  */
 export async function chooseStore({ dir, disk, log }: Parts): Promise<'state' | 'etcd'> {
   const path = await dir.currentState(disk);
@@ -43,8 +43,8 @@ export async function chooseStore({ dir, disk, log }: Parts): Promise<'state' | 
 }
 
 /**
- * What etcd has written, since it was taken over, to files of its own that this state was made
- * from: nothing that the state lacks, or something `older` or `newer` than the state's last entry.
+ * Classifies what etcd wrote to its files after this state was made from them: nothing that the
+ * state lacks, or something `older` or `newer` than the state's last entry.
  */
 export async function compareWithEtcd(
   { dir, disk, log }: Parts,
@@ -54,7 +54,7 @@ export async function compareWithEtcd(
   const madeFrom = indexOfState(path);
   return await withBbolt(database, async (file) => {
     const { index } = positionOf(file);
-    // A state that is made from nothing belongs to another cluster.
+    // A state that started empty belongs to another cluster.
     if (madeFrom === 0 || index <= madeFrom) return 'none';
     const state = await LmdbBackend.open({ dir: path, disk, log });
     try {
@@ -102,10 +102,10 @@ function moveDatabase({ root, etcdDatabase }: DataDir): string {
   return `mv ${etcdDatabase} ${join(root, 'database-of-etcd')}`;
 }
 
-/** What clients fill. Members and versions come from the log alone. */
+/** The buckets that clients write. Members and versions come from the log alone. */
 const clientBuckets: readonly Bucket[] = ['history', 'lease', 'authUsers', 'authRoles'];
 
-/** A start made this state, and then nothing was written, or the log still has all of it. */
+/** True if nothing was written to this state since its creation, or the log still has all of it. */
 function isUntouched(state: ReadTxn): boolean {
   return clientBuckets.every((name) => state.count(name, emptyBytes, undefined) === 0);
 }
@@ -123,7 +123,7 @@ function hasNewestOfState(file: BboltFile, state: ReadTxn): boolean {
 
 const newestOnly = { reverse: true, limit: 1 };
 
-/** Also when a compaction has removed what could be compared. */
+/** True if the state has etcd's newest write, or a compaction has removed the evidence. */
 function hasNewestOfEtcd(state: ReadTxn, file: BboltFile): boolean {
   const newest = file.last('key');
   if (newest === undefined) return true;

@@ -18,7 +18,7 @@ test('revision mode keeps the newest revisions and compacts only on the leader',
   assert.equal(compactor?.due(0, 150, true), undefined, 'nothing new since then');
 });
 
-/** What is compacted at which minute, where minute 0 is revision 1 and every minute makes one. */
+/** Lists compactions by minute. Minute 0 is revision 1, and every minute adds a revision. */
 function compactions(periodMinutes: number, minutes: number): [number, number][] {
   const setting = { kind: 'periodic', retentionMs: periodMinutes * MINUTE_MS } as const;
   const compactor = createCompactor(setting, 0, 1);

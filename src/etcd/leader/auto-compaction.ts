@@ -1,24 +1,27 @@
 import type { AutoCompaction } from '../config/config.ts';
 
 const HOUR_MS = 3_600_000;
-/** etcd's step in revision mode. */
+/** etcd's interval in revision mode. */
 const REVISION_INTERVAL_MS = 5 * 60_000;
 /** Samples per compaction interval in periodic mode. */
 const SAMPLES_PER_INTERVAL = 10;
 
 export type Compactor = {
-  /** How often `due` wants to be asked. */
+  /** The interval at which to call `due`. */
   readonly stepMs: number;
-  /** For the log, as etcd names it. */
+  /** etcd's name for the mode, used in log lines. */
   readonly mode: 'periodic' | 'revision';
   readonly retention: Readonly<Record<string, number>>;
   /** The revision to compact at now, or undefined. */
   due(nowMs: number, currentRevision: number, leads: boolean): number | undefined;
-  /** Tells that the compaction at `revision` was done (or had been done by somebody else). */
+  /** Records that the store is compacted at `revision`, by this compactor or by a client. */
   done(revision: number, nowMs: number): void;
 };
 
-/** etcd's retention rules. Every member samples; only the leader compacts, so a new leader knows the past too. */
+/**
+ * Implements etcd's retention rules. Only the leader compacts, but every member samples revisions
+ * so that a new leader has the history.
+ */
 export function createCompactor(
   setting: AutoCompaction,
   startMs: number,

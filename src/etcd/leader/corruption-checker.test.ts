@@ -22,7 +22,7 @@ function peer(id: bigint, answer: HashKvAnswer | Error): PeerHash {
 }
 
 type World = {
-  /** What this member answers, one after the other; the last one again and again. */
+  /** This member's answers in order. The last one repeats. */
   own: HashKvAnswer[];
   compactions: HashKvResult[];
   peers: (revision: number) => PeerHash[];

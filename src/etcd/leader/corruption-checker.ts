@@ -14,32 +14,32 @@ export type PeerHash = {
 type CorruptionCheckerOptions = {
   readonly memberId: bigint;
   readonly log: Log;
-  /** Of this member; 0: the current revision. */
+  /** This member's hash at a revision; 0 means the current one. */
   readonly hash: (revision: number) => Promise<HashKvAnswer>;
-  /** Of this member's last compactions. */
+  /** The hashes of this member's latest compactions. */
   readonly compactionHashes: () => readonly HashKvResult[];
-  /** Of all other members, learners too. */
+  /** The hashes of all other members, learners included. */
   readonly peerHashes: (revision: number) => Promise<readonly PeerHash[]>;
   readonly readBarrier: () => Promise<void>;
-  /** Proposes the alarm; 0n: the cluster as a whole. */
+  /** Proposes the alarm. 0n stands for the whole cluster. */
   readonly raiseAlarm: (member: bigint) => void;
   readonly requestTimeoutMs: number;
 };
 
 /**
- * Compares this member's store with those of the others, by etcd's rules and in its words. Hashes
- * of different moments say nothing: only what was compacted at the same revision is compared.
+ * Compares this member's store with its peers', using etcd's rules and messages. Hashes are
+ * comparable only between stores compacted at the same revision.
  */
 export class CorruptionChecker {
   readonly #options: CorruptionCheckerOptions;
-  /** Compactions up to here were found alike everywhere. */
+  /** Compactions up to this revision matched on all members. */
   #checkedRevision = 0;
 
   constructor(options: CorruptionCheckerOptions) {
     this.#options = options;
   }
 
-  /** Before a member serves anybody. Throws when another one has a different store. */
+  /** Runs before the member serves clients. Throws if a peer's store differs. */
   async initialCheck(): Promise<void> {
     const { log, requestTimeoutMs } = this.#options;
     const id = formatId(this.#options.memberId);
@@ -57,8 +57,8 @@ export class CorruptionChecker {
   }
 
   /**
-   * By the leader: its store against that of each other member. A follower may lag, but what it has
-   * the leader has, and has had.
+   * Compares the leader's store with each peer's. A follower may lag, but must never be ahead or
+   * differ.
    */
   async periodicCheck(): Promise<void> {
     const { log, memberId } = this.#options;
@@ -84,12 +84,12 @@ export class CorruptionChecker {
       checked += 1;
       if (this.#isImpossible(id, answer, before, after)) suspect ??= id;
     }
-    // One member at most, as in etcd: to a leader that differs from all each of them looks wrong.
+    // Blame at most one member, as etcd does: to a corrupt leader every peer looks wrong.
     if (suspect !== undefined) this.#options.raiseAlarm(suspect);
     log.info('finished peer corruption check', { 'number-of-peers-checked': checked });
   }
 
-  /** By the leader: the newest compaction that all have done and that was not compared yet. */
+  /** Compares, on the leader, the newest unchecked compaction that all members have finished. */
   async compactHashCheck(): Promise<void> {
     const { log, memberId, requestTimeoutMs } = this.#options;
     log.info('starting compact hash check', {
@@ -181,7 +181,7 @@ export class CorruptionChecker {
       .sort((a, b) => b.hashRevision - a.hashRevision);
   }
 
-  /** False: somebody could not be compared, so an older compaction is worth a look. */
+  /** Returns false if a peer could not be compared, so that an older compaction is tried. */
   #compareCompactions(own: HashKvResult, peers: readonly PeerHash[]): boolean {
     const byHash = new Map<number, bigint[]>([[own.hash, [this.#options.memberId]]]);
     let compared = 0;
@@ -220,7 +220,7 @@ export class CorruptionChecker {
     return true;
   }
 
-  /** Who is wrong is known only where a quorum agrees, be the leader among it or not. */
+  /** Members can be blamed only if a quorum agrees, whether or not it includes the leader. */
   #raiseForMinority(
     own: HashKvResult,
     byHash: ReadonlyMap<number, readonly bigint[]>,

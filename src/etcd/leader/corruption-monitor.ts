@@ -7,9 +7,9 @@ type CorruptionMonitorOptions = {
   readonly clock: Clock;
   readonly log: Log;
   readonly isLeader: () => boolean;
-  /** Between the comparisons of whole stores; 0: none. */
+  /** Interval between comparisons of whole stores; 0 disables them. */
   readonly periodicMs: number;
-  /** Between the comparisons of compactions; undefined: none. */
+  /** Interval between comparisons of compactions; undefined disables them. */
   readonly compactHashMs: number | undefined;
   readonly checks: {
     periodicCheck(): Promise<void>;
@@ -17,7 +17,7 @@ type CorruptionMonitorOptions = {
   };
 };
 
-/** When a leader compares the members' stores. Every member counts the time; only a leader asks. */
+/** Schedules corruption checks. The timers run on every member, but only the leader checks. */
 export class CorruptionMonitor {
   readonly #options: CorruptionMonitorOptions;
   readonly #stopping = new AbortController();
@@ -45,7 +45,7 @@ export class CorruptionMonitor {
     this.#stopping.abort();
   }
 
-  /** A tick within a check that takes longer is left out. */
+  /** Skips the tick if the previous check is still running. */
   async #checkPeriodically(): Promise<void> {
     if (this.#checking || !this.#options.isLeader()) return;
     this.#checking = true;
@@ -58,7 +58,7 @@ export class CorruptionMonitor {
     }
   }
 
-  /** The time counts from the end of the last check. */
+  /** The interval starts when the previous check ends. */
   async #checkCompactions(everyMs: number): Promise<void> {
     const { clock, isLeader, checks } = this.#options;
     const { signal } = this.#stopping;

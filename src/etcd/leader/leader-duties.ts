@@ -12,9 +12,9 @@ import { type Compactor, createCompactor } from './auto-compaction.ts';
 export interface ExpiringLeases {
   promote(extendMs: number, nowMs: number): void;
   demote(): void;
-  /** At most `limit` leases whose time is over; they are not named again before `retryMs`. */
+  /** Up to `limit` expired leases. They are not returned again within `retryMs`. */
   expired(nowMs: number, limit: number, retryMs: number): readonly bigint[];
-  /** At most `limit` leases of which the others are to be told what is left. */
+  /** Up to `limit` leases whose remaining TTL is due to be replicated. */
   dueCheckpoints(nowMs: number, limit: number): readonly LeaseCheckpointInit[];
 }
 
@@ -33,17 +33,17 @@ type LeaderDutiesOptions = Leadership & {
   readonly ensureLeadership: () => Promise<boolean>;
   readonly currentRevision: () => number;
   readonly electionTimeoutMs: number;
-  /** A revoke that brought no answer within this time is proposed again. */
+  /** A revoke that gets no answer within this time is proposed again. */
   readonly requestTimeoutMs: number;
   readonly autoCompaction: AutoCompaction;
   readonly onLeaseExpired: (count: number) => void;
 };
 
-/** etcd looks for expired leases at this step, and takes at most so many of them. */
+/** etcd's interval for finding expired leases, and its limit per round. */
 const EXPIRY_STEP_MS = 500;
 const EXPIRED_PER_STEP_MAX = 500;
 
-/** What only a leader does: lease expiry and auto-compaction. */
+/** Leader-only work: lease expiry and auto-compaction. */
 export class LeaderDuties {
   readonly #options: LeaderDutiesOptions;
   readonly #stops: (() => void)[] = [];
@@ -72,9 +72,7 @@ export class LeaderDuties {
     this.#stops.length = 0;
   }
 
-  /**
-   * The first entry of this member's own term was applied: from here it owns the leases' clocks.
-   */
+  /** Starts the lease clocks, once the first entry of this leader's term is applied. */
   leadershipStarted(): void {
     this.#options
       .leases()
@@ -86,10 +84,9 @@ export class LeaderDuties {
   }
 
   /**
-   * Revokes are proposed only by a member that just confirmed that it leads, and are never
-   * forwarded. They hold for the term in which the lease expired here: a leader that stood still,
-   * lost an election and won the next one finds leases that were kept alive elsewhere among those
-   * it once thought expired (etcd issue 15247).
+   * Revokes expired leases after confirming leadership. Revokes are never forwarded and are valid
+   * only in the term in which the lease expired here: if a paused leader is deposed and re-elected,
+   * leases that it saw expire may have been renewed elsewhere (etcd issue 15247).
    */
   async #revokeExpired(): Promise<void> {
     if (this.#checkingLeases || !this.#options.isLeader()) return;
@@ -131,7 +128,7 @@ export class LeaderDuties {
     }
   }
 
-  /** Tells the others what is left of long leases, one entry after the other. */
+  /** Replicates the remaining TTL of long leases, one entry at a time. */
   async #checkpointLeases(): Promise<void> {
     if (this.#tellingLeases || !this.#options.isLeader()) return;
     this.#tellingLeases = true;

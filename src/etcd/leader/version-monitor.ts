@@ -16,22 +16,22 @@ import type { Leadership } from './leader-duties.ts';
 type VersionMonitorOptions = Leadership & {
   readonly clock: Clock;
   readonly log: Log;
-  /** Of every member's server, this one's too; undefined where it cannot be asked. */
+  /** The server version of every member, this one included; undefined if it is unreachable. */
   readonly serverVersions: () => Promise<readonly (EtcdVersion | undefined)[]>;
   readonly clusterVersion: () => string | undefined;
   readonly downgrade: () => Downgrade;
   /** Moves this member's store to the cluster's version unless it has it already. */
   readonly followClusterVersion: (cluster: EtcdVersion) => void;
-  /** `--downgrade-check-time`; 0: never. */
+  /** `--downgrade-check-time`; 0 disables the check. */
   readonly downgradeCheckMs: number;
 };
 
-/** etcd's monitors of the members' versions and of the store's. */
+/** etcd's interval for checking member and storage versions. */
 const VERSION_STEP_MS = 4_000;
 
 /**
- * Which version a cluster works in: as high as its lowest server, or one below while it is being
- * downgraded. The leader decides; each member's store follows by itself.
+ * Maintains the cluster version: that of the oldest server, or one below during a downgrade. The
+ * leader decides it, and each member updates its own storage version.
  */
 export class VersionMonitor {
   readonly #options: VersionMonitorOptions;
@@ -85,7 +85,7 @@ export class VersionMonitor {
     }
   }
 
-  /** A downgrade is over when every member's server has the version that it was for. */
+  /** Ends a downgrade once every server runs the target version. */
   async #endDowngrade(): Promise<void> {
     const { isLeader, term, log, downgrade, proposeAsLeader, serverVersions } = this.#options;
     const { enabled, targetVersion } = downgrade();
@@ -108,9 +108,9 @@ export class VersionMonitor {
 }
 
 /**
- * undefined: it stays. Without all servers' versions a new cluster starts at the oldest, and others
- * stay: a leader must not raise the version past a member that it does not know. Throws when the
- * downgrade that is under way cannot be done from here.
+ * The next cluster version, or undefined for no change. If a server's version is unknown, a new
+ * cluster starts at the oldest version and an existing one keeps its own, so that it never
+ * overtakes that server. Throws if the current downgrade target is not valid from this version.
  */
 export function nextClusterVersion(
   current: EtcdVersion | undefined,

@@ -1,10 +1,10 @@
-/** One line of /proc/self/mountinfo, as far as it says what a file system is. */
+/** The fields of a /proc/self/mountinfo line that identify a file system. */
 export type Mount = {
   /** `major:minor` of the device. */
   readonly device: string;
   readonly mountPoint: string;
   readonly fileSystem: string;
-  /** What is mounted: a device, `server:/export`, or only a word. */
+  /** The mount source: a device, `server:/export`, or an arbitrary name. */
   readonly source: string;
 };
 
@@ -25,7 +25,7 @@ export function parseMounts(text: string): Mount[] {
   });
 }
 
-/** The mount that an absolute path without links is in: of several in one place the last one. */
+/** The mount containing an absolute, symlink-free path. Of stacked mounts the last one wins. */
 export function mountOf(mounts: readonly Mount[], path: string): Mount | undefined {
   let found: Mount | undefined;
   for (const mount of mounts) {
@@ -36,7 +36,7 @@ export function mountOf(mounts: readonly Mount[], path: string): Mount | undefin
   return found;
 }
 
-/** Blanks and backslashes stand there in octal. */
+/** Decodes mountinfo's octal escapes for whitespace and backslashes. */
 function unescaped(text: string): string {
   return text.replace(/\\([0-7]{3})/g, (_, octal: string) =>
     String.fromCharCode(Number.parseInt(octal, 8)),

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { readStorageFacts, type StorageFacts } from './storage-facts.ts';
 
-/** In mounts that only these commands see. */
+/** Runs the commands in a private mount namespace. */
 function inOwnMounts(commands: string, script = ''): { status: number | null; stdout: string } {
   const { status, stdout } = spawnSync('unshare', ['-m', 'sh', '-ec', commands], {
     encoding: 'utf8',

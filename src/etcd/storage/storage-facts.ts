@@ -4,23 +4,23 @@ import { release } from 'node:os';
 import { basename } from 'node:path';
 import { mountOf, parseMounts } from './mounts.ts';
 
-/** What can be known of the file system below a folder without being root, and what root sees. */
+/** Facts about the file system that holds a folder. Some are visible only to root. */
 export type StorageFacts = {
   readonly path: string;
-  /** As /proc/self/mountinfo names it; '' when nothing tells. */
+  /** The type in /proc/self/mountinfo; '' if unknown. */
   readonly fileSystem: string;
-  /** What is mounted there. */
+  /** The mount source. */
   readonly source: string;
   /**
-   * ext4's feature `fast_commit`. `unknown`: it stands in the superblock, which only root reads
-   * where the device is visible at all; a file system that has used it says so to everybody.
+   * ext4's `fast_commit` feature. It can be `unknown`, because only root can read the superblock,
+   * and only if the device is visible. Once the feature has been used, any user can see it.
    */
   readonly fastCommit: 'on' | 'off' | 'unknown';
-  /** Of the kernel, upstream's version where a distribution tells it: `5.15.131`. */
+  /** The kernel version, such as `5.15.131`; the upstream one if the distribution reports it. */
   readonly kernel: string;
 };
 
-/** statfs(2), for where /proc is hidden. */
+/** statfs(2) magic numbers, used when /proc is hidden. */
 const magicNames: ReadonlyMap<number, string> = new Map([
   [0x0102_1994, 'tmpfs'],
   [0x8584_58f6, 'ramfs'],
@@ -45,7 +45,7 @@ export async function readStorageFacts(path: string): Promise<StorageFacts> {
   return { path, fileSystem, source: mount?.source ?? '', fastCommit, kernel: kernelVersion() };
 }
 
-/** Ubuntu's own version says nothing about fixes; it notes upstream's beside it. */
+/** Prefers the upstream version that Ubuntu reports, since its own does not identify fixes. */
 function kernelVersion(): string {
   const signature = readIfThere('/proc/version_signature')?.trim().split(' ').at(-1);
   return signature !== undefined && /^\d+\.\d+\.\d+$/.test(signature) ? signature : release();

@@ -1,6 +1,6 @@
 import type { StorageFacts } from './storage-facts.ts';
 
-/** Also the values of the metric's label `warning`. */
+/** These names are also the values of the metric's `warning` label. */
 export const storageWarningNames = [
   'ext4-fast-commit',
   'network-file-system',
@@ -11,15 +11,15 @@ export const storageWarningNames = [
 
 export type StorageWarningName = (typeof storageWarningNames)[number];
 
-/** A reason to move or change the storage of a member that serves all the same. */
+/** A reason to move or change a member's storage. The member keeps serving. */
 export type StorageWarning = {
   readonly name: StorageWarningName;
   readonly path: string;
-  /** What is so, what follows from it, and what to do. */
+  /** The finding, its consequence and the remedy. */
   readonly message: string;
 };
 
-/** Kept by servers, or by the host of a virtual machine. Every `fuse.…` counts too. */
+/** File systems served over a network or by a virtual machine's host. Every `fuse.…` counts too. */
 const remoteFileSystems = new Set(
   (
     '9p afs beegfs ceph cifs coda davfs drvfs fuse gfs2 glusterfs gpfs lustre ncpfs nfs nfs4 ' +
@@ -29,7 +29,7 @@ const remoteFileSystems = new Set(
 const layeredFileSystems = new Set(['aufs', 'overlay', 'overlayfs']);
 const memoryFileSystems = new Set(['ramfs', 'tmpfs']);
 
-/** What the file system below one folder is a reason for. */
+/** The warnings that apply to one folder's file system. */
 export function fileSystemWarnings(facts: StorageFacts): readonly StorageWarning[] {
   const { path, fileSystem, source } = facts;
   const found = (name: StorageWarningName, message: string): StorageWarning[] => [
@@ -67,7 +67,7 @@ export function fileSystemWarnings(facts: StorageFacts): readonly StorageWarning
   return [];
 }
 
-/** For the log: nobody but root could say whether the problem is there. */
+/** True if the fast-commit bug may apply but only root could confirm it. */
 export function cannotKnowFastCommit(facts: StorageFacts): boolean {
   return facts.fastCommit === 'unknown' && hasFastCommitBugs(facts.kernel);
 }
@@ -91,18 +91,18 @@ function hasFastCommitBugs(kernel: string): boolean {
   return true;
 }
 
-/** A disk counts as slow by the middle one of its last syncs, so that single late ones do not. */
+/** Thresholds for a slow disk. They apply to the median sync time, so outliers do not count. */
 export type SlowDiskBounds = {
   readonly syncsKept: number;
-  /** Fewer say nothing. */
+  /** The minimum number of samples for a verdict. */
   readonly syncsMin: number;
-  /** From here on it is slow … */
+  /** The disk counts as slow from this median on. */
   readonly slowMs: number;
-  /** … until it is below this. */
+  /** A slow disk counts as fine again below this median. */
   readonly fineMs: number;
 };
 
-/** The last syncs of the log. */
+/** The durations of the latest WAL syncs. */
 export class SyncTimes {
   readonly #bounds: SlowDiskBounds;
   readonly #ms: number[] = [];
@@ -117,7 +117,7 @@ export class SyncTimes {
     this.#next = (this.#next + 1) % this.#bounds.syncsKept;
   }
 
-  /** undefined: too few to say. */
+  /** Returns undefined if there are too few samples. */
   medianMs(): number | undefined {
     if (this.#ms.length < this.#bounds.syncsMin) return undefined;
     const sorted = [...this.#ms].sort((a, b) => a - b);

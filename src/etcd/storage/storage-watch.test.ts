@@ -9,7 +9,7 @@ import { Instruments } from '../metrics/instruments.ts';
 import type { StorageFacts } from './storage-facts.ts';
 import { StorageWatch } from './storage-watch.ts';
 
-/** Rests end at once, and each sync takes as long as the test says. */
+/** A clock on which sleeps end at once and each sync takes as long as the test says. */
 class SyncClock extends ManualClock {
   syncMs = 1;
   restMs = 0;

@@ -24,12 +24,12 @@ export type StorageWatchOptions = {
   readonly readFacts?: (path: string) => Promise<StorageFacts>;
 };
 
-/** `.tmp`, so that the log's own start removes what a crash leaves of it. */
+/** The name ends in `.tmp`, so that opening the WAL removes it after a crash. */
 const probeName = 'disk-probe.tmp';
 
 /**
- * Warns about storage that a member should not be on: in the log, as a metric, and to whoever asks
- * for `warnings`. Nothing of it keeps a member from starting or serving.
+ * Reports unsuitable storage in the log, as a metric and through `warnings`. It never keeps a
+ * member from starting or serving.
  */
 export class StorageWatch {
   readonly #options: StorageWatchOptions;
@@ -40,14 +40,14 @@ export class StorageWatch {
   #notedSinceLook = 0;
   #measuring: Promise<void> = Promise.resolve();
 
-  /** Looks at the file systems; the folder of the data must be there. */
+  /** Inspects the file systems. The data directory must exist. */
   static async open(options: StorageWatchOptions): Promise<StorageWatch> {
     const { dataDir, walDir, disk, log, readFacts = readStorageFacts } = options;
     const warnings: StorageWarning[] = [];
     const dirs = walDir.startsWith(`${dataDir}/`) ? [dataDir] : [dataDir, walDir];
     for (const dir of dirs) {
       try {
-        // A folder for the log may not be there before the first start.
+        // The WAL directory may not exist before the first start.
         const facts = await readFacts((await disk.exists(dir)) ? dir : join(dir, '..'));
         warnings.push(...fileSystemWarnings({ ...facts, path: dir }));
         if (cannotKnowFastCommit(facts)) log.info(fastCommitHint, { dir, kernel: facts.kernel });
@@ -69,7 +69,7 @@ export class StorageWatch {
     return this.#slow === undefined ? this.#fileSystem : [...this.#fileSystem, this.#slow];
   }
 
-  /** For every sync of the log. */
+  /** Called for every WAL sync. */
   noteSync(seconds: number): void {
     this.#syncs.note(seconds * 1_000);
     this.#notedSinceLook += 1;
@@ -77,8 +77,8 @@ export class StorageWatch {
   }
 
   /**
-   * A member that nobody writes to would not learn how slow its disk is, so a few writes as the
-   * log's are made beside it, with rests between them. Call it when clients are served.
+   * Times a few spaced-out, WAL-like writes, so that an idle member also detects a slow disk. Call
+   * it once clients are served.
    */
   measure(): void {
     this.#measuring = this.#measure().catch((error: unknown) => {
@@ -98,7 +98,7 @@ export class StorageWatch {
     const path = join(walDir, probeName);
     const file = await disk.open(path, 'create');
     try {
-      // Room first, as in the log: its writes change no sizes.
+      // Preallocate, as the WAL does, so that the timed writes do not change the file size.
       await file.write(new Uint8Array(probeWrites * probeBytes), 0);
       await file.sync();
       const startMs = clock.monotonicMs();
