@@ -7,15 +7,15 @@ import type { Disk } from '../io/disk.ts';
  *   <data-dir>/member/wal/                     the write-ahead log, etcd's format (or --wal-dir)
  *   <data-dir>/member/snap/%016x.snap.db       a database received from a leader, bbolt format
  *   <data-dir>/member/state/%016x/             the state; named by the log index it was made from
- *   <data-dir>/member/state/%016x-%08x/        the same, defragmented so many times
+ *   <data-dir>/member/state/%016x-%08x/        the same, defragmented that many times
  *
- *   <data-dir>/member/snap/db                  of a Go etcd that is not yet taken over
+ *   <data-dir>/member/snap/db                  Go etcd's database, before a takeover
  *   <data-dir>/before-etcd-ts/member/          the files of the Go etcd that was here before
- *   <data-dir>/member/before-etcd-ts.json      what is known of them: see kept-etcd.ts
+ *   <data-dir>/member/before-etcd-ts.json      the record of those files: see kept-etcd.ts
  *   <data-dir>/before-recovery-WORD/member/    the data before --force-new-cluster-once=WORD
  *
- * The last of the state's names counts. A new one is filled under `….tmp` and renamed when it is
- * durable, so a crash leaves either the old state or the complete new one.
+ * The state whose name sorts last is current. A new one is built under `….tmp` and renamed once it
+ * is durable, so a crash leaves either the old state or the complete new one.
  */
 export class DataDir {
   readonly root: string;

@@ -5,13 +5,12 @@ import { formatInitialCluster, type NamedPeerUrls, parseInitialCluster } from '.
 import { formatId } from '../proto/ids.ts';
 
 /*
- * etcd's discovery of version 3. Another etcd cluster keeps, for every cluster that is to be
- * founded,
+ * etcd's v3 discovery. A separate etcd cluster holds these keys for each new cluster:
  *
  *   /_etcd/registry/TOKEN/_config/size     its number of members, written beforehand
  *   /_etcd/registry/TOKEN/members/ID       name=url,… of each member, written by itself
  *
- * The members that registered first, as many as the size says, found the cluster.
+ * The first `size` members to register found the cluster.
  */
 
 const registry = '/_etcd/registry';

@@ -30,16 +30,15 @@ type TakeoverOptions = {
 };
 
 /**
- * Makes a stopped Go etcd's data directory ours, at the start and in place: the same member of the
- * same cluster goes on with all of its data. Its files are kept as a data directory of their own,
- * so that etcd can start from them again.
+ * Takes over a stopped Go etcd's data directory in place at startup, keeping the member's identity
+ * and all data. etcd's files are kept as a separate data directory that it can start from again.
  *
  *   member.tmp/{member/wal: a copy, state: from the database and the log}
  *     ─► member/state ─► member/snap goes to member.tmp/member/snap ─► member.tmp is before-etcd-ts
  *
- * The log goes on where it is; it is not written before the last step. Until etcd's database has
- * been moved, a crash leaves its files whole and the next start does all of this again; from then
- * on the next start does the rest. `member.tmp` keeps every version of ours from serving meanwhile.
+ * The WAL stays in place and is not written before the last step. A crash before etcd's database is
+ * moved leaves its files intact, and the next start begins again; after that, the next start
+ * finishes the job. Meanwhile `member.tmp` keeps every etcd-ts version from serving.
  */
 export async function takeOverEtcd(options: TakeoverOptions): Promise<void> {
   const { dir, disk } = options;

@@ -80,7 +80,7 @@ export class ApplyPipeline implements StateMachine {
     if (entry.leaderNoop) owner.leaderEntryApplied(entry.term);
     if (entry.compaction !== undefined) owner.compactionStarted(entry.compaction);
     if (entry.alarmToRaise === undefined) return this.#tellCaller(entry);
-    // As in etcd: whoever hears that there is no room finds the alarm raised.
+    // As in etcd, the alarm is already raised when the client gets its no-space error.
     void owner.raiseAlarm(entry.alarmToRaise).then(() => this.#tellCaller(entry));
   }
 

@@ -1,22 +1,22 @@
 import { EtcdError } from '../errors.ts';
 
-/** Work that can be given up. Does nothing when it is over. */
+/** Work that can be canceled. Canceling finished work does nothing. */
 export interface Cancelable {
   cancel(): void;
 }
 
 /**
- * Somebody who waits for one outcome and is told it once. Every request of a client passes through
- * here, so it is an object that exists anyway and not a promise with its listeners.
+ * Receives exactly one outcome of a request. Every client request passes through here, so an
+ * existing object implements this interface instead of allocating a promise and listeners.
  */
 export interface Caller<T> {
   answered(value: T): void;
   failed(error: unknown): void;
-  /** What to cancel when the caller goes away; told when a wait begins. */
+  /** Called when a wait begins, with the work to cancel if the caller goes away. */
   waitsFor(work: Cancelable): void;
 }
 
-/** For who rather awaits: rejects with Canceled when the signal is aborted first. */
+/** Adapts a `Caller` API to a promise. Rejects with Canceled if the signal is aborted first. */
 export function promised<T>(
   signal: AbortSignal | undefined,
   start: (caller: Caller<T>) => void,

@@ -48,11 +48,11 @@ export interface Consensus {
   readonly memberId: bigint;
   readonly clusterId: bigint;
   status(): ConsensusStatus;
-  /** What every request asks, without the cost of a whole status. */
+  /** Cheap accessors for the status fields that every request needs. */
   readonly term: number;
   readonly leader: bigint;
   readonly isLearner: boolean;
-  /** What is applied here now includes every write acknowledged so far: no barrier is needed. */
+  /** True if every acknowledged write is applied here, so a read needs no barrier. */
   readonly canReadNow: boolean;
   /**
    * Proposes one request and waits until this member applied it.
@@ -61,8 +61,8 @@ export interface Consensus {
    */
   propose(request: InternalRaftRequestInit, signal?: AbortSignal): Promise<Answer>;
   /**
-   * As `propose`, told to the caller; what is refused at once is thrown. `decoded`: the same
-   * request with all its fields, which must not change any more: this member applies it as it is.
+   * Like `propose`, but reports to `caller`; immediate rejections are thrown. `decoded` is the same
+   * request with all fields set. This member applies that object, so it must not be modified.
    */
   proposeFor(
     request: InternalRaftRequestInit,
@@ -71,18 +71,22 @@ export interface Consensus {
   ): void;
   /** A linearizable read barrier (ReadIndex): after it, local reads include every write acknowledged before the call. */
   readBarrier(signal?: AbortSignal): Promise<void>;
-  /** As `readBarrier`, told to the caller; what is refused at once is thrown. */
+  /** Like `readBarrier`, but reports to `caller`; immediate rejections are thrown. */
   readBarrierFor(caller: Caller<void>): void;
   /** Proposes one membership change and waits until it is applied here; resolves with the new member list. */
   proposeConfChange(change: ConfChangeInit, signal?: AbortSignal): Promise<readonly Member[]>;
   /** Moves leadership; resolves when the target leads. Throws NotLeader, BadLeaderTransferee, TimeoutLeaderTransfer. */
   transferLeadership(target: bigint, signal?: AbortSignal): Promise<void>;
   forgetLeader(request: ForgetLeaderRequest): ForgetLeaderOutcome;
-  /** Calls the listener after leader, term, role or learner state changed. Returns the way to stop. */
+  /**
+   * Subscribes to changes of leader, term, role or learner state. Returns an unsubscribe function.
+   */
   onChange(listener: () => void): () => void;
-  /** Leads, and has not stood still since a quorum knew it: true needs no question to anybody. */
+  /** True if this member leads and has not paused since a quorum last confirmed that. */
   leadsForCertain(nowMs: number): boolean;
-  /** True when this member can confirm that it leads now; false when another leads or nobody answers in time. */
+  /**
+   * Confirms that this member leads. False if another member leads or no quorum answers in time.
+   */
   ensureLeadership(signal?: AbortSignal): Promise<boolean>;
   /** Progress of a member as the leader sees it; undefined when this member does not lead or does not know it. */
   matchIndexOf(member: bigint): number | undefined;

@@ -2,16 +2,16 @@ import { limits } from '../config/limits.ts';
 import type { Message } from '../proto/generated/raftpb.ts';
 
 /**
- * Proposals of followers that reach a member while leadership changes hands: a leader in transfer
- * or a candidate. Raft drops them; held for a moment they go to whoever leads then, and no caller
- * sees an error. Bounded in number and in time: an old request must not surface after its caller
- * has given up and tried again. Of what is dropped the caller is told after the change of leader.
+ * Holds forwarded proposals that arrive during a leadership transfer or an election. Raft would
+ * drop them; holding them briefly lets them reach the next leader without an error for the caller.
+ * Their number and age are bounded: a request must not surface after its caller has given up and
+ * retried. The caller of a dropped proposal gets an error after the leader change.
  */
 export class HeldProposals {
   readonly #holdMs: number;
   #held: { readonly message: Message; readonly untilMs: number }[] = [];
 
-  /** `holdMs`: an election timeout, the time in which a transfer ends or is given up. */
+  /** `holdMs` is one election timeout, within which a transfer completes or is aborted. */
   constructor(holdMs: number) {
     this.#holdMs = holdMs;
   }
@@ -21,7 +21,7 @@ export class HeldProposals {
     this.#held.push({ message, untilMs: nowMs + this.#holdMs });
   }
 
-  /** For another attempt with the time they have left; whoever refuses one again gives it back. */
+  /** Retries the unexpired proposals. Those that `step` rejects again keep their deadline. */
   retry(nowMs: number, step: (message: Message) => boolean): void {
     if (this.#held.length === 0) return;
     const waiting = this.#held;

@@ -18,7 +18,7 @@ export class LogBytes {
     this.#total += bytes;
   }
 
-  /** The index up to which the log must be cut so that at most `bytesMax` remain; 0: nowhere. */
+  /** The index to trim to so that `bytesMax` remain, but not beyond `indexMax`; 0 for no trim. */
   cutFor(bytesMax: number, indexMax = Infinity): number {
     let index = 0;
     let total = this.#total;
@@ -39,7 +39,7 @@ export class LogBytes {
       this.#total -= batch.bytes;
       this.#oldest += 1;
     }
-    // Moved down in one go, now and then: shifting for every batch would copy them all each time.
+    // Compact the array only occasionally: shifting for every batch would copy it each time.
     if (this.#oldest * 2 < this.#batches.length) return;
     this.#batches = this.#batches.slice(this.#oldest);
     this.#oldest = 0;

@@ -11,7 +11,7 @@ const put = (key: string): InternalRaftRequestInit => ({
   put: { key: utf8Bytes(key), value: utf8Bytes('v') },
 });
 const named = (name: string) => ({ name });
-/** For promises whose outcome a test looks at later. */
+/** Records a promise's outcome for the test to inspect later. */
 function watched<T>(promise: Promise<T>) {
   const seen: { value?: T; error?: string } = {};
   promise.then(

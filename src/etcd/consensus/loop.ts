@@ -74,23 +74,23 @@ type LoopOptions = {
   readonly prefersRevokes: boolean;
 };
 
-/** etcd asks a lost ReadIndex again after this time. */
+/** etcd retries an unanswered ReadIndex after this time. */
 const READ_INDEX_RETRY_MS = 500;
 /** A leader that handled a tick within so many heartbeats is taken to be awake (etcd issue 15247). */
 const AWAKE_HEARTBEATS = 3;
 
 /**
- * Drives raft: the only owner of "when". Everything that arrives in one turn of the event loop
- * (proposals, peer messages, ticks) is stepped into raft; after the turn's sockets were read the
- * drive takes what raft wants done: messages go out, one write with one sync goes to the log, and
- * committed entries are applied. The sync runs beside the loop; meanwhile the next batch gathers.
+ * Drives raft and decides when its work happens. Everything that arrives in one turn of the event
+ * loop (proposals, peer messages, ticks) is stepped into raft. At the end of the turn `#drive`
+ * takes raft's output: it sends messages, starts one synced WAL write and applies committed
+ * entries. The sync runs off the event loop while the next batch accumulates.
  */
 export class ConsensusLoop implements Consensus {
   readonly memberId: bigint;
   readonly clusterId: bigint;
   readonly #options: LoopOptions;
   readonly #readIndex: ReadIndex;
-  /** For metrics: ticks of a leader that came late. */
+  /** For metrics: the number of late ticks while leading. */
   lateHeartbeats = 0;
   readonly #listeners = new Set<() => void>();
   readonly #held: HeldProposals;
@@ -102,10 +102,10 @@ export class ConsensusLoop implements Consensus {
   #leaderSinceMs = 0;
   #leaderHeardMs: number;
   #lastTickMs: number;
-  /** How often this process stood still, and up to which of these a quorum said that it still leads. */
+  /** The number of process pauses, and that number when a quorum last confirmed the leadership. */
   #pauseCount = 0;
   #pausesOutlived = 0;
-  /** Asked for by every request; only a drive changes who is a member. */
+  /** Cached between drives: every request reads it, and only a drive changes the membership. */
   #isLearner: boolean | undefined;
   #driveScheduled = false;
   #driving = false;
@@ -139,7 +139,7 @@ export class ConsensusLoop implements Consensus {
     this.#schedule();
   }
 
-  /** Ends ticking and fails who waits; resolves when the last write to the log has ended. */
+  /** Stops ticking and fails all waiting callers. Resolves when the last WAL write has finished. */
   stop(): Promise<void> {
     this.#ended ??= this.#end();
     return this.#ended;
@@ -154,8 +154,8 @@ export class ConsensusLoop implements Consensus {
   }
 
   /**
-   * Serves nobody any more but goes on in raft: a removed member can get nothing committed, and its
-   * callers are better off elsewhere at once.
+   * Rejects all requests but keeps running raft. A removed member cannot commit anything, so its
+   * clients should move on at once.
    */
   refuseRequests(): void {
     this.#refusing = true;
@@ -170,13 +170,13 @@ export class ConsensusLoop implements Consensus {
     this.#handIn(() => this.#options.raft.advanceTicks(count));
   }
 
-  /** Stands for election now; raft refuses where that would be wrong. */
+  /** Starts an election now, if raft allows it. */
   campaign(): void {
     if (this.#options.raft.lead !== 0n || this.#options.raft.role !== 'follower') return;
     this.#handIn(() => this.#options.raft.campaign());
   }
 
-  /** A message from a peer. */
+  /** Handles a message from a peer. */
   step(message: Message): void {
     if (this.#stopped) return;
     if (message.from === this.#soft?.lead && isFromLeader(message)) {
@@ -260,8 +260,7 @@ export class ConsensusLoop implements Consensus {
    */
   proposeAsLeader(request: InternalRaftRequestInit, term: number): Promise<Answer> {
     if (this.#refusing) return Promise.reject(new EtcdError('Stopped'));
-    // Not the soft state of the last drive: a message of this very turn may have deposed this
-    // leader.
+    // Ask raft, not the cached soft state: a message in this turn may have deposed this leader.
     const { raft } = this.#options;
     if (raft.role !== 'leader' || raft.term !== term) {
       return Promise.reject(new EtcdError('NotLeader'));
@@ -376,7 +375,7 @@ export class ConsensusLoop implements Consensus {
     return this.#options.raft.progressOf(member)?.match;
   }
 
-  /** The first entry of this term has been applied: what older leaders still held is lost. */
+  /** Called when a term's first entry is applied. Requests still held by older leaders are lost. */
   leaderEntryApplied(term: number): void {
     this.#readIndex.askAgain();
     this.#options.proposals.leaderEntryApplied(term, this.#options.heartbeatMs);
@@ -408,7 +407,7 @@ export class ConsensusLoop implements Consensus {
     this.#drive();
   }
 
-  /** Raft throws only when an invariant is broken: wherever the input came from, the member stops. */
+  /** Runs an input to raft and schedules a drive. A throw means a broken invariant and is fatal. */
   #handIn(input: () => void): void {
     if (this.#stopped) return;
     try {
@@ -430,7 +429,7 @@ export class ConsensusLoop implements Consensus {
 
   #drive(): void {
     if (this.#stopped) return;
-    // Asked for from within, by a listener: once more after this drive.
+    // A listener re-entered the drive: run again after this one.
     if (this.#driving) return this.#schedule();
     this.#driving = true;
     try {
@@ -457,7 +456,7 @@ export class ConsensusLoop implements Consensus {
     }
   }
 
-  /** While the state has no room only applying waits: heartbeats and the log go on. */
+  /** Backpressure from the state pauses only applying. Heartbeats and WAL writes continue. */
   #mayApply(): boolean {
     if (this.#awaitsRoom) return false;
     const room = this.#options.machine.room();
@@ -480,8 +479,8 @@ export class ConsensusLoop implements Consensus {
     if (batch.length === 0) return;
     const result = this.#options.raft.propose(batch.map(({ bytes }) => bytes));
     if (result !== 'accepted') {
-      // No leader or leadership in transfer: they wait for the next leader, at most until their
-      // deadline.
+      // There is no leader, or a transfer is under way. The proposals wait for the next leader
+      // until their deadline.
       this.#queued = batch;
       return;
     }
@@ -519,7 +518,9 @@ export class ConsensusLoop implements Consensus {
     }
   }
 
-  /** Votes and acknowledgements leave only after the sync: a crash in between promised nothing. */
+  /**
+   * Writes to the WAL. Votes and acknowledgements wait for the sync, so a crash cannot undo them.
+   */
   #append(work: AppendWork): void {
     this.#appending = this.#persist(work)
       .then(() => {
@@ -584,7 +585,7 @@ export class ConsensusLoop implements Consensus {
     }
     this.#options.owner.softStateChanged(soft, before);
     for (const listener of this.#listeners) listener();
-    // Both are handed to whoever leads now, by the next drive.
+    // The next drive passes the queued and held proposals to the new leader.
     this.#retryIsDue = true;
     this.#schedule();
   }
@@ -596,7 +597,7 @@ export class ConsensusLoop implements Consensus {
   }
 }
 
-/** What only a leader sends: its sender leads, or did when it sent it. */
+/** True for the message types that only a leader sends. */
 function isFromLeader(message: Message): boolean {
   return (
     message.type === MessageType.MsgApp ||
@@ -611,14 +612,14 @@ type ScratchRequest = { -readonly [K in 'put' | 'txn' | 'header']: InternalRaftR
 const scratchHeader = { ID: 0n };
 const scratchRequest: ScratchRequest = { put: undefined, txn: undefined, header: scratchHeader };
 
-/** The header may say in whose name it is proposed; the id is put in here. */
+/** Encodes a log entry, adding the request id to a header that may name a user. */
 function encodeEntry(request: InternalRaftRequestInit, requestId: bigint): Uint8Array {
   const by = request.header;
   const header = by === undefined ? { ID: requestId } : { ...by, ID: requestId };
   return encodeInternalRaftRequest({ ...request, header });
 }
 
-/** The same for a client's request in nobody's name, without new objects. */
+/** Like `encodeEntry` for a request without a user, with no intermediate objects. */
 function encodeDecoded(request: DecodedRequest, requestId: bigint): Uint8Array {
   scratchHeader.ID = requestId;
   scratchRequest.put = request.put;

@@ -10,7 +10,7 @@ import { MessageType } from '../proto/generated/raftpb.ts';
 import { type OpenedWal, Wal } from '../wal/wal.ts';
 
 const DIR = '/m/wal';
-/** Small, so that the run goes through several. */
+/** Segments are small so that a run fills several. */
 const options = { segmentBytes: 2_048 };
 const ids = [1n, 2n, 3n];
 
@@ -19,7 +19,7 @@ class World {
   readonly acknowledged: string[] = [];
   readonly #disks = ids.map(() => new MemoryDisk());
   #cluster: LoopCluster | undefined;
-  /** `member-term` to whom the vote went. */
+  /** The candidate voted for, keyed by `member-term`. */
   readonly #votes = new Map<string, bigint>();
   #restarts = 0;
 
@@ -59,7 +59,7 @@ class World {
     return this.#disks[Number(id) - 1] as MemoryDisk;
   }
 
-  /** Puts and waits for the answer, over failures and elections. */
+  /** Puts a key and waits for the answer, across failures and elections. */
   async put(key: string): Promise<void> {
     for (let attempt = 0; attempt < 60; attempt += 1) {
       const leader = this.#leader();
@@ -99,7 +99,7 @@ class World {
     this.cluster.restart(id, log);
   }
 
-  /** The leader of these two has everything that was acknowledged. */
+  /** Asserts that the leader of the other two members has every acknowledged write. */
   async assertKeptWithout(absent: bigint, note: string): Promise<void> {
     this.cluster.heal();
     this.cluster.cut(absent);
@@ -119,7 +119,7 @@ class World {
     return leaders.toSorted((a, b) => b.raft.term - a.raft.term)[0];
   }
 
-  /** As a supervisor does, on the same boot. */
+  /** Restarts failed members without a reboot, as a supervisor does. */
   async #restartFailed(): Promise<void> {
     for (const { id, fatal } of this.cluster.members) if (fatal.length > 0) await this.restart(id);
   }

@@ -3,17 +3,19 @@ import type { Entry } from '../proto/generated/raftpb.ts';
 type Batch<T> = { readonly firstIndex: number; readonly proposals: readonly T[] };
 
 /**
- * What this member, as the leader, put into its own log and has not applied, by index. Another
- * leader can replace the end of the log, so what stands at an index counts only for an entry that
- * holds the very same bytes, not equal ones: then it is the entry that was made of it.
+ * The unapplied proposals that this member appended as leader, by index. Another leader can
+ * overwrite the end of the log, so a proposal matches an entry only if both hold the same buffer
+ * object; equal bytes are not enough.
  */
 export class OwnEntries<T extends { readonly bytes: Uint8Array }> {
   readonly #max: number;
-  /** In the order of their indexes, which may overlap where the log was replaced. */
+  /** Batches in index order. They may overlap where the log was overwritten. */
   readonly #batches: Batch<T>[] = [];
   #count = 0;
 
-  /** More than `max` are not remembered: a leader that cannot commit goes on taking requests. */
+  /**
+   * Remembers at most `max` proposals, because a leader that cannot commit still takes requests.
+   */
   constructor(max: number) {
     this.#max = max;
   }
@@ -22,7 +24,7 @@ export class OwnEntries<T extends { readonly bytes: Uint8Array }> {
     return this.#count;
   }
 
-  /** They are now the last entries of the log, in this order. */
+  /** Records proposals that have just become the last entries of the log, in this order. */
   appended(proposals: readonly T[], lastIndex: number): void {
     const firstIndex = lastIndex - proposals.length + 1;
     for (;;) {
@@ -36,7 +38,7 @@ export class OwnEntries<T extends { readonly bytes: Uint8Array }> {
     this.#count += proposals.length;
   }
 
-  /** To be asked in the order of the log: what stands at this index or before is forgotten soon. */
+  /** Returns the entry's proposal. Call it in log order: earlier indexes are discarded. */
   take(entry: Entry): T | undefined {
     for (;;) {
       const batch = this.#batches[0];

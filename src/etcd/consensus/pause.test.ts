@@ -13,7 +13,7 @@ import { Proposals } from './proposals.ts';
 
 const heartbeatMs = 100;
 
-/** Member 1 of three; the others are what the test answers for them. */
+/** Member 1 of three. The test answers for the other two. */
 class LonelyMember {
   readonly loop: ConsensusLoop;
   readonly sent: Message[] = [];
@@ -90,7 +90,7 @@ class LonelyMember {
     this.loop.start();
   }
 
-  /** Time passes; the process handles the tick at its end only. */
+  /** Advances the time with a single tick at the end, as after a pause. */
   async tickAfter(ms: number): Promise<void> {
     this.#nowMs += ms;
     this.#onTick();
@@ -113,7 +113,7 @@ class LonelyMember {
   }
 }
 
-/** Everything that follows from what happened, in this turn of the event loop and the next ones. */
+/** Waits a few turns of the event loop for all pending effects. */
 async function settled(): Promise<void> {
   for (let i = 0; i < 4; i += 1) await yieldToLoop();
 }

@@ -22,8 +22,8 @@ function setUp(bounds: { pendingMax?: number; pendingBytesMax?: number } = {}) {
   return { clock, proposals, wait };
 }
 
-/** Whoever is told, it does not matter. */
-const nobody: Caller<Answer> = { answered: () => {}, failed: () => {}, waitsFor: () => {} };
+/** A caller that ignores its outcome. */
+const ignored: Caller<Answer> = { answered: () => {}, failed: () => {}, waitsFor: () => {} };
 
 test('request ids carry the member and never repeat, also after a restart', () => {
   const { proposals, clock } = setUp();
@@ -50,16 +50,16 @@ test('beyond its bounds it refuses at once, by count and by bytes', async () => 
   const { proposals, wait } = setUp({ pendingMax: 2, pendingBytesMax: 100 });
   const first = wait(1n, undefined, 80);
   await assert.rejects(wait(2n, undefined, 30), refusal('RequestTooManyRequests'));
-  proposals.wait(3n, nobody, undefined, new Uint8Array(20));
+  proposals.wait(3n, ignored, undefined, new Uint8Array(20));
   await assert.rejects(wait(4n), refusal('RequestTooManyRequests'));
   proposals.answer(1n, answer);
   await first;
-  proposals.wait(5n, nobody, undefined, new Uint8Array(80));
+  proposals.wait(5n, ignored, undefined, new Uint8Array(80));
 });
 
 test('one request is never refused for its own size', () => {
   const { proposals } = setUp({ pendingBytesMax: 100 });
-  proposals.wait(1n, nobody, undefined, new Uint8Array(5_000));
+  proposals.wait(1n, ignored, undefined, new Uint8Array(5_000));
   assert.equal(proposals.isAwaited(1n), true);
 });
 

@@ -16,10 +16,10 @@ import { OwnEntries } from './own-entries.ts';
 import { SequentialIds } from './sequential-ids.ts';
 import { assertMayWait, type PendingBound } from './too-many-requests.ts';
 
-/** A request of this member that is on its way through the log, and who waits for it. */
+/** A local request on its way through the log, with its waiting caller. */
 export class Proposal implements Cancelable, Link<Proposal>, TimedProposal {
   readonly requestId: bigint;
-  /** The low bits of it: small numbers are found fastest. */
+  /** The low bits of `requestId`: a small integer is the fastest lookup key. */
   readonly id: number;
   next: Proposal | undefined;
   previous: Proposal | undefined;
@@ -27,11 +27,11 @@ export class Proposal implements Cancelable, Link<Proposal>, TimedProposal {
   readonly bytes: Uint8Array;
   readonly startedMs: number;
   readonly kind: RequestKind | undefined;
-  /** What the bytes say, while somebody waits and if that spares decoding them. */
+  /** The decoded request, kept while the caller waits so that apply need not decode it again. */
   request: DecodedRequest | undefined;
   /** The term whose leader got the proposal; undefined while it still waits for a leader. */
   sentInTerm: number | undefined;
-  /** The caller was told; the entry may still be applied. */
+  /** True once the caller has its outcome. The entry may still be applied later. */
   isOver = false;
   readonly #proposals: Proposals;
 
@@ -104,8 +104,8 @@ export class Proposals {
   }
 
   /**
-   * `asked` is what the entry says, when it is a request. Throws RequestTooManyRequests when the
-   * bound is reached: refusing at once beats a queue that nobody can drain.
+   * Registers a caller. `asked` is the entry's request, if it has one. Throws
+   * RequestTooManyRequests at the limit, rather than building a queue that cannot drain.
    */
   wait(
     requestId: bigint,
@@ -127,12 +127,12 @@ export class Proposals {
     return proposal;
   }
 
-  /** They are now the last entries of this member's log. */
+  /** Records proposals that have just become the last entries of this member's log. */
   appended(proposals: readonly Proposal[], lastIndex: number): void {
     this.#own.appended(proposals, lastIndex);
   }
 
-  /** What an entry says that was proposed here and whose caller still waits, if it is still known. */
+  /** The decoded request of an entry proposed here, if it was kept and its caller still waits. */
   ownRequest(entry: Entry): OwnRequest | undefined {
     const proposal = this.#own.take(entry);
     return proposal?.request === undefined ? undefined : (proposal as OwnRequest);
@@ -146,7 +146,7 @@ export class Proposals {
     proposal.caller.answered(answer);
   }
 
-  /** The log has answered, with an error. */
+  /** Gives the caller the error that raft or apply returned. */
   refuse(requestId: bigint, error: Error): void {
     const proposal = this.#find(requestId);
     if (proposal === undefined) return;
@@ -155,7 +155,7 @@ export class Proposals {
     proposal.caller.failed(error);
   }
 
-  /** A request that never becomes a proposal; etcd counts it as one. */
+  /** Returns the error for an oversized request, and counts it as a proposal as etcd does. */
   tooLarge(asked: InternalRaftRequestInit): EtcdError {
     const startedMs = this.#timing.nowMs();
     const kind = requestKindOf(asked);
@@ -163,7 +163,7 @@ export class Proposals {
     return new EtcdError('RequestTooLarge');
   }
 
-  /** The log gives no answer. */
+  /** Fails a proposal that got no answer from the log. */
   fail(proposal: Proposal, error: Error): void {
     if (proposal.isOver) return;
     this.failedCount += 1;
@@ -173,8 +173,7 @@ export class Proposals {
   }
 
   /**
-   * Ends what waited too long. `leaderSinceMs` tells a failed leader from a slow one, as etcd's
-   * words do.
+   * Fails timed-out proposals. `leaderSinceMs` selects etcd's error for a failed or a slow leader.
    */
   expire(leaderSinceMs: number, electionTimeoutMs: number): number {
     const now = this.#options.clock.monotonicMs();
@@ -192,17 +191,17 @@ export class Proposals {
   }
 
   /**
-   * The first entry of `term` was applied here. What was handed to the leader of an earlier term
-   * and is not applied `graceMs` from now was lost with that leader: its caller need not wait for
-   * the full timeout. The grace is for a leader that handed over: it passes on what it still got.
+   * Called when the first entry of `term` is applied. A proposal sent to an earlier leader and not
+   * applied within `graceMs` is lost, so its caller need not wait for the full timeout. The grace
+   * period lets a leader that handed over forward what it still received.
    */
   leaderEntryApplied(term: number, graceMs: number): void {
     this.#lost = { before: term, dueMs: this.#options.clock.monotonicMs() + graceMs };
   }
 
   /**
-   * Tells the callers of lost requests. The words leave open whether the write may still surface,
-   * because a deposed leader can have forwarded it to the new one.
+   * Fails the callers of lost requests. The error leaves open whether the write took effect,
+   * because a deposed leader may have forwarded it to the new one.
    */
   failLost(): number {
     const lost = this.#lost;
@@ -235,7 +234,7 @@ export class Proposals {
   }
 }
 
-/** Ids are given out in sequence, so no two of those that wait at one time have the same. */
+/** Ids are sequential, so the low bits are unique among pending proposals. */
 function lowBits(requestId: bigint): number {
   return lowHalf(requestId) & 0x3fff_ffff;
 }

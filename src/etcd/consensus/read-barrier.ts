@@ -21,9 +21,7 @@ class Waiter implements Cancelable {
   }
 }
 
-/**
- * One question to the leader: "which index is committed now?", shared by all callers of one turn.
- */
+/** One ReadIndex request to the leader, shared by all callers of one turn. */
 type Round = {
   waiters: Waiter[];
   /** Every id this round ever asked with; an answer to any of them came after its callers joined. */
@@ -36,11 +34,11 @@ type Round = {
 export type ReadIndexOptions = {
   readonly clock: Clock;
   readonly timeoutMs: number;
-  /** etcd asks again every 500 ms: the question or its answer may have been lost. */
+  /** The retry interval, 500 ms in etcd. The request or its answer may be lost. */
   readonly retryMs: number;
   /** A request id that was never used before. */
   readonly nextRequestId: () => bigint;
-  /** Asks raft; a drop (no leader) is answered by asking again later. */
+  /** Sends the request to raft. If raft drops it for lack of a leader, it is retried later. */
   readonly ask: (requestId: Uint8Array) => void;
 };
 
@@ -58,14 +56,14 @@ export class ReadIndex {
   #asked: Round[] = [];
   readonly #byId = new Map<string, Round>();
   #waitingCount = 0;
-  /** For metrics: questions asked again because no answer came, and callers that got none. */
+  /** For metrics: requests retried for lack of an answer, and callers that failed. */
   readonly counts = { slow: 0, failed: 0 };
 
   constructor(options: ReadIndexOptions) {
     this.#options = options;
   }
 
-  /** Callers waiting. */
+  /** The number of waiting callers. */
   get waitingCount(): number {
     return this.#waitingCount;
   }
@@ -83,7 +81,7 @@ export class ReadIndex {
     caller.waitsFor(waiter);
   }
 
-  /** Sends the gathered question. Called once per turn, after proposals were stepped. */
+  /** Sends the gathered round's request. Called once per turn, after proposals were stepped. */
   askGathered(): void {
     const round = this.#gathering;
     if (round === undefined || this.#asked.length >= ROUNDS_IN_FLIGHT_MAX) return;
@@ -92,7 +90,7 @@ export class ReadIndex {
     this.#ask(round);
   }
 
-  /** A quorum confirmed that `index` was committed when the question with this id was asked. */
+  /** Records that a quorum confirmed `index` as committed at the time of this request. */
   confirmed(requestId: Uint8Array, index: number): void {
     const round = this.#byId.get(latin1Text(requestId));
     if (round === undefined || round.index !== undefined) return;
@@ -110,7 +108,7 @@ export class ReadIndex {
     if (released) this.#forgetFinished();
   }
 
-  /** Asks unanswered rounds again and ends callers whose time is over. Called on every tick. */
+  /** Retries unanswered rounds and fails timed-out callers. Called on every tick. */
   tick(): void {
     const now = this.#options.clock.monotonicMs();
     for (const round of this.#rounds()) {
@@ -127,7 +125,9 @@ export class ReadIndex {
     }
   }
 
-  /** The first entry of a leader's term is committed, or a leader appeared: questions asked before were dropped. */
+  /**
+   * Retries at once after a new leader or its first commit, since earlier requests were dropped.
+   */
   askAgain(): void {
     for (const round of this.#asked) if (round.index === undefined) this.#ask(round);
   }
@@ -153,7 +153,7 @@ export class ReadIndex {
     this.#options.ask(id);
   }
 
-  /** Undefined: the barrier is passed. */
+  /** Releases the waiter, or fails it if there is an error. */
   finish(waiter: Waiter, error: Error | undefined): void {
     if (waiter.done) return;
     waiter.done = true;

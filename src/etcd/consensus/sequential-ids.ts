@@ -1,9 +1,9 @@
 import { bigOf, lowHalf } from '../proto/wire.ts';
 
 /**
- * etcd's ids for requests and leases: 16 bits of the member, then 48 that ascend. They begin with
- * the low 40 bits of the start time in milliseconds and 8 of a counter, so no other member and no
- * earlier run of this one has given them out.
+ * etcd's ids for requests and leases: 16 bits of the member id, then a 48-bit counter. The counter
+ * starts at the low 40 bits of the start time in milliseconds, shifted by 8, so ids do not collide
+ * with those of other members or earlier runs.
  */
 export class SequentialIds {
   /** The low 16 bits of the member's id are the high ones of its ids. */

@@ -27,18 +27,18 @@ type ExchangeOptions = {
   readonly log: Log;
 };
 
-/** Whole states between members, for those that need entries the log no longer has. */
+/** Sends and receives snapshots, for members that need entries the log no longer has. */
 export class SnapshotExchange {
   readonly #options: ExchangeOptions;
   readonly #sendingTo = new Set<bigint>();
-  /** Indexes of databases that are arriving: each has one file. */
+  /** Indexes of the databases being received. Each index has a single file. */
   readonly #receiving = new Set<number>();
 
   constructor(options: ExchangeOptions) {
     this.#options = options;
   }
 
-  /** Raft asked for it; the answer comes through `delivered`. */
+  /** Sends the snapshot that raft asked for. The transport reports the outcome to `delivered`. */
   send(message: Message): void {
     const { log, owner } = this.#options;
     if (this.#sendingTo.has(message.to)) {
@@ -62,7 +62,7 @@ export class SnapshotExchange {
     this.#options.owner.loop.reportSnapshot(member, ok);
   }
 
-  /** A leader's snapshot: stored first, so that raft only hears of one that is here. */
+  /** Stores a leader's snapshot, and only then passes its message to raft. */
   async receive(message: Message, chunks: AsyncIterable<Uint8Array>): Promise<void> {
     const index = message.snapshot?.metadata?.index ?? 0;
     const from = formatId(message.from);
@@ -80,8 +80,8 @@ export class SnapshotExchange {
   }
 
   /**
-   * Raft accepted the snapshot. The new state is complete and durable under its own name before the
-   * WAL mentions it: a crash in between starts with the new state and writes the marker then.
+   * Installs a snapshot that raft accepted. The new state is durable under its final name before
+   * the WAL mentions it. After a crash in between, the next start writes the marker.
    */
   async install(snapshot: Snapshot): Promise<void> {
     const index = snapshot.metadata?.index ?? 0;
@@ -94,7 +94,7 @@ export class SnapshotExchange {
     log.info('applied snapshot', { index: position.index, term: position.term });
   }
 
-  /** The state may be newer than what raft named: the receiver simply starts further on. */
+  /** Sends the current state. If that is newer than raft asked for, the receiver starts later. */
   async #open(message: Message): Promise<void> {
     const database = await this.#options.state.openDatabase();
     const { index, term, confState } = database.position;

@@ -18,11 +18,13 @@ type PolicyOptions = {
   readonly log: Log;
 };
 
-/** At most this much of a power loss has to be replayed from the WAL, and freed pages rest this long. */
+/**
+ * Interval between checkpoints; bounds WAL replay after a crash and delays reuse of freed pages.
+ */
 const CHECKPOINT_STEP_MS = 1_000;
 /** The log in memory is cut in steps of this many entries, not entry by entry. */
 const LOG_CUT_STEP = 1_000;
-/** Log that a leader keeps although every member has it; spares a young cluster snapshots. */
+/** Log that a leader keeps although every member has it, so that early joiners need no snapshot. */
 const REPLICATED_BYTES_MAX = 4 * 1024 * 1024;
 /** Log that a follower keeps, for the members that lag behind it if it is elected. */
 const FOLLOWER_BYTES_MAX = 24 * 1024 * 1024;
@@ -41,7 +43,7 @@ export class SnapshotPolicy {
   readonly #options: PolicyOptions;
   #checkpointed: number;
   #snapshotted: number;
-  /** What raft knows to be applied: it hears of a batch only after `applied` was called for it. */
+  /** The applied index that raft knows. It learns of a batch only after `applied` returns. */
   #appliedBefore = 0;
   readonly #logBytes = new LogBytes();
   #running: Promise<void> | undefined;
@@ -103,7 +105,7 @@ export class SnapshotPolicy {
     this.#bytesSinceMarker = 0;
   }
 
-  /** While a snapshot travels its receiver will need the entries after it. */
+  /** Keeps more log during a transfer: the receiver will need the entries after the snapshot. */
   transferStarted(): void {
     this.#transfers += 1;
   }
@@ -129,8 +131,8 @@ export class SnapshotPolicy {
   async #checkpoint(position: AppliedPosition): Promise<void> {
     const bytes = this.#bytesSinceMarker;
     await this.#options.state.checkpoint();
-    // A snapshot was installed meanwhile: a marker for the older position behind the one it wrote
-    // would make the next start begin where the log has a gap.
+    // A snapshot was installed meanwhile. An older marker written after the snapshot's would make
+    // the next start replay across a gap in the log.
     if (position.index <= this.#checkpointed) return;
     this.#checkpointed = position.index;
     const entries = position.index - this.#snapshotted;

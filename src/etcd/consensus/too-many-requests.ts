@@ -5,13 +5,13 @@ import type { InternalRaftRequestInit } from '../proto/generated/etcdserverpb.ts
 type RequestLoad = {
   readonly raft: { readonly commitIndex: number };
   readonly machine: { readonly appliedIndex: number };
-  /** etcd's gate PriorityRequest. */
+  /** etcd's PriorityRequest feature gate. */
   readonly prefersRevokes: boolean;
 };
 
 /**
- * Whether so many committed entries wait to be applied that a request is refused. Revocations of
- * leases are refused later where they are preferred: they make room.
+ * True if apply lags so far behind commit that the request must be rejected. With `prefersRevokes`,
+ * lease revocations get twice the limit, because they free space.
  */
 export function areTooMany(load: RequestLoad, request?: InternalRaftRequestInit): boolean {
   const waiting = load.raft.commitIndex - load.machine.appliedIndex;
@@ -19,12 +19,12 @@ export function areTooMany(load: RequestLoad, request?: InternalRaftRequestInit)
   return waiting > (isPreferred ? 2 : 1) * limits.commitApplyGapMax;
 }
 
-/** How many requests may wait for the same thing at once; large ones are bounded by their sum too. */
+/** Limits on the number and total size of waiting requests. */
 export type PendingBound = { readonly pendingMax: number; readonly pendingBytesMax: number };
 
 /**
- * Throws RequestTooManyRequests when one more request may not wait beside those that wait already.
- * One alone always may: its own size is bounded elsewhere.
+ * Throws RequestTooManyRequests if one more request would exceed the limits. A single request may
+ * always wait, since its size is limited elsewhere.
  */
 export function assertMayWait(
   { pendingMax, pendingBytesMax }: PendingBound,

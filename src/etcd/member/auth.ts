@@ -5,15 +5,15 @@ import type { AuthSettings, TokenSettings } from '../config/auth-settings.ts';
 import { limits } from '../config/limits.ts';
 import type { Tokens } from '../service/access.ts';
 
-/** What a member needs to let users in, besides the replicated users themselves. */
+/** The local, unreplicated parts of authentication. */
 export type MemberAuth = {
   readonly tokens: Tokens;
-  /** Entries of members with simple tokens fill it, whatever this one uses itself. */
+  /** Filled by log entries from members that use simple tokens, even if this member does not. */
   readonly simpleTokens: SimpleTokens;
   readonly passwords: PasswordHasher;
 };
 
-/** Throws when a key cannot be read or does not fit: the member must not start without it. */
+/** Throws if a key is unreadable or unsuitable: the member must not start without it. */
 export async function openAuth(settings: AuthSettings): Promise<MemberAuth> {
   const simpleTokens = new SimpleTokens({
     ttlMs: settings.simpleTokenTtlMs,
@@ -35,7 +35,7 @@ async function openTokens(settings: TokenSettings, simpleTokens: SimpleTokens): 
   if (settings.kind === 'simple') return { kind: 'simple', tokens: simpleTokens };
   const { signMethod, ttlMs, publicKeyFile, privateKeyFile } = settings;
   try {
-    // Only members with such tokens load their library.
+    // The JWT library is loaded only when it is needed.
     const { JwtTokens } = await import('../auth/jwt-token.ts');
     const tokens = new JwtTokens({
       signMethod,

@@ -13,12 +13,12 @@ import { certificateSubject } from '../transport/tls/peer-certificate.ts';
 
 type ClientPortsOptions = {
   readonly clientUrls: readonly MemberUrl[];
-  /** Empty: the client URLs serve HTTP too. */
+  /** If empty, the client URLs serve HTTP too. */
   readonly httpUrls: readonly MemberUrl[];
   readonly metricsUrls: readonly MemberUrl[];
   /** Whether other processes may listen on the same ports. */
   readonly sharesPorts: boolean;
-  /** Of the URLs that say https. */
+  /** TLS settings for the https URLs. */
   readonly tls: TlsSettings;
   readonly connections: ConnectionLimit;
   readonly log: Log;
@@ -26,7 +26,7 @@ type ClientPortsOptions = {
   readonly http: HttpServer;
   /** Health and metrics only. */
   readonly metricsHttp: HttpServer;
-  /** What is left to do when all calls have ended. */
+  /** Cleanup that runs after all calls have ended. */
   readonly stopped: () => Promise<void>;
 };
 
@@ -62,7 +62,7 @@ export class ClientPorts {
     const http2 = (socket: Socket): void => {
       if (!isTlsSocket(socket)) return grpc.accept(socket);
       const subject = subjectOf(socket);
-      // As etcd: inside TLS, HTTP/2 reaches everything, in plain text only gRPC.
+      // As in etcd, HTTP/2 serves every route over TLS but only gRPC in plain text.
       const bridge: ServeOther = (stream, request) =>
         bridgeToHttp1(stream, request, (pair) => void http.accept(pair, subject));
       const others = isSplit ? undefined : bridge;
@@ -110,7 +110,7 @@ function isTlsSocket(socket: Socket): socket is TLSSocket {
 
 export type UrlPort = {
   readonly address: ListenAddress;
-  /** As the user wrote it. */
+  /** The URL as the user wrote it. */
   readonly text: string;
   readonly urls: readonly MemberUrl[];
 };
@@ -132,7 +132,7 @@ export function clientPortsOf(urls: ClientUrls): {
 } {
   const { clientUrls, httpUrls, metricsUrls, sharesPorts } = urls;
   return {
-    // As etcd, which names the files of these sockets like those of members.
+    // etcd names the files of these sockets as it does for peer URLs.
     probes: portsOf(metricsUrls, peerAddress, false),
     clients: portsOf(clientUrls, clientAddress, sharesPorts),
     gateways: portsOf(httpUrls, clientAddress, sharesPorts),

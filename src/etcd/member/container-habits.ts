@@ -1,18 +1,18 @@
-/** What people who come from another image of etcd expect of the container that they start. */
+/** Compatibility with what users of other etcd images expect from a container. */
 import { statSync } from 'node:fs';
 import { dirname } from 'node:path';
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-/** Bitnami's image keeps its data here when nothing else is said. */
+/** The default data directory of Bitnami's image. */
 const bitnamiData = '/bitnami/etcd/data';
 const choosesData = /^--?(data-dir|config-file)(=|$)/;
 const rootPassword = 'ETCD_ROOT_PASSWORD';
 
 /**
- * The environment as the server should read it, and what to say about it. `mounts` is the content
- * of /proc/self/mountinfo: who mounts Bitnami's folder means the data to be there; beside the
- * volume it would be gone with the container.
+ * Returns the environment adapted to Bitnami's conventions, and notices about it. `mounts` is the
+ * content of /proc/self/mountinfo. A volume at Bitnami's folder is meant to hold the data; anywhere
+ * else the data would be lost with the container.
  */
 export function readBitnamiHabits(
   argv: readonly string[],
@@ -38,8 +38,8 @@ function isAbove(mountPoint: string | undefined, path: string): boolean {
 }
 
 /**
- * The error of a start, with what to do when a folder is another user's: like one that Docker made
- * for a volume, which is root's, while the image runs as an ordinary user.
+ * Adds advice to a startup error caused by another user's folder. Docker, for example, creates
+ * volume folders as root, while the image runs as an ordinary user.
  */
 export function withOwnerAdvice(error: unknown, user: number | undefined): unknown {
   const path = refusedPath(error);
@@ -54,7 +54,7 @@ export function withOwnerAdvice(error: unknown, user: number | undefined): unkno
   return new Error(advice, { cause: error });
 }
 
-/** What the system did not let the member write or read. */
+/** The path in a permission error, if any. */
 function refusedPath(error: unknown): string | undefined {
   for (let at = error; at instanceof Error; at = at.cause) {
     const { code, path } = at as NodeJS.ErrnoException;

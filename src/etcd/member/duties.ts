@@ -124,8 +124,8 @@ function createCorruptionMonitor(
 }
 
 /**
- * With the gate InitialCorruptCheck, before a member that has data serves or votes. Throws when its
- * store is another one than that of a member that answers.
+ * Runs the InitialCorruptCheck, if enabled, before a restarted member serves or votes. Throws if
+ * its store differs from that of a reachable peer.
  */
 export async function checkAtStart(member: OpenedMember): Promise<void> {
   const { config, boot, state } = member;

@@ -21,14 +21,14 @@ type Peer =
   | {
       readonly lists: readonly Member[];
       readonly clusterId?: bigint;
-      /** Of its last log entry; above 1 there has been a leader. */
+      /** The term of its last log entry. Above 1, there has been a leader. */
       readonly logTerm?: number;
       readonly hasLeader?: boolean;
     }
-  /** It is away. */
+  /** The peer is unreachable. */
   | undefined;
 
-/** Member 1 is started beside these peers. Resolves to `heard`, `waits`, or why it must end. */
+/** Starts member 1 among these peers. Resolves to `heard`, `waits`, or its reason to stop. */
 async function start(t: TestContext, peers: readonly Peer[], isUntried = true): Promise<string> {
   const members = [member(1n)];
   for (const [i, peer] of peers.entries()) {
@@ -72,11 +72,11 @@ const fresh = { lists: [member(1n), member(2n), member(3n)] };
 const formed: Peer = {
   lists: [member(1n, { clientUrls }), member(2n, { clientUrls }), member(3n)],
 };
-/** It knows that there was a leader, and not whom that led since. */
+/** This peer knows that there was a leader, but not which members have served since. */
 const behind: Peer = { lists: [member(1n), member(2n, { clientUrls }), member(3n)] };
-/** It has not even applied what its log says about that leader. */
+/** This peer has that leader's entries but has not applied them. */
 const further: Peer = { lists: fresh.lists, logTerm: 2 };
-/** It knows all that is committed. */
+/** This peer has applied everything that is committed. */
 const follower: Peer = { ...behind, hasLeader: true };
 const removed: Peer = { lists: [member(2n, { clientUrls }), member(3n)] };
 const added: Peer = {

@@ -8,8 +8,8 @@ import type { PeerDialer } from '../peer/peer-dialer.ts';
 import type { Message } from '../proto/generated/raftpb.ts';
 
 /**
- * Closed while a member may not take part in raft: see first-contact.ts. Its peers' messages are
- * lost on it then, like on a network, but for what they tell about their senders.
+ * Keeps a member out of raft until `hearPeers` clears it. While the gate is closed, peer messages
+ * are only inspected for their senders' log terms and then dropped.
  */
 export class EntryGate {
   #isClosed: boolean;
@@ -39,31 +39,32 @@ export class EntryGate {
 
 type FirstContactOptions = {
   readonly claimed: ClaimedIdentity;
-  /** Closed for an untried log (first-life.ts): the others must also know of no earlier life then. */
+  /**
+   * Closed for an untried log (first-life.ts): the peers must then confirm that the member is new.
+   */
   readonly gate: EntryGate;
   readonly dialer: PeerDialer;
-  /** Nothing depends on the answer any more: the member stops, or follows a leader. */
+  /** True when the answer no longer matters: the member is stopping or follows a leader. */
   readonly isOver: () => boolean;
   readonly clock: Clock;
   readonly log: Log;
 };
 
-/** For one question; who is there answers at once, unless it has to hear a quorum first. */
+/** Timeouts for one request. A live peer answers at once unless it needs a quorum first. */
 const ASK_TIMEOUT_MS = { plain: 1_000, current: 5_000 } as const;
-/** Between two questions to the same member: short while all of them start, then seldom. */
+/** Backoff between requests to one peer. It starts short, since members often start together. */
 const ASK_AGAIN_MS = { first: 25, longest: 1_000 } as const;
-/** How often a log says what this member waits for. */
+/** Interval between log lines about what this member is waiting for. */
 const REMINDER_MS = 30_000;
 
 /**
- * Resolves when enough members have answered, by peer-verdicts.ts, and none has anything against
- * this one. Rejects with what speaks against it. It asks for as long as that takes: a founder could
- * not do anything alone either.
+ * Resolves when enough peers have answered without objecting to this member (peer-verdicts.ts), or
+ * rejects with the objection. There is no timeout: a founder can do nothing alone anyway.
  */
 export async function hearPeers(options: FirstContactOptions): Promise<void> {
   const { gate, clock } = options;
   const { memberId } = options.claimed;
-  // Learners have no say in a quorum.
+  // Learners do not count towards a quorum.
   const members = options.claimed.members.filter((one) => !one.isLearner || one.id === memberId);
   const verdicts = new PeerVerdicts({ ...options.claimed, members }, gate.isClosed);
   const others = members.filter(({ id }) => id !== memberId);
@@ -106,7 +107,7 @@ function remind(
   });
 }
 
-/** Until nobody waits any more. One that has agreed is asked again when that is not enough. */
+/** Polls one peer until `done`. A peer that agreed is asked again if stronger proof is needed. */
 async function askUntilDone(
   options: FirstContactOptions,
   other: Member,
@@ -136,12 +137,12 @@ async function askMember(
     try {
       const timeoutMs = isCurrent ? ASK_TIMEOUT_MS.current : ASK_TIMEOUT_MS.plain;
       const signal = AbortSignal.any([done, AbortSignal.timeout(timeoutMs)]);
-      // Answered by a linearizable read, also in Go etcd: what is committed is applied there then.
+      // This forces a linearizable read, in Go etcd too, so the member list below is current.
       if (isCurrent) await fetchDowngradeEnabled(url, signal, dialer);
       const said = await fetchMembers(url, signal, dialer);
       if (said.members.length > 0) return { ...said, isCurrent };
     } catch {
-      // Not there yet, or busy: asked again.
+      // The peer is not up yet or is busy, and will be asked again.
     }
   }
   return undefined;

@@ -15,11 +15,11 @@ export interface Participant {
   readonly log: Log;
 }
 
-/** How often a member that starts looks whether a peer is connected, and for how long. */
+/** Interval and timeout of a starting member's wait for a connected peer. */
 const PEER_POLL_MS = 50;
 const PEER_WAIT_MS = 5_000;
 
-/** How often a member that is alone stands for election until it leads, and for how long. */
+/** Interval and maximum number of a single member's election attempts. */
 const ALONE_POLL_MS = 5;
 const ALONE_TRIES = 100;
 
@@ -49,8 +49,8 @@ export async function advanceElection(member: Participant): Promise<void> {
 }
 
 /**
- * Nobody else can lead, so not even the last, random part of the election timeout is worth waiting
- * for. Tried again, because raft refuses while the log's own configuration is not applied yet.
+ * Campaigns at once: no other member can lead, so the election timeout serves no purpose. Retries,
+ * because raft refuses until the configuration in the log is applied.
  */
 async function leadAlone(member: Participant): Promise<void> {
   const { replicatedLog, clock } = member;
@@ -63,8 +63,8 @@ async function leadAlone(member: Participant): Promise<void> {
 }
 
 /**
- * Tells the cluster this member's name and client URLs, until that is in the log. A member that
- * told the same before is done at once: its clients may need it to get a leader.
+ * Publishes this member's name and client URLs through the log, retrying until that succeeds. If
+ * they are unchanged it returns at once: clients may need this member to get a leader elected.
  */
 export async function publish(member: Participant): Promise<void> {
   const { config, replicatedLog, clock, log } = member;
@@ -88,8 +88,8 @@ export async function publish(member: Participant): Promise<void> {
 }
 
 /**
- * Gives leadership to the voter that has the most of the log. Without one that answers there is
- * nobody to take over, and the others elect somebody when this member is gone.
+ * Transfers leadership to the connected voter with the longest log. If no voter is connected, the
+ * others hold an election after this member has stopped.
  */
 export async function handOver(member: Participant): Promise<void> {
   const { config, replicatedLog, peers, log } = member;

@@ -16,7 +16,7 @@ function folder(t: TestContext): string {
   return dir;
 }
 
-/** Its words, with those of its cause. */
+/** Returns the error's message together with that of its cause. */
 async function refusalOf(dataDir: string, flags: readonly string[]): Promise<string> {
   const [client, peer] = [await freePort(), await freePort()];
   const argv = [

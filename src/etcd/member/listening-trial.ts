@@ -10,20 +10,20 @@ import { PortMux } from '../transport/port-mux.ts';
 import { cannotServe, clientPortsOf, portsOf } from './client-ports.ts';
 
 /**
- * Before a first start writes anything, it listens once wherever the member is to listen, and ends
- * that again: a wrong address, an occupied port or a missing certificate makes no data directory
- * with the flags of that start, and leaves etcd's as it was. Throws what the ports would.
+ * Opens and closes every port once before a first start writes anything. A wrong address, a busy
+ * port or a missing certificate then neither creates a data directory with bad flags nor touches
+ * etcd's. Throws the errors that the real ports would.
  */
 export async function tryPortsAtFirst(config: Config, dir: DataDir, disk: Disk): Promise<void> {
   if (await dir.hasState(disk)) return;
-  // An etcd that runs on this data has the ports, too; the takeover says the former.
+  // An etcd running on this data also holds the ports. The takeover reports that more clearly.
   if (isLockedByAnother(dir.etcdDatabase)) return;
   await tryPorts(config);
 }
 
 async function tryPorts(config: Config): Promise<void> {
   const { security, sharesPorts, http, listenClientUrls, listenMetricsUrls } = config;
-  // What the member makes itself is made later.
+  // Self-signed certificates are generated later.
   const peerTls = security.peerAutoTls ? undefined : security.peers;
   const clientTls = security.clientAutoTls ? undefined : security.clients;
   const { probes, clients, gateways } = clientPortsOf({
@@ -32,7 +32,7 @@ async function tryPorts(config: Config): Promise<void> {
     metricsUrls: listenMetricsUrls,
     sharesPorts,
   });
-  // All at once: they must not be in each other's way either.
+  // Keep all ports open together, to detect conflicts between them too.
   const open: PortMux[] = [];
   try {
     for (const { address, urls } of portsOf(config.listenPeerUrls, peerAddress, sharesPorts)) {

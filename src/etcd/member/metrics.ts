@@ -15,7 +15,7 @@ import { MemberTiming } from '../timing/request-timing.ts';
 import type { RequestTiming } from '../timing/timing.ts';
 import type { WatchHub } from '../watch/watch-hub.ts';
 
-/** Gauges that are read when somebody scrapes, so that they cost nothing while nobody does. */
+/** Registers gauges that are sampled at each scrape and cost nothing in between. */
 export function sampleBeforeScrapes(
   { config, metrics, state }: { config: Config; metrics: EtcdMetrics; state: LiveState },
   replicatedLog: ReplicatedLog,
@@ -106,13 +106,13 @@ function sampleProcess({ server }: EtcdMetrics): void {
 
 type Total = { reset(): void; inc(by: number): void };
 
-/** A counter whose count is kept where it is counted, as a plain number: every request passes. */
+/** Sets a counter from a total that the hot path keeps as a plain number. */
 function setTotal(counter: Total, total: number): void {
   counter.reset();
   counter.inc(total);
 }
 
-/** What the log reports of its writes and syncs. */
+/** Reports WAL writes and syncs to the metrics and the storage watch. */
 export function walMetrics(metrics: EtcdMetrics, storage: StorageWatch) {
   const { walFsyncSeconds, walWriteBytes, walWriteSeconds } = metrics.disk;
   return {
@@ -127,7 +127,7 @@ export function walMetrics(metrics: EtcdMetrics, storage: StorageWatch) {
   };
 }
 
-/** How long requests take, by the member's settings. */
+/** Creates the request timer with the member's thresholds. */
 export function requestTiming(
   config: Config,
   metrics: EtcdMetrics,

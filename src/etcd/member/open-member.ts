@@ -89,7 +89,7 @@ export async function openMember(config: Config, log: Log): Promise<OpenedMember
   return { config, log, dir, lock, security, state, auth, boot: booted, metrics, storage };
 }
 
-/** The member's state as it is on disk, made smaller first where the flags ask for it. */
+/** Opens the state on disk, and defragments it if the flags ask for that. */
 async function openState(
   { config, dir, auth, log }: Pick<OpenedMember, 'config' | 'dir' | 'auth' | 'log'>,
   disk: Disk,

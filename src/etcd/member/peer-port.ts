@@ -61,11 +61,11 @@ export function createPeerPort(opened: OpenedMember, owner: PortOwner): PeerTran
   });
 }
 
-/** etcd's patience for the applied index to reach what was committed when a peer asked. */
+/** etcd's timeout for applying what was committed when a peer's request arrived. */
 const APPLY_WAIT_MS = 1_000;
 const APPLY_WAIT_STEP_MS = 10;
 
-/** What other members ask of this one on its peer port. */
+/** Handles the requests of other members on the peer port. */
 class MemberPeerHandlers implements PeerHandlers {
   readonly #boot: Boot;
   readonly #state: LiveState;
@@ -86,7 +86,7 @@ class MemberPeerHandlers implements PeerHandlers {
   step(message: Message): 'ok' | 'removed' | 'not-for-us' {
     if (this.#state.current.membership.isRemoved(message.from)) return 'removed';
     if (message.to !== this.#boot.memberId) return 'not-for-us';
-    // Lost, as far as raft is concerned: no vote and no acknowledgement may leave.
+    // While the gate is closed raft must not see the message, or it might vote or acknowledge.
     if (this.#owner.gate.isClosed) this.#owner.gate.overhear(message);
     else this.#loop.step(message);
     return 'ok';

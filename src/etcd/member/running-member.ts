@@ -177,8 +177,8 @@ export class RunningMember implements Participant {
     try {
       await publish(this);
       if (this.isStopping) return;
-      // From the first client on the store must know of the log, or a start without the log would
-      // take the folder for a new one and found the cluster again.
+      // The store must have committed before the first client is served. Otherwise a start without
+      // the WAL would take the directory for a new one and found the cluster again.
       if (this.#beganEmpty) await this.#opened.state.current.backend.drain();
       await this.#ports?.listenForClients();
       this.log.info('ready to serve client requests', {

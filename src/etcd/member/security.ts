@@ -13,14 +13,14 @@ import { findLocalAddress } from '../peer/local-address.ts';
 import { PeerDialer } from '../peer/peer-dialer.ts';
 import { portsOf } from './client-ports.ts';
 
-/** The member's certificates as they are used: those it was given, or those it made itself. */
+/** The TLS settings in effect, with either configured or self-signed certificates. */
 export type MemberSecurity = {
   readonly clients: TlsSettings;
   readonly peers: TlsSettings;
   readonly dialer: PeerDialer;
 };
 
-/** Throws in etcd's words when certificate files cannot be used. */
+/** Throws etcd's error if certificate files cannot be used. */
 export async function openSecurity(config: Config, log: Log): Promise<MemberSecurity> {
   const { security } = config;
   const clients = security.clientAutoTls
@@ -36,7 +36,7 @@ export async function openSecurity(config: Config, log: Log): Promise<MemberSecu
   return { clients, peers, dialer: new PeerDialer({ tls: peers, log: peerLog, localAddress }) };
 }
 
-/** Who comes over a unix socket has no address that a certificate could name. */
+/** The peer ports. Unix sockets skip the address check, since their clients have no address. */
 export function peerListeners(config: Config, { peers }: MemberSecurity): readonly PeerListener[] {
   const local = { ...peers, verifiesClientAddress: false };
   return portsOf(config.listenPeerUrls, peerAddress, config.sharesPorts).map(
@@ -51,7 +51,7 @@ export function peerListeners(config: Config, { peers }: MemberSecurity): readon
   );
 }
 
-/** Without the port that names of sockets carry; where only a path is named, any name serves. */
+/** Host names for a certificate. Socket names lose their port; bare paths get `localhost`. */
 function certifiedHosts(urls: readonly MemberUrl[]): string[] {
   const hosts = urls.map(({ scheme, host }) =>
     scheme.startsWith('unix') ? host.replace(/:\d*$/, '') : host,
@@ -63,7 +63,7 @@ function certifiedHosts(urls: readonly MemberUrl[]): string[] {
 const msPerYear = 365 * 24 * 3_600_000;
 const serialBytes = 16;
 
-/** As etcd: made once under the data directory, then found there by every later start. */
+/** Generates a certificate in the data directory once and reuses it later, as etcd does. */
 async function withOwnCertificate(
   config: Config,
   settings: TlsSettings,
@@ -87,7 +87,7 @@ async function withOwnCertificate(
     serial: Uint8Array.from({ length: serialBytes }, () => systemRandom.below(256)),
     forClients: kind === 'peer',
   });
-  // The key first: with a certificate alone the next start makes a new pair.
+  // Write the key first. If a crash leaves only one file, the next start makes a new pair.
   await replaceFile(nodeDisk, dir, 'key.pem', Buffer.from(pair.keyPem));
   await replaceFile(nodeDisk, dir, 'cert.pem', Buffer.from(pair.certPem));
   log.warn('automatically generate certificates', {

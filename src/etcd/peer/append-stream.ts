@@ -27,7 +27,7 @@ const kindEntries = 1;
 const kindMessage = 2;
 
 /**
- * Encodes the entries of a short frame. Followers that are equally far get the same entries, so
+ * Encodes the entries of a short frame. Followers at the same position get the same entries, so
  * each run of entries is encoded once per flush.
  */
 export class EntryFrames {
@@ -120,7 +120,7 @@ export class AppendStreamDecoder implements StreamDecoder {
   readonly #from: bigint;
   readonly #to: bigint;
   #reading: Reading = 'start';
-  /** Bytes of what is read now. */
+  /** The size of the item being read. */
   #needed = 1;
   /** Entries of this frame that are still to come. */
   #left = 0;

@@ -22,7 +22,7 @@ const run = promisify(execFile);
 const skip = missingPeers('etcd', 'etcdctl');
 const inTime = (): AbortSignal => AbortSignal.timeout(10_000);
 
-/** The least a follower must do: append what fits, acknowledge, answer heartbeats. */
+/** A minimal follower: appends matching entries, acknowledges them and answers heartbeats. */
 class Follower {
   readonly log: Entry[] = [];
   readonly received = new Set<number>();

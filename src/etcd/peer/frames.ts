@@ -3,8 +3,8 @@ import { readEntryAt } from '../proto/entry-bytes.ts';
 import { decodeEntry, type Entry } from '../proto/generated/raftpb.ts';
 
 /**
- * Bytes of a stream on their way in: chunks as the socket gave them, taken out in pieces of known
- * length. A piece inside one chunk is a view of it; only one that crosses a border is copied.
+ * Buffers incoming socket chunks and hands out byte ranges of known length. A range within one
+ * chunk is a view; only a range that spans chunks is copied.
  */
 export class ByteQueue {
   readonly #chunks: Uint8Array[] = [];
@@ -42,7 +42,7 @@ export class ByteQueue {
     return joined;
   }
 
-  /** Eight bytes, big endian; Infinity for what no frame can be. */
+  /** Reads a big-endian uint64. Returns Infinity beyond the safe integer range. */
   takeUint64(): number {
     const chunk = this.#chunks[this.#head];
     let high: number;
@@ -88,7 +88,7 @@ export class ByteQueue {
 /** From this size on, a separate socket write is cheaper than a copy. */
 const UNCOPIED_BYTES_MIN = 16 * 1024;
 
-/** Bytes on their way out, collected so that one write carries everything of one turn. */
+/** Collects outgoing bytes, so that one write carries everything from one turn. */
 export class FrameWriter {
   #parts: Uint8Array[] = [];
   #length = 0;
@@ -138,7 +138,7 @@ export class FrameWriter {
   }
 }
 
-/** The other side sent what no peer sends: the stream is closed, nothing else suffers. */
+/** A malformed frame. Only the stream that carried it is closed. */
 export class FrameError extends Error {
   override readonly name = 'FrameError';
 }

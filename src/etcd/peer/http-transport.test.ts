@@ -44,7 +44,7 @@ function isActive(of: PeerMember, peer: PeerMember): boolean {
   return of.transport.activeSinceMs(peer.id) !== undefined;
 }
 
-/** The last report about its peer says that nothing listens there any more. */
+/** True if the last report about its peer was a refused connection. */
 function isKnownDead(of: PeerMember): boolean {
   return of.disconnects.at(-1)?.evidence === 'refused';
 }

@@ -35,9 +35,9 @@ import { UrlPicker } from './url-picker.ts';
 
 export type PeerListener = {
   readonly address: ListenAddress;
-  /** undefined: plain http. */
+  /** Undefined for plain HTTP. */
   readonly tls?: TlsSettings | undefined;
-  /** Beside TLS: a cluster that is changing to it, or from it, has members of both kinds. */
+  /** Also accepts plain HTTP: a cluster switching TLS on or off has members of both kinds. */
   readonly isPlainToo?: boolean;
 };
 
@@ -51,7 +51,7 @@ export type HttpPeerTransportOptions = {
   readonly listen: readonly PeerListener[];
   readonly dialer: PeerDialer;
   readonly dialTimeoutMs: number;
-  /** How long a connection may carry nothing, and how long it may take nothing. */
+  /** Timeouts for a connection that delivers no bytes, and for one that accepts no bytes. */
   readonly readTimeoutMs?: number;
   readonly writeTimeoutMs?: number;
 };
@@ -60,7 +60,7 @@ export type HttpPeerTransportOptions = {
 export class HttpPeerTransport implements PeerTransport {
   readonly #options: HttpPeerTransportOptions;
   readonly #servers: Server[] = [];
-  /** What listens: the servers themselves or, for TLS, what hands them secured connections. */
+  /** The listeners: the HTTP servers themselves, or the TLS acceptors in front of them. */
   readonly #ports: TcpServer[] = [];
   readonly #sockets = new Set<Socket>();
   readonly #peers = new Map<bigint, PeerLink>();
@@ -100,7 +100,7 @@ export class HttpPeerTransport implements PeerTransport {
     if (this.#stop.signal.aborted) return;
     const lastAnswer = messages.findLastIndex((m) => m.type === MessageType.MsgAppResp);
     for (const [at, message] of messages.entries()) {
-      // Only the newest acknowledgement says something, and it says what the older ones did.
+      // The newest acknowledgement supersedes the older ones.
       if (message.type === MessageType.MsgAppResp && at !== lastAnswer) continue;
       if (message.type === MessageType.MsgSnap || message.to === 0n) continue;
       const peer = this.#peers.get(message.to);
@@ -222,7 +222,7 @@ export class HttpPeerTransport implements PeerTransport {
     this.#ports.push(listener);
   }
 
-  /** A listener that hands the server what has passed its TLS handshake. */
+  /** A listener that passes connections to the server after their TLS handshake. */
   #secured(server: Server, settings: TlsSettings, isPlainToo: boolean): TcpServer {
     const acceptor = new TlsAcceptor({
       settings,
@@ -271,7 +271,7 @@ export class HttpPeerTransport implements PeerTransport {
     }
   }
 
-  /** Keeps what is under way until it has ended, so that `stop` can wait for it. */
+  /** Tracks pending work so that `stop` can wait for it. */
   #supervise(work: Promise<void>): void {
     const supervised = work
       .catch((error: unknown) => this.#options.log.error('peer transport failed', { error }))

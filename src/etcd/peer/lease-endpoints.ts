@@ -13,12 +13,12 @@ import type { PeerEndpointContext } from './endpoint.ts';
 import { answer, answerError, BodyTooLarge, readBody } from './http-answers.ts';
 import { bareWords } from './member-endpoints.ts';
 
-/** Words of the lessor, which knows no prefix. */
+/** The lessor's error messages, which have no prefix. */
 const leaseNotFound = 'lease not found';
 const notPrimaryLessor = 'not a primary lessor';
 const applyTooSlow = 'waiting for node to catch up its applied index has timed out';
 
-/** POST /leases: a follower renews a lease at us, the leader. */
+/** POST /leases: a follower forwards a lease renewal to the leader. */
 export async function serveLeaseRenewal(
   request: IncomingMessage,
   response: ServerResponse,
@@ -54,7 +54,7 @@ export async function serveLeaseLookUp(
     });
     answer(response, 200, 'application/protobuf', encoded);
   } catch (error) {
-    // The lessor may lose its office during the look-up: a wrong TTL would be worse than none.
+    // The lessor may be demoted during the lookup, and an error is better than a wrong TTL.
     answerLeaseError(response, error, 500);
   }
 }

@@ -2,9 +2,9 @@ import { isIP } from 'node:net';
 import type { Log } from '../../base/log.ts';
 
 /**
- * etcd's gate SetMemberLocalAddr: connections to other members come from the first address among
- * the advertised peer URLs that others can reach, so that firewalls and certificates which name it
- * hold for both directions. Host names are passed over.
+ * The source address for peer connections under etcd's SetMemberLocalAddr gate: the first routable
+ * IP address in the advertised peer URLs. Firewall rules and certificates that name it then work in
+ * both directions. Host names are skipped.
  */
 export function findLocalAddress(
   advertisePeerUrls: readonly string[],
@@ -26,7 +26,7 @@ function hostOf(url: string): string {
   return URL.canParse(url) ? new URL(url).hostname.replace(/^\[(.*)\]$/, '$1') : '';
 }
 
-/** Loopback, or no address in particular. */
+/** True for loopback and unspecified addresses. */
 function isLocalOnly(host: string): boolean {
   return host.startsWith('127.') || host === '0.0.0.0' || host === '::' || host === '::1';
 }

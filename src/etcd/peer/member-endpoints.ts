@@ -21,8 +21,8 @@ export async function serveMembers(
   if (request.method !== 'GET') return answerMethodNotAllowed(response, 'GET');
   const members = await context.handlers.members();
   setClusterId(response, context);
-  // Ours alone: by the one a copy of this member finds out that it is one, by the others a member
-  // that starts whether there has ever been a leader, and whether it belongs to the same data.
+  // These headers are our extension. The first lets a copy of this member detect that it is one.
+  // The others tell a starting member whether there was ever a leader and whether its data matches.
   response.setHeader('X-Server-From', formatId(context.identity.memberId));
   response.setHeader('X-Raft-Log-Term', context.handlers.logTerm());
   for (const [name, value] of Object.entries(firstRevisionHeader(context.identity))) {
@@ -56,7 +56,7 @@ export async function servePromotion(
   }
 }
 
-/** GET /members/hashkv, with a body: the checks for corruption compare members by it. */
+/** GET /members/hashkv, with a body: corruption checks use it to compare members. */
 export async function serveHashKv(
   request: IncomingMessage,
   response: ServerResponse,
@@ -87,7 +87,7 @@ export async function serveHashKv(
   answer(response, 200, 'application/json', hashKvJson(hashed));
 }
 
-/** As Go writes a member: empty fields left out, ids as plain numbers, sorted by id. */
+/** Serializes members as Go does: sorted by id, with numeric ids and without empty fields. */
 export function membersJson(members: readonly Member[]): string {
   const sorted = [...members].sort((a, b) => (a.id < b.id ? -1 : 1));
   const plain = sorted.map((member) => ({
@@ -100,7 +100,7 @@ export function membersJson(members: readonly Member[]): string {
   return `${stringifyBigJson(plain)}\n`;
 }
 
-/** Words of an error without the prefix that etcd puts before them for clients only. */
+/** An error's message without the prefix that etcd adds only for clients. */
 export function bareWords(error: unknown): string {
   const words = messageOf(error);
   return words.replace(/^etcdserver: /, '');
@@ -139,7 +139,7 @@ function present(fields: Readonly<Record<string, number>>): Record<string, numbe
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== 0));
 }
 
-/** Callers look for these words in the answer. */
+/** Callers match these exact messages in the response. */
 const promotionRefusals: Partial<Record<EtcdErrorName, { status: number; text: string }>> = {
   MemberNotFound: { status: 404, text: 'membership: ID not found' },
   MemberNotLearner: { status: 412, text: 'membership: can only promote a learner member' },

@@ -11,10 +11,10 @@ import { ByteQueue, FrameError, type FrameWriter } from './frames.ts';
  * etcd's `message` stream, and the head of a snapshot transfer.
  *
  *   stream  = { length: uint64 BE, raftpb.Message }
- *   the link heartbeat is the two bytes 08 08: a MsgHeartbeat from nobody to nobody
+ *   the link heartbeat is the two bytes 08 08: a MsgHeartbeat without sender or recipient
  */
 
-/** A codec of one direction of one connection; the state of both ends starts fresh with it. */
+/** Encodes one direction of one connection. Both ends reset their state for each connection. */
 export interface StreamEncoder {
   encode(message: Message, to: FrameWriter): void;
   linkHeartbeat(to: FrameWriter): void;
@@ -22,8 +22,8 @@ export interface StreamEncoder {
 
 export interface StreamDecoder {
   /**
-   * Takes the bytes over and hands out every message they complete, link heartbeats left out.
-   * Throws FrameError or DecodeError when they are not what a peer sends.
+   * Takes ownership of the chunk and emits every message it completes, except link heartbeats.
+   * Throws FrameError or DecodeError for malformed input.
    */
   push(chunk: Uint8Array, onMessage: (message: Message) => void): void;
 }

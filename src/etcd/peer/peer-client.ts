@@ -19,22 +19,20 @@ import { type PeerDialer, plainPeers } from './peer-dialer.ts';
 import { header } from './peer-headers.ts';
 import type { PeerHashKv } from './transport.ts';
 
-/**
- * Small requests of a member to another one's peer URL. Each takes a signal that bounds its time.
- */
+/** Small requests to another member's peer URL. Each takes a signal that bounds its time. */
 
 export type FetchedMembers = {
   readonly clusterId: bigint;
   readonly members: readonly Member[];
-  /** Who answered; Go etcd does not say. */
+  /** The id of the answering member. Go etcd does not send it. */
   readonly from?: bigint | undefined;
-  /** Of the last entry in its log, which Go etcd does not say either. */
+  /** The term of its last log entry. Go etcd does not send it. */
   readonly logTerm?: number | undefined;
   /** See bootstrap/first-revision.ts. */
   readonly firstRevision?: number | undefined;
 };
 
-/** The cluster as another member sees it; how a joining member learns its own id. */
+/** Fetches another member's view of the cluster. A joining member learns its own id this way. */
 export async function fetchMembers(
   url: string,
   signal: AbortSignal,

@@ -18,7 +18,7 @@ import { tellRefusedDial } from '../transport/tls/dial-refusals.ts';
 import { serverProblem } from '../transport/tls/peer-certificate.ts';
 import { RefusalLog } from '../transport/tls/refusal-log.ts';
 
-/** Go closes idle connections after the deadline; ours must be the side that lets go first. */
+/** Go closes idle connections at its deadline, so this side must close them earlier. */
 const idle = { keepAlive: true, timeout: limits.peerDeadlineMs - 1_000, maxFreeSockets: 8 };
 
 export type PeerRequestOptions = Omit<RequestOptions, 'agent'>;
@@ -26,7 +26,7 @@ export type PeerRequestOptions = Omit<RequestOptions, 'agent'>;
 export type PeerDialerOptions = {
   readonly tls?: TlsSettings;
   readonly log?: Log;
-  /** Where connections come from; without it the system chooses. */
+  /** The source address of connections. By default the system chooses. */
   readonly localAddress?: string | undefined;
 };
 
@@ -37,7 +37,7 @@ export class PeerDialer {
   readonly #files: CertificateFiles | undefined;
   readonly #localAddress: string | undefined;
   readonly #refusals: RefusalLog | undefined;
-  /** Made for the first https URL. */
+  /** Created on first use of an https URL. */
   #pooled: HttpsAgent | undefined;
   #single: HttpsAgent | undefined;
 
@@ -46,13 +46,13 @@ export class PeerDialer {
     this.#tls = tls;
     this.#localAddress = localAddress;
     this.#refusals = log && new RefusalLog(log);
-    // Without files the system's authorities hold; reading those takes longer than the whole start.
+    // Without files the system CAs apply. They load lazily, as that takes longer than startup.
     if (tls !== undefined && log !== undefined && namesFiles(tls)) {
       this.#files = new CertificateFiles(tls, 'servers', log);
     }
   }
 
-  /** On a connection that later requests may use too. */
+  /** Sends a request on a keep-alive connection. */
   pooled(url: string, path: string, options: PeerRequestOptions): ClientRequest {
     const { isSecured, to } = destination(url, path, this.#localAddress);
     if (isSecured) {
@@ -62,7 +62,7 @@ export class PeerDialer {
     return httpRequest({ ...options, ...to, agent: this.#http });
   }
 
-  /** On a connection of its own, closed with it. */
+  /** Sends a request on a dedicated connection that closes with it. */
   single(url: string, path: string, options: PeerRequestOptions): ClientRequest {
     const { isSecured, to } = destination(url, path, this.#localAddress);
     if (isSecured) {
@@ -78,7 +78,7 @@ export class PeerDialer {
     this.#single?.destroy();
   }
 
-  /** Asks for the certificates whenever it connects: they may have been renewed. */
+  /** An agent that fetches the certificates for each connection, since they may be renewed. */
   #securedAgent(options: ConstructorParameters<typeof HttpAgent>[0]): HttpsAgent {
     const agent = new (nodeHttps().Agent)({ ...options, maxCachedSessions: 0 });
     agent.createConnection = (to: ConnectionOptions) => {
@@ -93,7 +93,7 @@ export class PeerDialer {
   #secure(options: ConnectionOptions): ConnectionOptions {
     return {
       ...options,
-      // Names, not addresses, are asked for: RFC 6066, 3.
+      // SNI allows host names but not IP addresses (RFC 6066, section 3).
       servername: isIP(options.host ?? '') === 0 ? (options.host ?? '') : '',
       ...(this.#files === undefined ? {} : { secureContext: this.#files.context() }),
       rejectUnauthorized: this.#tls?.isSelfSigned !== true,
@@ -102,7 +102,7 @@ export class PeerDialer {
   }
 }
 
-/** A file where the URL names a unix socket, host and port otherwise. */
+/** The socket path for a unix URL, otherwise host and port. */
 function destination(
   base: string,
   path: string,
@@ -123,5 +123,5 @@ function namesFiles({ certFile, keyFile, clientCertFile, trustedCaFile }: TlsSet
   return [certFile, keyFile, clientCertFile, trustedCaFile].some((path) => path !== '');
 }
 
-/** For members that speak http only. */
+/** A dialer for plain HTTP only. */
 export const plainPeers = new PeerDialer();

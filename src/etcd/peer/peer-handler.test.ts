@@ -49,7 +49,7 @@ async function member(t: TestContext, handlers: Partial<PeerHandlers> = {}): Pro
   return started;
 }
 
-/** The answer, or its head when the body stays open. */
+/** Returns the response, or only its head if the body stays open. */
 function ask(url: string, asked: Asked): Promise<Answered> {
   return new Promise((resolve, reject) => {
     const sent = request(new URL(asked.path, url), {
@@ -92,7 +92,7 @@ const post = (headers: Readonly<Record<string, string>>, body: Uint8Array | stri
   body,
 });
 
-// Status and words are those etcd 3.7.3 answers in the same situation.
+// Statuses and messages are those of etcd 3.7.3 in the same situation.
 const rows: readonly Row[] = [
   ['a message from a peer', post(identity, heartbeat), 204, ''],
   ['GET on the message endpoint', { method: 'GET', path: '/raft' }, 405, 'Method Not Allowed\n'],
@@ -254,7 +254,7 @@ test('the probe answers what Go probes expect', async (t) => {
   assert.match(body, /^\{"OK":true,"Now":"\d{4}-\d\d-\d\dT[\d:.]+Z"\}\n$/);
 });
 
-// ---- what one member asks of another
+// ---- requests between members
 
 const members: readonly Member[] = [
   { id: 2n ** 64n - 1n, name: '', peerUrls: ['http://b:2'], clientUrls: [], isLearner: true },

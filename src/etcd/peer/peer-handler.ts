@@ -22,10 +22,7 @@ const endpoints: ReadonlyMap<string, Endpoint> = new Map<string, Endpoint>([
   ['/leases/internal', serveLeaseLookUp],
 ]);
 
-/**
- * The requests of other members. Everything a peer may send wrongly is answered; only a broken
- * connection ends without an answer.
- */
+/** Routes a peer's request. Every invalid request gets a response, unless the connection breaks. */
 export function handlePeerRequest(
   request: IncomingMessage,
   response: ServerResponse,
@@ -65,7 +62,7 @@ function serveVersion(
   answer(response, 200, 'application/json', context.handlers.versionJson());
 }
 
-/** Peers measure the round trip and compare clocks by it. */
+/** Answers the probe that peers use to measure round trips and compare clocks. */
 function serveProbe(
   _request: IncomingMessage,
   response: ServerResponse,
@@ -90,7 +87,7 @@ async function serveDowngradeEnabled(
   }
 }
 
-/** Node's defaults would cut long streams and slow snapshots; deadlines are ours to keep. */
+/** Node's default timeouts would cut long streams and slow snapshots, so we enforce our own. */
 export const peerServerOptions = {
   noDelay: true,
   requestTimeout: 0,

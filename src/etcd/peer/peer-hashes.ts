@@ -11,7 +11,7 @@ type PeerHashesOptions = {
   readonly members: () => readonly Member[];
   readonly dialer: PeerDialer;
   readonly requestTimeoutMs: number;
-  /** Ends what is under way. */
+  /** Aborts the requests in flight. */
   readonly stopping: AbortSignal;
   readonly log: Log;
 };

@@ -8,7 +8,7 @@ function identity(revision?: number): PeerIdentity {
   return { ...same, firstRevision: () => revision };
 }
 
-/** As they arrive: names in lower case. */
+/** The sender's headers as they arrive, with lower-case names. */
 function sentBy(sender: PeerIdentity): Record<string, string> {
   const headers = Object.entries(identityHeaders(sender));
   return Object.fromEntries(headers.map(([name, value]) => [name.toLowerCase(), String(value)]));

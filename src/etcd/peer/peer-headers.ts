@@ -2,10 +2,10 @@ import type { IncomingHttpHeaders, OutgoingHttpHeaders } from 'node:http';
 import { formatId, maybeParseId } from '../proto/ids.ts';
 import type { PeerIdentity } from './transport.ts';
 
-/** The oldest cluster version a server of line 3 can work in; the same for all of them. */
+/** The oldest cluster version that any 3.x server supports. */
 const minClusterVersion = '3.0.0';
 
-/** What a member says about itself with every raft request. */
+/** The headers that identify a member in every raft request. */
 export function identityHeaders(identity: PeerIdentity): OutgoingHttpHeaders {
   return {
     ...firstRevisionHeader(identity),
@@ -17,7 +17,7 @@ export function identityHeaders(identity: PeerIdentity): OutgoingHttpHeaders {
   };
 }
 
-/** Ours alone; Go etcd neither sends nor reads it. */
+/** This header is our extension. Go etcd neither sends nor reads it. */
 export function firstRevisionHeader({ firstRevision }: PeerIdentity): OutgoingHttpHeaders {
   const revision = firstRevision?.();
   return revision === undefined ? {} : { 'X-First-Revision': String(revision) };
@@ -49,7 +49,7 @@ export function findIncompatibility(
   return 'first revision mismatch';
 }
 
-/** The sender as it introduces itself; undefined when it does not say how to reach it. */
+/** The sender named in the headers; undefined if they give no URL for it. */
 export function readSender(
   headers: IncomingHttpHeaders,
 ): { readonly id: bigint; readonly peerUrls: readonly string[] } | undefined {

@@ -37,14 +37,14 @@ export type PeerLinkOptions = {
 };
 
 /**
- * One other member. Each side dials two streams to the other and is only sent to on the streams the
- * other dialed; until those are there, POST /raft carries everything.
+ * The link to one peer. Each side dials two streams and receives on them, so we send on the streams
+ * that the peer dialed. Until those exist, POST /raft carries everything.
  *
- *   inactive → active          a stream stands in either direction, or a POST was answered
+ *   inactive → active          a stream is open in either direction, or a POST was answered
  *   active → inactive          a dial or POST failed, or a stream broke
- *   connected → disconnected   the first break after a stream stood; told once, as stream-broken
- *   disconnected → refused     a dial was refused: nothing listens there any more; told once
- *   any → connected            a stream stands again
+ *   connected → disconnected   the first break after a stream opened; reported once, as stream-broken
+ *   disconnected → refused     a dial was refused: nothing listens there any more; reported once
+ *   any → connected            a stream is open again
  */
 export class PeerLink {
   readonly id: bigint;
@@ -141,7 +141,7 @@ export class PeerLink {
     this.#options.handlers.reportUnreachable(this.id);
   }
 
-  /** Writes what was sent to this member in this call of the transport. */
+  /** Writes the messages that the transport's current `send` queued for this member. */
   flush(): void {
     this.#writers.message.flush();
     this.#writers.msgapp.flush();
@@ -199,7 +199,7 @@ export class PeerLink {
     return {
       broken: (reason) => {
         this.#broken(`${kind} stream to peer`, reason);
-        // What was written last may be lost: raft goes back to probing instead of waiting for it.
+        // The last messages may be lost, so raft must probe instead of waiting for their answers.
         this.#options.handlers.reportUnreachable(this.id);
       },
       sentBytes: (bytes) => this.#options.metrics.sentBytes(this.id, bytes),
@@ -218,7 +218,7 @@ export class PeerLink {
     };
   }
 
-  /** MsgSnap without its database would leave us with a log that starts nowhere. */
+  /** Passes a message to raft, except a MsgSnap: without its database it would orphan the log. */
   #step(message: Message): void {
     if (message.type === MessageType.MsgSnap) {
       this.#options.metrics.receiveFailed(this.id);

@@ -23,7 +23,7 @@ export type PostOptions = {
   readonly stop: AbortSignal;
 };
 
-/** One POST /raft per message: how a peer is reached until it has opened streams to us. */
+/** Sends one POST /raft per message. Used until the peer has opened its streams. */
 export class Pipeline {
   readonly #options: PostOptions;
   readonly #events: PipelineEvents;
@@ -62,7 +62,7 @@ export class Pipeline {
   }
 }
 
-/** The status of the answer; rejects when there is none in time. */
+/** Returns the response status. Rejects on timeout. */
 async function postMessage(options: PostOptions, body: Uint8Array): Promise<number> {
   const { identity, picker, dialer, clock, timeoutMs, stop } = options;
   const url = picker.pick();

@@ -28,7 +28,7 @@ export async function serveMessage(
     return answerError(response, 400, 'error unmarshalling raft message');
   }
   context.metrics.receivedBytes(message.from, body.length);
-  // A snapshot without its database is no snapshot.
+  // A MsgSnap is valid only together with its database.
   const refused = message.type === MessageType.MsgSnap || context.handlers.step(message) !== 'ok';
   if (refused) {
     // Go answers and hangs up. 403 would make the sender believe it was removed and stop.
@@ -48,7 +48,7 @@ export async function serveSnapshot(
 ): Promise<void> {
   if (!admit(request, response, context)) return;
   const startedMs = context.clock.monotonicMs();
-  // A refusal leaves most of the body unread, and nobody wants to read it.
+  // Close the connection afterwards: a refusal leaves most of a large body unread.
   response.setHeader('Connection', 'close');
   let incoming: IncomingSnapshot;
   try {
@@ -116,7 +116,7 @@ function refuseUnknown(
   answerError(response, 404, 'error sender not found');
 }
 
-/** Method, version and cluster, in the order Go checks them. Remembers the sender. */
+/** Checks method, version and cluster in Go's order, and remembers the sender. */
 function admit(
   request: IncomingMessage,
   response: ServerResponse,

@@ -4,7 +4,7 @@ import type { Member } from '../membership/member.ts';
 import { fetchVersion } from './peer-client.ts';
 import type { PeerDialer } from './peer-dialer.ts';
 
-/** etcd's patience with each member. */
+/** etcd's timeout for each member. */
 const VERSION_TIMEOUT_MS = 4_000;
 
 /** The versions of all members' servers; undefined for one that cannot be asked. */
@@ -28,7 +28,7 @@ async function serverVersionOf(
       const { server } = await fetchVersion(url, AbortSignal.timeout(VERSION_TIMEOUT_MS), dialer);
       return maybeParseVersion(server);
     } catch {
-      // The next URL, or nobody knows.
+      // Try the next URL. If all fail, the version is unknown.
     }
   }
   return undefined;

@@ -34,8 +34,8 @@ export type SnapshotSendOptions = {
 };
 
 /**
- * Sends one snapshot and waits until the peer has stored it. The status of the peer's answer;
- * rejects when the connection fails or stalls. Closes the database in every case.
+ * Sends one snapshot, waits until the peer has stored it, and returns the response status. Rejects
+ * if the connection fails or stalls. Always closes the database.
  */
 export async function sendSnapshotTo(
   options: SnapshotSendOptions,
@@ -57,7 +57,7 @@ export async function sendSnapshotTo(
     post.setNoDelay(true);
     deadline.watch(post);
     const answered = statusOf(post);
-    // A receiver that refuses answers and closes while we still write: its answer counts, not the
+    // A receiver may refuse and close while we are still writing. Report its response, not the
     // broken pipe.
     const written = writeBody(post, message, database, deadline);
     const [status] = await Promise.all([answered, written.catch(() => {})]);
@@ -73,7 +73,7 @@ export async function sendSnapshotTo(
   }
 }
 
-/** What comes in: the message, and the database as it arrives. The rest of the body is the file. */
+/** An incoming snapshot: the message, and the rest of the body as the database file. */
 export type IncomingSnapshot = {
   readonly message: Message;
   readonly database: AsyncIterable<Uint8Array>;
@@ -140,7 +140,7 @@ async function writeBody(
       if (post.destroyed) return;
       if (!post.write(chunk)) await drained(post);
       deadline.extend(limits.peerSnapshotStallMs);
-      // A plain iterable never leaves the event loop alone; heartbeats must go out in between.
+      // A synchronous iterable never yields, and heartbeats must go out between chunks.
       await yieldToLoop();
     }
     if (written !== database.sizeBytes) {

@@ -35,9 +35,9 @@ export type StreamReaderOptions = {
   readonly newDecoder: () => StreamDecoder;
 };
 
-/** Waits before the attempts that follow a broken stream; the last one repeats. */
+/** Delays before each redial after a broken stream. The last one repeats. */
 const redialMs = [0, 10, 25, 50, limits.peerRedialMsMax] as const;
-/** A stream that did not live this long earns no immediate redial, or two members would spin. */
+/** A stream that breaks sooner than this is not redialed at once, or two members would spin. */
 const healthyMs = 1_000;
 
 /**
@@ -89,7 +89,7 @@ export class StreamReader {
     }
   }
 
-  /** True when there was a stream, however it ended. */
+  /** Returns true if a stream was established, however it ended. */
   async #dialAndRead(): Promise<boolean> {
     const { picker } = this.#options;
     const url = picker.pick();
@@ -139,7 +139,7 @@ export class StreamReader {
     throw new Error(`peer refused the stream: ${response.statusCode} ${reason}`);
   }
 
-  /** Why the stream ended. Malformed bytes end it, errors of the message's receiver do not. */
+  /** Reads until the stream ends and returns why. Malformed bytes end it; handler errors do not. */
   async #read(body: IncomingMessage): Promise<string> {
     const decoder = this.#options.newDecoder();
     const waiting: Message[] = [];

@@ -7,7 +7,7 @@ import type { StreamEncoder } from './message-stream.ts';
 import { ticksOf } from './transport.ts';
 
 export type StreamWriterEvents = {
-  /** The connection ended, by the peer or because it took no bytes for too long. */
+  /** The peer closed the connection or accepted no bytes for too long. */
   broken(reason: string): void;
   sentBytes(bytes: number): void;
 };
@@ -28,7 +28,7 @@ export class StreamWriter {
   /** Heartbeats due while the socket still held bytes of an earlier write. */
   #stuckTicks = 0;
 
-  /** `timeoutMs`: how long a peer may take no bytes. */
+  /** `timeoutMs` is how long the peer may go without accepting bytes. */
   constructor(
     newEncoder: () => StreamEncoder,
     events: StreamWriterEvents,
@@ -44,7 +44,7 @@ export class StreamWriter {
     return this.#response !== undefined;
   }
 
-  /** Takes the connection over; an older one of the same kind is closed without complaint. */
+  /** Takes over the connection. An older one of the same kind is closed silently. */
   attach(response: ServerResponse): void {
     this.close();
     this.#response = response;
@@ -54,7 +54,7 @@ export class StreamWriter {
     response.on('error', (error) => this.#onClose(response, error.message));
   }
 
-  /** False when the peer takes messages slower than we make them: the message is dropped. */
+  /** Queues a message. Drops it and returns false if the peer cannot keep up. */
   send(message: Message): boolean {
     const response = this.#response;
     if (response === undefined) return false;
@@ -73,7 +73,7 @@ export class StreamWriter {
     this.#write(response);
   }
 
-  /** Called at every link tick: keeps the peer's read deadline away and watches our own. */
+  /** Called at every link tick. Sends a link heartbeat and checks the write deadline. */
   tick(): void {
     const response = this.#response;
     if (response === undefined) return;
@@ -94,8 +94,8 @@ export class StreamWriter {
   }
 
   /**
-   * Ends the stream behind everything sent so far. To a member that was removed the last message is
-   * the one that says so: without it a request waiting there would never be answered.
+   * Ends the stream after everything queued so far. A removed member learns of its removal from the
+   * last message; without it, a request waiting there would never be answered.
    */
   finish(): void {
     const response = this.#response;
@@ -109,7 +109,7 @@ export class StreamWriter {
   #write(response: ServerResponse): void {
     if (this.#frames.length === 0) return;
     this.#events.sentBytes(this.#frames.length);
-    // Node would keep the bytes until the end of the turn; our own disk is asked meanwhile.
+    // Uncork to send now, in parallel with our WAL write. Node would wait for the end of the turn.
     const { socket } = response;
     socket?.cork();
     for (const chunk of this.#frames.takeChunks()) response.write(chunk);

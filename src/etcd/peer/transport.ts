@@ -4,8 +4,8 @@ import type { LeaseTimeToLiveResponseInit } from '../proto/generated/etcdserverp
 import type { Message } from '../proto/generated/raftpb.ts';
 
 /**
- * How members talk. Delivery is best effort and keeps no promise: raft tolerates lost, repeated and
- * reordered messages, so every queue here is bounded and what does not fit is dropped and reported.
+ * The transport between members. Delivery is best effort: raft tolerates lost, repeated and
+ * reordered messages, so every queue is bounded and overflow is dropped and reported.
  */
 export interface PeerTransport {
   /** Listens, and dials every peer known so far. */
@@ -15,11 +15,11 @@ export interface PeerTransport {
   /** Sends a MsgSnap and the database that belongs to it. Closes `database` in every case. */
   sendSnapshot(message: Message, database: SnapshotDatabase): void;
   /**
-   * The members to talk to, this one excluded or not, and who may never come back. Peers that stay
-   * keep their connections, also when their URLs change.
+   * Sets the peers; the list may include this member. `removed` identifies permanently removed ids.
+   * Remaining peers keep their connections, even if their URLs change.
    */
   setPeers(members: readonly PeerAddress[], removed: (id: bigint) => boolean): void;
-  /** Monotonic milliseconds since which the peer has answered; undefined while it does not. */
+  /** The monotonic time since which the peer has been reachable; undefined if it is not. */
   activeSinceMs(id: bigint): number | undefined;
   /** Closes every connection and listener. Nothing is stepped or reported afterwards. */
   stop(): Promise<void>;
@@ -33,13 +33,9 @@ export type SnapshotDatabase = {
   close(): void;
 };
 
-/**
- * What the transport asks of the member it belongs to. Errors are EtcdErrors where etcd has one.
- */
+/** The transport's calls into its member. Errors are EtcdErrors where etcd has one. */
 export interface PeerHandlers {
-  /**
-   * `removed`: the sender is no member any more. `not-for-us`: the message names another member.
-   */
+  /** Returns `removed` if the sender was removed, or `not-for-us` if the recipient is not us. */
   step(message: Message): 'ok' | 'removed' | 'not-for-us';
   reportUnreachable(id: bigint): void;
   reportSnapshot(id: bigint, ok: boolean): void;
@@ -50,18 +46,16 @@ export interface PeerHandlers {
   peerDisconnected(id: bigint, evidence: DisconnectEvidence): void;
   /** Stores the database, durably, then steps the message. Rejects when either fails. */
   receiveSnapshot(message: Message, database: AsyncIterable<Uint8Array>): Promise<void>;
-  /** Once everything is applied that this member knew as committed when it started. */
+  /** The member list, once everything known to be committed at startup is applied. */
   members(): Promise<readonly Member[]>;
-  /** Of the last entry in this member's log. */
+  /** The term of this member's last log entry. */
   logTerm(): number;
   versionJson(): string;
-  /** The signal says that nobody waits for it any more. */
+  /** The signal aborts when the peer stops waiting. */
   hashKv(revision: number, signal: AbortSignal): Promise<PeerHashKv>;
-  /** `token` is that of the client whose request is passed on. */
+  /** `token` belongs to the client whose request was forwarded. */
   promoteMember(id: bigint, token: string | undefined): Promise<readonly Member[]>;
-  /**
-   * Seconds the lease has again. Waits until this member has applied what it knows as committed.
-   */
+  /** Renews a lease and returns its TTL in seconds. First waits for committed entries to apply. */
   renewLease(id: bigint): Promise<number>;
   leaseTimeToLive(id: bigint, keys: boolean): Promise<LeaseTimeToLiveResponseInit>;
   downgradeEnabled(): Promise<boolean>;
@@ -79,7 +73,7 @@ export type PeerHashKv = {
   readonly hashRevision: number;
 };
 
-/** Who we are, as told to every peer. Fixed for the life of the transport. */
+/** This member's identity as sent to every peer. Fixed for the life of the transport. */
 export type PeerIdentity = {
   readonly memberId: bigint;
   readonly clusterId: bigint;
@@ -119,12 +113,12 @@ export const noPeerMetrics: PeerMetrics = {
 };
 
 /**
- * How often links are looked after. Every tick sends a heartbeat of the link, so that it does not
- * depend on this member's own timeouts: the peer's may be the shortest there are.
+ * The interval of link maintenance. Every tick sends a link heartbeat, regardless of this member's
+ * own timeouts, because the peer may use the shortest ones allowed.
  */
 export const linkTickMs = limits.peerDeadlineMs / 3;
 
-/** Ticks that pass before a timeout has. */
+/** Converts a timeout to link ticks. */
 export function ticksOf(timeoutMs: number): number {
   return Math.round(timeoutMs / linkTickMs);
 }

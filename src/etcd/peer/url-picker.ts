@@ -1,6 +1,6 @@
 import { assert } from '../../base/assert.ts';
 
-/** The URL of a peer to use next: one until it fails, then the following one. */
+/** Picks a peer's URL: the same one until it fails, then the next. */
 export class UrlPicker {
   #urls: readonly string[];
   #picked = 0;
@@ -20,7 +20,9 @@ export class UrlPicker {
     return this.#urls[this.#picked] as string;
   }
 
-  /** Only the URL in use moves the choice on: two connections may see the same failure. */
+  /**
+   * Advances only if `url` is the current one, since two connections may report the same failure.
+   */
   failed(url: string): void {
     if (this.pick() === url) this.#picked = (this.#picked + 1) % this.#urls.length;
   }

@@ -5,8 +5,8 @@ import { restoreSnapshot } from './restore.ts';
 /* The receiving half of replication: what a follower does with its leader's messages. */
 
 /**
- * The leader's entries (paper, figure 2). An accepting answer promises that everything up to its
- * index is on this disk, so it leaves after the next write; a refusal promises nothing.
+ * Handles the leader's entries (paper, figure 2). An acceptance promises that the log is durable up
+ * to its index, so it is sent after the next write. A rejection is sent at once.
  */
 export function receiveAppend(core: Core, m: Message): void {
   const { log } = core;
@@ -21,8 +21,8 @@ export function receiveAppend(core: Core, m: Message): void {
     core.emitAfterAppend({ type: MessageType.MsgAppResp, to: m.from, index });
     return;
   }
-  // Nothing of ours with a higher term than the leader has at this position can agree, so the hint
-  // skips it: one round trip per term instead of one per entry.
+  // Our entries with a higher term than the leader's at this position cannot match, so the hint
+  // skips them: one round trip per term instead of one per entry.
   const hint = log.findConflictByTerm(m.index, m.logTerm);
   core.emit({
     type: MessageType.MsgAppResp,
@@ -47,7 +47,7 @@ export function receiveSnapshot(core: Core, m: Message): void {
   core.emitAfterAppend({ type: MessageType.MsgAppResp, to: m.from, index });
 }
 
-/** Entries from outside must number on from the position that the message names. */
+/** True if the entries' indexes continue from the position in the message. */
 function isContiguous(m: Message): boolean {
   const count = m.entries.length;
   if (count === 0) return true;

@@ -6,7 +6,7 @@ import { isFromLeader } from './message.ts';
 import type { StepResult } from './ready.ts';
 import { becomeFollower } from './roles.ts';
 
-/** Candidates and pre-candidates: count votes, and give up when somebody else won this term. */
+/** Steps a candidate or pre-candidate: counts votes, and steps down if another member won. */
 export function stepCandidate(core: Core, m: Message): StepResult {
   if (isFromLeader(m.type)) {
     becomeFollower(core, m.term, m.from);

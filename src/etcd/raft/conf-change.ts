@@ -32,8 +32,8 @@ export function applyConfChange(core: Core, change: ConfChange): ConfState {
 }
 
 /**
- * A member that is about to change the configuration must not lead by the old one. Looks only at
- * what is committed and not yet applied, before a campaign.
+ * True if a conf change is committed but not applied. The member must not campaign then, or it
+ * would lead with the old configuration.
  */
 export function hasUnappliedConfChange(core: Core): boolean {
   for (let index = core.log.applied + 1; index <= core.log.committed; index += 1) {

@@ -19,7 +19,7 @@ export function isJoint(state: ConfState): boolean {
   return state.votersOutgoing.length > 0 || state.learnersNext.length > 0;
 }
 
-/** Starts the tracker anew with the members of a stored configuration. */
+/** Resets the tracker to the members of a stored configuration. */
 export function restoreConfState(
   tracker: Tracker,
   state: ConfState,

@@ -3,7 +3,7 @@ import type { Random } from '../../base/random.ts';
 import { limits } from '../config/limits.ts';
 import type { ConfState, Entry, HardState } from '../proto/generated/raftpb.ts';
 
-/** What one member is told once. Times are ticks; the caller decides how long a tick is. */
+/** A member's fixed settings. Times are in ticks; the caller decides how long a tick is. */
 export type RaftConfig = {
   readonly id: bigint;
   /** Followers campaign after a random [electionTicks, 2 * electionTicks) ticks without a leader. */
@@ -15,7 +15,7 @@ export type RaftConfig = {
   readonly checkQuorum: boolean;
   /** Bytes of entries in one MsgApp; a single larger entry still travels alone. */
   readonly maxMessageBytes: number;
-  /** MsgApp with entries that may be on their way to one follower. */
+  /** The maximum number of non-empty MsgApp in flight to one follower. */
   readonly maxInflightMessages: number;
   /** Bytes and entries of one `Ready.apply`; a single larger entry still comes alone. */
   readonly maxApplyBytes: number;
@@ -25,9 +25,8 @@ export type RaftConfig = {
   /** Reads that wait for a quorum or for the first commit of the term; more are dropped. */
   readonly maxPendingReads: number;
   /**
-   * False: a commit index without entries waits for the next entries, a heartbeat or `tellCommit`,
-   * unless the follower waits for it. A message and an answer per follower and write are saved when
-   * writes follow each other closely.
+   * If false, a new commit index waits for the next entries, a heartbeat or `tellCommit`, unless
+   * the follower is waiting for it. Under load this saves a round trip per follower and write.
    */
   readonly tellsCommitAtOnce: boolean;
   /** Draws the election timeout, once per term and role change. */
@@ -48,7 +47,7 @@ export type RestoredState = {
   readonly appliedIndex: number;
 };
 
-/** The configuration that etcd runs with; the rest are its flags. */
+/** etcd's fixed raft settings, combined with those that come from flags. */
 export function etcdRaftConfig(
   own: Pick<RaftConfig, 'id' | 'electionTicks' | 'heartbeatTicks' | 'preVote' | 'random'>,
 ): RaftConfig {

@@ -7,12 +7,13 @@ import { Tracker } from './progress/tracker.ts';
 import { ReadOnly } from './read-only.ts';
 import type { ReadState, Role } from './ready.ts';
 
-/** Lines kept for the next Ready; raft events are rare, so more means that nobody takes them. */
+/**
+ * Log lines kept for the next Ready. Events are rare, so more would mean they are not collected.
+ */
 const NOTES_MAX = 64;
 
 /**
- * Everything one member knows, and what it wants to tell. The files of the roles work on it; only
- * `Raft` hands anything out.
+ * One member's raft state and pending output. The role modules modify it; only `Raft` exposes it.
  */
 export class Core {
   readonly config: RaftConfig;
@@ -20,9 +21,9 @@ export class Core {
   readonly tracker = new Tracker();
 
   term = 0;
-  /** Candidate that got this member's vote in this term; 0n: none. */
+  /** The candidate this member voted for in this term, or 0n. */
   vote = 0n;
-  /** 0n: none known, or forgotten. */
+  /** The leader, or 0n if it is unknown or was forgotten. */
   lead = 0n;
   role: Role = 'follower';
 
@@ -32,7 +33,7 @@ export class Core {
   electionTimeout = 0;
   ticksSinceLeaderHeard = 0;
 
-  /** Target of the leadership transfer under way; 0n: none. */
+  /** The target of the current leadership transfer, or 0n. */
   transferee = 0n;
   /** No conf change may be proposed until this index is applied. */
   pendingConfIndex = 0;
@@ -46,11 +47,11 @@ export class Core {
   /** A read was accepted: the next flush sends heartbeats with its number. */
   readsWaiting = false;
 
-  /** May leave at once. */
+  /** Messages that may be sent at once. */
   send: Message[] = [];
-  /** Leave when everything that is unstable now is on disk. */
+  /** Messages to send once everything now unstable is on disk. */
   sendAfterAppend: Message[] = [];
-  /** During a flush: the entries that went to the follower before. */
+  /** The entries sent to the previous follower in the current flush. */
   sharedEntries: readonly Entry[] = [];
   reads: ReadState[] = [];
   notes: string[] = [];
@@ -92,8 +93,8 @@ export class Core {
   }
 
   /**
-   * For promises: they must not leave before what they promise is on disk. Accepting answers to
-   * several appends of one leader become one, the last: it says all that the others said.
+   * Queues a vote or acknowledgement until the state behind it is durable. Acknowledgements to the
+   * same leader are merged into the last one, which implies the others.
    */
   emitAfterAppend(fields: MessageFields): void {
     const m = buildMessage(fields, this.id, this.term);
@@ -116,7 +117,7 @@ export class Core {
     if (this.notes.length < NOTES_MAX) this.notes.push(text);
   }
 
-  /** What every change of role or term starts with. */
+  /** Resets the volatile state on every change of role or term. */
   reset(term: number): void {
     if (this.term !== term) {
       this.term = term;

@@ -99,7 +99,7 @@ function messageName(type: MessageType): string {
   return named === undefined ? `type ${type}` : named[0];
 }
 
-/** Text where it is text, else hexadecimal. */
+/** Formats bytes as text if they are printable, otherwise as hexadecimal. */
 function describeContext(bytes: Uint8Array): string {
   const isText = bytes.every((byte) => byte >= 0x20 && byte < 0x7f);
   if (isText) return utf8Text(bytes);

@@ -11,7 +11,7 @@ import { becomeCandidate, becomeFollower, becomeLeader, becomePreCandidate } fro
  */
 export type Campaign = 'pre-election' | 'election' | 'transfer';
 
-/** Stands for election unless this member must not. */
+/** Starts an election if this member is eligible. */
 export function startElection(core: Core, kind: Campaign): void {
   if (core.role === 'leader') return;
   if (!core.isPromotable) {
@@ -29,7 +29,7 @@ export function startElection(core: Core, kind: Campaign): void {
   campaign(core, kind);
 }
 
-/** An answer to this member's own candidacy. */
+/** Counts a response to this member's vote request. */
 export function countVote(core: Core, from: bigint, granted: boolean): void {
   core.tracker.recordVote(from, granted);
   const { result } = core.tracker.tallyVotes();
@@ -65,18 +65,18 @@ export function answerVote(core: Core, m: Message): void {
     core.emit({ type, to: m.from, reject: true });
     return;
   }
-  // The answer carries the request's term: a pre-candidate asks for a term that nobody is in yet.
+  // The answer carries the request's term, because a pre-candidate asks about a future term.
   if (isPreVote) {
     core.emit({ type, to: m.from, term: m.term });
     return;
   }
   core.electionElapsed = 0;
   core.vote = m.from;
-  // Must be on disk before it leaves: a restarted member could otherwise vote twice in one term.
+  // The vote must be durable before it is sent, or a restarted member could vote twice in a term.
   core.emitAfterAppend({ type, to: m.from, term: m.term });
 }
 
-/** For requests that are not even answered, because a leader is alive. */
+/** Logs a vote request that is ignored because a leader is alive. */
 export function noteIgnoredVote(core: Core, m: Message): void {
   const remaining = core.config.electionTicks - core.electionElapsed;
   const reason = `: lease is not expired (remaining ticks: ${remaining})`;
@@ -91,13 +91,13 @@ function campaign(core: Core, kind: Campaign): void {
     return;
   }
   becomeCandidate(core);
-  // The own vote counts when it is on disk (see Raft.appendDone).
+  // The member's own vote counts once it is on disk (see Raft.appendDone).
   requestVotes(core, MessageType.MsgVote, core.term, kind);
 }
 
 /**
- * Real requests wait for the disk: they promise the own vote, and the position they claim must not
- * shrink by a crash, or late answers could elect this member with a shorter log.
+ * Sends vote requests. Unlike pre-votes, real ones wait for the disk: they imply this member's own
+ * vote, and if a crash shortened its log, late answers could elect it on a false claim.
  */
 function requestVotes(core: Core, type: MessageType, term: number, kind: Campaign): void {
   for (const to of core.tracker.voters) {

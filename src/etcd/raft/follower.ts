@@ -51,7 +51,7 @@ export function forgetLeader(core: Core): boolean {
   return true;
 }
 
-/** Counts a tick towards an election of one's own; candidates use it too. */
+/** Advances the election timer of a follower or candidate. */
 export function tickElection(core: Core): void {
   core.electionElapsed += 1;
   core.ticksSinceLeaderHeard += 1;
@@ -66,7 +66,7 @@ function hearLeader(core: Core, lead: bigint): void {
   core.lead = lead;
 }
 
-/** The request goes on as it came, so that the leader answers whoever made it. */
+/** Forwards a request unchanged, so that the leader answers its original sender. */
 function forward(core: Core, m: Message): StepResult {
   if (core.lead === 0n) return 'dropped:no-leader';
   core.emit({

@@ -55,7 +55,7 @@ export function tickLeader(core: Core): void {
   broadcastHeartbeats(core);
 }
 
-/** The leader's own entries, and what its answering followers have, are now on a disk. */
+/** Called when the leader's own entries are on disk, so that they count towards a quorum. */
 export function ownEntriesStable(core: Core): void {
   const own = core.tracker.progress.get(core.id);
   if (own === undefined || !own.maybeUpdate(core.log.stableIndex)) return;
@@ -69,8 +69,8 @@ export function reportUnreachable(core: Core, id: bigint): void {
 }
 
 /**
- * How the transfer of a snapshot ended. In both cases the flow resumes with the follower's next
- * answer: to the snapshot itself or to a heartbeat.
+ * Records the outcome of a snapshot transfer. Either way, replication resumes with the follower's
+ * next response, to the snapshot or to a heartbeat.
  */
 export function reportSnapshot(core: Core, id: bigint, ok: boolean): void {
   const progress = core.tracker.progress.get(id);
@@ -80,7 +80,7 @@ export function reportSnapshot(core: Core, id: bigint, ok: boolean): void {
   progress.isPaused = true;
 }
 
-/** Somebody at another member waits for what is at this index. */
+/** Notes that a client of another member is waiting for this index to commit. */
 function awaitCommit(core: Core, from: bigint, index: number): void {
   const progress = from === core.id ? undefined : core.tracker.progress.get(from);
   if (progress === undefined) return;
@@ -99,7 +99,7 @@ function checkQuorum(core: Core): void {
 
 function appendAccepted(core: Core, m: Message, progress: Progress): void {
   if (m.index > core.log.lastIndex) return;
-  // A probe that is answered without news still shows where the logs agree.
+  // A probe response that does not advance the match index still shows where the logs agree.
   const foundByProbe = progress.match === m.index && progress.state === 'probe';
   if (!progress.maybeUpdate(m.index) && !foundByProbe) return;
   if (progress.state === 'replicate') {
@@ -128,7 +128,7 @@ function appendRefused(core: Core, m: Message, progress: Progress): void {
   progress.wishToSend('always');
 }
 
-/** A follower that is behind, or that is being probed, gets the next message of the flow. */
+/** Handles a heartbeat response. A follower that lags or is being probed gets the next append. */
 function heardHeartbeat(core: Core, m: Message, progress: Progress): void {
   progress.isPaused = false;
   if (progress.match < core.log.lastIndex || progress.state === 'probe') {

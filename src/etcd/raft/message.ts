@@ -49,7 +49,7 @@ export function isLocalType(type: MessageType): boolean {
   }
 }
 
-/** Requests that travel to the leader as if they were made there, without a term. */
+/** True for requests that are forwarded to the leader without a term, as if they were local. */
 export function isForwardedType(type: MessageType): boolean {
   return (
     type === MessageType.MsgProp ||

@@ -43,7 +43,7 @@ function admitConfChange(core: Core, entries: readonly Entry[], at: number): rea
   return entries.with(at, { type: EntryType.EntryNormal, term: 0, index: 0, data: emptyBytes });
 }
 
-/** Bounds what a leader without a quorum piles up. An empty log tail takes a proposal of any size. */
+/** Limits the uncommitted bytes of a leader without a quorum. The first proposal always fits. */
 function reserveBytes(core: Core, entries: readonly Entry[]): boolean {
   const limit = core.config.maxUncommittedBytes;
   if (limit === Infinity) return true;

@@ -75,7 +75,7 @@ export class Raft {
     for (let i = 0; i < count; i += 1) this.tick();
   }
 
-  /** A message from another member. Messages that are stale or make no sense are ignored. */
+  /** Handles a message from another member. Stale and invalid messages are ignored. */
   step(m: Message): StepResult {
     return stepRemote(this.#core, m);
   }
@@ -86,7 +86,7 @@ export class Raft {
     const isLeader = role === 'leader';
     const entries: Entry[] = [];
     for (const bytes of data) {
-      // A leader's entries are what will stand in its log; see appendAsLeader.
+      // A leader creates its entries with their final term and index; see appendAsLeader.
       const index = isLeader ? log.lastIndex + entries.length + 1 : 0;
       const entry = { type: EntryType.EntryNormal, term: isLeader ? term : 0, index, data: bytes };
       entries.push(entry);
@@ -170,7 +170,7 @@ export class Raft {
     this.#core.log.appliedTo(index);
   }
 
-  /** For a committed conf change, in its place among the entries; node id 0 when it was refused. */
+  /** Applies a committed conf change in log order. Its node id is 0 if it was rejected. */
   applyConfChange(change: ConfChange): ConfState {
     return applyConfChange(this.#core, change);
   }
@@ -204,7 +204,7 @@ export class Raft {
   get role(): Core['role'] {
     return this.#core.role;
   }
-  /** Reads at what is applied here are linearizable, and nobody needs to be asked about it. */
+  /** True if local reads are linearizable without contacting any other member. */
   get canReadAlone(): boolean {
     const { role, log, tracker, id, hasCommittedInTerm } = this.#core;
     if (role !== 'leader' || !tracker.isSingleVoter(id)) return false;
@@ -233,7 +233,7 @@ export class Raft {
     return index;
   }
 
-  /** What a leader knows of a member. */
+  /** The leader's view of a member's progress. */
   progressOf(id: bigint): ProgressStatus | undefined {
     const progress = this.#core.role === 'leader' ? this.#core.tracker.progress.get(id) : undefined;
     return progress === undefined ? undefined : progressStatus(progress);

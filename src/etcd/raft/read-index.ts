@@ -9,9 +9,9 @@ import type { StepResult } from './ready.ts';
  */
 
 /**
- * Until something of its own term is committed, a leader's commit index may be behind what the last
- * leader acknowledged, so reads wait for that. It holds for a single voter too: after a restart its
- * stored commit index may be old.
+ * Accepts a read, or postpones it until an entry of this term is committed: before that, the commit
+ * index may lag behind what the previous leader acknowledged. This holds for a single voter too,
+ * whose stored commit index may be stale after a restart.
  */
 export function acceptRead(core: Core, m: Message): StepResult {
   if (m.entries.length !== 1) return 'accepted';

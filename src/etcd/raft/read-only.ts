@@ -12,10 +12,10 @@ export type PendingRead = { readonly request: Message; readonly index: number };
 export class ReadOnly {
   readonly #limit: number;
   readonly #acks = new Map<bigint, number>();
-  /** Accepted in this leadership, oldest first, numbered from `#confirmed + 1`. */
+  /** Reads accepted in this leadership, oldest first, numbered from `#confirmed + 1`. */
   #unconfirmed: PendingRead[] = [];
   #confirmed = 0;
-  /** Came before the first commit of the term, when the commit index may still be too old. */
+  /** Reads that arrived before the term's first commit, when the commit index may be stale. */
   #postponed: Message[] = [];
 
   constructor(limit: number) {
@@ -44,8 +44,7 @@ export class ReadOnly {
 
   acknowledge(from: bigint, context: Uint8Array): void {
     const count = decodeReadCount(context);
-    // Nobody can confirm what was not sent: a foreign context must not reach beyond the newest
-    // read.
+    // Ignore a context beyond the newest read: a follower cannot confirm what was never sent.
     if (count === undefined || count > this.#newest()) return;
     if (count > (this.#acks.get(from) ?? 0)) this.#acks.set(from, count);
   }
@@ -59,7 +58,7 @@ export class ReadOnly {
     return taken;
   }
 
-  /** What heartbeats carry: undefined when no read waits. */
+  /** The context for heartbeats; undefined if no read is waiting. */
   heartbeatContext(): Uint8Array | undefined {
     return this.#unconfirmed.length === 0 ? undefined : encodeReadCount(this.#newest());
   }

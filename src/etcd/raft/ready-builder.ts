@@ -14,8 +14,8 @@ export class ReadyBuilder {
   #hardState: HardState;
   #soft: SoftState = { lead: 0n, role: 'follower' };
   /**
-   * A commit index that moved alone is written with the next entries, or once per tick: it is no
-   * promise to anybody, and a write of its own would only delay the entries behind it.
+   * A changed commit index is written with the next entries, or once per tick. It need not be
+   * durable, and a separate write would only delay the entries that follow.
    */
   #commitIsDue = false;
 
@@ -43,8 +43,8 @@ export class ReadyBuilder {
     if (isEmpty && soft === undefined && append === undefined && apply === undefined) {
       return undefined;
     }
-    // What is handed out must never be an array that the core still fills: the caller may step raft
-    // while it works on this Ready, and a message would leave twice.
+    // Never hand out an array that the core still fills: the caller may step raft while it works on
+    // this Ready, and a message would be sent twice.
     if (send.length > 0) core.send = [];
     if (reads.length > 0) core.reads = [];
     if (notes.length > 0) core.notes = [];
@@ -66,8 +66,8 @@ export class ReadyBuilder {
   }
 
   /**
-   * Promises made while a write is under way wait for the next one, which holds what they are
-   * about. If nothing is left to write they may go at once.
+   * Takes the next write. Votes and acknowledgements made during the previous write wait for this
+   * one, which holds their state. If nothing is left to write, they are sent at once.
    */
   #takeAppend(): AppendWork | undefined {
     const core = this.#core;

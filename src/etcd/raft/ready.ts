@@ -9,7 +9,7 @@ export type Role = 'follower' | 'pre-candidate' | 'candidate' | 'leader';
 export type Ready = {
   /** At most one is outstanding: the next comes after `appendDone`. */
   readonly append?: AppendWork;
-  /** May leave at once, also before `append` is on disk. */
+  /** Messages that may be sent at once, even before `append` is on disk. */
   readonly send: readonly Message[];
   /** At most one is outstanding: the next comes after `appliedTo` its last index. */
   readonly apply?: ApplyWork;

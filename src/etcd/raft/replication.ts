@@ -5,14 +5,14 @@ import { type Core, idText } from './core.ts';
 import type { Progress } from './progress/progress.ts';
 import { releasePostponedReads } from './read-index.ts';
 
-/*
- * The leader's sending half (paper, 5.3). Nothing is sent while a message or proposal is handled:
- * handlers leave wishes, and one flush per Ready turns them into as few messages as possible.
+/**
+ * The leader's sending half (paper, 5.3). Handlers send nothing themselves. They set a follower's
+ * `sendWish`, and one flush per Ready turns those into as few messages as possible.
  */
 
 /**
- * Appends to the leader's own log. The entries count for it once they are on its disk. A proposal
- * that has its place already, as the leader's own have, is the entry.
+ * Appends to the leader's own log. The entries count towards a quorum once they are on its disk. A
+ * proposal that already has the right term and index is stored without a copy.
  */
 export function appendAsLeader(core: Core, proposals: readonly Entry[]): void {
   const { term } = core;
@@ -27,7 +27,7 @@ export function appendAsLeader(core: Core, proposals: readonly Entry[]): void {
   core.log.append(entries);
 }
 
-/** Leaves a wish for every other member. */
+/** Schedules an append to every other member. */
 export function broadcastAppends(core: Core, wish: 'news' | 'always'): void {
   for (const [id, progress] of core.tracker.progress) {
     if (id !== core.id) progress.wishToSend(wish);
@@ -49,8 +49,9 @@ export function maybeCommit(core: Core): boolean {
 }
 
 /**
- * The first commit of a term tells members what was lost with the last leader. A member that is
- * removed hears of it now or never: the connection to it ends when the removal is applied.
+ * True if followers must learn of this commit at once. A term's first commit tells them which
+ * requests were lost with the previous leader. A removed member must hear of its removal now,
+ * because its connection closes when the removal is applied.
  */
 function isUrgent(core: Core, index: number): boolean {
   const { pendingConfIndex } = core;
@@ -59,7 +60,7 @@ function isUrgent(core: Core, index: number): boolean {
 }
 
 /**
- * Turns the wishes into messages. Followers that are equally far get the same array of entries, so
+ * Sends the scheduled appends. Followers at the same position get the same array of entries, so
  * that the transport can encode it once.
  */
 export function flushAppends(core: Core): void {
@@ -107,8 +108,8 @@ function maybeSendAppend(
     maybeSendSnapshot(core, to, progress);
     return false;
   }
-  // A full window sends no entries, yet an empty message once in a while: if the whole window was
-  // lost, its refusal starts the flow again.
+  // With a full window, send only an occasional empty append. If the whole window was lost, its
+  // rejection restarts replication.
   const isFull = progress.state === 'replicate' && progress.inflights.isFull;
   const entries =
     isFull || progress.next > log.lastIndex ? noEntries : entriesToSend(core, progress.next);
@@ -147,9 +148,9 @@ function mayTellCommit(core: Core, progress: Progress): boolean {
 const noEntries: readonly Entry[] = [];
 
 /**
- * What the follower needs next is compacted. A member that does not answer heartbeats gets no
- * snapshot: preparing one is costly. The caller fills in the state and may move the position
- * forward to what it has applied by then.
+ * Sends a snapshot to a follower whose next entry is compacted. Snapshots are costly, so a member
+ * that does not answer heartbeats is skipped. The caller fills in the state and may advance the
+ * position to what it has applied by then.
  */
 function maybeSendSnapshot(core: Core, to: bigint, progress: Progress): void {
   if (!progress.recentActive) return;

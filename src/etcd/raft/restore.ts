@@ -4,9 +4,9 @@ import { isJoint, restoreConfState } from './conf-state.ts';
 import { type Core, idText } from './core.ts';
 
 /**
- * Replaces the log by a leader's snapshot (paper, section 7). False when it is of no use: not ahead
- * of the commit index, of a log that agrees anyway, or not meant for this member. The configuration
- * changes when the snapshot is installed: until then entries before it may still be applied.
+ * Replaces the log with a leader's snapshot (paper, section 7). Returns false if the snapshot is
+ * not ahead of the commit index, matches the log anyway, or does not include this member. The
+ * configuration changes only on installation, since earlier entries may be applied until then.
  */
 export function restoreSnapshot(core: Core, snapshot: Snapshot): boolean {
   const metadata = snapshot.metadata;
@@ -29,7 +29,7 @@ export function restoreSnapshot(core: Core, snapshot: Snapshot): boolean {
   return true;
 }
 
-/** The state machine now is the snapshot's. */
+/** Called once the state machine has been replaced by the snapshot. */
 export function snapshotInstalled(core: Core, snapshot: Snapshot): void {
   const state = snapshot.metadata?.confState;
   assert(state !== undefined, 'a snapshot without a configuration is not restored');

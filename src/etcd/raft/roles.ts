@@ -5,7 +5,7 @@ import { type Core, idText } from './core.ts';
 import { appendAsLeader, broadcastAppends } from './replication.ts';
 
 /*
- * Roles and their arrows:
+ * Role transitions:
  *
  *   follower ──timeout──▶ pre-candidate ──quorum──▶ candidate ──quorum──▶ leader
  *      ▲                        │                       │                    │

@@ -14,7 +14,7 @@ export type RaftStatus = {
   readonly id: bigint;
   readonly term: number;
   readonly vote: bigint;
-  /** 0n: none. */
+  /** The leader, or 0n. */
   readonly lead: bigint;
   readonly role: Role;
   readonly isLearner: boolean;
@@ -27,7 +27,7 @@ export type RaftStatus = {
   readonly stableIndex: number;
   /** Filled on a leader only. */
   readonly progress: ReadonlyMap<bigint, ProgressStatus>;
-  /** Target of a leadership transfer, 0n: none. */
+  /** The target of a leadership transfer, or 0n. */
   readonly transferee: bigint;
   readonly electionElapsed: number;
   /** Ticks since a message of the current leader came; 0 on a leader. */

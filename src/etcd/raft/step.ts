@@ -20,7 +20,7 @@ export function stepRemote(core: Core, m: Message): StepResult {
   return isAdmissible(core, m) ? step(core, m) : 'accepted';
 }
 
-/** Terms first (paper, 5.1), then votes, which every role treats alike, then the role. */
+/** Handles terms first (paper, 5.1), then votes, which all roles treat alike, then the rest. */
 export function step(core: Core, m: Message): StepResult {
   if (m.term > core.term) {
     if (!admitNewerTerm(core, m)) return 'accepted';
@@ -60,7 +60,7 @@ function admitNewerTerm(core: Core, m: Message): boolean {
     noteIgnoredVote(core, m);
     return false;
   }
-  // A pre-vote is about a term that nobody has entered; a granted one comes back with that term.
+  // A pre-vote, and the response that grants it, carry a future term that must not be adopted.
   if (m.type === MessageType.MsgPreVote) return true;
   if (m.type === MessageType.MsgPreVoteResp && !m.reject) return true;
   core.note(

@@ -12,7 +12,7 @@ export type Mount = {
  *   36 35 98:0 /mnt1 /mnt2 rw,noatime master:1 - ext3 /dev/root rw,errors=continue
  *   id parent device root mount-point options tags… - type source super-options   (proc(5))
  *
- * Lines of another form are left out: the kernel may add to them, never to what is read here.
+ * Lines in another format are skipped. The kernel may add fields but keeps the ones read here.
  */
 export function parseMounts(text: string): Mount[] {
   return text.split('\n').flatMap((line) => {

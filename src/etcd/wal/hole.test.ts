@@ -39,7 +39,7 @@ async function writeLog(options: WalOptions): Promise<Written> {
   return { bytes, offsets: offsets.map((offset) => Math.ceil(offset / 8) * 8) };
 }
 
-/** The log with these parts of it zero. */
+/** A disk whose log has these ranges zeroed. */
 async function diskWithHoles(
   bytes: Uint8Array,
   holes: readonly (readonly [from: number, to: number])[],

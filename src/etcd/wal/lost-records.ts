@@ -4,20 +4,20 @@ import { decodeRecord } from '../proto/generated/walpb.ts';
 import { LENGTH_FIELD_BYTES, padField, RecordType } from './record.ts';
 import { readSyncedMark } from './synced-mark.ts';
 
-/** What stands in a segment behind its last good record. */
+/** The contents of a segment after its last good record. */
 export type Behind = {
-  /** Nothing but the zeros that the file was made with. */
+  /** True if only preallocated zeros follow. */
   readonly isEmpty: boolean;
-  /** Why it may not be cut off: records here, or the missing ones before them, were promised. */
+  /** Evidence that synced records were lost, in which case the tail must not be truncated. */
   readonly loss: string | undefined;
 };
 
 const STEP_BYTES = 512 * 1024;
 
 /**
- * Tells a write that a crash cut short from records that the disk lost. Both leave a hole, with
- * records behind it: the sectors of one write reach the disk in any order. But a crash leaves only
- * the one write that was under way, and nothing was promised of it.
+ * Distinguishes a torn write from records that the disk lost. Both leave a hole followed by
+ * records, because the sectors of one write reach the disk in any order. But a crash affects only
+ * the write in progress, which was never acknowledged.
  */
 export async function lookBehind(
   file: DiskFile,
@@ -37,7 +37,7 @@ export async function lookBehind(
   return { isEmpty: true, loss: undefined };
 }
 
-/** `bytes` stand at `bytesAt` in the file, whose last good record ends at `end`. */
+/** Searches `bytes`, read at `bytesAt`, for proof of a sync beyond the last good offset `end`. */
 function findLoss(bytes: Buffer, bytesAt: number, end: number): string | undefined {
   const order = new SaveOrder();
   let before: FoundRecord | undefined;
@@ -64,9 +64,9 @@ function findLoss(bytes: Buffer, bytesAt: number, end: number): string | undefin
 }
 
 /**
- * For logs without marks, Go etcd's among them. Their writers save entries and then at most one
- * hard state, and begin the next save when the one with entries is synced. So entries, a state and
- * again entries were not written in one go. A marked entry says more by itself.
+ * Infers syncs in logs without marks, such as Go etcd's. Their writers save entries and then at
+ * most one hard state, and sync before the next save. So entries, a state and more entries cannot
+ * come from a single write. Marked entries carry better evidence of their own.
  */
 class SaveOrder {
   #seen: 'nothing' | 'entry' | 'state' = 'nothing';
@@ -88,7 +88,7 @@ type FoundRecord = {
   readonly totalBytes: number;
 };
 
-/** What has the form of a record. Whether it is one, a mark or the chain of CRCs must say. */
+/** Parses what looks like a record. Only a mark or the CRC chain can prove that it is one. */
 function recordAt(bytes: Buffer, at: number, bytesAt: number): FoundRecord | undefined {
   const start = at + LENGTH_FIELD_BYTES;
   if (start >= bytes.length) return undefined;

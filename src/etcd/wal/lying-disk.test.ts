@@ -21,7 +21,7 @@ async function countSyncs(segmentBytes: number): Promise<number> {
   return disk.syncs;
 }
 
-/** Runs until the disk fails and ends the process there; the machine goes on. */
+/** Runs until the disk fails, then kills the process. The machine keeps running. */
 async function runUntilFailure(disk: MemoryDisk, history: History): Promise<boolean> {
   try {
     for (let i = 0; i < RUNS; i += 1) await writeHistory(disk, history);
@@ -63,7 +63,7 @@ for (const { name, liesBefore, segmentBytes } of [
         await assertKept(disk, history, note);
       }
     }
-    // Not when the next segment was being made and was not needed yet.
+    // A failure while preallocating a segment that is not needed yet does not end the run.
     assert.ok(ended > syncs / 2, `only ${ended} failures ended a run`);
   });
 }

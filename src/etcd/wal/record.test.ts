@@ -74,7 +74,7 @@ test('an encoder goes on with its CRC after its buffer was cleared', () => {
   assert.equal(parts.crc, whole.crc);
 });
 
-/** A reader that knows nothing but the drawing in record.ts. */
+/** An independent parser, written from the diagram in record.ts. */
 function parseEntries(bytes: Buffer, startCrc: number): Entry[] {
   const entries: Entry[] = [];
   let crc = startCrc;

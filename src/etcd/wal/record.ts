@@ -27,7 +27,7 @@ export const RecordType = { metadata: 1, entry: 2, state: 3, crc: 4, snapshot: 5
 
 export const LENGTH_FIELD_BYTES = 8;
 const DATA_TAG = 0x1a;
-/** Length field, two tags with their values, and the tag of the data: what always stands before it. */
+/** The bytes before a record's data size: length field, two tagged values and the data tag. */
 const FIXED_BYTES = LENGTH_FIELD_BYTES + 2 + 1 + 5 + 1;
 /** A larger buffer left over from an unusual batch is not kept. */
 const KEPT_BUFFER_BYTES = 4 * 1024 * 1024;
@@ -45,7 +45,7 @@ export class RecordEncoder {
   #buffer = Buffer.allocUnsafe(64 * 1024);
   #end = 0;
   #crc: number;
-  /** For the next record: what its mark says, and where the buffer begins in the file. */
+  /** The next record's mark: the synced offset, and the buffer's position in the file. */
   #mark: { readonly synced: number; readonly bufferAt: number } | undefined;
 
   constructor(crc: number) {
@@ -69,7 +69,7 @@ export class RecordEncoder {
     if (this.#buffer.length > KEPT_BUFFER_BYTES) this.#buffer = Buffer.allocUnsafe(64 * 1024);
   }
 
-  /** The next record is marked: the file, where the buffer goes to `bufferAt`, is on the disk so far. */
+  /** Marks the next record with the `synced` offset. The buffer will be written at `bufferAt`. */
   markSynced(synced: number, bufferAt: number): void {
     this.#mark = { synced, bufferAt };
   }
@@ -91,13 +91,13 @@ export class RecordEncoder {
     this.#finish(type, start, data.length);
   }
 
-  /** Carries the running value into a new file. It has no data field at all. */
+  /** Writes the record that carries the running CRC into a new file. It has no data field. */
   crcRecord(): void {
     this.#ensure(FIXED_BYTES + SYNCED_MARK_BYTES + 8);
     this.#close(RecordType.crc, this.#end + LENGTH_FIELD_BYTES + 2, 0, false);
   }
 
-  /** Makes room and returns where the data goes when the CRC takes all five bytes, as it mostly does. */
+  /** Reserves space and returns the data's position, assuming the usual five-byte CRC. */
   #begin(size: number): number {
     assert(size < 2 ** 31, 'a WAL record holds less than 2 GiB');
     this.#ensure(FIXED_BYTES + SYNCED_MARK_BYTES + 5 + size + 8);
@@ -116,7 +116,7 @@ export class RecordEncoder {
     this.#close(type, start - shift, size, true);
   }
 
-  /** Writes everything around the data that already stands at `start`. */
+  /** Writes the header and padding around the data already at `start`. */
   #close(type: number, start: number, size: number, hasData: boolean): void {
     const buffer = this.#buffer;
     const begin = this.#end;
@@ -134,7 +134,7 @@ export class RecordEncoder {
     if (hasData) {
       buffer[at] = DATA_TAG;
       at = writeVarint(buffer, at + 1, size);
-      assert(at === start, 'the data of a WAL record stands right behind its size');
+      assert(at === start, 'the data of a WAL record directly follows its size');
       at += size;
     }
     const recordBytes = at - begin - LENGTH_FIELD_BYTES;

@@ -58,7 +58,7 @@ const damages: {
   commit?: number;
   repairedAt?: number;
   refusedAt?: number;
-  /** Where it did something else. */
+  /** etcd's outcome, if it differs from ours. */
   etcd?: string;
 }[] = [
   {

@@ -12,7 +12,7 @@ import { RecordType } from './record.ts';
 import type { Segment } from './segment.ts';
 import { type Chunk, SegmentReader } from './segment-reader.ts';
 
-/** The log says something that cannot be true. Nobody repairs this silently: the operator must know. */
+/** The WAL is inconsistent. This is never repaired silently: the operator must know. */
 export class WalCorruptError extends Error {
   override readonly name = 'WalCorruptError';
   readonly path: string;
@@ -26,8 +26,8 @@ export class WalCorruptError extends Error {
 }
 
 /**
- * Records are missing that had been on the disk, so they were promised. Cutting the log there would
- * lose them without a word, and votes with them.
+ * Records that had been synced, and so acknowledged, are missing. Truncating the log there would
+ * silently lose entries and votes.
  */
 export class WalLossError extends WalCorruptError {
   constructor(path: string, offset: number, evidence: string) {
@@ -46,40 +46,40 @@ export type Position = { readonly index: number; readonly term: number };
 export type Replayed = {
   readonly metadata: Uint8Array;
   readonly hardState: HardState;
-  /** The entries behind the position, each index once. */
+  /** The entries after the position, each index once. */
   readonly entries: readonly Entry[];
-  /** Snapshot records that count: up to the last commit index. */
+  /** The valid snapshot records: those up to the last commit index. */
   readonly snapshots: readonly WalSnapshot[];
-  /** Index of the last entry or snapshot record, wherever it stands in the log. */
+  /** Index of the last entry or snapshot record, even if it precedes the position. */
   readonly lastIndex: number;
-  /** Running CRC and file offset behind the last good record of the last segment. */
+  /** Running CRC and file offset after the last good record of the last segment. */
   readonly crc: number;
   readonly offset: number;
   readonly end: SegmentEnd;
 };
 
-/** What a start has to see to in the last segment. */
+/** The condition of the last segment, which decides how it is reopened. */
 export type SegmentEnd = {
-  /** Why the record at the end is torn; undefined: the last one is whole. */
+  /** Why the final record is torn; undefined if it is complete. */
   readonly torn: string | undefined;
-  /** Behind it there are only the zeros that the file was made with. */
+  /** True if only preallocated zeros follow the last record. */
   readonly isEmptyBehind: boolean;
-  /** The good records as they were read: the disk may lack any of them. */
+  /** The good records as they were read. Any of them may exist only in the page cache. */
   readonly chunks: readonly Chunk[];
-  /** Up to here every block of the file has been written to before; 0: that is not known. */
+  /** Every block up to this offset has been written before; 0 if unknown. */
   readonly filledBytes: number;
 };
 
 /**
- * What the last segment's end is read for: `markers` takes what is there, `read` refuses a log that
- * lost records, `open` also wants to know what is to be done before it is written to, and
- * `open-lossy` does so with a log that was never synced.
+ * How the end of the last segment is treated. `markers` accepts whatever is there. `read` rejects a
+ * log that lost records. `open` also collects what is needed to append again. `open-lossy` does the
+ * same for a log that was never synced, and tolerates loss.
  */
 export type Purpose = 'markers' | 'read' | 'open' | 'open-lossy';
 
 /**
- * The segments needed to read from `index` on: the last one whose name promises nothing later, and
- * all behind it, without a gap.
+ * The segments needed to read from `index` on: the last one that starts at or before it, and all
+ * later ones. Throws if one is missing.
  */
 export function segmentsFrom(dir: string, segments: readonly Segment[], index: number): Segment[] {
   let first = -1;
@@ -157,12 +157,12 @@ async function readSegment(
   }
 }
 
-/** What the records read so far add up to. */
+/** The accumulated result of the records read so far. */
 class Replay {
   readonly #from: Position;
   readonly #entries: Entry[] = [];
   readonly #snapshots: WalSnapshot[] = [];
-  /** The term of the entry at the position itself, as the log has it; undefined: it has none. */
+  /** The term of the log's entry at the position; undefined if it has no such entry. */
   #termAtFrom: number | undefined;
   #metadata: Uint8Array | undefined;
   #hardState: HardState = { term: 0, vote: 0n, commit: 0 };
@@ -221,7 +221,7 @@ class Replay {
     };
   }
 
-  /** An entry replaces the one of its index and all behind it: a new leader overwrote them. */
+  /** An entry replaces the one at its index and all later ones: a new leader overwrote them. */
   #entry(entry: Entry, path: string, offset: number): void {
     this.#lastIndex = entry.index;
     if (entry.index <= this.#from.index) {
@@ -250,9 +250,9 @@ class Replay {
   }
 
   /**
-   * A snapshot of this member's own is of an entry in its log. One from the leader is not, and
-   * replaced the whole log: what was read so far are entries that were never committed. Behind the
-   * snapshot they would make up a log that no other member has (raft's Log Matching).
+   * Drops the entries that a leader's snapshot replaced. A local snapshot matches an entry in the
+   * log. One that does not match replaced the whole log, so the entries read so far were never
+   * committed; keeping them would violate raft's Log Matching property.
    */
   #dropReplaced(snapshot: WalSnapshot): void {
     if (this.#termAtFrom === snapshot.term) return;

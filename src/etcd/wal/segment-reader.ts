@@ -10,11 +10,11 @@ const SECTOR_BYTES = 512;
 const READ_BYTES = 1024 * 1024;
 
 /**
- * What stands at the reader's offset:
- * - `record`: one whole record whose CRC is right. `data` is a view that stays valid.
+ * The result of reading at the reader's offset:
+ * - `record`: a complete record with a valid CRC. `data` is a view into the reader's buffer.
  * - `end`: the segment ends here, at a zero length or exactly at the end of the file.
  * - `torn`: a write that a crash cut short; only the last file may end so, and is repaired.
- * - `corrupt`: bytes that were once right and are not any more. Nothing here can be believed.
+ * - `corrupt`: data that was damaged after it was written.
  * - `more`: call `fill` and ask again.
  */
 export type ReadStep =
@@ -24,15 +24,15 @@ export type ReadStep =
   | { readonly kind: 'corrupt'; readonly reason: string }
   | { readonly kind: 'more'; readonly bytes: number };
 
-/** Bytes as they were read, and where in the file they stand. */
+/** Bytes as they were read, with their file offset. */
 export type Chunk = { readonly at: number; readonly bytes: Uint8Array };
 
 const end: ReadStep = { kind: 'end' };
 const noData = new Uint8Array(0);
 
 /**
- * Reads the records of one segment in order, following etcd's rules for what is torn and what is
- * corrupt. The buffer is never written again once filled, so records may point into it.
+ * Reads the records of one segment in order, following etcd's rules for torn and corrupt records.
+ * Records are views into buffers that are never overwritten, unless `reuseBuffer` was called.
  */
 export class SegmentReader {
   readonly #file: DiskFile;
@@ -45,7 +45,7 @@ export class SegmentReader {
   #offset = 0;
   #endsOwn = false;
   #isInOwnSave = false;
-  /** What was read before the buffer; undefined: it is not kept. */
+  /** The chunks read before the current buffer; undefined unless they are kept. */
   #chunks: Chunk[] | undefined;
 
   /** Set by `reuseBuffer`. */
@@ -60,32 +60,32 @@ export class SegmentReader {
     this.#crc = crc;
   }
 
-  /** Where the next record begins: everything before it is right. */
+  /** The offset of the next record. Everything before it is verified. */
   get offset(): number {
     return this.#offset;
   }
 
-  /** The running CRC behind the last record. */
+  /** The running CRC after the last record. */
   get crc(): number {
     return this.#crc;
   }
 
   /**
-   * The last records are of a writer that marks: it has filled the whole file before. Go etcd does
-   * not, and gives the rest of a file that it takes over blocks that were never written to.
+   * True if the last records come from a writer that marks, and so has zero-filled the whole file.
+   * Go etcd does not: it extends a file that it reopens with blocks that were never written.
    */
   get endsOwn(): boolean {
     return this.#endsOwn;
   }
 
-  /** Before the first record: what `chunks` returns is to be kept. */
+  /** Keeps the bytes read, for `chunks`. Call it before reading the first record. */
   keepChunks(): void {
     this.#chunks = [];
   }
 
   /**
-   * All good records, from the beginning of the file. Not to be read again: of pages that the disk
-   * never got the kernel may have let go.
+   * The bytes of all good records. Reading them again would be unsafe: the kernel may have evicted
+   * pages that never reached the disk.
    */
   chunks(): readonly Chunk[] {
     assert(this.#chunks !== undefined, 'the bytes of a segment are kept before they are asked for');
@@ -206,7 +206,9 @@ export class SegmentReader {
     return { kind: 'record', type: record.type, data };
   }
 
-  /** In a save of ours only the first entry is marked; no other record stands between them. */
+  /**
+   * Tracks `endsOwn`. Our writer marks only the first entry of a save; the rest follow directly.
+   */
   #noteMark(type: number, isMarked: boolean): void {
     const isEntry = type === RecordType.entry;
     if (isMarked) this.#endsOwn = true;
@@ -215,8 +217,8 @@ export class SegmentReader {
   }
 
   /**
-   * A bad record in the last file is torn when a whole sector's share of it is zero: preallocated
-   * space that the cut write never reached. Otherwise, or in an earlier file, it is corrupt.
+   * A bad record in the last file is torn if its part of some sector is all zeros: preallocated
+   * space that the interrupted write never reached. Any other bad record is corrupt.
    */
   #tornOr(reason: string, at: number, bytes: number): ReadStep {
     if (this.#isLast && this.#hasZeroSector(at, bytes)) return torn(reason);

@@ -12,7 +12,7 @@ export function segmentOf(seq: number, firstIndex: number): Segment {
   return { name: `${hex16(seq)}-${hex16(firstIndex)}.wal`, seq, firstIndex };
 }
 
-/** The segments among the names of a folder, in sequence. Other names are no concern of ours. */
+/** The segments among a folder's file names, in sequence. Other names are ignored. */
 export function segmentsAmong(names: readonly string[]): Segment[] {
   const segments: Segment[] = [];
   for (const name of names) {
@@ -24,17 +24,16 @@ export function segmentsAmong(names: readonly string[]): Segment[] {
   return segments.sort((a, b) => a.seq - b.seq);
 }
 
-/** A file that its writer had not finished: made by a cut or a replacement that a crash ended. */
+/** True for an unfinished file, left by a crash during a segment rotation or replacement. */
 export function isTemporary(name: string): boolean {
   return name.endsWith('.tmp');
 }
 
 /**
- * Fills [from, to) with zeros that are really on the disk. A sync of bytes written over existing
- * ones changes no metadata and costs about a tenth of a sync of a file that grows, and space that
- * was never allocated could be missing when an append needs it. Node has no fallocate, and space
- * so reserved would still be marked unwritten. Small synced steps: an append to another file must
- * not queue behind tens of megabytes.
+ * Durably fills [from, to) with zeros. Syncing an overwrite changes no metadata and costs about a
+ * tenth of syncing a growing file, and the space is guaranteed when an append needs it. Node has no
+ * fallocate, which would leave the blocks marked unwritten anyway. The steps are small so that
+ * appends to another file do not queue behind tens of megabytes.
  */
 export async function fillWithZeros(
   file: DiskFile,
@@ -51,8 +50,8 @@ export async function fillWithZeros(
 }
 
 /**
- * Makes the next segment ready beside the log, under `0.tmp` or `1.tmp`, while the current one is
- * still being filled: a cut then costs one small write and a rename.
+ * Preallocates the next segment as `0.tmp` or `1.tmp` while the current one fills up. Rotating then
+ * costs one small write and a rename.
  */
 export class SegmentPipeline {
   readonly #disk: Disk;
@@ -93,7 +92,7 @@ export class SegmentPipeline {
       await prepared.file.close();
       await this.#disk.remove(prepared.path);
     } catch {
-      // Ended by the abort above, or failed where nothing depends on it any more.
+      // The preallocation was aborted above, or failed and no longer matters.
     }
   }
 

@@ -1,17 +1,17 @@
 import { crc32c } from '@node-rs/crc32';
 
 /**
- * What the first record of a file and of a durable write says about the time before: so much of
- * this file was on the disk when the write began. Whatever is missing before that offset was lost
- * by the disk, not by a crash in the middle of a write. It stands in front of the record's own
- * fields, as a field that walpb.Record does not have, so etcd's readers pass over it:
+ * The mark on the first record of each file and each durable write: the offset up to which the file
+ * was durable when that write began. Anything missing before it was lost by the disk, not torn by a
+ * crash. The mark precedes the record's own fields and is unknown to walpb.Record, so etcd's
+ * readers skip it:
  *
  *     +----+------------+------------+
  *     | 79 | synced, LE | check, LE  |   field 15, eight bytes
  *     +----+------------+------------+
  *
- * `check` binds it to its place in the file and to the record's own CRC: behind a hole, where the
- * chain of CRCs is broken, the mark has to prove itself.
+ * `check` ties the mark to its file offset and its record's CRC, so that it can be verified after
+ * a hole, where the CRC chain is broken.
  */
 export const SYNCED_MARK_BYTES = 9;
 
@@ -27,14 +27,14 @@ export function writeSyncedMark(
   recordAt: number,
   recordCrc: number,
 ): void {
-  // A smaller offset is as true.
+  // Clamping is safe: any smaller offset was synced too.
   const said = Math.min(synced, SYNCED_MAX);
   into[at] = TAG;
   into.writeUInt32LE(said, at + 1);
   into.writeUInt32LE(checkOf(said, recordAt, recordCrc), at + 5);
 }
 
-/** The offset that a record's mark names; undefined: it has none that is right. */
+/** The synced offset in a record's mark; undefined if it has no valid mark. */
 export function readSyncedMark(
   record: Buffer,
   recordAt: number,

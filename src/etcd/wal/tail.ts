@@ -12,15 +12,14 @@ export type OpenedTail = {
 };
 
 /**
- * Makes the last segment one to go on in: what replay believed is on the disk, and behind it are
- * zeros up to the size of a segment, whatever stood there.
+ * Prepares the last segment for appends: everything replayed is durable, and zeros follow it up to
+ * the segment size.
  *
- * After a failed writeback the kernel calls pages clean, so what was read may be in its cache
- * alone, and a sync would not bring it to the disk: all of it is written again. In place where
- * every block of the file has been on the disk before: the same bytes over the same bytes cannot
- * harm, wherever a crash ends it. A block whose very first write failed may take later ones and
- * still be empty at the next mount, so any other file is replaced by a new one, which a crash
- * leaves whole or not at all.
+ * After a failed writeback the kernel marks pages clean, so the replayed bytes may exist only in
+ * its cache, where a sync would skip them. All of them are therefore written again. This happens in
+ * place if every block of the file has been on disk before, since overwriting bytes with themselves
+ * is crash-safe. A block whose first write failed may accept later writes and still be empty after
+ * a remount, so any other file is atomically replaced with a new one.
  */
 export async function openTail(
   disk: Disk,
@@ -41,7 +40,7 @@ export async function openTail(
   try {
     file = await replace(disk, path, replayed, segmentBytes);
   } catch (error) {
-    // A member on a full disk must come up, so that room can be made.
+    // A member must start even on a full disk, so that space can be freed through it.
     if (!isWhole || !isFull(error)) throw error;
     return { file: await writeInPlace(disk, path, end.chunks), isFilled: false };
   }
@@ -55,7 +54,7 @@ export async function openTail(
 async function writeInPlace(disk: Disk, path: string, chunks: readonly Chunk[]): Promise<DiskFile> {
   const file = await disk.open(path, 'write');
   try {
-    // The first sync may tell of what an earlier process wrote, which is written here once more.
+    // The first sync may report an earlier process's failed write, so retry once.
     await writeAndSync(file, chunks).catch(() => writeAndSync(file, chunks));
     return file;
   } catch (error) {
@@ -69,7 +68,7 @@ async function writeAndSync(file: DiskFile, chunks: readonly Chunk[]): Promise<v
   await file.sync();
 }
 
-/** Until the rename the old file counts; the next open removes what a crash leaves of the new one. */
+/** Replaces the segment by renaming a copy over it. The next open removes an unfinished copy. */
 async function replace(
   disk: Disk,
   path: string,
@@ -96,7 +95,9 @@ function* zerosBetween(from: number, to: number): Generator<Chunk> {
   }
 }
 
-/** As etcd does: the whole file, before its torn end is cut off. A crash in between repeats both. */
+/**
+ * Copies the file before its torn end is cut off, as etcd does. A crash in between repeats both.
+ */
 async function keepCopy(disk: Disk, dir: string, name: string, from: string): Promise<void> {
   await copyFile(disk, from, `${dir}/${name}`);
   await disk.syncDir(dir);

@@ -14,7 +14,7 @@ import { Wal } from './wal.ts';
 
 const DIR = '/m/wal';
 
-/** What the log does to the disk, command by command: every write and every sync, in order. */
+/** The transcripts list every write and sync that each command causes, in order. */
 for (const path of scenarioFiles(fileURLToPath(new URL('testdata', import.meta.url)))) {
   test(`transcript ${path.split('/').at(-1)}`, async () => {
     const memory = new MemoryDisk();

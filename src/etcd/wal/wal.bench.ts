@@ -1,6 +1,6 @@
 /**
- * What the log costs: `node src/etcd/wal/wal.bench.ts [folder]`. The encoder is CPU alone; appends
- * go to a real disk, so compare their figures only with others of the same machine and minute.
+ * WAL benchmark: `node src/etcd/wal/wal.bench.ts [folder]`. The encoder uses only CPU. Appends go
+ * to a real disk, so compare their figures only on the same machine at the same time.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

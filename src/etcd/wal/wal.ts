@@ -22,7 +22,7 @@ export type WalOptions = {
   readonly segmentBytes?: number;
   /** Segments kept even when no longer needed; etcd's `--max-wals`. 0 keeps all. */
   readonly segmentsKept?: number;
-  /** False: the disk syncs nothing, so the log does not say that it did, and takes what it finds. */
+  /** If false, the disk skips syncs: the WAL writes no marks and tolerates holes when opened. */
   readonly isSynced?: boolean;
   readonly clock?: Clock;
   readonly metrics?: WalMetrics;
@@ -37,7 +37,7 @@ export type OpenedWal = {
   readonly wal: Wal;
   readonly metadata: Uint8Array;
   readonly hardState: HardState;
-  /** The entries behind the position asked for, in order and without a gap. */
+  /** The entries after the requested position, in order and without a gap. */
   readonly entries: readonly Entry[];
   readonly snapshots: readonly WalSnapshot[];
 };
@@ -55,11 +55,11 @@ type Append = {
 };
 
 /**
- * The write-ahead log: what is in it is promised. Files are etcd's, byte for byte in form.
+ * The write-ahead log, which backs every vote and acknowledgement. Its files have etcd's format.
  *
  *   append ─► waiting ─► one buffer ─► one durable write ─► resolved ─► next segment?
  *
- * Appends asked for while the disk works are written together in the order of the calls. After a
+ * Appends that arrive during a write are batched into the next one, in call order. After a
  * failed write or sync nothing is known about the bytes on the disk, so the log refuses everything
  * from then on with that error and the member has to stop (the kernel reports a failed sync once;
  * a second one could succeed with the data lost).
@@ -82,10 +82,10 @@ export class Wal {
   /** Index of the last entry or snapshot written: names the next segment. */
   #lastIndex: number;
   #hardState: HardState;
-  /** Up to here the last segment is on the disk. */
+  /** The last segment is durable up to this offset. */
   #syncedOffset: number;
   readonly #isSyncing: boolean;
-  /** Marks also say that the file was filled, so one that is not has none. */
+  /** Marks imply that the file was zero-filled, so an unfilled file gets no marks. */
   #marksSyncs: boolean;
   #waiting: Append[] = [];
   #flushing: Promise<void> | undefined;
@@ -93,7 +93,7 @@ export class Wal {
   #closing: Promise<void> | undefined;
   #failure: Error | undefined;
 
-  /** True when the folder holds a log; a creation that was cut short left none. */
+  /** True if the folder holds a WAL. An interrupted creation does not count. */
   static async exists(dir: string, disk: Disk): Promise<boolean> {
     return (await disk.exists(dir)) && segmentsAmong(await disk.list(dir)).length > 0;
   }
@@ -131,10 +131,9 @@ export class Wal {
   }
 
   /**
-   * Reads everything behind `from` and is ready to append behind it; what it returns is on the
-   * disk, under names that are. `from` is a position already applied and durable elsewhere; its
-   * entry may be gone. A torn end is repaired, anything else that is wrong is a `WalCorruptError`
-   * naming file and offset.
+   * Replays everything after `from` and opens the WAL for appends. The returned data and its file
+   * names are durable. `from` is a position already applied and durable elsewhere; its entry may be
+   * gone. A torn end is repaired; any other damage throws a `WalCorruptError` with file and offset.
    */
   static async open(
     dir: string,
@@ -161,7 +160,7 @@ export class Wal {
         segmentBytesOf(options),
         log,
       );
-      // A process that was killed may have renamed the segment, or the folder, and no more.
+      // A killed process may have renamed the segment or the folder without syncing the name.
       await disk.syncDir(dir);
       await disk.syncDir(parentOf(dir));
       const encoder = new RecordEncoder(replayed.crc);
@@ -175,10 +174,9 @@ export class Wal {
   }
 
   /**
-   * The newest snapshot records that count (up to the last commit index), oldest first: at least
-   * back to one at or before `index`, where the log has one. Changes nothing, so a member can
-   * choose the position to open the log from. Segments are read from the end, as few as that takes:
-   * the log keeps more of them than a restart needs.
+   * Returns the newest valid snapshot records (up to the last commit index), oldest first, going
+   * back at least to one at or before `index` if the log has one. It changes nothing, so a member
+   * can use it to choose where to open the log. Only as many trailing segments are read as needed.
    */
   static async readSnapshots(
     dir: string,
@@ -195,7 +193,7 @@ export class Wal {
     }
   }
 
-  /** As `open`, of a log that nobody writes, changing nothing: a torn end is left as it is. */
+  /** Like `open`, but read-only, for a WAL that is not in use. A torn end is left as it is. */
   static async read(dir: string, from: Position, disk: Disk): Promise<Omit<OpenedWal, 'wal'>> {
     const segments = segmentsFrom(dir, segmentsAmong(await disk.list(dir)), from.index);
     return await replaySegments(disk, dir, segments, from, 'read');
@@ -231,9 +229,9 @@ export class Wal {
   }
 
   /**
-   * Resolves when the entries and then the hard state are in the log, and on the disk if
-   * `mustSync`: entries, a new term or a new vote. A commit index alone need not be synced. The
-   * entries' bytes are taken over when the append's turn comes and must not change until then.
+   * Resolves when the entries and then the hard state are written, and synced if `mustSync`.
+   * Entries, a new term and a new vote need a sync; a commit index alone does not. The entries'
+   * bytes must not change until the append resolves.
    */
   append(
     entries: readonly Entry[],
@@ -253,8 +251,8 @@ export class Wal {
   }
 
   /**
-   * Nothing up to `index` will be asked for again. Removes old segments, oldest first so that a
-   * crash leaves no gap, as long as more than the number to keep remain.
+   * Removes segments needed only for entries up to `index`, keeping `segmentsKept`. The oldest goes
+   * first, so that a crash leaves no gap.
    */
   releaseBefore(index: number): Promise<void> {
     const released = this.#releasing.then(() => this.#release(index));
@@ -262,7 +260,7 @@ export class Wal {
     return released;
   }
 
-  /** Writes and syncs what is waiting, then lets go of files and lock. */
+  /** Writes and syncs pending appends, then releases the files and the lock. */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -314,12 +312,12 @@ export class Wal {
     this.#flushing = undefined;
   }
 
-  /** One write, durable if any append of the batch asks for it. */
+  /** Writes a batch, durably if any of its appends asks for that. */
   async #write(batch: readonly Append[]): Promise<void> {
     const encoder = this.#encoder;
     let mustSync = false;
     for (const append of batch) {
-      // Whoever finds a hole before that offset knows that it was no crash.
+      // The mark tells a later reader that a hole before this offset is not a torn write.
       if (append.mustSync && this.#marksSyncs && !isNothing(append)) {
         encoder.markSynced(this.#syncedOffset, this.#offset);
       }
@@ -345,13 +343,13 @@ export class Wal {
     await this.#writeEncoded(this.#tail, mustSync);
   }
 
-  /** Writes what the encoder holds at the offset and moves the offset behind it. */
+  /** Writes the encoder's contents at the current offset and advances it. */
   async #writeEncoded(file: DiskFile, mustSync: boolean): Promise<void> {
     const bytes = this.#encoder.bytes();
     if (bytes.length === 0) return;
     const started = this.#clock.monotonicMs();
-    // A durable write does not take along what stands unsynced before it: a power loss could leave
-    // a hole there, and the log would end at the hole.
+    // A durable write does not sync earlier writes. If there are any, sync the whole file, or a
+    // power loss could leave a hole where the log would end.
     const inOneTrip = mustSync && this.#isSynced();
     if (inOneTrip) await file.writeDurably(bytes, this.#offset);
     else await file.write(bytes, this.#offset);
@@ -376,9 +374,9 @@ export class Wal {
   }
 
   /**
-   * Goes on in the next segment. The old one is cut to its contents and synced first, because only
-   * the last file may end torn; the new one gets its name when its header is on the disk, so every
-   * named segment starts whole. A crash in between leaves a `.tmp` file and the old tail.
+   * Rotates to the next segment. The old one is truncated and synced first, because only the last
+   * file may end torn. The new one is renamed once its header is durable, so every named segment
+   * starts intact. A crash in between leaves a `.tmp` file and the old tail.
    */
   async #cut(): Promise<void> {
     const old = this.#tail;

@@ -51,10 +51,7 @@ export type KeptLog = {
   readonly entries: readonly Entry[];
 };
 
-/**
- * One member: a real loop over a real raft, and a list of put keys for a state machine, which is
- * gone when the member ends.
- */
+/** One member with a real loop and raft. Its state machine is a list of keys, lost on restart. */
 export class LoopMember {
   readonly id: bigint;
   readonly wal = new MemoryWal();
@@ -64,9 +61,9 @@ export class LoopMember {
   readonly proposals: Proposals;
   readonly loop: ConsensusLoop;
   onApply: (key: string) => void = () => {};
-  /** A state machine that can take no more says when it can. */
+  /** Simulates backpressure: applying pauses until this resolves. */
   room: Promise<void> | undefined;
-  /** What is to be applied waits for the disk until this resolves. */
+  /** Simulates a prefetch: entries are applied only after this resolves. */
   loading: Promise<void> | undefined;
   readonly #machine = {
     appliedIndex: 0,
@@ -170,7 +167,7 @@ export class LoopCluster {
   readonly members: LoopMember[];
   readonly #ids: readonly bigint[];
   readonly #cut = new Set<bigint>();
-  /** Sees every message that a member lets out. */
+  /** Called for every message that a member sends. */
   onSend: (from: bigint, message: Message) => void = () => {};
 
   /** Without `logs` the members' logs are in memory. */
@@ -185,7 +182,7 @@ export class LoopCluster {
     return new LoopMember(id, this.#ids, this.clock, send, log);
   }
 
-  /** The member that ended is followed by one that read its log. */
+  /** Replaces a stopped member with one restored from its log. */
   restart(id: bigint, log: KeptLog): void {
     const member = this.#newMember(id, log);
     this.members[this.members.indexOf(this.of(id))] = member;
@@ -210,7 +207,7 @@ export class LoopCluster {
     this.#cut.clear();
   }
 
-  /** Makes this member stand for election at once, and win it when it can. */
+  /** Makes this member campaign at once and lets the election run. */
   async elect(id: bigint): Promise<LoopMember> {
     await turns();
     const member = this.of(id);

@@ -86,7 +86,7 @@ export class RaftMember {
   /** Called for each entry that is applied, and for each snapshot with its position. */
   onApply: (entry: Entry) => void = () => undefined;
   onInstall: (snapshot: Snapshot) => void = () => undefined;
-  /** A broken driver, to see whether the simulation notices: promises leave before the write. */
+  /** Injects a bug that the simulation must catch: votes and acks are sent before the write. */
   breaksPromises = false;
 
   constructor(id: bigint, disk: RaftDisk, random: Random, options?: Partial<RaftConfig>) {
@@ -158,7 +158,7 @@ export class RaftMember {
     this.raft.appliedTo(last.index);
   }
 
-  /** Takes and does everything there is to do. */
+  /** Processes every Ready until raft has no more work. */
   settle(): void {
     while (
       this.takeReady() !== undefined ||
@@ -206,7 +206,7 @@ export class RaftMember {
     const metadata = snapshot.metadata;
     assert.ok(metadata?.confState !== undefined);
     const behind = metadata.index - this.disk.snapshotIndex;
-    // Old entries behind the snapshot stay where they are, as in a WAL.
+    // Old entries after the snapshot stay where they are, as in a WAL.
     this.disk.entries.splice(0, behind);
     this.disk.snapshotIndex = metadata.index;
     this.disk.snapshotTerm = metadata.term;

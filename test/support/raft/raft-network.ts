@@ -14,7 +14,7 @@ export function termsOf(member: RaftMember): number[] {
   return member.disk.entries.map((entry) => entry.term);
 }
 
-/** A member alone, to be fed by hand. */
+/** A standalone member that the test feeds by hand. */
 export function memberOf(
   state: Parameters<typeof diskWith>[0],
   options?: Partial<RaftConfig>,
@@ -38,7 +38,7 @@ export function exchange(
   return member.takeOutbox();
 }
 
-/** Members that hand each other everything at once, except what a test cuts. */
+/** A network that delivers every message at once, except over links that a test has cut. */
 export class RaftNetwork {
   readonly members: readonly RaftMember[];
   readonly #alone = new Set<bigint>();
@@ -64,7 +64,7 @@ export class RaftNetwork {
     this.#alone.clear();
   }
 
-  /** Until nothing moves any more. */
+  /** Delivers messages until no more are sent. */
   settle(): void {
     for (let moved = true; moved; ) {
       moved = false;

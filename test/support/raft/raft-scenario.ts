@@ -20,7 +20,7 @@ import { buildMessage } from '../../../src/etcd/raft/message.ts';
 import { argument, type Command } from '../text/datadriven.ts';
 import { diskWith, noConfState, RaftMember } from './raft-member.ts';
 
-/** Election timeouts are the shortest possible, so that scenarios are about something else. */
+/** Always picks the shortest election timeout, so that scenarios are deterministic. */
 const shortest: Random = { below: () => 0 };
 
 /**
@@ -90,7 +90,7 @@ export class RaftScenario {
     }
   }
 
-  /** Commands that hand something to raft; what it does about it shows at the next `ready`. */
+  /** Runs a command that feeds raft. Its effects show at the next `ready`. */
   #input(c: Command): string[] {
     const member = this.#member(c);
     const { raft } = member;

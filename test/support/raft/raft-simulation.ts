@@ -13,7 +13,7 @@ import { emptyDisk, type RaftDisk, RaftMember } from './raft-member.ts';
 export type SimulationOptions = {
   readonly steps: number;
   readonly voters: number;
-  /** Plants a bug: promises leave before the write that holds them. */
+  /** Injects a bug: votes and acknowledgements are sent before the write that backs them. */
   readonly breaksPromises?: boolean;
 };
 
@@ -22,23 +22,23 @@ type Read = { readonly floor: number };
 
 const MEMBERS_MAX = 7;
 
-/** Committed, and nobody has applied it yet. */
+/** A placeholder for a committed entry that no member has applied yet. */
 function unseen(term: number): Committed {
   return { term, type: -1, text: '' };
 }
 
 /**
- * A cluster under one seeded random: messages are lost, doubled, delayed and reordered, members
- * crash and lose what was not synced, stand apart, join, leave, forget their leader and campaign at
+ * A cluster driven by one seed: messages are lost, doubled, delayed and reordered, members
+ * crash and lose what was not synced, are cut off, join, leave, forget their leader and campaign at
  * any moment. After each event it checks what raft promises:
  *
  * - one leader per term (paper, election safety);
- * - what one member has committed at an index, nobody has differently (state machine safety), and
+ * - no two members commit different entries at the same index (state machine safety), and
  *   every leader has it (leader completeness);
  * - what is applied is committed, in order, once;
  * - a read is answered with an index at least as high as anything acknowledged before it began.
  *
- * Then the faults stop and it must come to rest with one leader, everything proposed committed.
+ * Then the faults stop and it must converge on one leader, everything proposed committed.
  */
 export class RaftSimulation {
   readonly #random: Random;
@@ -147,7 +147,7 @@ export class RaftSimulation {
     this.#answerReads(member);
   }
 
-  /** Whatever a member wants to send may be lost or doubled on the way. */
+  /** Sends a member's messages, losing or duplicating some. */
   #send(member: RaftMember): void {
     for (const m of member.takeOutbox()) {
       if (this.#random.below(100) < 4) {
@@ -159,7 +159,7 @@ export class RaftSimulation {
     }
   }
 
-  /** Mostly in order, sometimes not. */
+  /** Delivers some messages, occasionally out of order. */
   #deliverSome(): void {
     for (let left = 1 + this.#random.below(6); left > 0 && this.#network.length > 0; left -= 1) {
       const at = this.#random.below(4) === 0 ? this.#random.below(this.#network.length) : 0;
@@ -187,7 +187,7 @@ export class RaftSimulation {
     member.raft.propose(data);
   }
 
-  /** Whoever has applied most has acknowledged at most that to its clients. */
+  /** Starts a read. The highest applied index bounds what any client has seen acknowledged. */
   #read(member: RaftMember): void {
     const id = `r${this.#reads.size}`;
     let floor = 0;
@@ -307,7 +307,7 @@ export class RaftSimulation {
     }
   }
 
-  /** The first member to commit an index decides what everybody must have there. */
+  /** The first member to commit an index fixes the entry that all others must have there. */
   #agree(member: RaftMember, index: number, entry: Entry | undefined): void {
     const term = entry?.term ?? member.raft.termAt(index);
     assert.ok(term !== undefined);
@@ -326,7 +326,7 @@ export class RaftSimulation {
     else assert.deepEqual({ term, type: entry.type, text }, known, `applied at ${index}`);
   }
 
-  /** From here on nothing is lost: the cluster has to come to rest. */
+  /** Stops the faults. The cluster must then converge. */
   #heal(): void {
     this.#cut.clear();
     for (const member of this.#members.values()) this.#crash(member);
@@ -368,7 +368,7 @@ export class RaftSimulation {
     }
   }
 
-  /** A member that is no longer in the configuration of anybody is stopped, as etcd's server does. */
+  /** Stops members that are no longer in any configuration, as etcd's server does. */
   #stopRemoved(): void {
     const leader = this.#leader();
     if (leader === undefined) return;

@@ -145,7 +145,7 @@ test('the hint for a refusal is the last entry that could agree', () => {
   );
 });
 
-/** The dumb twin of stable storage: a list of what the disk holds, written whole. */
+/** A naive model of stable storage: a list of the entries on disk, rewritten in full. */
 test('what counts as stable is always on the disk, through overwriting and compaction', () => {
   const command = fc.record({ kind: fc.nat(5), a: fc.nat(30), b: fc.nat(3) });
   fc.assert(

@@ -49,7 +49,7 @@ export class RaftLog {
     this.#applying = from.applied;
   }
 
-  /** Index of the first entry held; one more than last when there is none. */
+  /** Index of the first entry held; `lastIndex + 1` if the log is empty. */
   get firstIndex(): number {
     return this.#base + 1;
   }
@@ -92,7 +92,7 @@ export class RaftLog {
     return lastTerm > this.lastTerm || (lastTerm === this.lastTerm && lastIndex >= this.lastIndex);
   }
 
-  /** Entries from `from` on: at most `maxEntries`, at most `maxBytes`, but one if there is one. */
+  /** Entries from `from` to `to`, within `maxEntries` and `maxBytes`. The first one always fits. */
   entriesFrom(from: number, to: number, maxBytes: number, maxEntries: number): Entry[] {
     assert(from > this.#base, 'these entries are compacted');
     const start = this.#head + from - this.#base - 1;
@@ -107,15 +107,15 @@ export class RaftLog {
     return this.#entries.slice(start, end);
   }
 
-  /** For the leader: entries that continue this log. */
+  /** Appends the leader's entries, which must continue this log. */
   append(entries: readonly Entry[]): void {
     for (const entry of entries) this.#entries.push(entry);
   }
 
   /**
-   * For followers (paper, figure 2, AppendEntries 2 to 4): entries that follow `prevIndex`, whose
-   * term is `prevTerm` at the leader. False when the logs differ there. What agrees stays, what
-   * conflicts is replaced together with everything behind it.
+   * Appends a leader's entries after `prevIndex` (paper, figure 2, AppendEntries 2 to 4). Returns
+   * false if the term there is not `prevTerm`. Matching entries stay; a conflicting entry and all
+   * later ones are replaced.
    */
   maybeAppend(prevIndex: number, prevTerm: number, entries: readonly Entry[]): boolean {
     if (this.termAt(prevIndex) !== prevTerm) return false;
@@ -213,7 +213,7 @@ export class RaftLog {
     if (this.#applying < index) this.#applying = index;
   }
 
-  /** Forgets entries up to `index`, which must be applied: nobody but slow followers needs them. */
+  /** Drops entries up to `index`, which must be applied. Only slow followers still need them. */
   compact(index: number): void {
     if (index <= this.#base) return;
     assert(index <= this.#applied, 'entries that are not applied must stay in the log');
@@ -223,7 +223,7 @@ export class RaftLog {
     this.#head = end;
     this.#base = index;
     this.#baseTerm = term;
-    // Moving the rest costs less than the slots released since the last time.
+    // Copy only when most slots are released, which amortizes the cost.
     if (this.#head * 2 > this.#entries.length) {
       this.#entries = this.#entries.slice(this.#head);
       this.#head = 0;

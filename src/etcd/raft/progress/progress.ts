@@ -14,7 +14,7 @@ import { Inflights } from './inflights.ts';
  */
 export type ProgressState = 'probe' | 'replicate' | 'snapshot';
 
-/** What the next flush should send: nothing, news (entries or commit) if any, or something anyway. */
+/** What the next flush sends: nothing, new entries or commit if any, or even an empty append. */
 export type SendWish = 'none' | 'news' | 'always';
 
 /** Always: match < next. In state snapshot: next = pendingSnapshot + 1. */
@@ -27,13 +27,13 @@ export class Progress {
   state: ProgressState = 'probe';
   /** Index of the snapshot on its way, in state snapshot. */
   pendingSnapshot = 0;
-  /** Heard within the current election timeout; starts true so that a new member has time to speak. */
+  /** True if heard within this election timeout. Starts true, to give a new member time. */
   recentActive: boolean;
   /** Set after a probe and while the window is full; a heartbeat answer clears it. */
   isPaused = false;
   /** Highest commit index sent, as far as it can have had an effect. */
   sentCommit = 0;
-  /** Up to here a commit is news that somebody at this member waits for. */
+  /** The highest index whose commit a client of this member is waiting for. */
   awaitedCommit = 0;
   sendWish: SendWish = 'none';
   readonly inflights: Inflights;
@@ -106,7 +106,7 @@ export class Progress {
     }
   }
 
-  /** The follower has everything up to `index`. False when that was known. */
+  /** Records that the follower has everything up to `index`. False if that was already known. */
   maybeUpdate(index: number): boolean {
     if (index <= this.match) return false;
     this.match = index;
@@ -138,7 +138,7 @@ export class Progress {
     return commit > this.sentCommit && this.sentCommit < this.next - 1;
   }
 
-  /** A wish is never lowered before it was served. */
+  /** Requests a send. A pending request is never downgraded. */
   wishToSend(wish: 'news' | 'always'): void {
     if (this.sendWish !== 'always') this.sendWish = wish;
   }

@@ -1,7 +1,7 @@
 import { majorityIndex, type VoteResult, voteResult } from '../quorum/majority.ts';
 import type { Progress } from './progress.ts';
 
-/** Who votes, who only listens, how far each is, and who voted in the current election. */
+/** Tracks the voters and learners, their progress, and the votes of the current election. */
 export class Tracker {
   /** Ascending. */
   voters: readonly bigint[] = [];
@@ -51,7 +51,7 @@ export class Tracker {
     this.#votes.clear();
   }
 
-  /** The first answer of a member counts. */
+  /** Records a vote. Only a member's first answer counts. */
   recordVote(id: bigint, granted: boolean): void {
     if (!this.#votes.has(id)) this.#votes.set(id, granted);
   }

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { majorityIndex, majoritySize, voteResult } from './majority.ts';
 
-/** The dumb twin: try every index. */
+/** A naive reference implementation that tries every index. */
 function highestReachedByMajority(acked: readonly number[]): number {
   let best = 0;
   for (const index of acked) {

@@ -6,8 +6,8 @@ export function majoritySize(count: number): number {
 }
 
 /**
- * The highest index that a majority of voters has reached, given each voter's index in any order.
- * Sorts `acked` in place. No voters: nothing is reached.
+ * The highest index that a majority of voters has reached, given each voter's index in any order; 0
+ * without voters. Sorts `acked` in place.
  */
 export function majorityIndex(acked: number[]): number {
   const count = acked.length;
