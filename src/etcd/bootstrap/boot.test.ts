@@ -133,7 +133,7 @@ test('a state without its log is refused: votes and entries would be forgotten',
   await assert.rejects(start(await newDisk(), stateAt(5, 1)), /holds state up to log index 5/);
 });
 
-test('a state from a leader’s snapshot is ahead of the log: the log goes on behind it', async () => {
+test('the log continues after a snapshot state that is ahead of it', async () => {
   const disk = await newDisk();
   const first = await start(disk);
   await first.wal.append(entriesOf(2, 2, 4), { term: 2, vote: 1n, commit: 2 }, true);

@@ -22,7 +22,7 @@ async function check(...names: readonly string[]): Promise<readonly string[]> {
   }
 }
 
-test('a member’s directory and none at all are taken; strangers in it are named', async () => {
+test('a member’s directory or a missing one is accepted; unknown files are reported', async () => {
   assert.deepEqual(await check(), ['ok']);
   assert.deepEqual(await check('member'), ['ok']);
   assert.deepEqual(await check('member', 'snapshot', 'log'), ['ok', 'log', 'snapshot']);

@@ -30,7 +30,7 @@ test('an empty directory gets a first state at index 0', async () => {
   assert.equal(await dir.currentState(new MemoryDisk()), dir.statePath(0));
 });
 
-test('leftovers of crashes go, the current state and foreign files stay', async () => {
+test('crash leftovers are removed; the current state and foreign files stay', async () => {
   const disk = await diskWith(
     dir.statePath(9),
     dir.statePath(255),
@@ -44,7 +44,7 @@ test('leftovers of crashes go, the current state and foreign files stay', async 
   assert.deepEqual(await disk.list(dir.snap), ['db']);
 });
 
-test('the state that a start goes on with keeps its name, whenever the last process was killed', async () => {
+test('a start makes its state’s name durable, wherever the last process was killed', async () => {
   const disk = await diskWith(dir.statePath(9), `${dir.statePath(255)}.tmp`);
   await disk.syncDir('/');
   await disk.rename(`${dir.statePath(255)}.tmp`, dir.statePath(255));
@@ -54,7 +54,7 @@ test('the state that a start goes on with keeps its name, whenever the last proc
   assert.equal(await dir.currentState(disk), dir.statePath(255));
 });
 
-test('received databases go up to the index that was installed', async () => {
+test('received databases are removed up to the installed index', async () => {
   const disk = await diskWith(dir.receivedDatabase(10), dir.receivedDatabase(20));
   await dir.removeReceived(disk, 15);
   assert.deepEqual(await disk.list(dir.snap), ['0000000000000014.snap.db']);

@@ -55,7 +55,7 @@ function join(service: Registry, id: bigint, clock = new ManualClock()) {
   return joinDiscovered({ service, token: 't', memberId: id, self, clock, log: silentLog });
 }
 
-test('members wait until as many are there as the cluster is to have', async () => {
+test('members wait until the cluster has reached its size', async () => {
   const service = await registry('2');
   const first = join(service, 0xan);
   await turns();
@@ -77,7 +77,7 @@ test('a member that registered before joins again, one too many does not', async
   await assert.rejects(join(service, 2n), { message: 'discovery: cluster is full' });
 });
 
-test('without a size, or with a bad one, there is nothing to wait for', async () => {
+test('a missing or invalid size is an error', async () => {
   const missing = { message: 'discovery: size key not found' };
   await assert.rejects(join(await registry(), 1n), missing);
   for (const size of ['x', '0', '-1', '']) {
@@ -85,7 +85,7 @@ test('without a size, or with a bad one, there is nothing to wait for', async ()
   }
 });
 
-test('what is no member is left out, and a bad URL stops the start', async () => {
+test('invalid registrations are skipped, and a bad URL stops the start', async () => {
   const service = await registry('2');
   await service.put(memberKey('5'), 'nonsense');
   await service.put(memberKey('6'), 'm6=nowhere');

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
 import { noteFirstRevision, readFirstRevision } from './first-revision.ts';
 
-test('the first revision is that of the store before its first leader, for good', async () => {
+test('the first revision is fixed before the first leader and never changes', async () => {
   const backend = new MemoryBackend();
   await noteFirstRevision({ backend, store: { currentRevision: 12 } }, { isUntried: true });
   await noteFirstRevision({ backend, store: { currentRevision: 99 } }, { isUntried: false });

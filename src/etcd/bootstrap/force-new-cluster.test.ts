@@ -87,7 +87,7 @@ function changesOf({ entries }: Boot): string[] {
 
 const removals = others.map((id) => `remove ${id}`);
 
-test('all others are removed behind the end of the log, and all of it is committed', async () => {
+test('removals of all other members are appended, and the whole log is committed', async () => {
   const booted = await start(await usedDisk(), true);
   assert.deepEqual(changesOf(booted), removals);
   assert.deepEqual(
@@ -98,7 +98,7 @@ test('all others are removed behind the end of the log, and all of it is committ
   assert.equal(booted.memberId, self);
 });
 
-test('it is in the log: the next start needs no flag, and the flag again changes nothing', async () => {
+test('the change is durable: the next start needs no flag, and repeating it is harmless', async () => {
   const disk = await usedDisk();
   await (await start(disk, true)).wal.close();
   for (const force of [false, true]) {
@@ -136,7 +136,7 @@ test('a power loss at any operation leaves the old cluster or the new one, nothi
   assert.deepEqual([...outcomes].toSorted(), ['new', 'old']);
 });
 
-test('changes after the state count: who was removed is not removed again', async () => {
+test('a member whose removal is logged but not applied is not removed again', async () => {
   const disk = await usedDisk();
   const { wal } = await start(disk, false);
   const [first, second] = others as [bigint, bigint];
@@ -155,7 +155,7 @@ test('changes after the state count: who was removed is not removed again', asyn
   assert.deepEqual(added, [`remove 3`, `remove ${second}`]);
 });
 
-test('a member that only learned, or that its log does not know, becomes a voter first', async () => {
+test('a learner, or a member unknown to its log, becomes a voter first', async () => {
   const confState = (learners: readonly bigint[]): ConfState => ({
     ...noConfState,
     voters: [5n],

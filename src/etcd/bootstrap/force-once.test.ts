@@ -43,7 +43,7 @@ test('each word counts once, and every copy stays as it was', async () => {
   });
 });
 
-test('a copy that was begun is made anew', async () => {
+test('an unfinished copy is made again', async () => {
   await withDataDir(async (dir) => {
     await makeLog(dir);
     await nodeDisk.makeDir(join(dir.root, 'before-recovery-a.tmp', 'member', 'half'));
@@ -52,7 +52,7 @@ test('a copy that was begun is made anew', async () => {
   });
 });
 
-test('without data there is nothing to force, and a path is no word', async () => {
+test('an empty directory is not forced, and a path is rejected as the word', async () => {
   await withDataDir(async (dir) => {
     assert.equal(await isToBeForced(dir, 'a', silentLog), false);
     assert.deepEqual(readdirSync(dir.root), ['member']);

@@ -74,7 +74,7 @@ test('a member that was not added first, or is named with other URLs, is refused
   await assert.rejects(joinIdentity(config, silentLog, others), /no match found/);
 });
 
-test('one that is a member already is not told to be added, but what its list has wrong', async () => {
+test('a member that was already added is told what is wrong with its list', async () => {
   const joining = (self: Member, ...others: readonly Member[]): Promise<unknown> =>
     joinIdentity(configOf('a', 'b', 'x'), silentLog, peers([self, ...others]));
   const added = member('a', 9n);
@@ -138,7 +138,7 @@ async function join(...rounds: readonly Said[]): Promise<string> {
   }
 }
 
-test('a cluster that is not newer is joined, by what those that answer say', async () => {
+test('a member joins if the reachable peers report no newer cluster version', async () => {
   for (const versions of [['3.7.0'], ['3.0.0'], ['silent', '3.6.0'], ['not_decided', '3.7.0']]) {
     assert.equal(await join({ versions }), 'fits', versions.join());
   }
@@ -154,7 +154,7 @@ test('during a downgrade only a server one version below the cluster joins', asy
   assert.equal(await join({ versions: ['3.6.0'], downgrading }), 'it runs version 3.6.0');
 });
 
-test('a cluster without a version is waited for, not for ever', async () => {
+test('the wait for a cluster version is bounded', async () => {
   const undecided = { versions: ['not_decided', 'silent'] };
   assert.equal(await join(undecided, undecided, { versions: ['silent', '3.7.0'] }), 'fits after 2');
   assert.equal(await join(undecided), 'no member names its version');

@@ -64,7 +64,7 @@ async function runEtcd({ kept }: World, ...requests: InternalRaftRequestInit[]):
 const put = { put: { key: utf8Bytes('back'), value: utf8Bytes('with etcd') } };
 const isRefused = /etcd has run on its old files in .*before-etcd-ts since .*: mv .*; .*: mv /;
 
-test('what was written to the kept files stops the start, and either command leads on', async (t) => {
+test('writes to the kept files stop the start, and both suggested commands work', async (t) => {
   for (const choice of [0, 1]) {
     for (const walDir of ['', 'wal']) {
       const world = await takenOver(t, walDir);
@@ -83,13 +83,13 @@ test('what was written to the kept files stops the start, and either command lea
   }
 });
 
-test('users that were added there count as well', async (t) => {
+test('users added to the kept files count as writes', async (t) => {
   const world = await takenOver(t);
   await runEtcd(world, { authUserAdd: { name: 'ann' } });
   await assert.rejects(start(world.dir), isRefused);
 });
 
-test('an etcd that only looked at the kept files stops nothing', async (t) => {
+test('an etcd that only read the kept files does not stop the start', async (t) => {
   const world = await takenOver(t);
   await runEtcd(world, { clusterVersionSet: { ver: '3.7.0' } }, { leaseRevoke: { ID: 7n } });
   assert.deepEqual(await start(world.dir), []);
@@ -111,7 +111,7 @@ test('a copied directory starts, and its log is read once', async (t) => {
   assert.equal(await reads(), 0);
 });
 
-test('damage in the kept files or in the note of them stops no member', async (t) => {
+test('damage to the kept files or their note does not stop the start', async (t) => {
   const world = await takenOver(t);
   writeFileSync(world.note, '{');
   writeFileSync(`${world.kept}.log`, 'of etcd, as somebody started it');

@@ -34,7 +34,7 @@ test('a member starts on its own data, also renamed, moved, or at another’s ol
   await start('m1', url2);
 });
 
-test('another member’s directory is refused by what it says itself', async () => {
+test('another member’s directory is refused based on its stored member list', async () => {
   const words = /\/data is that of member 1 \(m1\), but the flags are those of member 2 \(m2\)/;
   await assert.rejects(start('m2', url2), words);
 });

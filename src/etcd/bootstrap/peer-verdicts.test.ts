@@ -47,7 +47,7 @@ for (const told of [
   });
 }
 
-test('data with another beginning is told apart by as many as leave no quorum', () => {
+test('a different first revision is fatal once it leaves the member no quorum', () => {
   const claimed = { memberId: 1n, clusterId: 7n, members, dataDir: '/data', firstRevision: 1 };
   const hear = (revisions: readonly (number | undefined)[]): readonly (string | undefined)[] => {
     const verdicts = new PeerVerdicts(claimed, false);

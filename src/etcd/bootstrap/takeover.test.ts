@@ -81,7 +81,7 @@ test('a kill at any step leaves etcd’s files whole, and the next start has all
   }
 });
 
-test('a start that ended right behind the renaming of etcd’s files lost none, and the next one syncs their names first', async (t) => {
+test('a crash right after renaming etcd’s files loses nothing, and the next start syncs their names first', async (t) => {
   const root = folder(t);
   await makeEtcdDataDir({ dataDir: root, keys: 3, loggedPuts: 2 });
   const files = filesOf(root);
@@ -102,7 +102,7 @@ test('a start that ended right behind the renaming of etcd’s files lost none, 
   assert.deepEqual(filesOf(join(root, 'before-etcd-ts')), files);
 });
 
-test('a log elsewhere is taken over there', async (t) => {
+test('a separate WAL directory is taken over in place', async (t) => {
   const root = folder(t);
   const walDir = join(folder(t), 'wal');
   await makeEtcdDataDir({ dataDir: root, walDir, keys: 3, loggedPuts: 2 });
@@ -112,7 +112,7 @@ test('a log elsewhere is taken over there', async (t) => {
   assert.equal(filesOf(join(root, 'before-etcd-ts')).length, 3, 'database, snapshot and log');
 });
 
-test('the way back to etcd 3.6 is told, also when only its log names the version', async (t) => {
+test('the rollback to etcd 3.6 is explained, even if only the log names the version', async (t) => {
   const wayBackTo = async (loggedVersion: string): Promise<string> => {
     const dir = new DataDir(folder(t), '');
     await makeEtcdDataDir({ dataDir: dir.root, keys: 1, loggedVersion });
@@ -146,7 +146,7 @@ test('what cannot be taken over is left as it was', async (t) => {
   assert.deepEqual(await keysOf(new DataDir(root, '')), keys);
 });
 
-test('without room for a second store nothing is begun, and the figures are said', async (t) => {
+test('without room for a second store the takeover is refused, naming the sizes', async (t) => {
   const root = folder(t);
   await makeEtcdDataDir({ dataDir: root, keys: 3, loggedPuts: 2 });
   const parts = { dir: new DataDir(root, ''), disk: nodeDisk, clock: new ManualClock() };
@@ -239,7 +239,7 @@ for (const { claim, state, etcd, expected } of rows) {
   });
 }
 
-test('a damaged database of etcd stops no member that has data of its own', async (t) => {
+test('a damaged etcd database does not stop a member that has its own data', async (t) => {
   const dir = new DataDir(folder(t), '');
   await makeEtcdDataDir({ dataDir: dir.root, keys: 3, loggedPuts: 2 });
   await makeState(dir, { keys: 3, loggedPuts: 2 });

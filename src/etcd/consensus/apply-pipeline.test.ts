@@ -67,7 +67,7 @@ function setUp(results: readonly AppliedEntry[] | Error) {
   return { pipeline, proposals, done };
 }
 
-test('callers get what apply said, and others’ entries are nobody’s', async () => {
+test('callers get their entry’s outcome, and entries without a caller are ignored', async () => {
   const { pipeline, proposals } = setUp([
     applied({ requestId: 1n, outcome: { kind: 'answer', body: emptyBytes, revision: 5 } }),
     applied({ requestId: 2n, outcome: { kind: 'error', error: new EtcdError('NoSpace') } }),
@@ -97,7 +97,7 @@ test('a batch without changes publishes nothing', () => {
   assert.deepEqual(done, []);
 });
 
-test('membership changes, compactions and alarms reach those who act on them', () => {
+test('membership changes, compactions and alarms reach the pipeline’s owner', () => {
   const confChange = { change: { nodeId: 7n } as ConfChange, members: [] };
   const compaction = { revision: 3, done: Promise.resolve() };
   const alarmToRaise = {} as NonNullable<AppliedEntry['alarmToRaise']>;
@@ -110,7 +110,7 @@ test('membership changes, compactions and alarms reach those who act on them', (
   assert.deepEqual(done.slice(0, 3), ['conf change 7', 'compaction 3', 'alarm']);
 });
 
-test('who is told that there is no room is told after the alarm was raised', async () => {
+test('a no-space error is returned only after the alarm is raised', async () => {
   const alarmToRaise = {} as NonNullable<AppliedEntry['alarmToRaise']>;
   const error = new EtcdError('NoSpace');
   const { pipeline, proposals, done } = setUp([
@@ -124,7 +124,7 @@ test('who is told that there is no room is told after the alarm was raised', asy
   assert.deepEqual(done, ['alarm', 'told']);
 });
 
-test('an exception of the applier goes up: nobody is answered', async () => {
+test('an exception in the applier propagates, and no caller is answered', async () => {
   const { pipeline, done } = setUp(new Error('the state is wrong'));
   assert.throws(() => pipeline.apply([]), /the state is wrong/);
   assert.deepEqual(done, []);

@@ -36,7 +36,7 @@ test('a proposal that was held too long is dropped', () => {
   assert.deepEqual(retried(held, 1_000), []);
 });
 
-test('no more are held than the bound', () => {
+test('the number of held proposals is bounded', () => {
   const held = new HeldProposals(1_000);
   for (let i = 0; i <= limits.heldProposalsMax; i += 1) held.hold(proposal, 0);
   assert.equal(retried(held, 1).length, limits.heldProposalsMax);

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { LogBytes } from './log-bytes.ts';
 
-test('a log within its bound is cut nowhere', () => {
+test('a log within its limit is not trimmed', () => {
   const log = new LogBytes();
   log.applied(10, 100);
   assert.equal(log.cutFor(100), 0);
@@ -21,7 +21,7 @@ test('the oldest batches go until the rest fits', () => {
   assert.equal(log.cutFor(70), 0);
 });
 
-test('it counts as a plain list does', () => {
+test('the byte count matches a plain list', () => {
   const step = fc.record({
     bytes: fc.nat(100),
     cut: fc.option(fc.nat(60), { nil: undefined }),

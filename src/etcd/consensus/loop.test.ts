@@ -68,7 +68,7 @@ test('nothing is acknowledged before this member’s own disk has it', async (t)
   assert.equal(seen.value?.revision, 1);
 });
 
-test('without room only applying waits, and a state that takes no more stops the member', async (t) => {
+test('backpressure pauses only applying, and a failed store stops the member', async (t) => {
   const cluster = await clusterOf(t, 3);
   const follower = cluster.of(2n);
   let makeRoom = (): void => {};
@@ -119,7 +119,7 @@ test('followers hear of the last commit after a millisecond without further writ
   assert.deepEqual(cluster.of(2n).keys(), ['a']);
 });
 
-test('a member hears at once of the commit of what it passed on', async (t) => {
+test('a follower learns at once that its forwarded proposal committed', async (t) => {
   const cluster = await clusterOf(t, 3);
   await cluster.of(2n).loop.propose(put('a'));
   await turns();
@@ -164,7 +164,7 @@ test('requests of callers that gave up leave the queue while there is no leader'
   assert.deepEqual(applied, []);
 });
 
-test('what went to a leader that died fails as soon as the next leader serves', async (t) => {
+test('requests sent to a dead leader fail as soon as the next leader serves', async (t) => {
   const cluster = await clusterOf(t, 3);
   await cluster.beats(1);
   cluster.cut(1n);
@@ -207,7 +207,7 @@ test('a request to forget another leader, an older term or oneself changes nothi
   assert.equal(loop.status().leader, 1n);
 });
 
-test('a follower that forgot a leader that lives follows it again', async (t) => {
+test('a follower that forgot a live leader follows it again', async (t) => {
   const cluster = await clusterOf(t, 3);
   const { loop } = cluster.of(2n);
   loop.forgetLeader({ leaderId: 1n, term: loop.status().term, campaign: false });
@@ -326,7 +326,7 @@ test('stopping waits for the write that is under way, however often it is asked 
   assert.deepEqual(stops, [{ value: 1 }, { value: 2 }]);
 });
 
-test('a member that refuses requests goes on in raft', async (t) => {
+test('a member that refuses requests still takes part in raft', async (t) => {
   const cluster = await clusterOf(t, 3);
   const { loop } = cluster.of(1n);
   loop.refuseRequests();

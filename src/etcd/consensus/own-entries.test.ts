@@ -10,7 +10,7 @@ const entry = (index: number, { bytes }: Proposal): Entry => {
   return { type: EntryType.EntryNormal, term: 1, index, data: bytes };
 };
 
-test('each entry finds what it was made of, across batches and behind entries of others', () => {
+test('each entry finds its proposal, across batches and after foreign entries', () => {
   const own = new OwnEntries<Proposal>(10);
   const [a, b, c] = [proposal(), proposal(), proposal()];
   own.appended([a, b], 5);
@@ -23,7 +23,7 @@ test('each entry finds what it was made of, across batches and behind entries of
   assert.equal(own.count, 0);
 });
 
-test('an entry of another leader at the same index is not taken for ours, equal as it may be', () => {
+test('another leader’s entry at the same index does not match, even with equal bytes', () => {
   const own = new OwnEntries<Proposal>(10);
   const ours = proposal(7);
   own.appended([ours], 4);
@@ -31,7 +31,7 @@ test('an entry of another leader at the same index is not taken for ours, equal 
   assert.equal(own.count, 0);
 });
 
-test('what is appended after the end of the log was replaced hides what stood there', () => {
+test('proposals appended after a truncation replace the earlier ones', () => {
   const own = new OwnEntries<Proposal>(10);
   const [lost, kept, again] = [proposal(), proposal(), proposal()];
   own.appended([kept, lost], 5);
@@ -43,7 +43,7 @@ test('what is appended after the end of the log was replaced hides what stood th
   assert.equal(own.count, 0);
 });
 
-test('entries that were passed over, as by a snapshot, are forgotten', () => {
+test('entries skipped by a snapshot are forgotten', () => {
   const own = new OwnEntries<Proposal>(10);
   const last = proposal();
   own.appended([proposal(), proposal()], 5);
@@ -52,7 +52,7 @@ test('entries that were passed over, as by a snapshot, are forgotten', () => {
   assert.equal(own.count, 0);
 });
 
-test('no more are remembered than allowed, and later ones again when there is room', () => {
+test('proposals beyond the limit are not remembered until there is room again', () => {
   const own = new OwnEntries<Proposal>(2);
   const [a, b, c, d] = [proposal(), proposal(), proposal(), proposal()];
   own.appended([a, b], 2);

@@ -118,7 +118,7 @@ async function settled(): Promise<void> {
   for (let i = 0; i < 4; i += 1) await yieldToLoop();
 }
 
-test('a leader that ticks in time is believed without asking anybody', async () => {
+test('a leader that ticks on time needs no quorum check', async () => {
   const member = new LonelyMember();
   await member.lead();
   for (let i = 0; i < 5; i += 1) await member.tickAfter(heartbeatMs);
@@ -141,7 +141,7 @@ test('after a pause a leader asks a quorum, also when its first tick came before
   assert.equal(await asked, false);
 });
 
-test('a leader whom a quorum confirmed after its pause is believed again', async () => {
+test('a leader that a quorum confirmed after its pause is trusted again', async () => {
   const member = new LonelyMember();
   await member.lead();
   await member.tickAfter(3_000);

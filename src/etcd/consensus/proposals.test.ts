@@ -46,7 +46,7 @@ test('an answer reaches only the caller that waits for its id', async () => {
   assert.equal(proposals.pendingCount, 0);
 });
 
-test('beyond its bounds it refuses at once, by count and by bytes', async () => {
+test('proposals beyond the count or byte limit are rejected at once', async () => {
   const { proposals, wait } = setUp({ pendingMax: 2, pendingBytesMax: 100 });
   const first = wait(1n, undefined, 80);
   await assert.rejects(wait(2n, undefined, 30), refusal('RequestTooManyRequests'));
@@ -74,7 +74,7 @@ test('a caller that gives up is canceled and makes room', async () => {
   await assert.rejects(wait(2n, abort.signal), refusal('Canceled'));
 });
 
-test('a request that waited too long times out, and the words tell when a leader was at fault', async () => {
+test('a request times out, and the error says if a leader failure was the cause', async () => {
   const { proposals, clock, wait } = setUp();
   const slow = wait(1n);
   clock.advance(6_999);
@@ -89,7 +89,7 @@ test('a request that waited too long times out, and the words tell when a leader
   await assert.rejects(leaderless, refusal('TimeoutDueToLeaderFail'));
 });
 
-test('a new leader’s first entry fails what went to older leaders, and nothing else', async () => {
+test('a new leader’s first entry fails only the requests sent to older leaders', async () => {
   const { proposals, clock } = setUp();
   const sentIn = (id: bigint, term?: number): Promise<Answer> =>
     promised(undefined, (caller) => {

@@ -30,7 +30,7 @@ function setUp() {
   return { clock, asked, reads, idOf, watch, join };
 }
 
-test('callers of one turn share one question', async () => {
+test('callers of one turn share one request', async () => {
   const { reads, asked, idOf, join } = setUp();
   const both = Promise.all([join(), join()]);
   reads.askGathered();
@@ -54,7 +54,7 @@ test('a barrier is passed only when its index has been applied here', async () =
   assert.equal(seen.outcome, 'passed');
 });
 
-test('an answer asked for before a caller came does not release it', async () => {
+test('an answer to an earlier request does not release a later caller', async () => {
   const { reads, idOf, watch, join } = setUp();
   const early = watch(join());
   reads.askGathered();
@@ -65,7 +65,7 @@ test('an answer asked for before a caller came does not release it', async () =>
   assert.deepEqual([early.outcome, late.outcome], ['passed', 'waiting']);
 });
 
-test('an unanswered question is asked again under a new id, and either answer counts', async () => {
+test('an unanswered request is retried with a new id, and either answer counts', async () => {
   const { reads, asked, idOf, clock, join } = setUp();
   const barrier = join();
   reads.askGathered();
@@ -89,7 +89,7 @@ test('a new leader is asked at once', () => {
   assert.equal(asked.length, 2);
 });
 
-test('callers time out, give up and are failed at a stop', async () => {
+test('callers fail on timeout, cancellation and stop', async () => {
   const { reads, clock, watch, join } = setUp();
   const late = watch(join());
   reads.askGathered();
@@ -108,7 +108,7 @@ test('callers time out, give up and are failed at a stop', async () => {
   assert.equal(reads.waitingCount, 0);
 });
 
-test('only so many questions are under way; later callers share the next', () => {
+test('requests in flight are bounded, and later callers share the next one', () => {
   const { reads, asked, idOf, join } = setUp();
   for (let i = 0; i < 40; i += 1) {
     void join();

@@ -63,7 +63,7 @@ function setUp(changes: Partial<Pick<LiveState, 'openDatabase' | 'receive'>> = {
   return { exchange, done, sent };
 }
 
-test('what is sent is the state of this moment, under its own position', async () => {
+test('a snapshot carries the current state and its position', async () => {
   const { exchange, done, sent } = setUp();
   exchange.send(snapshotMessage(2n, 40));
   await turns(1);
@@ -117,7 +117,7 @@ test('two transfers of one index never write the same file at once', async () =>
   assert.deepEqual(done, ['step 90']);
 });
 
-test('an installed snapshot is the state before the log mentions it', async () => {
+test('a snapshot replaces the state before its marker is written', async () => {
   const { exchange, done } = setUp();
   const { snapshot } = snapshotMessage(1n, 90);
   assert.ok(snapshot);

@@ -72,7 +72,7 @@ test('state is synced, then the marker, then old segments go', async () => {
   assert.deepEqual(done, ['checkpoint 100', 'marker 100', 'release 100']);
 });
 
-test('every second what was applied is made durable, without a marker each time', async () => {
+test('a checkpoint runs every second, without writing a marker each time', async () => {
   const { applied, done, clock, policy } = setUp();
   policy.start();
   applied(5);
@@ -85,7 +85,7 @@ test('every second what was applied is made durable, without a marker each time'
   await policy.stop();
 });
 
-test('a store that grows much brings the checkpoint forward', async () => {
+test('fast store growth triggers an early checkpoint', async () => {
   const { applied, done, state } = setUp();
   state.growthBytes = limits.checkpointGrowthBytesMax + 1;
   applied(1);
@@ -109,7 +109,7 @@ test('only one checkpoint runs at a time, and a stop waits for it', async () => 
   assert.deepEqual(done, ['checkpoint 100', 'marker 100', 'release 100']);
 });
 
-test('a checkpoint that a leader’s snapshot overtook writes no marker behind it', async () => {
+test('a checkpoint overtaken by a leader’s snapshot writes no marker', async () => {
   const { applied, done, policy, holdCheckpoints } = setUp();
   const release = holdCheckpoints();
   applied(100);
@@ -146,7 +146,7 @@ test('the log is never cut into the batch that is being applied: raft hears of i
   assert.deepEqual(done, ['cut 2000']);
 });
 
-test('while a snapshot travels, and shortly after, its receiver’s entries are kept', () => {
+test('the log is retained during and shortly after a snapshot transfer', () => {
   const { applied, done, policy, clock } = setUp({ snapshotCount: 1_000_000 });
   policy.transferStarted();
   applied(50_000);

@@ -5,7 +5,7 @@ import { areTooMany } from './too-many-requests.ts';
 const revoke = { leaseRevoke: { ID: 1n } };
 const put = { put: {} };
 
-test('with 5,000 entries to apply requests are taken, with more they are refused', () => {
+test('requests are rejected when more than 5,000 entries wait to be applied', () => {
   const load = (commitIndex: number, prefersRevokes = false) => ({
     raft: { commitIndex },
     machine: { appliedIndex: 100 },

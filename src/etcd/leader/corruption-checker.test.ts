@@ -70,7 +70,7 @@ test('a member that starts is refused only by a different hash of the same compa
   await assert.rejects(setUp({ peers }).checker.initialCheck(), words);
 });
 
-test('peers that lag, have compacted, are strangers or are away refuse nobody', async () => {
+test('lagging, compacted, foreign or unreachable peers do not block a start', async () => {
   const peers = (): PeerHash[] => [
     peer(2n, new EtcdError('FutureRev')),
     peer(3n, new EtcdError('Compacted')),
@@ -131,7 +131,7 @@ for (const [name, hashes, alarms] of [
   ['the whole cluster when one of two differs', [8], [0n]],
   ['the whole cluster when half of it differs', [7, 8, 8], [0n]],
 ] as const) {
-  test(`a compaction of different outcome is held against ${name}`, async () => {
+  test(`a compaction hash mismatch is blamed on ${name}`, async () => {
     const { checker, raised } = setUp({
       compactions: [compaction(7, 10)],
       peers: () =>
@@ -142,7 +142,7 @@ for (const [name, hashes, alarms] of [
   });
 }
 
-test('a member that does not answer counts for the quorum, but is not held to be wrong', async () => {
+test('an unreachable member counts towards the quorum size but is not blamed', async () => {
   const { checker, raised } = setUp({
     compactions: [compaction(7, 10)],
     peers: () => [
@@ -171,7 +171,7 @@ test('compactions are compared newest first until one was compared everywhere, t
   assert.deepEqual(raised, []);
 });
 
-test('alone in its cluster a member has nothing to compare', async () => {
+test('a single member has nothing to compare', async () => {
   const { checker, raised } = setUp({ compactions: [compaction(7, 10)] });
   await checker.compactHashCheck();
   await checker.periodicCheck();

@@ -40,7 +40,7 @@ test('without an interval and without the gate nothing is compared', async () =>
   assert.deepEqual([world.periodic, world.compactions], [0, 0]);
 });
 
-test('only a leader compares, in the interval, and a slow comparison is not overtaken', async () => {
+test('only a leader compares, once per interval, and comparisons never overlap', async () => {
   const { world, pass } = setUp({ periodicMs: 1_000 });
   await pass(1_000);
   world.leads = false;
@@ -57,7 +57,7 @@ test('only a leader compares, in the interval, and a slow comparison is not over
   assert.equal(world.periodic, 3);
 });
 
-test('compactions are compared again so long after the last comparison ended', async () => {
+test('the compaction check interval starts when the last check ends', async () => {
   const { world, pass } = setUp({ compactHashMs: 1_000 });
   const { promise, resolve } = Promise.withResolvers<void>();
   world.pending = promise;
@@ -71,7 +71,7 @@ test('compactions are compared again so long after the last comparison ended', a
   assert.equal(world.compactions, 2);
 });
 
-test('a failed comparison is followed by the next one; after a stop there is none', async () => {
+test('comparisons continue after a failure and end after a stop', async () => {
   let checks = 0;
   const failing = async (): Promise<void> => {
     checks += 1;

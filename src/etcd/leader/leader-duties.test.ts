@@ -51,7 +51,7 @@ function setUp(changes: Partial<ConstructorParameters<typeof LeaderDuties>[0]> =
 const revoked = (proposed: readonly InternalRaftRequestInit[]) =>
   proposed.flatMap(({ leaseRevoke }) => (leaseRevoke?.ID === undefined ? [] : [leaseRevoke.ID]));
 
-test('expired leases are revoked by the leader, all of them', async () => {
+test('the leader revokes all expired leases', async () => {
   const { world, proposed, pass } = setUp();
   world.expired = Array.from({ length: 40 }, (_, i) => BigInt(i + 1));
   await pass(500);
@@ -93,7 +93,7 @@ test('leases that expired before another election are not revoked after it', asy
   assert.deepEqual(revokes, [[3n, 7]], 'it was stalled between two revokes');
 });
 
-test('a revoke that fails stops neither the others nor the next look', async () => {
+test('a failed revoke stops neither the others nor the next round', async () => {
   const seen: bigint[] = [];
   const { world, pass } = setUp({
     proposeAsLeader: async ({ leaseRevoke }) => {
@@ -109,14 +109,14 @@ test('a revoke that fails stops neither the others nor the next look', async () 
   assert.equal(world.expiredCount, 2);
 });
 
-test('leases run on the leader only, from its first own entry on', () => {
+test('lease clocks run only on the leader, starting with its first entry', () => {
   const { world, duties } = setUp();
   duties.leadershipStarted();
   duties.leadershipEnded();
   assert.deepEqual(world.promotions, ['promote 1000', 'demote']);
 });
 
-test('auto-compaction proposes, and takes somebody else’s compaction for its own', async () => {
+test('auto-compaction proposes, and treats an already compacted revision as done', async () => {
   const proposed: (number | undefined)[] = [];
   const { pass } = setUp({
     autoCompaction: { kind: 'revision', retentionRevisions: 100 },
@@ -130,7 +130,7 @@ test('auto-compaction proposes, and takes somebody else’s compaction for its o
   assert.deepEqual(proposed, [900]);
 });
 
-test('after a stop nothing is done any more', async () => {
+test('stopped duties do nothing', async () => {
   const { world, proposed, duties, pass, clock } = setUp();
   duties.stop();
   world.expired = [1n];
@@ -139,7 +139,7 @@ test('after a stop nothing is done any more', async () => {
   assert.equal(clock.timerCount, 0);
 });
 
-test('what is left of long leases is told in entries of a thousand, by who leads for certain', async () => {
+test('a confirmed leader checkpoints long leases in batches of a thousand', async () => {
   const { world, proposed, pass } = setUp();
   const leases = Array.from({ length: 2_500 }, (_, i) => ({ ID: BigInt(i + 1), remainingTTL: 9 }));
   world.dueCheckpoints = [...leases];

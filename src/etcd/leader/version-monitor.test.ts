@@ -98,7 +98,7 @@ test('a leader that was deposed while it asked proposes nothing', async () => {
   assert.deepEqual(proposed, []);
 });
 
-test('a proposal that fails is made again', async () => {
+test('a failed proposal is retried', async () => {
   const { world, proposed, pass } = setUp();
   world.failure = new EtcdError('Timeout');
   await pass(4_000);
@@ -138,7 +138,7 @@ test('the leader ends a downgrade when all servers have its target', async () =>
   assert.deepEqual(proposed, [[{ downgradeInfoSet: { enabled: false } }, 5]]);
 });
 
-test('a check time of 0 leaves a downgrade to whoever started it', async () => {
+test('a check time of 0 never ends a downgrade automatically', async () => {
   const { world, proposed, pass } = setUp(0);
   world.clusterVersion = '3.6.0';
   world.downgrade = to('3.6.0');
@@ -147,7 +147,7 @@ test('a check time of 0 leaves a downgrade to whoever started it', async () => {
   assert.deepEqual(proposed, []);
 });
 
-test('after a stop nothing is done any more', async () => {
+test('a stopped monitor does nothing', async () => {
   const { proposed, monitor, pass, clock } = setUp();
   monitor.stop();
   await pass(20_000);

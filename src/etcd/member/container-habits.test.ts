@@ -5,7 +5,7 @@ import { readBitnamiHabits, withOwnerAdvice } from './container-habits.ts';
 const mount = (path: string): string => `36 35 98:0 /v ${path} rw,noatime - ext4 /dev/root rw\n`;
 const volume = mount('/') + mount('/bitnami/etcd');
 
-test('the data goes to the volume of Bitnami’s image, unless something else is said', () => {
+test('the data goes to Bitnami’s volume unless configured otherwise', () => {
   const dataDir = (argv: readonly string[], env = {}, mounts = volume): string | undefined =>
     readBitnamiHabits(argv, env, mounts).env['ETCD_DATA_DIR'];
   assert.equal(dataDir([]), '/bitnami/etcd/data');
@@ -18,7 +18,7 @@ test('the data goes to the volume of Bitnami’s image, unless something else is
   assert.equal(dataDir([], { ETCD_DATA_DIR: '/x' }), '/x');
 });
 
-test('a root password that protects nothing is said loudly, and not written down', () => {
+test('an ineffective root password causes a warning that does not reveal it', () => {
   const { env, warnings } = readBitnamiHabits([], { ETCD_ROOT_PASSWORD: 'secret', A: 'b' }, '');
   assert.deepEqual(env, { A: 'b' });
   assert.match(warnings.join(), /^ETCD_ROOT_PASSWORD makes no user here: everybody can read/);
@@ -26,7 +26,7 @@ test('a root password that protects nothing is said loudly, and not written down
   assert.deepEqual(readBitnamiHabits([], { ETCD_ROOT_PASSWORD: '' }, '').warnings, []);
 });
 
-test('a folder of another user comes with what to do; other errors stay as they are', () => {
+test('an error about another user’s folder gets advice; other errors are unchanged', () => {
   const refusal = Object.assign(new Error('mkdir'), { code: 'EACCES', path: '/no/such/folder' });
   const told = withOwnerAdvice(new Error('start', { cause: refusal }), 65_532) as Error;
   assert.match(told.message, /^\/ belongs to user 0, and this member runs as user 65532: give it/);

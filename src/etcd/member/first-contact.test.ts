@@ -86,24 +86,24 @@ const foreign: Peer = { lists: [member(8n)], clusterId: 0xbadn };
 
 const rows: readonly (readonly [what: string, peers: readonly Peer[], RegExp])[] = [
   ['founders beside a quorum of founders take part', [fresh, undefined], /^heard$/],
-  ['alone a founder waits', [undefined, undefined], /^waits$/],
-  ['of five it waits for two others', [fresh, undefined, undefined, undefined], /^waits$/],
-  ['of five two others are enough', [fresh, fresh, undefined, undefined], /^heard$/],
+  ['a lone founder waits', [undefined, undefined], /^waits$/],
+  ['a founder of five waits for two others', [fresh, undefined, undefined, undefined], /^waits$/],
+  ['two others are enough for a founder of five', [fresh, fresh, undefined, undefined], /^heard$/],
   [
     'one member with old data keeps an emptied one from voting it away',
     [formed, undefined],
     /^member 1 has already been bootstrapped, but the data directory \/data does not have the log/,
   ],
-  ['one that is behind does not speak for another that is away', [behind, undefined], /^waits$/],
-  ['nor does one that has not applied its log', [further, undefined], /^waits$/],
-  ['nor do all others together while they have no leader', [behind, further], /^waits$/],
+  ['a lagging peer cannot vouch for a member', [behind, undefined], /^waits$/],
+  ['a peer with an unapplied log cannot vouch for a member', [further, undefined], /^waits$/],
+  ['leaderless peers cannot vouch for a member', [behind, further], /^waits$/],
   [
     'a late founder takes part when a leader knows of no earlier life',
     [follower, behind],
     /^heard$/,
   ],
   [
-    'of two members one has not had a leader without the other',
+    'one of two members cannot have elected a leader alone',
     [further],
     /^member 1 has already been bootstrapped/,
   ],
@@ -113,7 +113,7 @@ const rows: readonly (readonly [what: string, peers: readonly Peer[], RegExp])[]
     [added, undefined],
     /as member 9, not as the founding member 1: start it with --initial-cluster-state=existing/,
   ],
-  ['one misled member keeps nobody from founding', [foreign, fresh], /^heard$/],
+  ['one misconfigured member does not block founding', [foreign, fresh], /^heard$/],
   [
     'a member whose peers are of another cluster ends',
     [foreign, foreign],

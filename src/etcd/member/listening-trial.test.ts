@@ -41,7 +41,7 @@ async function refusalOf(dataDir: string, flags: readonly string[]): Promise<str
   return [error, error.cause].filter((part) => part instanceof Error).join('; ');
 }
 
-test('a first start that cannot listen has made and changed nothing', async (t) => {
+test('a first start that cannot listen leaves the disk untouched', async (t) => {
   const dir = folder(t);
   const occupied = createServer().listen(0, '127.0.0.1');
   await new Promise((resolve) => occupied.once('listening', resolve));
@@ -72,7 +72,7 @@ test('a first start that cannot listen has made and changed nothing', async (t) 
   }
 });
 
-test('neither has one without its certificate, or with two uses of one port', async (t) => {
+test('a missing certificate or a port used twice leaves the disk untouched', async (t) => {
   const dataDir = join(folder(t), 'new');
   const [port, none] = [await freePort(), join(dataDir, 'none.pem')];
   const secured = [`--listen-client-urls=https://127.0.0.1:${port}`];

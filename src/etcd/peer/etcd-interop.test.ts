@@ -145,7 +145,7 @@ test('a member that has only this transport joins Go etcd, follows and votes wit
   );
 });
 
-test('what Go etcd answers members is understood', { skip }, async (t) => {
+test('Go etcd’s responses to peer requests are understood', { skip }, async (t) => {
   const dir = mkdtempSync(join(tmpdir(), 'peer-interop-'));
   t.after(() => rmSync(dir, { recursive: true, force: true }));
   const etcd = await startEtcd(dir);

@@ -112,7 +112,7 @@ test('a member that does not know us yet is answered by POST', async (t) => {
   assert.equal(b.stepped[0]?.term, 5);
 });
 
-test('messages to nobody and to strangers are dropped without a word', async (t) => {
+test('messages without a recipient or to unknown members are dropped silently', async (t) => {
   const [a, b] = await pair(t);
   a.transport.send([vote(1n, 0n, 1), vote(1n, 99n, 1), vote(1n, 2n, 1)]);
   await eventually(() => b.stepped.length === 1);
@@ -171,7 +171,7 @@ test('a peer may move to another URL', async (t) => {
   });
 });
 
-test('bytes that are no frame close the stream and leave the member alive', async (t) => {
+test('a malformed frame closes the stream and leaves the member running', async (t) => {
   const sockets: Socket[] = [];
   const liar = createServer((socket) => {
     sockets.push(socket);
@@ -283,7 +283,7 @@ test('a database that turns out shorter than announced never counts as whole', a
   assert.notEqual(outcome, 'looked whole');
 });
 
-test('a snapshot to a stranger fails at once', async (t) => {
+test('a snapshot to an unknown member fails at once', async (t) => {
   const a = await member(t, 1n);
   const database = databaseOf([]);
   a.transport.sendSnapshot(snapshotMessage(1n, 5n), database);

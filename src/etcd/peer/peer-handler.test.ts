@@ -241,7 +241,7 @@ test('raft answers name cluster and version, errors are plain text', async (t) =
   assert.equal(method.headers['allow'], 'POST');
 });
 
-test('a message for somebody else is answered 500, never 403', async (t) => {
+test('a message for another member is answered 500, never 403', async (t) => {
   const { url } = await member(t, { step: () => 'not-for-us' });
   const answered = await ask(url, post(identity, heartbeat));
   assert.deepEqual([answered.status, answered.body], [500, 'error processing raft message\n']);
@@ -285,7 +285,7 @@ test('version and downgrade state can be fetched', async (t) => {
   assert.equal(await fetchDowngradeEnabled(url, inTime()), true);
 });
 
-test('a failed linearized read is told as such', async (t) => {
+test('a failed linearizable read is reported as such', async (t) => {
   const { url } = await member(t, { downgradeEnabled: failing('Timeout') });
   const { status, body } = await ask(url, { method: 'GET', path: '/downgrade/enabled' });
   assert.equal(status, 500);
@@ -311,7 +311,7 @@ test('HashKV travels unchanged, zeros and all', async (t) => {
   await assert.rejects(hashKvOf(url, 2, 8n, inTime()), { name: 'ClusterIDMismatch' });
 });
 
-test('who makes a HashKV is told when its asker is gone', async (t) => {
+test('a HashKV is aborted when the requesting peer disconnects', async (t) => {
   const asked = Promise.withResolvers<AbortSignal>();
   const { url } = await member(t, {
     hashKv: (_revision, signal) => {

@@ -29,7 +29,7 @@ async function receive(
 }
 
 for (const size of [1, 7, 8, 9, golden.envelopeLen + 8, 65_536]) {
-  test(`a captured snapshot in pieces of ${size} splits into message and database`, async () => {
+  test(`a captured snapshot in chunks of ${size} splits into message and database`, async () => {
     const { head, database } = await receive(inPieces(body, size));
     assert.equal(head.message.from, 0x9d6fbc3da5df5431n);
     assert.equal(head.message.to, 0x85a52a38aa62a638n);

@@ -98,7 +98,7 @@ for (const { name, bytes, decoder, encoder } of streams) {
     }
   });
 
-  test(`a ${name} stream means the same byte by byte and in random pieces`, () => {
+  test(`a ${name} stream decodes the same byte by byte and in random chunks`, () => {
     const whole = decodeAll(decoder(), [bytes]);
     const single = [...bytes].map((byte) => Uint8Array.of(byte));
     assert.deepEqual(decodeAll(decoder(), single), whole);

@@ -51,7 +51,7 @@ describe('5.2 leader election', () => {
     assert.equal(memberOf({ voters }).raft.role, 'follower');
   });
 
-  test('a leader sends heartbeats to everybody at each heartbeat interval', () => {
+  test('a leader sends heartbeats to all followers at each heartbeat interval', () => {
     const network = networkOf(3, { heartbeatTicks: 2 });
     const leader = network.elect(1n);
     leader.raft.tick();
@@ -349,7 +349,7 @@ describe('5.5 crashes', () => {
     assert.deepEqual(applied, [1, 2, 3]);
   });
 
-  test('an answer promises only what is on disk: a crash before the write leaves nothing unsaid', () => {
+  test('an acknowledgement covers only durable entries, so a crash takes nothing back', () => {
     const member = memberOf({ voters, term: 1 });
     const append = { type: MessageType.MsgApp, to: 1n, entries: logOf(1, 1) };
     member.raft.step(buildMessage(append, 2n, 1));
@@ -412,7 +412,7 @@ describe('6 membership changes', () => {
 });
 
 describe('7 log compaction', () => {
-  test('a follower that needs compacted entries gets a snapshot and then the entries behind it', () => {
+  test('a follower that needs compacted entries gets a snapshot and then the later entries', () => {
     const network = networkOf(3);
     const leader = network.elect(1n);
     network.isolate(3n);
@@ -426,7 +426,7 @@ describe('7 log compaction', () => {
     assert.deepEqual(late.disk.confState, leader.disk.confState);
   });
 
-  test('a snapshot of a log that the follower has keeps the entries behind it', () => {
+  test('a snapshot that matches the follower’s log keeps the later entries', () => {
     const member = memberOf({ voters, term: 1, entries: logOf(1, 1, 1), commit: 1 });
     const metadata = { index: 2, term: 1, confState: { ...noConfState, voters } };
     const snapshot = { data: new Uint8Array(0), metadata };

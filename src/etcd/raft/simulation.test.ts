@@ -29,7 +29,7 @@ function runSeed(seed: number, options: SimulationOptions): RaftSimulation {
 }
 
 for (const voters of [1, 3, 5]) {
-  test(`a cluster of ${voters} keeps its promises under faults and comes to rest after them`, () => {
+  test(`a cluster of ${voters} stays safe under faults and converges after them`, () => {
     let committed = 0;
     let reads = 0;
     for (const seed of seeds) {
@@ -49,7 +49,7 @@ test('the same seed gives the same run', () => {
   assert.deepEqual(first.trace, second.trace);
 });
 
-test('a driver that lets promises leave before their write is caught', () => {
+test('a driver that sends votes and acknowledgements before their write is caught', () => {
   const caught = Array.from({ length: 60 }, (_, i) => i + 1).some((seed) => {
     try {
       new RaftSimulation(seed, { steps: 3_000, voters: 3, breaksPromises: true }).run();

@@ -80,7 +80,7 @@ for (const [kernel, hasProblem] of kernels) {
   });
 }
 
-test('a message says where, what follows and what to do', () => {
+test('a message names the path, the consequence and the remedy', () => {
   const [warning] = fileSystemWarnings({ ...plain, fastCommit: 'on', kernel: '5.10.3' });
   assert.match(warning?.message ?? '', /^\/data is on ext4 .*power loss.*tune2fs .* \/dev\/vda/);
 });
@@ -93,7 +93,7 @@ function medianOf(times: readonly number[]): number | undefined {
   return syncs.medianMs();
 }
 
-test('a few syncs say nothing', () => {
+test('too few syncs give no median', () => {
   assert.equal(medianOf([50, 50, 50]), undefined);
   assert.equal(medianOf([50, 50, 50, 50]), 50);
 });

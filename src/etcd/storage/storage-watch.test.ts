@@ -59,7 +59,7 @@ async function watchOf(facts: Record<string, Partial<StorageFacts>>, walDir = '/
   return { watch, disk, clock, lines, gauge, shown };
 }
 
-test('a plain disk is not warned about, and every warning has its 0', async () => {
+test('a plain disk causes no warning, and every warning gauge is 0', async () => {
   const { watch, lines, gauge, shown } = await watchOf({ '/data': {} });
   assert.deepEqual(watch.warnings, []);
   assert.deepEqual(lines, []);
@@ -67,7 +67,7 @@ test('a plain disk is not warned about, and every warning has its 0', async () =
   assert.equal(gauge.samples().length, 5);
 });
 
-test('a warning is a line of the log, a metric and a value', async () => {
+test('a warning appears in the log, in a metric and in the list', async () => {
   const { watch, lines, shown } = await watchOf({ '/data': { fileSystem: 'overlay' } });
   assert.deepEqual(
     watch.warnings.map(({ name }) => name),
@@ -77,13 +77,13 @@ test('a warning is a line of the log, a metric and a value', async () => {
   assert.deepEqual(shown(), ['container-layer']);
 });
 
-test('a log in a folder of its own is looked at too', async () => {
+test('a separate WAL directory is inspected too', async () => {
   const facts = { '/data': {}, '/fast': { fileSystem: 'nfs4' } };
   const { watch } = await watchOf(facts, '/fast');
   assert.match(watch.warnings[0]?.message ?? '', /^\/fast is on nfs4/);
 });
 
-test('what cannot be read is no warning and no reason to stop', async () => {
+test('unreadable facts cause neither a warning nor a failure', async () => {
   const { watch, lines } = await watchOf({});
   assert.deepEqual(watch.warnings, []);
   assert.match(lines.join('\n'), /cannot look at the file system/);
@@ -96,7 +96,7 @@ test('where only root could see fast_commit the log says so', async () => {
   assert.match(lines.join('\n'), /only root can see: dumpe2fs/);
 });
 
-test('a disk that becomes slow is warned about once, and its end is told', async () => {
+test('a slow disk is reported once, and so is its recovery', async () => {
   const { watch, lines, shown } = await watchOf({ '/data': {} });
   const syncs = (count: number, ms: number): void => {
     for (let i = 0; i < count; i++) watch.noteSync(ms / 1_000);
@@ -114,7 +114,7 @@ test('a disk that becomes slow is warned about once, and its end is told', async
   );
 });
 
-test('a member that nobody writes to measures its disk, and leaves nothing', async () => {
+test('an idle member measures its disk and leaves no file behind', async () => {
   const { watch, disk, clock, shown } = await watchOf({ '/data': {} });
   clock.syncMs = 12;
   watch.measure();
@@ -137,7 +137,7 @@ test('a very slow disk is not measured for long', async () => {
   assert.deepEqual(await disk.list('/data/member/wal'), []);
 });
 
-test('a full disk cannot be measured, which is no reason to stop', async () => {
+test('a failed measurement on a full disk does not stop the member', async () => {
   const { watch, disk } = await watchOf({ '/data': {} });
   (disk as Disk).open = async () => {
     throw new Error('no space left on device');

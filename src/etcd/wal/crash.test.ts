@@ -28,7 +28,7 @@ async function countOperations(): Promise<number> {
   return operations;
 }
 
-test('whatever operation the power goes at, every promised append is there afterwards', async () => {
+test('every acknowledged append survives a power loss at any operation', async () => {
   const operations = await countOperations();
   assert.ok(operations > 50, `only ${operations} operations to crash at`);
   for (let seed = 1; seed <= SEEDS; seed += 1) {

@@ -102,7 +102,7 @@ for (const { name, options, savesBehind } of [
   });
 }
 
-test('a log that is never synced is taken as it is found, holes too', async () => {
+test('a log that is never synced is accepted even with holes', async () => {
   const { bytes, offsets } = await writeLog(unmarked);
   const disk = await diskWithHoles(bytes, [[1_024, 2_048]]);
   const { entries } = await open(disk, unmarked);

@@ -140,7 +140,7 @@ test('a repair keeps a copy of the damaged file and opens cleanly the next time'
   assert.equal(again.commit, 20);
 });
 
-test('rubbish behind the end is wiped before anything is appended', async () => {
+test('garbage after the end is wiped before anything is appended', async () => {
   const disk = await diskWith(segment().fill(0xaa, 2300, 2350));
   await open(disk);
   assert.ok(

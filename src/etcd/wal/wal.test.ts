@@ -116,7 +116,7 @@ async function openedOnce(disk: Disk, wal: Wal, from: typeof start): Promise<Ope
   return await reopen(disk, from);
 }
 
-test('only the entries behind the position asked for are returned', async () => {
+test('only the entries after the requested position are returned', async () => {
   const { disk, wal } = await newWal();
   await wal.append(entries(1, 6), undefined, true);
   await wal.close();
@@ -250,7 +250,7 @@ test('a second process is refused while the log is open', async () => {
   await (await reopen(disk)).wal.close();
 });
 
-test('appends asked for while the disk works share the next write and sync', async () => {
+test('appends that arrive during a write share the next write and sync', async () => {
   const lines: string[] = [];
   const memory = new MemoryDisk();
   await memory.makeDir('/member');
@@ -299,7 +299,7 @@ test('after a failed sync every later append is refused', async () => {
   await wal.close();
 });
 
-test('more waiting appends than the bound end the log, because one left out would be a gap', async () => {
+test('too many waiting appends fail the log, because dropping one would leave a gap', async () => {
   const { disk, wal } = await newWal({ segmentBytes: 4_000_000 });
   const one = entry(1);
   const written = wal.append([one], undefined, true);

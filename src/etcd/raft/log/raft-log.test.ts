@@ -27,7 +27,7 @@ function terms(log: RaftLog): number[] {
   return all;
 }
 
-test('a leftover of an older log behind a snapshot is not read back', () => {
+test('stale entries after a snapshot are not restored', () => {
   const log = new RaftLog({
     snapshotIndex: 10,
     snapshotTerm: 5,
@@ -39,7 +39,7 @@ test('a leftover of an older log behind a snapshot is not read back', () => {
   assert.equal(log.lastTerm, 5);
 });
 
-test('entries that agree stay, a conflict replaces everything behind it', () => {
+test('matching entries stay, and a conflict replaces everything after it', () => {
   const log = logOf([1, 1, 2, 2]);
   assert.equal(log.maybeAppend(1, 1, [entry(1, 2), entry(2, 3)]), true);
   assert.deepEqual(terms(log), [1, 1, 2, 2], 'a shorter message cuts nothing off');

@@ -32,7 +32,7 @@ test('an older acknowledgement changes nothing', () => {
   assert.equal(progress.match, 7);
 });
 
-test('a refusal in replication falls back behind the last match', () => {
+test('a rejection during replication falls back to just after the last match', () => {
   const progress = progressAt(4, 5);
   progress.becomeReplicate();
   progress.sentEntries(3);
@@ -48,7 +48,7 @@ test('a refusal of a probe counts only for the probe that is out', () => {
   assert.equal(progress.next, 3);
 });
 
-test('a delivered snapshot moves the probe behind it, a failed one does not', () => {
+test('a delivered snapshot moves the probe past it, a failed one does not', () => {
   const delivered = progressAt(0, 1);
   delivered.becomeSnapshot(10);
   delivered.becomeProbe();
