@@ -23,13 +23,13 @@ export async function isToBeForced(dir: DataDir, word: string, log: Log): Promis
   if (word === '') return false;
   if (!wordPattern.test(word)) {
     throw new Error(
-      `--force-new-cluster-once=${word}: a word of letters, digits, ".", "_" and "-"`,
+      `--force-new-cluster-once=${word}: expected a word of letters, digits, ".", "_" and "-"`,
     );
   }
   if ((await forcedBy(dir)) === word || !(await Wal.exists(dir.wal, nodeDisk))) return false;
   const kept = join(dir.root, `${beforeRecoveryName}-${word}`);
   if (!(await nodeDisk.exists(kept))) await keepCopy(dir, kept);
-  log.info('the data as it was is kept', { path: kept });
+  log.info('kept a copy of the previous data', { path: kept });
   return true;
 }
 
@@ -54,7 +54,7 @@ async function keepCopy(dir: DataDir, kept: string): Promise<void> {
   const { bavail, bsize } = await statfs(dir.root);
   if (bavail * bsize < needed) {
     throw new Error(
-      `there is no room to keep the data as it was: ${needed} bytes are needed in ${dir.root} and ` +
+      `there is no room for a copy of the data: ${needed} bytes are needed in ${dir.root} and ` +
         `${bavail * bsize} are free; enlarge the volume`,
     );
   }

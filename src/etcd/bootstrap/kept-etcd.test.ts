@@ -114,7 +114,7 @@ test('a copied directory starts, and its log is read once', async (t) => {
 test('damage to the kept files or their note does not stop the start', async (t) => {
   const world = await takenOver(t);
   writeFileSync(world.note, '{');
-  writeFileSync(`${world.kept}.log`, 'of etcd, as somebody started it');
+  writeFileSync(`${world.kept}.log`, 'output of a manual etcd run');
   assert.deepEqual(await start(world.dir), []);
   writeFileSync(join(world.kept, 'member/wal/0000000000000000-0000000000000000.wal'), 'damaged');
   assert.deepEqual(await start(world.dir), ["etcd's old files cannot be read"]);

@@ -195,7 +195,7 @@ type Row = {
 
 const rows: readonly Row[] = [
   {
-    claim: 'a state in which nobody wrote gives way to the data of etcd',
+    claim: 'a state without writes gives way to the data of etcd',
     state: { keys: 0 },
     etcd: { keys: 3, loggedPuts: 2 },
     expected: keys,

@@ -1,3 +1,4 @@
+import { stat, statfs } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
@@ -12,11 +13,11 @@ import { Membership } from '../membership/membership.ts';
 import { formatId } from '../proto/ids.ts';
 import { BboltCorruptError } from '../snap/bbolt-reader.ts';
 import { WalCorruptError } from '../wal/replay.ts';
+import { segmentsAmong } from '../wal/segment.ts';
 import { Wal } from '../wal/wal.ts';
 import { type DataDir, stateFolderName } from './data-dir.ts';
 import { hasEtcdDatabase, keepEtcdOut } from './etcd-database.ts';
 import { checkKeptEtcd, noteKeptEtcd } from './kept-etcd.ts';
-import { checkRoom } from './takeover-room.ts';
 import { chooseStore } from './two-stores.ts';
 
 type TakeoverOptions = {
@@ -89,7 +90,7 @@ async function fill(options: TakeoverOptions): Promise<void> {
   await disk.syncDir(dir.staging);
   await disk.syncDir(dir.root);
   if (await isVoid(options)) {
-    log.info('a start of etcd left a database without data', { path: dir.etcdDatabase });
+    log.info('a failed etcd start left an empty database', { path: dir.etcdDatabase });
     return;
   }
   const startMs = clock.monotonicMs();
@@ -183,4 +184,35 @@ async function takenOver({ dir, disk, log }: TakeoverOptions): Promise<TakenOver
   } finally {
     await state.close();
   }
+}
+
+/** With a million small keys, our store is 1.3 times the size of etcd's database. */
+const stateBytesPerDatabaseByte = 1.5;
+const spareBytes = 128 * 1024 * 1024;
+
+/** Throws unless the disk has room for a second store and a WAL copy. Returns sizes to log. */
+async function checkRoom(
+  dir: DataDir,
+  disk: Disk,
+  freeBytes: (path: string) => Promise<number> = freeBytesOf,
+): Promise<Readonly<Record<string, number>>> {
+  const database = await withBbolt(dir.etcdDatabase, (file) => file.sizeBytes);
+  const names = (await disk.exists(dir.wal)) ? await disk.list(dir.wal) : [];
+  const paths = segmentsAmong(names).map(({ name }) => join(dir.wal, name));
+  const sizes = await Promise.all(paths.map(async (path) => (await stat(path)).size));
+  const log = sizes.reduce((sum, size) => sum + size, 0);
+  const needed = Math.ceil(database * stateBytesPerDatabaseByte) + log + spareBytes;
+  const free = await freeBytes(dir.root);
+  if (free < needed) {
+    throw new Error(
+      `it needs ${needed} bytes of room beside etcd's own files, and there are ${free}: make ` +
+        `room, or make the new directory elsewhere: etcd-ts db import ${dir.root} --data-dir NEW_DIR`,
+    );
+  }
+  return { 'database-bytes': database, 'log-bytes': log, 'free-bytes': free };
+}
+
+async function freeBytesOf(path: string): Promise<number> {
+  const { bavail, bsize } = await statfs(path);
+  return bavail * bsize;
 }

@@ -79,7 +79,7 @@ function choose(dir: DataDir, state: ReadTxn, file: BboltFile, log: Log): 'state
     );
   }
   if (hasNewestOfEtcd(state, file)) {
-    log.info('a database of etcd that was used before is not needed any more', {
+    log.info('an old etcd database is no longer needed', {
       path: dir.etcdDatabase,
       ...positions,
     });

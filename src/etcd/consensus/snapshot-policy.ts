@@ -50,7 +50,7 @@ export class SnapshotPolicy {
   /** The highest commit index written with a marker. */
   #markedCommit = 0;
   #bytesSinceMarker = 0;
-  readonly #logBytesMax = memoryShare(limits.logBytesMax, 1 / 8);
+  readonly #logBytesMax = memoryShare(limits.logBytesMax, 1 / 16);
   readonly #heldBytesMax = memoryShare(limits.snapshotHoldBytesMax, 1 / 4);
   #transfers = 0;
   #holdUntilMs = 0;

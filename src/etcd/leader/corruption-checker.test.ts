@@ -123,7 +123,7 @@ function compaction(hash: number, hashRevision: number, compactRevision = 1): Ha
 }
 
 for (const [name, hashes, alarms] of [
-  ['nobody when all agree', [7, 7], []],
+  ['no member when all agree', [7, 7], []],
   ['the one that differs', [7, 8], [3n]],
   ['the leader when a quorum agrees without it', [8, 8], [self]],
   ['all that differ from a quorum', [7, 7, 8, 9], [4n, 5n]],

@@ -110,7 +110,7 @@ test('every member moves its store to the cluster’s version', async () => {
   const { world, pass } = setUp();
   world.leads = false;
   await pass(4_000);
-  assert.deepEqual(world.followed, [], 'there is none yet');
+  assert.deepEqual(world.followed, [], 'the cluster has no version yet');
   world.clusterVersion = '3.6.0';
   await pass(4_000);
   assert.deepEqual(world.followed, [v(6)]);

@@ -86,9 +86,9 @@ export class ClientPorts {
     await this.#options.stopped();
   }
 
-  async #listen(port: UrlPort, who: 'client' | 'probe', sides: PortMuxSides): Promise<void> {
+  async #listen(port: UrlPort, kind: 'client' | 'probe', sides: PortMuxSides): Promise<void> {
     const { connections } = this.#options;
-    const room = { enter: () => connections.enter(who), leave: () => connections.leave() };
+    const room = { enter: () => connections.enter(kind), leave: () => connections.leave() };
     try {
       const security = this.#securityOf(port);
       this.#muxes.push(await PortMux.listen(port.address, sides, security, room));

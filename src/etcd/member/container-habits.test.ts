@@ -21,7 +21,7 @@ test('the data goes to Bitnami’s volume unless configured otherwise', () => {
 test('an ineffective root password causes a warning that does not reveal it', () => {
   const { env, warnings } = readBitnamiHabits([], { ETCD_ROOT_PASSWORD: 'secret', A: 'b' }, '');
   assert.deepEqual(env, { A: 'b' });
-  assert.match(warnings.join(), /^ETCD_ROOT_PASSWORD makes no user here: everybody can read/);
+  assert.match(warnings.join(), /^ETCD_ROOT_PASSWORD creates no user: any client can read/);
   assert.doesNotMatch(warnings.join(), /secret/);
   assert.deepEqual(readBitnamiHabits([], { ETCD_ROOT_PASSWORD: '' }, '').warnings, []);
 });

@@ -21,7 +21,7 @@ export function readBitnamiHabits(
 ): { readonly env: Environment; readonly warnings: readonly string[] } {
   const { [rootPassword]: password, ...rest } = env;
   const warning =
-    `${rootPassword} makes no user here: everybody can read and write until you make one ` +
+    `${rootPassword} creates no user: any client can read and write until you add one ` +
     '("etcdctl user add root") and switch authentication on ("etcdctl auth enable")';
   const warnings = (password ?? '') === '' ? [] : [warning];
   const isChosen =

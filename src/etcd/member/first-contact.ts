@@ -100,8 +100,8 @@ function remind(
 ): void {
   if (!gate.isClosed) return;
   const silent = others.filter(({ id }) => !verdicts.hasAgreed(id));
-  const who = verdicts.needsCurrent ? 'a leader of the others' : 'other members';
-  log.warn(`waiting for ${who} to say that this one may take part`, {
+  const awaited = verdicts.needsCurrent ? 'a member with a leader' : 'other members';
+  log.warn(`waiting for ${awaited} to confirm that this member may take part`, {
     'data-dir': claimed.dataDir,
     'not-heard': silent.flatMap(({ peerUrls }) => peerUrls),
   });

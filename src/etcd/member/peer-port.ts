@@ -105,7 +105,7 @@ class MemberPeerHandlers implements PeerHandlers {
   }
 
   async receiveSnapshot(message: Message, database: AsyncIterable<Uint8Array>): Promise<void> {
-    if (this.#owner.gate.isClosed) throw new Error('this member takes no part yet');
+    if (this.#owner.gate.isClosed) throw new Error('this member does not take part in raft yet');
     await this.#owner.replicatedLog.snapshots.receive(message, database);
   }
 

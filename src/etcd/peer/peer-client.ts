@@ -1,7 +1,9 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { utf8Text } from '../../base/bytes.ts';
+import { servedEtcdVersion } from '../../version.ts';
 import { limits } from '../config/limits.ts';
 import { EtcdError, mentions } from '../errors.ts';
+import { type EtcdVersion, maybeParseVersion } from '../membership/etcd-version.ts';
 import type { Member } from '../membership/member.ts';
 import { strings } from '../membership/member-json.ts';
 import {
@@ -202,7 +204,7 @@ function exchange(
 
 function parseMembers(body: Uint8Array): readonly Member[] {
   const json = parseBigJson(utf8Text(body));
-  if (!Array.isArray(json)) throw new Error('a member list that is no list');
+  if (!Array.isArray(json)) throw new Error('the member list is not an array');
   return json.map((item: unknown) => {
     const fields = (item ?? {}) as Readonly<Record<string, unknown>>;
     if (typeof fields['id'] !== 'bigint') throw new Error('a member without id');
@@ -235,4 +237,34 @@ function leaseError(what: string, url: string, answer: Answer): Error {
 function unexpected(what: string, url: string, answer: Answer): Error {
   const words = utf8Text(answer.body).trim();
   return new Error(`${what} from ${url}: unexpected status ${answer.status}: ${words}`);
+}
+
+/** etcd's timeout for each member. */
+const VERSION_TIMEOUT_MS = 4_000;
+
+/** The versions of all members' servers; undefined for one that cannot be asked. */
+export function serverVersions(
+  selfId: bigint,
+  members: readonly Member[],
+  dialer: PeerDialer,
+): Promise<readonly (EtcdVersion | undefined)[]> {
+  const own = maybeParseVersion(servedEtcdVersion);
+  return Promise.all(
+    members.map((member) => (member.id === selfId ? own : serverVersionOf(member, dialer))),
+  );
+}
+
+async function serverVersionOf(
+  member: Member,
+  dialer: PeerDialer,
+): Promise<EtcdVersion | undefined> {
+  for (const url of member.peerUrls) {
+    try {
+      const { server } = await fetchVersion(url, AbortSignal.timeout(VERSION_TIMEOUT_MS), dialer);
+      return maybeParseVersion(server);
+    } catch {
+      // Try the next URL. If all fail, the version is unknown.
+    }
+  }
+  return undefined;
 }

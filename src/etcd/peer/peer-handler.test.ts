@@ -116,7 +116,7 @@ const rows: readonly Row[] = [
     '',
   ],
   [
-    'a message with a version nobody can read',
+    'a message with an unreadable version',
     post({ ...identity, 'X-Server-Version': 'new' }, heartbeat),
     412,
     'incompatible version\n',
@@ -144,11 +144,11 @@ const rows: readonly Row[] = [
   ],
   ['a stream without headers', stream('message/2', {}), 412, 'incompatible version\n'],
   ['a stream of unknown kind', stream('other/2', toUs), 404, 'invalid path\n'],
-  ['a stream of nobody', stream('message/xyz', toUs), 404, 'invalid from\n'],
+  ['a stream with an invalid sender', stream('message/xyz', toUs), 404, 'invalid from\n'],
   ['a stream of a removed member', stream('message/dead', toUs), 410, 'removed member\n'],
   ['a stream of a stranger', stream('message/77', toUs), 404, 'error sender not found\n'],
   [
-    'a stream for somebody else',
+    'a stream for another member',
     stream('message/2', { ...identity, 'X-Raft-To': '3' }),
     412,
     'to field mismatch\n',
@@ -206,7 +206,7 @@ const rows: readonly Row[] = [
   ],
   ['GET on leases', { method: 'GET', path: '/leases' }, 405, 'Method Not Allowed\n'],
   [
-    'a lease request that is none',
+    'a malformed lease request',
     { method: 'POST', path: '/leases', body: 'no' },
     400,
     'error unmarshalling request\n',

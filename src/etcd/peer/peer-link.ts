@@ -42,7 +42,7 @@ export type PeerLinkOptions = {
  *
  *   inactive → active          a stream is open in either direction, or a POST was answered
  *   active → inactive          a dial or POST failed, or a stream broke
- *   connected → disconnected   the first break after a stream opened; reported once, as stream-broken
+ *   connected → disconnected   the first break after a stream opened; reported as stream-broken
  *   disconnected → refused     a dial was refused: nothing listens there any more; reported once
  *   any → connected            a stream is open again
  */

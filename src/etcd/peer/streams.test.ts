@@ -104,13 +104,13 @@ for (const { name, bytes, decoder, encoder } of streams) {
     assert.deepEqual(decodeAll(decoder(), single), whole);
     for (let seed = 1; seed <= 20; seed++) {
       const random = seededRandom(seed);
-      const pieces: Uint8Array[] = [];
+      const chunks: Uint8Array[] = [];
       for (let at = 0; at < bytes.length; ) {
         const length = 1 + random.below(200);
-        pieces.push(bytes.subarray(at, at + length));
+        chunks.push(bytes.subarray(at, at + length));
         at += length;
       }
-      assert.deepEqual(decodeAll(decoder(), pieces), whole, `seed ${seed}`);
+      assert.deepEqual(decodeAll(decoder(), chunks), whole, `seed ${seed}`);
     }
   });
 

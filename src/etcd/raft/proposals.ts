@@ -1,7 +1,7 @@
 import { emptyBytes } from '../../base/bytes.ts';
 import { type Entry, EntryType } from '../proto/generated/raftpb.ts';
 import { type Core, idText } from './core.ts';
-import { payloadSize } from './entry.ts';
+import { payloadSize } from './log/raft-log.ts';
 import type { StepResult } from './ready.ts';
 import { appendAsLeader, broadcastAppends } from './replication.ts';
 

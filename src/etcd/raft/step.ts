@@ -1,8 +1,7 @@
 import { unreachable } from '../../base/assert.ts';
 import { type Message, MessageType } from '../proto/generated/raftpb.ts';
-import { stepCandidate } from './candidate.ts';
 import { type Core, idText } from './core.ts';
-import { answerVote, noteIgnoredVote } from './election.ts';
+import { answerVote, countVote, noteIgnoredVote } from './election.ts';
 import { stepFollower } from './follower.ts';
 import { stepLeader } from './leader.ts';
 import {
@@ -83,5 +82,26 @@ function answerOlderTerm(core: Core, m: Message): void {
     core.emit({ type: MessageType.MsgAppResp, to: m.from });
   } else if (m.type === MessageType.MsgPreVote) {
     core.emit({ type: MessageType.MsgPreVoteResp, to: m.from, reject: true });
+  }
+}
+
+/** Steps a candidate or pre-candidate: counts votes, and steps down if another member won. */
+function stepCandidate(core: Core, m: Message): StepResult {
+  if (isFromLeader(m.type)) {
+    becomeFollower(core, m.term, m.from);
+    return stepFollower(core, m);
+  }
+  switch (m.type) {
+    case MessageType.MsgVoteResp:
+      if (core.role === 'candidate') countVote(core, m.from, !m.reject);
+      return 'accepted';
+    case MessageType.MsgPreVoteResp:
+      if (core.role === 'pre-candidate') countVote(core, m.from, !m.reject);
+      return 'accepted';
+    case MessageType.MsgProp:
+    case MessageType.MsgReadIndex:
+      return 'dropped:no-leader';
+    default:
+      return 'accepted';
   }
 }

@@ -92,7 +92,7 @@ export function segmentsFrom(dir: string, segments: readonly Segment[], index: n
     const previous = needed[i - 1];
     if (previous !== undefined && segment.seq !== previous.seq + 1) {
       throw new Error(
-        `wal: ${dir} misses the segment between ${previous.name} and ${segment.name}`,
+        `wal: ${dir} is missing the segment between ${previous.name} and ${segment.name}`,
       );
     }
   });

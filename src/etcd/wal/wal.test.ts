@@ -224,7 +224,7 @@ test('a missing segment in the middle is an error', async () => {
   for (let i = 1; i <= 12; i += 1) await wal.append([entry(i, 1, 400)], undefined, true);
   await wal.close();
   await disk.remove(`${DIR}/0000000000000001-0000000000000006.wal`);
-  await assert.rejects(reopen(disk), /misses the segment between/);
+  await assert.rejects(reopen(disk), /is missing the segment between/);
 });
 
 test('old segments go only when released and only beyond the number to keep', async () => {

@@ -9,15 +9,15 @@ import {
   MessageType,
 } from '../../../src/etcd/proto/generated/raftpb.ts';
 import type { RaftConfig } from '../../../src/etcd/raft/config.ts';
+import { buildMessage } from '../../../src/etcd/raft/message.ts';
+import { argument, type Command } from '../text/datadriven.ts';
 import {
   describeConfState,
   describeEntry,
   describeMessage,
   describeProgress,
   describeReady,
-} from '../../../src/etcd/raft/describe.ts';
-import { buildMessage } from '../../../src/etcd/raft/message.ts';
-import { argument, type Command } from '../text/datadriven.ts';
+} from './describe.ts';
 import { diskWith, noConfState, RaftMember } from './raft-member.ts';
 
 /** Always picks the shortest election timeout, so that scenarios are deterministic. */
@@ -312,7 +312,7 @@ function lossOf(c: Command): Set<bigint> {
 
 function receiver(c: Command): bigint {
   const id = bareIds(c)[0];
-  assert.ok(id !== undefined, `${c.position}: to whom?`);
+  assert.ok(id !== undefined, `${c.position}: a member id is required`);
   return id;
 }
 

@@ -1,6 +1,5 @@
 import { assert } from '../../../base/assert.ts';
 import type { Entry, Snapshot } from '../../proto/generated/raftpb.ts';
-import { entrySize } from '../entry.ts';
 
 /**
  * The log of one member, in memory from the last compaction on.
@@ -290,4 +289,17 @@ function positionOf(snapshot: Snapshot): { readonly index: number; readonly term
   const metadata = snapshot.metadata;
   assert(metadata !== undefined, 'a snapshot has a position');
   return metadata;
+}
+
+/** Tag and length bytes of an entry with full-size term and index; close enough for limits. */
+const ENTRY_OVERHEAD_BYTES = 24;
+
+/** The approximate size of the entry on the wire and in memory. */
+function entrySize(entry: Entry): number {
+  return ENTRY_OVERHEAD_BYTES + payloadSize(entry);
+}
+
+/** The size counted against the limit of uncommitted bytes. An empty entry is free. */
+export function payloadSize(entry: Entry): number {
+  return entry.data.length;
 }

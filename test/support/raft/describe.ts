@@ -1,4 +1,4 @@
-import { utf8Text } from '../../base/bytes.ts';
+import { utf8Text } from '../../../src/base/bytes.ts';
 import {
   ConfChangeType,
   type ConfState,
@@ -8,12 +8,12 @@ import {
   type HardState,
   type Message,
   MessageType,
-} from '../proto/generated/raftpb.ts';
-import { idText } from './core.ts';
-import type { Ready } from './ready.ts';
-import type { ProgressStatus } from './status.ts';
+} from '../../../src/etcd/proto/generated/raftpb.ts';
+import { idText } from '../../../src/etcd/raft/core.ts';
+import type { Ready } from '../../../src/etcd/raft/ready.ts';
+import type { ProgressStatus } from '../../../src/etcd/raft/status.ts';
 
-/* One line per value, for scenario files and debug logs. Positions are term/index. */
+/* Formats raft values for scenario files, one per line. Positions are term/index. */
 
 export function describeEntry(entry: Entry): string {
   const position = `${entry.term}/${entry.index}`;
