@@ -1,8 +1,8 @@
 import type { LogLevel } from '../base/log.ts';
 
-/** What `etcd-ts operator` can be told; frozen once parsed. */
+/** The settings of `etcd-ts operator`; frozen once parsed. */
 export type OperatorConfig = {
-  /** Namespaces whose EtcdClusters are looked after; empty means all of them. */
+  /** Namespaces whose EtcdClusters are managed; empty means all of them. */
   readonly watchNamespaces: readonly string[];
   /** `repository:tag` for members of clusters that name no image of their own. */
   readonly defaultImage: string;
@@ -11,7 +11,7 @@ export type OperatorConfig = {
   /** Where the Lease lives; '' means the operator's own namespace. */
   readonly leaderElectionNamespace: string;
   readonly leaderElectionName: string;
-  /** Where the Lease is that installations for all namespaces share; '' for none. */
+  /** The namespace of the Lease that cluster-wide installations share; '' disables that Lease. */
   readonly sharedLeaseNamespace: string;
   /** undefined: not served. The two may be the same address. */
   readonly metricsAddress: ListenAddress | undefined;
@@ -119,7 +119,7 @@ this is. Every flag can be given as a variable, too: --default-image as ${prefix
 ${flags.map(({ name, value, text }) => `  --${`${name} ${value}`.padEnd(32)} ${text}`).join('\n')}
 `;
 
-/** A flag stands above its variable, the variable above the default. */
+/** A flag overrides its environment variable, which overrides the default. */
 export function parseOperatorConfig(
   argv: readonly string[],
   environment: Environment,

@@ -5,7 +5,7 @@ export type Endpoint = (asked: Asked) => Promise<EndpointAnswer | undefined>;
 
 export type Asked = { readonly accept: string | undefined };
 
-/** Undefined: not found. */
+/** The response of an endpoint. */
 export type EndpointAnswer = {
   readonly status: number;
   readonly contentType: string;
@@ -19,12 +19,12 @@ const notFound: EndpointAnswer = { status: 404, contentType: 'text/plain', body:
 
 /** Scrapes and probes are short; no client may hold a connection for longer. */
 const REQUEST_TIMEOUT_MS = 10_000;
-/** Scrapes and probes need a few; more are closed at once, so that the others stay answered. */
+/** Scrapes and probes need few connections; any beyond this limit are closed immediately. */
 const CONNECTIONS_MAX = 256;
 
 /**
- * Serves GET of the given paths; resolves when it listens, to a function that ends it. What
- * reaches the port can be anything at all: nothing here may throw.
+ * Serves GET requests for the given paths. Resolves, once listening, to a function that stops the
+ * server. Requests are untrusted, so the handler must never throw.
  */
 export async function serveEndpoints(
   address: ListenAddress,
@@ -48,7 +48,7 @@ export async function serveEndpoints(
   server.headersTimeout = REQUEST_TIMEOUT_MS;
   server.maxConnections = CONNECTIONS_MAX;
   await new Promise<void>((resolve, reject) => {
-    // Stays: a connection that cannot be accepted later (no descriptor is left) is an error, too.
+    // The listener stays attached, because a failed accept (no descriptors) also emits an error.
     server.on('error', reject);
     server.listen(address.port, address.host === '' ? undefined : address.host, resolve);
   });

@@ -24,10 +24,10 @@ const namespaceFile = '/var/run/secrets/kubernetes.io/serviceaccount/namespace';
 
 const resolvFile = '/etc/resolv.conf';
 
-/** Held by the one operator that acts among all that look after all namespaces. */
+/** The lease that elects one of several cluster-wide installations. */
 const sharedLeaseName = 'etcd-ts-operator-all-namespaces';
 
-/** All is closed by then; what still holds the process is of no use to anybody. */
+/** How long the process may linger after everything has been closed. */
 const EXIT_MS_MAX = 500;
 
 /** Runs until SIGTERM or SIGINT (0), a lost lease or an error (1); wrong flags are 2. */
@@ -60,7 +60,7 @@ export async function runOperator(argv: readonly string[]): Promise<number> {
   return exitCode;
 }
 
-/** A sentence when there is no cluster to talk to. */
+/** Returns an error message if no Kubernetes cluster is configured. */
 function loadKubeConfig(file: string): KubeConfig | string {
   const kubeConfig = new KubeConfig();
   try {
@@ -141,7 +141,7 @@ class Operator {
     }
   }
 
-  /** With a lease: wait for it, act while it lasts, end with it. A new process starts afresh. */
+  /** Acquires the leases and runs the controller while they last. Losing one ends the process. */
   async #lead(signal: AbortSignal): Promise<number> {
     if (!this.#config.leaderElect) {
       await this.#controller.run(signal);
@@ -151,7 +151,7 @@ class Operator {
     const { namespace, name } = this.#ownLease;
     const elections = [this.#electionFor(this.#ownLease, this.#identity)];
     for (const lease of await this.#sharedLeases(signal)) {
-      // It belongs to the installation: the replica that takes over has it at once.
+      // The holder is the installation, so a replica that takes over has this lease immediately.
       elections.push(this.#electionFor(lease, `${namespace}/${name}`));
     }
     const leadership = new Leadership(elections);
@@ -179,7 +179,7 @@ class Operator {
     return new LeaderElection(options, this.#client, systemClock, log);
   }
 
-  /** Roles that somebody else made may not know this lease: without it one installation works. */
+  /** Skips the shared lease if custom roles forbid it; a single installation works without it. */
   async #sharedLeases(signal: AbortSignal): Promise<readonly ObjectName[]> {
     const { sharedLeaseNamespace, watchNamespaces } = this.#config;
     if (sharedLeaseNamespace === '' || watchNamespaces.length > 0) return [];
@@ -191,7 +191,7 @@ class Operator {
         this.#log.warn('no right to the shared lease: a second installation would act too', lease);
         return [];
       }
-      // The election itself tries again and says why.
+      // The election retries and logs other errors.
     }
     return [lease];
   }
@@ -215,7 +215,7 @@ class Operator {
     };
     const health: EndpointTable = {
       '/healthz': () => Promise.resolve(answerOf(true)),
-      // A standby is ready to take over; a leader is ready when it knows what there is.
+      // A standby is always ready; the leader is ready once its caches are synced.
       '/readyz': () => Promise.resolve(answerOf(this.#isStandby || this.#controller.isSynced)),
     };
     if (metricsAddress === undefined || healthAddress === undefined) {

@@ -1,12 +1,12 @@
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
 import type { BackupSample } from './status/backup-samples.ts';
 
-/** What the gauges ask for when they are scraped. */
+/** The values that gauges read when they are scraped. */
 export type MetricsSource = {
   readonly queueDepth: () => number;
   readonly phases: () => readonly string[];
   readonly isLeading: () => boolean;
-  /** Of clusters that are to be saved. */
+  /** One sample for each cluster that has backups configured. */
   readonly backups?: () => readonly BackupSample[];
 };
 
@@ -20,7 +20,7 @@ const phases = [
   'Deleting',
 ];
 
-/** The operator's own metrics; those of the members are the members' business. */
+/** The operator's own metrics. Members export theirs separately. */
 export class OperatorMetrics {
   readonly #registry = new Registry();
   readonly #passes: Counter<'outcome'>;

@@ -1,6 +1,6 @@
 /**
- * The chart asks for the rights that the operator uses: every kind of call is made to a server that
- * writes down what it was asked, and compared with the rules that the chart renders.
+ * Checks that the chart grants exactly the rights that the operator uses. Every kind of call is
+ * made to a recording server and compared with the chart's rendered rules.
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -50,7 +50,7 @@ type Rule = {
   readonly verbs: string[];
 };
 
-/** `group/resource verb`, once for each. */
+/** A set of `group/resource verb` strings. */
 type Rights = Set<string>;
 
 test('the chart asks for exactly the rights that the operator uses', async (t) => {
@@ -135,7 +135,7 @@ async function rightsUsed(t: TestContext): Promise<Rights> {
   await lead(client, abort.signal);
   return used;
 
-  /** One of each kind; those that take something away come last. */
+  /** One action of each kind, with deletions last. */
   function objectActions(): Record<ObjectAction['kind'], ObjectAction> {
     const memberName = 'main-0';
     const uid = 'uid';
@@ -246,7 +246,7 @@ async function lead(client: KubernetesClient, signal: AbortSignal): Promise<void
   await election.release();
 }
 
-/** Of a server that has nothing until it is written, and answers a write with what was written. */
+/** A client of an initially empty server that records the rights used and echoes writes. */
 async function recordingClient(t: TestContext, used: Rights): Promise<KubernetesClient> {
   const stored = new Map<string, KubernetesObject>();
   const server = createServer((request, response) => {
@@ -259,7 +259,7 @@ async function recordingClient(t: TestContext, used: Rights): Promise<Kubernetes
       if (references.some(({ blockOwnerDeletion }) => blockOwnerDeletion === true)) {
         used.add('etcd-ts.dev/etcdclusters/finalizers update');
       }
-      // Server-side apply makes what is missing, and needs the right to.
+      // Server-side apply needs `create` for a missing object.
       const isNew = !stored.has(path);
       if (request.headers['content-type']?.includes('apply') === true && isNew) {
         used.add(call.right.replace(/ patch$/, ' create'));
@@ -297,7 +297,7 @@ async function recordingClient(t: TestContext, used: Rights): Promise<Kubernetes
   return client;
 }
 
-/** As the API server names a request when it asks whether it is allowed. */
+/** The right that the API server would check for this request. */
 function rightOf(request: IncomingMessage, path: string): { verb: string; right: string } {
   const found =
     /^\/(?:api|apis\/(?<group>[^/]+))\/[^/]+\/(?:namespaces\/[^/]+\/)?(?<resource>[^/]+)(?:\/(?<name>[^/]+)(?<sub>\/[^/]+)?)?$/.exec(

@@ -165,7 +165,7 @@ function manifestOf(kind: string, name: string, spec: object): object {
   return { apiVersion: 'etcd-ts.dev/v1alpha1', kind, metadata: { namespace, name }, spec };
 }
 
-/** As an application that logs in has it; one token serves all members. */
+/** A client that logs in like an application; one token serves all members. */
 async function clientOf(pod: V1Pod): Promise<EtcdClient> {
   const client = new EtcdClient(`${pod.status?.podIP}:2379`, 2_000);
   client.token = token;

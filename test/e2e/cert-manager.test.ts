@@ -48,7 +48,7 @@ after(async () => {
 });
 
 test('without cert-manager the status says so, and nothing begins in plain', { skip }, async () => {
-  // The community's sample, in its words.
+  // These settings are copied from the official operator's sample.
   const certManagerCfg = {
     commonName: 'etcd-operator-system',
     validityDuration: '365d',

@@ -5,13 +5,13 @@ import { Ledger } from '../faults/crash/ledger.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
 import { type Cluster, podsOf } from './kubernetes.ts';
 
-/** A new write is begun this often, at the next member in turn. */
+/** The interval between writes, which go to the members in turn. */
 const WRITE_EVERY_MS = 15;
-/** Writes without an answer; beyond it none is begun. */
+/** The most unanswered writes. */
 const OUTSTANDING_MAX = 200;
 const FIND_EVERY_MS = 400;
 const WRITE_TIMEOUT_MS = 2_000;
-/** How often an application would read its files. */
+/** How often clients reload their credentials, as an application would. */
 const RENEW_EVERY_MS = 5_000;
 const VALUE_BYTES = 100;
 
@@ -36,7 +36,7 @@ export class ContinuousWriter {
   #lastMs = performance.now();
   #longestGapMs = 0;
 
-  /** With `connect` every client is made anew each time, as the pod wants it then. */
+  /** With `connect`, clients are recreated regularly to match each pod's current security. */
   constructor(
     api: KubernetesClient,
     cluster: Cluster,
@@ -53,7 +53,7 @@ export class ContinuousWriter {
     this.#loops.push(this.#findLoop(), this.#writeLoop());
   }
 
-  /** The longest time without an acknowledged write since this was asked last. */
+  /** The longest time without an acknowledged write since the last call. */
   takeLongestGapMs(): number {
     const gap = Math.max(this.#longestGapMs, performance.now() - this.#lastMs);
     this.#longestGapMs = 0;
@@ -143,7 +143,7 @@ export class ContinuousWriter {
     const before = [...this.#clients.values()];
     this.#clients.clear();
     for (const [endpoint, client] of made) this.#clients.set(endpoint, client);
-    // Their writes have an answer by then, or none.
+    // By then their writes have been answered or have timed out.
     void sleep(2 * WRITE_TIMEOUT_MS).then(() => {
       for (const client of before) client.close();
     });

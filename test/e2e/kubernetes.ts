@@ -1,4 +1,4 @@
-/** The cluster under test: kubectl and helm as a user has them, and the API for what is polled. */
+/** Access to the cluster under test: kubectl and helm for actions, the API for polling. */
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -13,7 +13,7 @@ const repositoryRoot = join(import.meta.dirname, '../..');
 const COMMAND_TIMEOUT_MS = 120_000;
 
 export const image = process.env['E2E_IMAGE'] ?? '';
-/** Says whether processes can be killed on their node. */
+/** The command prefix for running on the node; empty if that is not possible. */
 export const nodeShell = (process.env['E2E_NODE_SHELL'] ?? '').split(' ').filter((w) => w !== '');
 const ctr = (process.env['E2E_CTR'] ?? 'ctr -n k8s.io').split(' ');
 
@@ -27,7 +27,7 @@ export function kubectl(...args: readonly string[]): Promise<string> {
   return command('kubectl', ...args);
 }
 
-/** An object of kubectl's standard input: a manifest that is not in a file. */
+/** Passes a manifest to kubectl on standard input. */
 export async function applyManifest(manifest: object, verb = 'apply'): Promise<void> {
   const child = run('kubectl', [verb, '-f', '-'], { timeout: COMMAND_TIMEOUT_MS });
   child.child.stdin?.end(JSON.stringify(manifest));
@@ -36,7 +36,7 @@ export async function applyManifest(manifest: object, verb = 'apply'): Promise<v
 
 export const operatorNamespace = 'etcd-operator';
 
-/** This version of the chart and the image, in a namespace of its own. */
+/** Installs the current chart and image in their own namespace. */
 export async function installOperator(): Promise<void> {
   const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' };
   const metadata = { name: operatorNamespace, labels };
@@ -79,8 +79,8 @@ export async function podsOf(
 }
 
 /**
- * A signal from the node: process 1 of a container cannot be killed or stopped from inside. The
- * container's id says which process is meant, so no other can be hit.
+ * Signals a container from its node, because process 1 cannot be killed or stopped from inside. The
+ * process is looked up by container id, so no other can be hit.
  */
 export async function signalContainer(pod: V1Pod, signal: 'KILL' | 'STOP' | 'CONT'): Promise<void> {
   const id = pod.status?.containerStatuses?.[0]?.containerID?.replace(/^.*:\/\//, '') ?? '';

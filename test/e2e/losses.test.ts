@@ -126,7 +126,7 @@ step('most volumes are gone: the status says so, and what to type', async (t) =>
   assert.equal((await statusOf())?.phase, 'QuorumLost');
   const typedMs = performance.now();
   await command('sh', '-c', typed);
-  // Whatever it was doing, another one goes on with it.
+  // Kill the operators in the middle of the recovery; their successors must finish it.
   await kubectl('delete', 'pods', '--all', '-n', operatorNamespace, '--grace-period=0', '--force');
   await until('a leader again', async () => (await statusOf())?.recovery?.dataLoss !== undefined);
   printTime(t, 'from the command to a cluster that serves', typedMs);
@@ -183,7 +183,7 @@ async function advice(type: string): Promise<readonly string[]> {
   });
 }
 
-/** Of the writes acknowledged so far: the writer goes on while this reads. */
+/** Checks only the writes acknowledged so far, because the writer keeps running. */
 async function complaints(): Promise<readonly string[]> {
   const known = new Set(writer.ledger.acknowledged().map((text) => text.split('@')[0]));
   const found: string[] = [];

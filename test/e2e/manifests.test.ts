@@ -1,7 +1,6 @@
 /**
- * What the API server says to an EtcdCluster: the CRD's rules as they are enforced, and what
- * becomes of clusters that are older than a rule. Needs a Kubernetes (KUBECONFIG), no nodes and no
- * operator.
+ * Tests how the API server enforces the CRD's rules, including on clusters that predate a rule.
+ * Needs a Kubernetes (KUBECONFIG), but no nodes and no operator.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -26,7 +25,7 @@ before(async () => {
 });
 
 after(async () => {
-  // A chart of the first release refuses to install beside one that it did not make itself.
+  // The first release's chart refuses to install over a CRD that it did not create.
   if (!hadCrd) await kubectl('delete', crdName);
   await kubectl('delete', 'namespace', namespace, '--wait=false');
   rmSync(folder, { recursive: true });
@@ -108,7 +107,7 @@ test('a name that would be too long for its labels is refused', async () => {
 
 test('a cluster from before a rule can be changed, and mended', async () => {
   const name = 'older';
-  // As it was stored: the rules of the resource's first release did not look at these.
+  // Store the cluster without rules, as the first release's CRD allowed.
   await applyCrd(withoutRules(etcdClusterCrd()));
   await apply(
     { etcdOptions: ['--auto-tls'], storageSpec: { volumeSizeRequest: '8000000K' } },
@@ -133,7 +132,7 @@ async function patch(name: string, spec: object): Promise<void> {
   await kubectl('patch', '-n', namespace, 'etcdcluster', name, '--type=merge', '-p', body);
 }
 
-/** When it returns the API server judges by it, which is a moment after it was stored. */
+/** Resolves once the API server enforces the CRD, which is shortly after it is stored. */
 async function applyCrd(crd: object): Promise<void> {
   await kubectl('apply', '--server-side', '--force-conflicts', '-f', fileOf('crd.json', crd));
   await kubectl('wait', '--for=condition=Established', crdName);

@@ -1,6 +1,6 @@
 /**
- * One story in order, on a real Kubernetes: every step stands on the ones before it, so a step that
- * fails fails the rest at once. test/e2e/run.sh makes the cluster and the image.
+ * The operator's life cycle on a real Kubernetes. test/e2e/run.sh provides the cluster and the
+ * image.
  */
 import assert from 'node:assert/strict';
 import { after, type TestContext } from 'node:test';
@@ -41,17 +41,17 @@ after(async () => {
   api.close();
 });
 
-/** `isPossible` false: what this environment cannot do is skipped and said. */
+/** Each step builds on the ones before it. */
 const step = story();
 
-// Told by run.sh, where the history has that version.
+// run.sh sets these if the git history contains the first release.
 const released = {
   image: process.env['E2E_RELEASED_IMAGE'] ?? '',
   tree: process.env['E2E_RELEASED_TREE'] ?? '',
 };
 if (released.image !== '') upgradeRelease();
 
-/** A cluster of the first released version, under load, comes to this one when it is told to. */
+/** Upgrades a cluster of the first release under load; its image changes only on request. */
 function upgradeRelease(): void {
   const older: Cluster = { namespace: 'released', name: 'quickstart' };
   const client = new ContinuousWriter(api, older);
@@ -70,7 +70,7 @@ function upgradeRelease(): void {
 
   step('this operator takes it over and restarts nothing', async () => {
     await install(image, 'charts/etcd-operator');
-    // A founder that is told to join has been seen by the new operator.
+    // A settled founder shows that the new operator has processed it.
     await until('every member has been tended', async () => {
       const selector = ['-l', `etcd-ts.dev/cluster=${older.name}`];
       const strategy = '-o=jsonpath={.items[*].spec.updateStrategy.type}';
@@ -203,7 +203,7 @@ step('a changed template is rolled out to every member', async (t) => {
 
 for (let round = 1; round <= (isQuick ? 1 : 3); round += 1) breakThings(`(${round})`);
 
-/** What goes wrong with a member: each of these is over before the next one begins. */
+/** Declares the member faults. The cluster recovers from each before the next begins. */
 function breakThings(round: string): void {
   step(
     `the leader's process is killed and its followers are told to forget it ${round}`,
@@ -367,7 +367,7 @@ step('uninstalled, the operator is gone and the CRD stays', async () => {
   await kubectl('delete', 'namespace', quickstart.namespace, operatorNamespace, '--wait=false');
 });
 
-/** Healthy at that size, by the status of the newest generation. */
+/** Waits until the status of the newest generation is Healthy at that size. */
 async function settled(cluster: Cluster, size: number): Promise<EtcdClusterStatus> {
   let last = '';
   try {
@@ -383,7 +383,7 @@ async function settled(cluster: Cluster, size: number): Promise<EtcdClusterStatu
         status.memberCount === size &&
         status.updatedMembers === size;
       if (!isSettled) return undefined;
-      // A status is as old as the pass that wrote it: a pod that has just gone is not in it.
+      // Check the pods too, because the status may not yet show one that was just deleted.
       const pods = await podsOf(api, cluster);
       return pods.length === size && pods.every(isReady) ? status : undefined;
     });
@@ -397,7 +397,7 @@ function isReady({ metadata, status }: V1Pod): boolean {
   return metadata?.deletionTimestamp === undefined && ready?.status === 'True';
 }
 
-/** By the members' own word: a status is a moment old. */
+/** Asks the members directly, because the status lags. */
 async function leaderOf(cluster: Cluster): Promise<{ status: EtcdClusterStatus; pod: V1Pod }> {
   const { leader, status } = await until('a leader in the status', async () => {
     const status = await settled(cluster, 3);
@@ -425,10 +425,7 @@ async function withClients<T>(
   }
 }
 
-/**
- * The operator forgets so many leaders within a minute and no more; a test that needs one waits for
- * its turn. Deleted pods of leaders count as well.
- */
+/** Waits until the operator's rate limit allows another failover. Deleted leader pods count too. */
 async function mayFailOver(): Promise<void> {
   const { failoversPerWindow, windowMs } = failoverBounds;
   await until('the operator may forget another leader', async () => {
@@ -440,7 +437,7 @@ async function mayFailOver(): Promise<void> {
   });
 }
 
-/** What the status says of the failover that comes after this one. */
+/** Waits for the status to report a failover newer than `before`. */
 async function failoverAfter(before: EtcdClusterStatus): Promise<FailoverStatus> {
   return await until('a failover in the status', async () => {
     const failover = (await clusterObject(api, quickstart))?.status?.failover;

@@ -1,6 +1,6 @@
 /**
- * The README's way into Kubernetes, typed as it stands there. run.sh made the cluster, so `kind` is a
- * stand-in: it makes none, and hands the image to the nodes of this one (E2E_LOAD_ARCHIVE).
+ * Runs the README's Kubernetes commands verbatim. run.sh has already created the cluster, so a
+ * stand-in for `kind` only loads the image into it (E2E_LOAD_ARCHIVE).
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -39,7 +39,7 @@ test('the commands of the README lead to a cluster that serves', { skip }, async
   }
 });
 
-/** What the commands print; the first that fails ends them. */
+/** Returns the script's output, stopping at the first failed command. */
 function shell(script: string, path: string): Promise<string> {
   return new Promise((resolve, reject) => {
     const child = spawn('bash', ['-euxc', script], {

@@ -1,7 +1,6 @@
 /**
- * Releases of the chart beside each other, over a CRD that was there before, and out of each
- * other's way: one story in order. Needs a Kubernetes without a release of its own (KUBECONFIG,
- * E2E_IMAGE); it never deletes the CRD.
+ * Tests several releases of the chart side by side, on an existing CRD; the tests run in order.
+ * Needs a Kubernetes without a release (KUBECONFIG, E2E_IMAGE). The CRD is never deleted.
  */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
@@ -92,7 +91,7 @@ test("an upgrade keeps the release's CRD that a replace took Helm's annotations 
   assert.equal(await uidOfCrd(), uid);
 });
 
-/** As a CRD is that was applied by hand, or replaced by `kubectl replace`. */
+/** Makes the CRD look as if it had been applied or replaced by hand. */
 async function withoutHelmsMarks(): Promise<void> {
   const marks = ['meta.helm.sh/release-name', 'meta.helm.sh/release-namespace'];
   const annotations = [...marks, 'helm.sh/resource-policy'].map((mark) => `${mark}-`);
@@ -119,7 +118,7 @@ function uidOfCrd(): Promise<string> {
   return kubectl('get', crd, '-o=jsonpath={.metadata.uid}');
 }
 
-/** The volume of a member that was removed is the last that goes. */
+/** Also waits until the volumes of removed members are gone, which happens last. */
 async function settled(namespace: string, size: number): Promise<void> {
   await until(`${size} members in ${namespace}`, async () => {
     const path = '-o=jsonpath={.status.phase} {.status.ready}';

@@ -51,8 +51,8 @@ after(async () => {
 const step = story(writer);
 
 /**
- * The certificates are for a user that may do nothing: neither the operator, which shows such a
- * one, nor the writer may be taken for it.
+ * The certificates name a user without rights, so the test fails if the operator or the writer is
+ * mistaken for that user.
  */
 const tls = { peer: {}, client: { clientCertAuth: true, commonName: 'guest' } };
 const security = { tls, auth: { enabled: true } };
@@ -160,7 +160,7 @@ step(
   nodeShell.length > 0,
 );
 
-// Each restarts every member twice, or none.
+// A TLS switch restarts every member twice; an authentication switch restarts none.
 const switches: readonly (readonly [string, object, RegExp])[] = [
   ['authentication goes off', { auth: { enabled: false } }, /^https:/],
   ['authentication goes on', { auth: { enabled: true } }, /^https:/],
@@ -236,7 +236,7 @@ async function assertComplete(): Promise<void> {
   }
 }
 
-/** What the pod takes connections at, but for loopback. */
+/** The ports that the pod listens on, except on loopback. */
 async function listeningPorts(pod: V1Pod): Promise<readonly number[]> {
   const print =
     "for (const f of ['tcp', 'tcp6']) console.log(fs.readFileSync('/proc/net/' + f, 'utf8'))";
@@ -253,8 +253,8 @@ function manifestOf(kind: string, name: string, spec: object): object {
 }
 
 /**
- * An application as etcd's own clients make it: it logs in when a member asks it to, one token
- * serves all members, and what was refused for want of one is asked again.
+ * Behaves like etcd's own clients: it logs in on demand, shares one token between all members and
+ * retries calls that were refused for lack of a token.
  */
 class Application extends EtcdClient {
   readonly #endpoint: string;
@@ -285,7 +285,7 @@ class Application extends EtcdClient {
     }
   }
 
-  /** With patience: it is slow by design, and given up too early it is only begun again. */
+  /** Uses a long timeout, because a login is slow by design and a retry only adds load. */
   async #logIn(): Promise<void> {
     const client = new EtcdClient(this.#endpoint, 20_000, this.#security);
     try {
@@ -301,7 +301,7 @@ async function clientOf(pod: V1Pod, timeoutMs = 2_000): Promise<EtcdClient> {
   return new Application(`${pod.status?.podIP}:2379`, timeoutMs, await securityOf(pod));
 }
 
-/** Plain where the member takes plain, else with the Secret made for applications. */
+/** Uses plain connections if the member accepts them, otherwise the applications' Secret. */
 async function securityOf(pod: V1Pod): Promise<ChannelCredentials> {
   const stage = pod.metadata?.annotations?.['etcd-ts.dev/tls'] ?? '';
   if (!stage.includes('client=tls')) return credentials.createInsecure();
@@ -310,7 +310,7 @@ async function securityOf(pod: V1Pod): Promise<ChannelCredentials> {
   return credentials.createSsl(bytes('ca.crt'), bytes('tls.key'), bytes('tls.crt'));
 }
 
-/** Every state that stands long enough for a user to see it. */
+/** Records every status that lasts long enough for a user to see it. */
 async function watchStatus(): Promise<void> {
   while (!isOver.signal.aborted) {
     const status = (await clusterObject(api, cluster).catch(() => undefined))?.status;
@@ -322,7 +322,7 @@ async function watchStatus(): Promise<void> {
   }
 }
 
-/** Healthy, secured and guarded as the manifest says. A change of TLS restarts every member twice. */
+/** Waits until the cluster is Healthy, with TLS and authentication as the manifest says. */
 async function settled(size: number): Promise<EtcdClusterStatus> {
   let last = '';
   const ask = async (): Promise<EtcdClusterStatus | false> => {
@@ -345,7 +345,7 @@ async function settled(size: number): Promise<EtcdClusterStatus> {
     try {
       return await until(`healthy with ${size} members`, ask);
     } catch (error) {
-      // Six restarts, one after the other, on a machine that has other things to do.
+      // A TLS change takes six consecutive restarts, possibly on a busy machine.
       if (turn === 5) throw new Error(`it did not settle; last: ${last}`, { cause: error });
     }
   }

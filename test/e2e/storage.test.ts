@@ -150,7 +150,7 @@ step(
   !isQuick,
 );
 
-/** The default class twice: its claims cannot become larger, or they can. */
+/** Creates two copies of the default storage class, with and without volume expansion. */
 async function makeClasses(): Promise<void> {
   type Class = { readonly metadata: { readonly annotations?: Readonly<Record<string, string>> } };
   const { items } = JSON.parse(await kubectl('get', 'sc', '-o', 'json')) as { items: Class[] };
@@ -168,8 +168,8 @@ async function claims(): Promise<readonly string[]> {
 }
 
 /**
- * What a driver does that can. The folders of single-node clusters have no size and no driver that
- * would say so, and there is nothing else to do for them.
+ * Stands in for a driver that expands volumes. Host-path volumes have no real size, so only the
+ * reported capacity changes.
  */
 async function growDisks(storage: string): Promise<void> {
   const names = await kubectl('get', 'pvc', '-n', namespace, '-o', 'name');
@@ -180,7 +180,7 @@ async function growDisks(storage: string): Promise<void> {
   }
 }
 
-/** Overwrites one key: the versions before are what takes the room. Resolves to the revision. */
+/** Fills the store with old versions of one key, and resolves to the revision. */
 async function fill(client: EtcdClient | undefined, count: number): Promise<number> {
   let revision = 0;
   for (let at = 0; at < count; at += 1) {
@@ -228,7 +228,7 @@ async function condition(
   return found;
 }
 
-/** Of the manifest as it is now. */
+/** Waits for a matching status of the current generation. */
 async function statusWith(
   what: string,
   isWanted: (status: EtcdClusterStatus) => boolean,

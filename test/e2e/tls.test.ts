@@ -153,7 +153,7 @@ function manifestOf({ namespace, name }: Cluster, spec: object): object {
   return { apiVersion: 'etcd-ts.dev/v1alpha1', kind: 'EtcdCluster', metadata, spec };
 }
 
-/** By plain curl and openssl, at the ports of one pod. */
+/** Checks the ports of one pod with curl and openssl. */
 async function checkPorts(areSecured: boolean): Promise<void> {
   const address = await addressOfPod();
   const plain = (port: number, path: string): Promise<string> =>
@@ -177,7 +177,7 @@ async function checkPorts(areSecured: boolean): Promise<void> {
   for (const port of [2379, 2380]) assert.match(await shownCertificate(port), /BEGIN CERTIFICATE/);
 }
 
-/** What the port shows to whoever connects; '' when it shows none. */
+/** The certificate that the port presents; '' if there is none. */
 async function shownCertificate(port: number): Promise<string> {
   const address = await addressOfPod();
   const shell = `openssl s_client -connect ${address}:${port} </dev/null 2>/dev/null || true`;
@@ -208,7 +208,7 @@ async function textOf(name: string, file: string): Promise<string> {
   return Buffer.from(secret?.data?.[file] ?? '', 'base64').toString();
 }
 
-/** As an application has it: plain where the member takes plain, else with the Secret made for it. */
+/** Uses plain connections if the member accepts them, otherwise the applications' Secret. */
 async function clientOf(pod: V1Pod): Promise<EtcdClient> {
   const endpoint = `${pod.status?.podIP}:2379`;
   const stage = pod.metadata?.annotations?.['etcd-ts.dev/tls'] ?? '';
@@ -226,7 +226,7 @@ async function isSecured(): Promise<boolean> {
   return status?.conditions.find(({ type }) => type === 'TLSReady')?.reason === 'Secured';
 }
 
-/** For what takes several of the two minutes that `until` has. */
+/** Like `until`, with five times its timeout. */
 async function long(what: string, ask: () => Promise<boolean>): Promise<void> {
   for (let turn = 1; ; turn += 1) {
     try {

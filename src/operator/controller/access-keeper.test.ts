@@ -15,7 +15,7 @@ import type { TendedCluster } from './tended-cluster.ts';
 const name = { namespace: 'db', name: 'main-operator-user' };
 const nobody = { roles: [], users: [] };
 
-/** A keeper whose cluster may change under it, and the Secret that it made for the operator. */
+/** Returns a keeper with a mutable cluster, and the Secret that it created for the operator. */
 async function withSecret(whenDeleted: 'Retain' | 'Delete') {
   const [server, clock] = [new FakeApiServer(), new ManualClock()];
   const keeper = new AccessKeeper({

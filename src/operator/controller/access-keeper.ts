@@ -39,31 +39,31 @@ export type AccessKeeperOptions = {
   readonly clock: Clock;
   readonly events: Pick<EventRecorder, 'record'>;
   readonly assertMayAct: () => void;
-  /** Takes in what was written, so that the next pass sees it. */
+  /** Records a write in the caches, so that the next pass sees it. */
   readonly written: (resource: Resource, object: KubernetesObject) => void;
   readonly random?: Random;
 };
 
 type Declared = EtcdRole | EtcdUser;
 
-/** What this needs of a cluster that is looked after. */
+/** The part of a managed cluster that the keeper uses. */
 export type KeptCluster = Pick<TendedCluster, 'cluster' | 'access'> & {
   readonly connections: Pick<TendedCluster['connections'], 'views' | 'clientOf'>;
 };
 
 const OWNERS_RETRY_MS = 60_000;
 
-/** Keeps the users of clusters, and tells on their objects how that goes. */
+/** Manages the users and roles of clusters, and writes the status of their objects. */
 export class AccessKeeper {
   readonly #options: AccessKeeperOptions;
-  /** When owners that were refused are tried again. */
+  /** When to retry a refused change of owner references. */
   readonly #ownersDueMs = new WeakMap<AccessObserver, number>();
 
   constructor(options: AccessKeeperOptions) {
     this.#options = options;
   }
 
-  /** Reads what is needed to call as somebody; of a cluster without users, nothing. */
+  /** Reads the operator's credentials. Reads nothing for a cluster without users. */
   async identify(tended: KeptCluster, declared: DeclaredAccess): Promise<void> {
     const isGuarded = tended.connections.views.some(({ kind }) => kind === 'guarded');
     if (!isConcerned(tended.cluster, declared) && !isGuarded) return;
@@ -72,9 +72,8 @@ export class AccessKeeper {
   }
 
   /**
-   * Users are in the volumes: where those go with their cluster the passwords may go, too. Kept
-   * volumes ask for them when a cluster of the same name goes on with their data. This can wait:
-   * where it is refused, the rest of the pass goes on.
+   * Makes password Secrets follow the volumes' retention policy. Users are stored in the volumes,
+   * so a new cluster that adopts them needs the old passwords. A refusal does not stop the pass.
    */
   async #keepOwners({ cluster, access }: KeptCluster): Promise<void> {
     const { client, clock, events, assertMayAct } = this.#options;
@@ -100,7 +99,7 @@ export class AccessKeeper {
     }
   }
 
-  /** undefined: nobody has declared anything. */
+  /** Returns undefined if nothing is declared. */
   async observe(
     tended: KeptCluster,
     declared: DeclaredAccess,
@@ -110,13 +109,13 @@ export class AccessKeeper {
     try {
       await access.ask(cluster, declared, ableMember(tended));
     } catch {
-      // No quorum, or a refusal: the members' own views say which.
+      // There is no quorum, or the call was refused; the members' views show which.
       access.etcd.lose();
     }
     return access.observed(cluster, declared);
   }
 
-  /** False when it is refused: that is remembered and shown, and holds nothing else up. */
+  /** Returns false on a refusal, which is recorded for the status and blocks no other step. */
   async execute(tended: KeptCluster, change: AccessChange): Promise<boolean> {
     const { access, cluster } = tended;
     const { client, clock, random = systemRandom } = this.#options;
@@ -134,7 +133,7 @@ export class AccessKeeper {
     }
     const member = ableMember(tended);
     if (member === undefined) throw new Error('no member to ask for a change of users');
-    // All at once, and harmless until the last: an operator that dies in between begins again.
+    // These changes are harmless until the last one, so a restarted operator can repeat them.
     const first = change.do === 'enable' ? access.unprovenPasswords() : [];
     try {
       for (const one of [...first, change]) await this.#change(tended, one, member);
@@ -157,11 +156,11 @@ export class AccessKeeper {
     await changeAccess(change, member, password);
     access.etcd.changed(change, password);
     access.stale();
-    // Gets a token at once: without a leader nobody logs in, and its survivors ask for one.
+    // Get a token now: a failover needs one, and logging in is impossible without a leader.
     if (change.do === 'enable') await readAuthStatus(member).catch(() => undefined);
     if (!('user' in change) || secret === undefined) return;
     if (change.user === operatorUser) {
-      // From here on it is who calls, and must be able to do the rest.
+      // All further calls use this user, so it needs its role immediately.
       const grant = { do: 'grant-role', user: operatorUser, role: rootRole } as const;
       await changeAccess(grant, member, undefined);
       access.etcd.changed(grant, undefined);
@@ -169,7 +168,7 @@ export class AccessKeeper {
     access.tokens.forget(change.user);
   }
 
-  /** Finalizers and statuses of everything declared for the cluster. */
+  /** Writes the finalizers and statuses of everything declared for the cluster. */
   async tell(tended: KeptCluster, access: ObservedAccess): Promise<void> {
     const { cluster } = tended;
     const plan = planAccess(cluster, access);
@@ -179,7 +178,7 @@ export class AccessKeeper {
     }
   }
 
-  /** Their cluster is not there, or is going: nothing holds them back any more. */
+  /** Releases the users and roles of a cluster that is missing or being deleted. */
   async release({ roles, users }: DeclaredAccess): Promise<void> {
     const now = isoSeconds(this.#options.clock.wallMs());
     for (const declared of [...roles, ...users]) {
@@ -219,7 +218,7 @@ export class AccessKeeper {
   async #writeStatus(declared: Declared, status: DeclaredStatus): Promise<boolean> {
     if (contentHash(declared.status) === contentHash(status)) return false;
     const { uid } = declared.metadata;
-    // A merge patch keeps what it does not name.
+    // A merge patch keeps omitted fields, so they are cleared explicitly.
     const whole = { lastDrift: null, login: null, ...status };
     return await this.#patch(declared, { metadata: { uid }, status: whole }, 'status');
   }
@@ -243,7 +242,7 @@ function isConcerned({ spec }: EtcdCluster, { roles, users }: DeclaredAccess): b
   return spec.auth !== undefined || roles.length + users.length > 0;
 }
 
-/** The leader if possible; learners and members without a quorum change nothing. */
+/** Prefers the leader. Learners and members without a quorum cannot make changes. */
 function ableMember({ connections }: KeptCluster): MemberClient | undefined {
   const able = connections.views.flatMap((view) =>
     view.kind === 'reported' && view.report.memberList?.isConfirmed === true ? [view] : [],
@@ -252,7 +251,7 @@ function ableMember({ connections }: KeptCluster): MemberClient | undefined {
   return best === undefined ? undefined : connections.clientOf(best.memberName);
 }
 
-/** Etcd's word on the change itself, not on who asks for it or on a member that is in trouble. */
+/** Whether etcd rejected the change itself, as opposed to a login or member failure. */
 function isRefusal(words: string): boolean {
   if (mentions(words, 'UserEmpty', 'AuthOldRevision')) return false;
   return /(FAILED_PRECONDITION|INVALID_ARGUMENT): (etcdserver|auth)/.test(words);

@@ -27,14 +27,13 @@ export type ClusterCachesOptions = {
   readonly log: Log;
   /** Something about the cluster `namespace/name` has changed. */
   readonly onChange: (key: string) => void;
-  /** More is known, or less: a namespace was listed for the first time, or was refused. */
+  /** Called when a namespace is listed for the first time, or access to it is refused. */
   readonly onSynced: () => void;
 };
 
 /**
- * All that is known of the API server: the EtcdClusters and whatever carries their label. As a
- * witness it takes in our own writes, so that a pass never looks at a state older than what this
- * operator did last.
+ * Caches the EtcdClusters and all objects that carry their label. The caches also record the
+ * operator's own writes, so a pass never sees a state older than its last action.
  */
 export class ClusterCaches implements WriteWitness {
   readonly #onChange: (key: string) => void;
@@ -88,11 +87,11 @@ export class ClusterCaches implements WriteWitness {
     ]);
   }
 
-  /** All there is to know is known; namespaces that are refused are not waited for. */
+  /** Whether every cache has been filled, not counting forbidden namespaces. */
   get isSynced(): boolean {
     const informers = [...this.#byPlural.values()];
     if (!informers.every((informer) => informer.isSynced)) return false;
-    // With every namespace refused there is nothing that this operator could be ready for.
+    // The operator is not ready if every namespace is forbidden.
     return this.#clusters.hasSource;
   }
 
@@ -102,9 +101,9 @@ export class ClusterCaches implements WriteWitness {
   }
 
   /**
-   * Kinds of which this namespace is not known yet, or may not be read. While there is one, nothing
-   * can be concluded from what is missing here. Nodes are not needed, unknown ones are never gone,
-   * and nor are users and roles: an installation from before them has no such resources.
+   * Returns the kinds that are not yet listed, or are forbidden, in this namespace. While there are
+   * any, a missing object proves nothing. Nodes are optional (unknown nodes never count as gone),
+   * as are users and roles (older installations lack their CRDs).
    */
   unknownIn(
     namespace: string,
@@ -120,14 +119,14 @@ export class ClusterCaches implements WriteWitness {
     return this.#clusters.cache.get(namespace, name);
   }
 
-  /** undefined: there is none, or its manifest is refused. */
+  /** Returns undefined if the cluster does not exist or its manifest is invalid. */
   parsed(key: string): EtcdCluster | undefined {
     const manifest = this.cluster(key);
     const parsed = manifest && parseEtcdCluster(manifest, 'stored');
     return parsed?.kind === 'cluster' ? parsed.cluster : undefined;
   }
 
-  /** What its members run; before there are any, what they would. */
+  /** The image that the members run, or will run once created. */
   imageOf(cluster: EtcdCluster, defaultImage: string): string {
     const workloads = this.objectsOf(cluster).statefulSets.map(readWorkload);
     return memberImage(cluster, defaultImage, presentImage(workloads));
@@ -137,7 +136,7 @@ export class ClusterCaches implements WriteWitness {
     return [...this.#clusters.cache.values()].map(keyOf);
   }
 
-  /** EtcdRoles and EtcdUsers for the cluster `namespace/name`, there or not. */
+  /** EtcdRoles and EtcdUsers that refer to `namespace/name`, even if that cluster is missing. */
   declaredFor(key: string): DeclaredAccess {
     const [namespace = ''] = key.split('/');
     const meant = ({ clusterRef }: { readonly clusterRef: string }): boolean =>
@@ -148,7 +147,7 @@ export class ClusterCaches implements WriteWitness {
     };
   }
 
-  /** Everything with the cluster's label in its namespace, also what belongs to an earlier one. */
+  /** All objects with the cluster's label in its namespace, including an earlier cluster's. */
   objectsOf({ metadata: { namespace, name } }: EtcdCluster): ClusterObjects {
     const labelled = <T extends KubernetesObject>(informer: Informer<T>): T[] =>
       informer.cache
@@ -200,7 +199,7 @@ export class ClusterCaches implements WriteWitness {
     this.#onChange(`${object.metadata?.namespace ?? ''}/${readEtcdUser(object).clusterRef}`);
   }
 
-  /** Heartbeats change nodes all the time; only their coming and going matters, to those on them. */
+  /** Wakes the clusters on a node when it is added or deleted. Heartbeat updates are ignored. */
   #nodeChanged({ before, after }: ObjectChange<KubernetesObject>): void {
     if (before !== undefined && after !== undefined) return;
     this.#nodeNames = undefined;

@@ -62,7 +62,7 @@ class Bench {
     }
   }
 
-  /** What was written, without status and events. */
+  /** All writes except statuses and events. */
   changes(): readonly string[] {
     return this.server.writes.filter((write) => !/^(status|patch Event) /.test(write));
   }
@@ -82,7 +82,7 @@ class Bench {
     return object?.metadata?.labels ?? {};
   }
 
-  /** Changes a spec as people do; `now` is what it has become since. */
+  /** Changes a spec as a user would. */
   change(resource: Resource, name: string, fields: object): { before: object; now: () => object } {
     const path = objectPath(resource, { namespace: 'db', name });
     const now = (): object => (this.server.objects.get(path) as { spec: object }).spec;

@@ -46,29 +46,29 @@ export type ControllerOptions = {
   readonly log: Log;
   readonly metrics: OperatorMetrics;
   readonly events: EventRecorder;
-  /** Asked before everything that changes anything: false from the moment the lease may be lost. */
+  /** Checked before every change; false as soon as the lease may have been lost. */
   readonly mayAct: () => boolean;
 };
 
 /**
- * Clusters looked after at the same time; a pass mostly waits for answers. In one namespace every
- * write may hang (an admission webhook that is down), so it gets some of the workers only.
+ * Limits concurrent passes, which mostly wait for responses. A namespace gets only some of the
+ * workers, because all its writes may hang (on an admission webhook that is down, for example).
  */
 const WORKERS_MAX = { all: 32, perNamespace: 8 };
 const RETRY_MS = { first: 250, longest: 30_000 };
 /** After actions the caches may need a moment; a plan that never settles must not spin. */
 const AFTER_ACTION_MS = 50;
-/** How often clusters with something unusual are examined for a silent leader. */
+/** How often suspicious clusters are checked for a silent leader. */
 const VIGIL_MS = 100;
 /** etcd wants all members to have been connected for five seconds before the next change. */
 const NOT_YET_MS = 500;
-/** Something is in the way; watches wake the operator earlier. */
+/** Retry intervals for a blocked cluster; watches wake the operator earlier. */
 const OBSTACLE_MS = { passing: 1_000, lasting: 15_000 };
 
 /**
- * Brings observing, reconciling and executing together, one pass at a time for each cluster. Beside
- * the passes runs the failover path: the moment a stream breaks it decides on what is known
- * already, because asking the members or the API server first would cost the time this is about.
+ * Runs observe, reconcile and execute, one pass at a time for each cluster. Failover runs beside
+ * the passes: when a stream breaks, it decides from cached state, because querying the members or
+ * the API server first would prolong the outage.
  */
 export class Controller {
   readonly #options: ControllerOptions;
@@ -130,7 +130,7 @@ export class Controller {
     return this.#queue.depth;
   }
 
-  /** Those that are looked after, with the status of the last pass. */
+  /** The managed clusters, each with the status of its last pass. */
   get clusters(): readonly EtcdCluster[] {
     return [...this.#tended.values()].map(({ cluster }) => cluster);
   }
@@ -139,7 +139,7 @@ export class Controller {
     return this.clusters.map(({ status }) => status?.phase ?? 'Creating');
   }
 
-  /** Runs until the signal is aborted; then nothing is begun any more and what runs ends. */
+  /** Runs until the signal is aborted, then waits for the running passes to finish. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock } = this.#options;
     this.#caches.start(signal);
@@ -167,7 +167,7 @@ export class Controller {
     this.#queue.add(key);
   }
 
-  /** What one cluster's objects throw must not end the watch or the timer that all depend on. */
+  /** Keeps an error in one cluster from ending the watch or timer that all clusters share. */
   #guarded(key: string, work: () => unknown): void {
     try {
       work();
@@ -176,7 +176,7 @@ export class Controller {
     }
   }
 
-  /** One pass; resolves to when the next is due, undefined when only a change can make one. */
+  /** Runs one pass. Resolves to the delay before the next, or undefined to wait for a change. */
   async #pass(key: string): Promise<number | undefined> {
     await this.#releaseDeclared(key);
     const cluster = await this.#parsed(key);
@@ -219,8 +219,8 @@ export class Controller {
   }
 
   /**
-   * Told before anything is made for them: a finalizer must be there before its user is. Where that
-   * fails users are left alone in this pass, and nothing else waits for them.
+   * Observes users and roles and writes their finalizers, which must exist before the user does. If
+   * that fails, the pass skips users and continues with everything else.
    */
   async #observeAccess(
     tended: TendedCluster,
@@ -241,7 +241,7 @@ export class Controller {
     }
   }
 
-  /** What is declared for a cluster that is not there, or is going, need not wait for it. */
+  /** Releases the declared users and roles if their cluster is missing or being deleted. */
   async #releaseDeclared(key: string): Promise<void> {
     const [namespace = ''] = key.split('/');
     const manifest = this.#caches.cluster(key);
@@ -251,7 +251,7 @@ export class Controller {
     await this.#access.release(this.#caches.declaredFor(key));
   }
 
-  /** The cluster's objects, with nothing missing that is there. */
+  /** Returns the cluster's objects, after checking missing ones with the API server. */
   async #confirmed(cluster: EtcdCluster): Promise<ClusterObjects> {
     const { client, events } = this.#options;
     const found = this.#caches.objectsOf(cluster);
@@ -278,7 +278,7 @@ export class Controller {
     return reconcile({ cluster, observed, nowMs: clock.wallMs(), settings });
   }
 
-  /** Nothing is done for this cluster, and its status says why. */
+  /** Writes the status of a blocked cluster and returns the retry delay. */
   async #wait(tended: TendedCluster, obstacle: Obstacle): Promise<number> {
     const { cluster } = tended;
     const { reason, message, isPassing } = obstacle;
@@ -294,7 +294,7 @@ export class Controller {
   async #carryOut(tended: TendedCluster, result: ReconcileResult): Promise<number> {
     const { actions, requeueAfterMs } = result;
     const failover = actions.some(({ kind }) => kind === 'forget-leader');
-    // The fast path was quicker; look again when it is through.
+    // The fast path is already handling this failover.
     if (failover && tended.isFailingOver) return failoverBounds.afterwardsMs;
     // A failover does not wait for the API server; everything else is recorded before it is done.
     if (!failover && !(await this.#writeStatus(tended, result.status))) return NOT_YET_MS;
@@ -305,7 +305,7 @@ export class Controller {
     return actions.length > 0 ? Math.max(requeueAfterMs, AFTER_ACTION_MS) : requeueAfterMs;
   }
 
-  /** False when the cluster has gone or changed: nothing may be made for it until it is read anew. */
+  /** Returns false if the cluster was deleted or changed; it must be reread before any action. */
   async #writeStatus(tended: TendedCluster, status: EtcdClusterStatus): Promise<boolean> {
     const { clock, client } = this.#options;
     const { uid, namespace, name } = tended.cluster.metadata;
@@ -323,7 +323,7 @@ export class Controller {
     return true;
   }
 
-  /** False when it is too early or somebody else was faster: the rest is left to the next pass. */
+  /** Returns false if the action is premature, obsolete or paused, which ends the pass. */
   async #execute(tended: TendedCluster, action: Action): Promise<boolean> {
     const { metrics, events, log } = this.#options;
     this.#assertMayAct();
@@ -359,7 +359,7 @@ export class Controller {
     }
   }
 
-  /** False: the survivors of a dead leader had moved on already, so none was asked to campaign. */
+  /** Returns false if nothing was done, as when the survivors have already elected a leader. */
   async #dispatch(
     tended: TendedCluster,
     action: Exclude<Action, { kind: 'emit-event' }>,
@@ -406,8 +406,8 @@ export class Controller {
   }
 
   /**
-   * Looks for a dead leader when everything that members have sent was read: a report that proves
-   * a leader alive may lie behind the event that made us look.
+   * Checks for a dead leader after all pending input has been read. A report that proves the leader
+   * alive may be queued behind the event that triggered the check.
    */
   #lookForDeadLeader(key: string, tended: TendedCluster): void {
     if (tended.isLookedAt) return;
@@ -418,7 +418,7 @@ export class Controller {
     });
   }
 
-  /** Decides on what is known and, when a leader is dead, acts without asking the members first. */
+  /** Fails over from cached state if the leader is dead, without querying the members first. */
   #failOver(tended: TendedCluster): void {
     const { settings, clock, log, mayAct } = this.#options;
     if (tended.isFailingOver || !settings.fastFailover || !mayAct()) return;
@@ -444,7 +444,7 @@ export class Controller {
     }
     const parsed = parseEtcdCluster(manifest, 'stored');
     if (parsed.kind === 'cluster') return parsed.cluster;
-    // The CRD's rules refuse such a manifest; one can be here from before they were installed.
+    // The CRD's rules reject such a manifest, but it may predate them.
     const { log } = this.#options;
     log.error('an EtcdCluster is not valid', { cluster: key, problems: parsed.problems });
     const withoutSpec = parseEtcdCluster({
@@ -493,7 +493,7 @@ export class Controller {
   }
 }
 
-/** Deleted or paused: nothing is changed, so nothing need be made sure of. */
+/** Whether the cluster is paused or being deleted. */
 function isLeftAlone({ metadata }: EtcdCluster): boolean {
   return metadata.isBeingDeleted || metadata.annotations[reconcileAnnotation] === 'disabled';
 }
@@ -505,12 +505,12 @@ function aborted(signal: AbortSignal): Promise<void> {
   });
 }
 
-/** Refusals that pass by themselves and are part of every membership change. */
+/** Whether this is one of the transient refusals that accompany every membership change. */
 function isTooEarly(message: string): boolean {
   return mentions(message, 'Unhealthy', 'MemberNotEnoughStarted', 'LearnerNotReady');
 }
 
-/** Without what differs every time, so that the same error again is the same event. */
+/** The error's message without its varying parts, so that repeats become one event. */
 function steadyText(error: unknown): string {
   const text = messageOf(error);
   return text.replace(/(Deadline exceeded) after .*/, '$1');

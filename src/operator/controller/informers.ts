@@ -31,26 +31,25 @@ export type InformerOptions = {
   /** Empty: all namespaces. */
   readonly namespaces: readonly string[];
   readonly labelSelector: string;
-  /** Without permission it stays empty and `isAllowed` says so; nothing waits for it. */
+  /** An optional informer that lacks permission stays empty (`isAllowed`) and blocks nothing. */
   readonly isOptional: boolean;
 };
 
-/** After an error; doubles up to the longest. */
+/** The back-off after an error; it doubles up to `longest`. */
 const RETRY_MS = { first: 200, longest: 10_000 };
-/** A source that has gone on for this long is well: its next error is a first one. */
+/** A source that has run this long resets its back-off. */
 const STEADY_MS = 10_000;
-/** What was refused is asked for again this often: permissions change, namespaces come back. */
+/** The retry interval after a refusal, since permissions change and namespaces come back. */
 const REFUSED_RETRY_MS = 30_000;
 
 type Source = { readonly namespace: string; isSynced: boolean; isRefused: boolean };
 
 /**
- * Keeps an ObjectCache equal to the API server: list, then watch from the list's version until the
- * watch ends, and again. A new list is the cure for all that can be wrong with a watch (an event
- * that was lost, a version that is too old, a store that was restored to an earlier revision), and
- * a watch has a longest time, so none of it lasts. Errors are retried with a bounded back-off for
- * ever. One source per namespace watched: each stands for itself, so that one that was deleted or
- * may not be read holds up no other.
+ * Keeps an ObjectCache in sync with the API server: list, watch from the list's version until the
+ * watch ends, repeat. Relisting repairs every watch problem (a lost event, an expired version, a
+ * store restored to an earlier revision), and watches time out, so no such problem lasts. Errors
+ * are retried indefinitely with a bounded back-off. Each watched namespace is an independent
+ * source, so a deleted or forbidden one does not block the others.
  */
 export class Informer<T extends KubernetesObject> {
   readonly cache: ObjectCache<T>;
@@ -81,7 +80,7 @@ export class Informer<T extends KubernetesObject> {
     this.cache = new ObjectCache<T>(onChange);
   }
 
-  /** Every source has been listed once, or was refused and others do without it. */
+  /** Whether every source has been listed once, or is forbidden and dispensable. */
   get isSynced(): boolean {
     return this.#sources.every((source) => source.isSynced || this.#isDispensable(source));
   }
@@ -95,7 +94,7 @@ export class Informer<T extends KubernetesObject> {
     return this.#sources.some(({ isSynced }) => isSynced);
   }
 
-  /** What the cache says about this namespace is complete. */
+  /** Whether the cache is complete for this namespace. */
   knows(namespace: string): boolean {
     return this.#sources.some(
       (source) => source.isSynced && (source.namespace === '' || source.namespace === namespace),
@@ -109,7 +108,7 @@ export class Informer<T extends KubernetesObject> {
     );
   }
 
-  /** Resolves when all are synced; `onSource` hears of each. They go on until the signal aborts. */
+  /** Starts all sources and resolves when they are synced. `onSource` is called for each. */
   start(signal: AbortSignal, onSource: () => void = () => {}): Promise<void> {
     const synced = new Promise<void>((resolve) => {
       this.#onSynced = () => {
@@ -133,14 +132,14 @@ export class Informer<T extends KubernetesObject> {
         this.#failed(source, error);
       }
       if (this.#clock.monotonicMs() - startedMs >= STEADY_MS) waitMs = RETRY_MS.first;
-      // Also after a watch that ended well: a server that ends each at once is not asked endlessly.
+      // Pause after a clean end too, in case the server ends every watch immediately.
       const pauseMs = this.#isDispensable(source) ? REFUSED_RETRY_MS : waitMs;
       waitMs = Math.min(2 * waitMs, RETRY_MS.longest);
       await this.#clock.after(pauseMs, signal).catch(() => undefined);
     }
   }
 
-  /** Returns when the list is to be made anew; throws what went wrong. */
+  /** Returns when a new list is needed; throws on errors. */
   async #listAndWatch(source: Source, signal: AbortSignal): Promise<void> {
     const { resource, labelSelector } = this.#options;
     const { namespace } = source;
@@ -185,7 +184,7 @@ export class Informer<T extends KubernetesObject> {
     if (isNews) this.#onSynced();
   }
 
-  /** The only source there is must come; a namespace among several, or an optional one, may not. */
+  /** A forbidden source is dispensable if it is optional or one of several namespaces. */
   #isDispensable({ isRefused, namespace }: Source): boolean {
     return isRefused && (this.#options.isOptional || namespace !== '');
   }

@@ -10,7 +10,7 @@ import { LeaderElection, type Lease, type LeaseClient } from './leader-election.
 class LeaseServer implements LeaseClient {
   lease: Lease | undefined;
   isDown = false;
-  /** So many calls are accepted and never answered. */
+  /** The number of calls that are accepted and never answered. */
   silentCalls = 0;
   #version = 0;
 
@@ -188,7 +188,7 @@ test('a call that is never answered costs neither the wait for the lease nor the
   const lease = { namespace: 'n', name: 'operator' };
   const quick = { leaseMs: 60_000, renewDeadlineMs: 40, retryMs: 1 };
   const options = { lease, identity: 'a', ...quick };
-  // Its own time stands still, so that only the limit of a call ends it.
+  // The clock stands still, so only the call's timeout can end it.
   const clock = new ManualClock();
   const election = new LeaderElection(options, server, clock, silentLog);
   const abort = new AbortController();

@@ -29,7 +29,7 @@ export interface LeaseClient {
 
 export type LeaderElectionOptions = {
   readonly lease: ObjectName;
-  /** Different for every process, also for the same pod restarted. */
+  /** Unique to each process, even across restarts of one pod. */
   readonly identity: string;
   /** Others take over after this long without a renewal. */
   readonly leaseMs: number;
@@ -44,7 +44,7 @@ export const leaderElectionTimes = Object.freeze({
   retryMs: 2_000,
 });
 
-/** The process is ending; a lease that is not released runs out by itself. */
+/** The timeout for a release at shutdown; an unreleased lease simply expires. */
 const RELEASE_MS_MAX = 3_000;
 
 /**
@@ -72,7 +72,7 @@ export class LeaderElection {
     this.#log = log;
   }
 
-  /** May act at this very moment; asked again before every action, also while timers are late. */
+  /** Whether this replica may act now. It reads the clock, so late timers cannot extend a lease. */
   get isLeading(): boolean {
     return this.#isLeading && this.#sinceRenewalMs() < this.#options.renewDeadlineMs;
   }
@@ -141,8 +141,8 @@ export class LeaderElection {
   }
 
   /**
-   * Reads the lease and takes or renews it where that is allowed. An error is a failed attempt, and
-   * so is silence: a connection that is dead must leave time for another attempt on a new one.
+   * Reads the lease and takes or renews it if allowed. An error or a timeout is a failed attempt;
+   * the timeout leaves time to retry on a new connection.
    */
   async #attempt(ended: AbortSignal, leftMs = Infinity): Promise<boolean> {
     const beganMs = this.#clock.monotonicMs();
@@ -170,7 +170,7 @@ export class LeaderElection {
   #mayTake({ spec }: Lease): boolean {
     const holder = spec?.holderIdentity ?? '';
     if (holder === this.#options.identity) return true;
-    // Ours a moment ago and now somebody else's: there is nothing to renew any more.
+    // Another replica has taken our lease, so there is nothing left to renew.
     if (this.#isLeading) {
       this.#isLeading = false;
       return false;
@@ -179,7 +179,7 @@ export class LeaderElection {
     const text = `${holder} ${spec?.renewTime ?? ''} ${spec?.leaseTransitions ?? 0}`;
     const nowMs = this.#clock.monotonicMs();
     if (this.#seen?.text !== text) {
-      // Once for each holder, and not with each of its renewals.
+      // Log once per holder, not once per renewal.
       if (this.#seen?.holder !== holder) {
         this.#log.info('another operator has the lease', { holder, lease: this.#leaseName });
       }

@@ -1,11 +1,11 @@
 import type { LeaderElection } from './leader-election.ts';
 
 /**
- * Several leases held together: an operator acts while it has each of them. All operators take them
- * in the same order, and those that one has are renewed while it waits for the next.
+ * Holds several leases together; an operator acts only while it has all of them. All operators
+ * acquire them in the same order, and renew those they have while waiting for the next.
  *
- * The first tells the replicas of one installation apart, the second the installations that look
- * after the same clusters: two that act at once would change two members at a time.
+ * The first lease elects a replica within an installation. The second elects one of the
+ * installations that manage the same clusters, which would otherwise change two members at once.
  */
 export class Leadership {
   readonly #elections: readonly LeaderElection[];
@@ -19,7 +19,7 @@ export class Leadership {
     return this.#elections.every(({ isLeading }) => isLeading);
   }
 
-  /** Resolves when all are ours; rejects when one is lost meanwhile, or with the signal's reason. */
+  /** Resolves when all leases are held. Rejects if one is lost meanwhile or the signal aborts. */
   async acquire(signal: AbortSignal): Promise<void> {
     const lost = new AbortController();
     // An uninstalled operator loses its rights before it can release its leases. Observing them
@@ -33,7 +33,7 @@ export class Leadership {
     }
   }
 
-  /** Resolves when the first of them ends; afterwards nothing may be done. */
+  /** Resolves when any lease ends; the operator must not act after that. */
   hold(): Promise<'lost' | 'aborted'> {
     return Promise.race(this.#ends);
   }

@@ -18,13 +18,12 @@ export type LiveObjectsOptions = {
 };
 
 /**
- * Makes sure of what is missing before anything is concluded from it. The caches are watched by
- * label, and such a watch says DELETED also of an object whose label was taken off; a member whose
- * volume only seems to be gone must not be discarded. So what a member should have and the caches
- * do not show is asked for by name. What is there after all gets its labels back: Services, budgets
- * and StatefulSets find it by them, too.
+ * Fetches by name the objects that a member should have but the caches lack. The caches watch by
+ * label, and such a watch also reports DELETED when the label is removed; a member must not be
+ * discarded because its volume only seems to be gone. Objects that still exist get their labels
+ * back, since Services, budgets and StatefulSets select by them too.
  *
- * Resolves to whether the caches know more than before.
+ * Resolves to whether anything was found.
  */
 export async function findMissing(
   cluster: EtcdCluster,
@@ -37,7 +36,7 @@ export async function findMissing(
   return answers.includes(true);
 }
 
-/** What each member should have, and nothing in the caches is; none while all is well. */
+/** The objects that members should have but the caches lack; normally empty. */
 function missingOf(cluster: EtcdCluster, found: ClusterObjects): readonly Missing[] {
   const kinds = [
     { resource: resources.statefulSet, of: (member: string) => member, ours: found.statefulSets },
@@ -82,7 +81,7 @@ async function find(
   return true;
 }
 
-/** Its labels may be gone, so anything else that only this cluster's objects have counts as well. */
+/** Recognises the cluster's objects by owner and annotations too, since labels may be gone. */
 function isOurs(
   cluster: EtcdCluster,
   found: ClusterObjects,

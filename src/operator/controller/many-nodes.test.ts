@@ -13,10 +13,10 @@ import { resources } from '../kubernetes-client/resources.ts';
 import { Informer } from './informers.ts';
 
 const NODES = 4_000;
-/** What a cached name costs is some hundred bytes; a whole node is more than a hundred times that. */
+/** A cached name costs a few hundred bytes; a whole node costs over a hundred times as much. */
 const BYTES_PER_NODE_MAX = 1_500;
 
-/** About as large as a node of a cloud provider: most of it are images, the rest is metadata. */
+/** A node about as large as a cloud provider's: mostly images, plus metadata. */
 function nodeOf(at: number): object {
   const notes = Object.fromEntries(
     Array.from({ length: 20 }, (_, i) => [`note-${i}`, `${at}`.repeat(15)]),

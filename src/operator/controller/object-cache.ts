@@ -7,23 +7,22 @@ export type ObjectChange<T> = {
   readonly after: T | undefined;
 };
 
-/** Departed objects remembered, so that a late answer about one cannot bring it back. */
+/** How many deleted objects are remembered, so that a late response cannot revive one. */
 const DEPARTED_MAX = 4_096;
 
-/** `learnedAt` is when this cache was told, in its own order of events. */
+/** `learnedAt` is the cache's own sequence number for the update. */
 type Known<T> = { readonly object: T; readonly learnedAt: number };
-/** `version` undefined: deleted for good, as the answer to a delete of ours says. */
+/** `version` is undefined if the response to our own delete confirmed the deletion. */
 type Departed = { readonly version: bigint | undefined; readonly learnedAt: number };
 
 /**
- * The newest known state of all objects of one kind, from three sources that race: lists, watch
- * events, and the answers to our own writes. Events and answers never take an object back to an
- * older version, so a write of ours is visible from the moment it was answered.
+ * The newest known state of all objects of one kind, from three racing sources: lists, watch events
+ * and responses to our own writes. Events and responses never move an object to an older version,
+ * so our writes are visible as soon as they are answered.
  *
- * A list is different: it is the truth as of some moment after it was asked for. It decides about
- * everything that was learned before, also by an older version or by leaving an object out: the
- * control plane's own store may have been restored to an earlier revision. Only what was learned
- * while the list was on its way is compared by version.
+ * A list overrides everything learned before it was requested, even with an older version or by
+ * omitting an object, because the control plane's store may have been restored to an earlier
+ * revision. Only updates that arrived while the list was in flight are compared by version.
  */
 export class ObjectCache<T extends KubernetesObject> {
   readonly #objects = new Map<string, Known<T>>();
@@ -35,7 +34,7 @@ export class ObjectCache<T extends KubernetesObject> {
     this.#onChange = onChange;
   }
 
-  /** To be taken before a list is asked for, and given to `replaceAll` with its answer. */
+  /** Read this before requesting a list, and pass it to `replaceAll` with the response. */
   get moment(): number {
     return this.#events;
   }
@@ -52,11 +51,11 @@ export class ObjectCache<T extends KubernetesObject> {
     return [...this.values()].filter((one) => one.metadata?.namespace === namespace);
   }
 
-  /** An object as a watch event or the answer to a write shows it. */
+  /** Stores an object from a watch event or from the response to a write. */
   put(object: T): void {
     const departed = this.#departed.get(uidOf(object));
     if (departed !== undefined) {
-      // Back under the same UID: a label that a selector wants was taken off and put on again.
+      // The same UID returns when a selected label is removed and added again.
       if (departed.version === undefined || versionOf(object) <= departed.version) return;
     }
     const before = this.get(...nameOf(object));
@@ -65,8 +64,8 @@ export class ObjectCache<T extends KubernetesObject> {
   }
 
   /**
-   * Gone. A watch with a selector says so also of an object that does not match any more, which may
-   * come back: then `version` is that of the event. Without one it is gone for good.
+   * Removes an object. `version` is that of a watch event, after which the object may return
+   * because it only stopped matching the selector. Without a version the removal is permanent.
    */
   remove(namespace: string, name: string, uid: string, version?: string): void {
     const before = this.get(namespace, name);
@@ -80,8 +79,8 @@ export class ObjectCache<T extends KubernetesObject> {
   }
 
   /**
-   * A whole list, of all namespaces or of one: what it does not name has gone. `since` is the
-   * moment at which it was asked for; what was learned later is kept if it is newer than the list.
+   * Replaces the contents of one or all namespaces with a list. `since` is the moment when the list
+   * was requested; later updates are kept if they are newer than the list.
    */
   replaceAll(
     items: readonly T[],
@@ -113,7 +112,7 @@ export class ObjectCache<T extends KubernetesObject> {
   #store(object: T): void {
     const [namespace, name] = nameOf(object);
     const before = this.get(namespace, name);
-    // Large and of no use here.
+    // managedFields is large and unused.
     if (object.metadata?.managedFields !== undefined) delete object.metadata.managedFields;
     this.#departed.delete(uidOf(object));
     this.#events += 1;

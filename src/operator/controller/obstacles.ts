@@ -4,10 +4,10 @@ import { belongsTo } from '../observe/read-objects.ts';
 import { labelKeys } from '../resources/labels.ts';
 import type { Obstacle } from '../status/blocked-status.ts';
 
-/** Names in a message; it must fit into an event. */
+/** The most names in one message, which must fit into an event. */
 const NAMED_MAX = 8;
 
-/** Kinds that may not be read in the cluster's namespace: its members cannot be seen. */
+/** The obstacle when some kinds are forbidden in the namespace, so members cannot be observed. */
 export function unreadable(namespace: string, kinds: readonly string[]): Obstacle {
   const message =
     `the operator may not list ${kinds.join(', ')} in namespace ${namespace}: ` +
@@ -15,20 +15,20 @@ export function unreadable(namespace: string, kinds: readonly string[]): Obstacl
   return { reason: 'NotPermitted', message, isPassing: false };
 }
 
-/** A manifest from before its rules were installed; members that run go on running. */
+/** The obstacle for an invalid manifest that predates the CRD's rules. Members keep running. */
 export function refusedManifest(problems: readonly string[]): Obstacle {
   const message = `nothing is changed until the manifest is right: ${problems.join('; ')}`;
   return { reason: 'InvalidManifest', message, isPassing: false };
 }
 
-/** What an earlier cluster of this name left counts until this one has something of its own. */
+/** Leftovers of an earlier cluster of this name block this one until it has its own objects. */
 export function leftInTheWay(cluster: EtcdCluster, found: ClusterObjects): Obstacle | undefined {
   const hasFormed = (cluster.status?.clusterID ?? '') !== '';
   const hasWorkload = found.statefulSets.some((one) => belongsTo(cluster, one));
   return hasFormed || hasWorkload ? undefined : inTheWay(cluster, remainsOf(cluster, found));
 }
 
-/** undefined when nothing is. */
+/** Returns undefined if nothing is in the way. */
 function inTheWay(
   { metadata: { namespace, name } }: EtcdCluster,
   { leaving, orphaned, orphansOf }: Remains,

@@ -5,7 +5,7 @@ import { FormedCluster } from '../../../test/support/operator/formed-cluster.ts'
 import { until } from '../../../test/support/until.ts';
 import { resources } from '../kubernetes-client/resources.ts';
 
-/** Five of these are silence; a process that stood still has not listened for longer. */
+/** Five missed heartbeats count as silence, and the operator's stall lasts longer than that. */
 const etcdOptions = ['--heartbeat-interval=20', '--election-timeout=200'];
 
 test('after a standstill what members said meanwhile is read before a leader is judged', async (t) => {
@@ -15,7 +15,7 @@ test('after a standstill what members said meanwhile is read before a leader is 
 
   const standStill = async (): Promise<void> => {
     clock.standStill(20_000);
-    // Wakes the operator, as whatever comes first after a standstill does.
+    // Wake the operator, as the first event after a stall does.
     server.label(
       resources.pod,
       { namespace: 'db', name: 'main-1-0' },
@@ -25,7 +25,7 @@ test('after a standstill what members said meanwhile is read before a leader is 
   };
   etcd.speak(1);
   await standStill();
-  // Had they said nothing, it would be another matter.
+  // A leader that really is silent must still be detected.
   etcd.speak(2);
   await turns();
   await standStill();

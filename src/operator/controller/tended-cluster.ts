@@ -20,13 +20,13 @@ import { OperatorCertificate, readTlsObjects, type SecretReader } from '../obser
 import { annotationKeys } from '../resources/labels.ts';
 import { podAddresses } from '../resources/member-addresses.ts';
 
-/** An election that has not come about by then is somebody else's to measure. */
+/** An election that takes longer than this is not attributed to the failover. */
 const ELECTION_MS_MAX = 60_000;
 const SECRET_RETRY_MS = 30_000;
 
 /**
- * What the operator keeps of one cluster between passes: connections to its members, the failovers
- * it made, and whether one is under way. Everything else is read anew each time.
+ * The state kept for one cluster between passes: connections to its members, past failovers, and
+ * whether one is in progress. Everything else is reread in each pass.
  */
 export class TendedCluster {
   readonly uid: string;
@@ -37,11 +37,11 @@ export class TendedCluster {
   readonly #onElected: (seconds: number) => void;
   cluster: EtcdCluster;
   statusWrittenMs = -Infinity;
-  /** A look for a dead leader is due as soon as all is read. */
+  /** Whether a check for a dead leader is already scheduled. */
   isLookedAt = false;
   #tls: ObservedTls | undefined;
   readonly #certificate = new OperatorCertificate();
-  /** By name, why they could not be written, and when it is tried again. */
+  /** Secrets that could not be written, by name, with the reason and the retry time. */
   readonly #unwritten = new Map<string, { readonly why: string; readonly untilMs: number }>();
   #restored: RestoredStatus | undefined;
   readonly #failovers = new FailoverRecords();
@@ -92,7 +92,7 @@ export class TendedCluster {
     this.#restored = instances.find(({ restored }) => restored !== undefined)?.restored;
   }
 
-  /** Asked for anew in each pass: what anybody has written to a Secret counts at once. */
+  /** Reads the TLS Secrets. Every pass does so, so that changes apply immediately. */
   async readTls(reader: SecretReader, { statefulSets }: ClusterObjects): Promise<void> {
     const isSecured =
       this.cluster.status?.tlsStages !== undefined ||
@@ -103,12 +103,12 @@ export class TendedCluster {
     this.#certificate.take(this.cluster, this.#tls);
   }
 
-  /** For a while it is not tried again, so that it holds up nothing that comes after it. */
+  /** Suspends writes to this Secret for a while, so that its failure does not block later steps. */
   secretNotWritten(name: string, why: string): void {
     this.#unwritten.set(name, { why, untilMs: this.#clock.monotonicMs() + SECRET_RETRY_MS });
   }
 
-  /** Asks the members that run for their views, all at once. */
+  /** Queries all running members in parallel. */
   async refreshViews(found: ClusterObjects): Promise<void> {
     const running = instancesOf(this.cluster, found.pods, undefined).filter(
       ({ container }) => container.state === 'running',
@@ -124,7 +124,7 @@ export class TendedCluster {
     return { ...observed, objects, tls: tls && { ...tls, unwritten }, ...this.#memory() };
   }
 
-  /** Only what a failover looks at: the views of the last pass, streams and pods as they are now. */
+  /** The input of a failover: the last pass's views, and the current streams and pods. */
   observeForFailover(found: ClusterObjects): Observed {
     const instances = instancesOf(this.cluster, found.pods, found.nodeNames);
     const objects = {
@@ -138,7 +138,7 @@ export class TendedCluster {
     return { ...objects, ...this.#memory() };
   }
 
-  /** A leader may be dead or silent; anything else need not be looked at between passes. */
+  /** Whether the leader may be dead or silent; only then is the cluster checked between passes. */
   get isUneasy(): boolean {
     const nowMs = this.#clock.wallMs();
     return this.connections.streams().some(({ state, last }) => {
@@ -149,8 +149,8 @@ export class TendedCluster {
   }
 
   /**
-   * Remembered whatever comes of it, and from the moment it begins: the rate limit counts attempts.
-   * Resolves to whether the candidate was asked to stand for election.
+   * Runs a failover and resolves to whether the candidate was asked to campaign. The attempt is
+   * recorded first, because the rate limit also counts failures.
    */
   async forgetLeader(action: ForgetLeader): Promise<boolean> {
     if (this.#isFailingOver) return false;
@@ -209,5 +209,5 @@ export class TendedCluster {
   }
 }
 
-/** A few heartbeats at the shortest usual interval; only decides whether to look closer. */
+/** Silence that triggers a closer check: a few heartbeats at the shortest usual interval. */
 const uneasyMs = 250;

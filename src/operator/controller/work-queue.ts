@@ -3,19 +3,19 @@ import type { Clock } from '../../base/clock.ts';
 export type WorkQueueOptions = {
   /** Keys worked on at the same time. */
   readonly workersMax: number;
-  /** Of these, at most so many for keys of one group: what hangs in one leaves the others alone. */
+  /** The most workers for one group, so that a hanging group does not block the others. */
   readonly perGroupMax: number;
   readonly groupOf: (key: string) => string;
   /** Wait after a first failure; doubles with each further one up to the longest. */
   readonly retryMs: { readonly first: number; readonly longest: number };
 };
 
-/** `againAfterMs`: come back by then although nothing has changed; undefined: only when added. */
+/** `againAfterMs` schedules another run; if undefined, the key runs only when it is added again. */
 export type WorkOutcome = { readonly againAfterMs: number | undefined };
 
 type Entry = {
   isRunning: boolean;
-  /** Added while it was running, or waiting for a worker. */
+  /** Whether the key was added while running, or is waiting for a worker. */
   isWanted: boolean;
   failures: number;
   timer: AbortController | undefined;
@@ -23,10 +23,9 @@ type Entry = {
 };
 
 /**
- * Keys to work on. A key that is waiting is there once, however often it was added; a key is never
- * worked on twice at the same time, and one that was added meanwhile runs again afterwards. A
- * failing key waits longer each time, but an `add` (something has changed) does not wait for that.
- * At most one entry per key, so the queue is as bounded as the set of keys.
+ * A deduplicating queue of keys. A key never runs twice at once; if it is added while running, it
+ * runs again afterwards. A failing key backs off, but `add` (something has changed) skips the
+ * back-off. Each key has at most one entry, so the set of keys bounds the queue.
  */
 export class WorkQueue {
   readonly #options: WorkQueueOptions;
@@ -35,7 +34,7 @@ export class WorkQueue {
   readonly #onError: (key: string, error: unknown) => void;
   readonly #entries = new Map<string, Entry>();
   readonly #waiting: string[] = [];
-  /** Keys at work, by group; empty groups are not kept. */
+  /** The number of running keys in each non-empty group. */
   readonly #busy = new Map<string, number>();
   #running = 0;
   #closed = false;
@@ -91,7 +90,7 @@ export class WorkQueue {
     );
   }
 
-  /** No key is started any more; resolves when those at work have ended. */
+  /** Stops starting keys, and resolves when the running ones have finished. */
   async close(): Promise<void> {
     this.#closed = true;
     this.#waiting.length = 0;

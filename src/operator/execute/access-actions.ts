@@ -31,7 +31,7 @@ export type EtcdAccessChange = Exclude<AccessChange, { do: 'make-secret' }>;
 
 const service = '/etcdserverpb.Auth';
 
-/** Answers that say the wanted state is there already: a repeated change has succeeded. */
+/** Errors which mean that the change is already in effect, and so count as success. */
 const alreadyDone: readonly EtcdErrorName[] = [
   'RoleAlreadyExist',
   'RoleNotFound',
@@ -41,7 +41,7 @@ const alreadyDone: readonly EtcdErrorName[] = [
   'AuthNotEnabled',
 ];
 
-/** Changes that are in vain when what they are about is missing. */
+/** Changes that fail if their user or role is missing. */
 const needsPresence: ReadonlySet<EtcdAccessChange['do']> = new Set([
   'grant-permission',
   'set-password',
@@ -49,8 +49,8 @@ const needsPresence: ReadonlySet<EtcdAccessChange['do']> = new Set([
 ]);
 
 /**
- * One change of etcd's users, roles or their switch. Throws etcd's refusal. `password` is that of
- * the change's Secret.
+ * Makes one change to etcd's users, roles or authentication setting, and throws if etcd refuses.
+ * `password` comes from the change's Secret.
  */
 export async function changeAccess(
   change: EtcdAccessChange,
@@ -136,7 +136,7 @@ async function addUser(
   try {
     await client.change(`${service}/UserAdd`, encode, decode, request);
   } catch (error) {
-    // Made by a try before whose answer was lost, perhaps with an older password.
+    // An earlier attempt may have created the user, perhaps with an older password.
     const isThere = mentions(error, 'UserAlreadyExist');
     if (!isThere) throw error;
     if (password !== undefined) await setPassword(name, password, client);

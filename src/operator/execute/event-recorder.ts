@@ -21,7 +21,7 @@ export type EventNote = {
   readonly message: string;
 };
 
-/** One of our resources; without a kind an EtcdCluster. */
+/** The resource that an event is about; the kind defaults to EtcdCluster. */
 type EventSubject = {
   readonly kind?: string;
   readonly metadata: { readonly namespace: string; readonly name: string; readonly uid: string };
@@ -35,13 +35,13 @@ const NOTE_LENGTH_MAX = 1_024;
 const SERIES_MS = 600_000;
 /** A series' count is written no more often than this. */
 const SERIES_WRITE_MS = 10_000;
-/** Series remembered; the oldest is forgotten and would begin anew. */
+/** How many series are remembered. The oldest is dropped, and starts over if it recurs. */
 const SERIES_MAX = 512;
 
 /**
- * Events about EtcdClusters and what is declared for them (events.k8s.io). The same event again
- * becomes a count on the first, so an error that comes back every few seconds is one line that
- * grows. Events are for people: one that cannot be written is logged, and never holds anything up.
+ * Records events (events.k8s.io) about EtcdClusters and related resources. A repeated event
+ * increments the first one's count, so a recurring error stays one line. An event that cannot be
+ * written is logged and blocks nothing.
  */
 export class EventRecorder {
   readonly #client: EventClient;

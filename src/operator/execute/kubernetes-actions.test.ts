@@ -24,7 +24,7 @@ import { KubernetesActions, type ObjectWriter, type WriteWitness } from './kuber
 
 const cluster = clusterOf({});
 
-/** Remembers what was asked, and answers with the object as the API server would have it. */
+/** Records each call and responds as the API server would. */
 class Bench implements ObjectWriter, WriteWitness {
   readonly calls: { verb: string; path: string; body: unknown }[] = [];
   readonly stored = new Map<string, KubernetesObject>();

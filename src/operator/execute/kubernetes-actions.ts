@@ -46,11 +46,11 @@ export interface ObjectWriter {
   ): Promise<T | undefined>;
 }
 
-/** Where an answered write becomes visible at once: the caches that observe reads. */
+/** Receives the result of each write, so that the next observation sees it. */
 export interface WriteWitness {
   known(resource: Resource, name: ObjectName): KubernetesObject | undefined;
   written(resource: Resource, object: KubernetesObject): void;
-  /** `left` is the object when it is only on its way out. */
+  /** `left` is the object if it is still terminating. */
   deleted(
     resource: Resource,
     name: ObjectName,
@@ -82,13 +82,13 @@ export type ObjectAction = Extract<
   }
 >;
 
-/** Places remembered as taken. When full all are forgotten, and found again by the next writes. */
+/** The most name conflicts remembered. At the limit all are dropped; later writes find them. */
 const STRANGERS_MAX = 1_000;
 
 /**
- * The actions that change Kubernetes objects, one small function each. Every write names the UID it
- * means, so none can hit an object that was deleted and made again in between, and every answer
- * goes to the witness before the action counts as done.
+ * Executes the actions that change Kubernetes objects. Every write names a UID, so it cannot hit an
+ * object that was deleted and recreated meanwhile. Every response reaches the witness before the
+ * action counts as done.
  */
 export class KubernetesActions {
   readonly #writer: ObjectWriter;
@@ -100,7 +100,7 @@ export class KubernetesActions {
     this.#witness = witness;
   }
 
-  /** What was in the way when it was last tried; most of it carries no label that a cache follows. */
+  /** Foreign objects that blocked earlier writes. Most lack our labels, so no cache has them. */
   strangersOf({ metadata }: EtcdCluster): readonly Stranger[] {
     return [...this.#strangers.values()].filter(({ clusterUid }) => clusterUid === metadata.uid);
   }
@@ -152,7 +152,7 @@ export class KubernetesActions {
     if (resource === undefined) throw new Error(`no resource is known for ${object.kind}`);
     const answer = await this.#apply(cluster, resource, object);
     if (driftOf(answer, object) === undefined) return;
-    // An admission rule has it otherwise: asked for in every pass it would only come back.
+    // An admission rule changed the object. Mark it, or every pass would apply it again.
     const uid = answer.metadata?.uid ?? '';
     const annotations = { [annotationKeys.overruled]: hash };
     await this.#patchOrGone(resource, nameOf(object), { metadata: { uid, annotations } }, uid);
@@ -167,7 +167,7 @@ export class KubernetesActions {
     const present = this.#witness.known(resources.volumeClaim, nameOf(claim));
     const storageClassName = (present as V1PersistentVolumeClaim | undefined)?.spec
       ?.storageClassName;
-    // A claim never changes its class: asking for another would refuse all the rest with it.
+    // A claim's class is immutable, so requesting another would fail the whole write.
     if (storageClassName !== undefined && claim.spec !== undefined) {
       claim.spec.storageClassName = storageClassName;
     }
@@ -179,7 +179,7 @@ export class KubernetesActions {
     await this.#apply(cluster, resources.statefulSet, statefulSet);
   }
 
-  /** What the API server refuses stays refused for a reason that the status is to tell. */
+  /** Requests a larger size. A refusal is recorded on the claim for the status to report. */
   async #growVolume(
     cluster: EtcdCluster,
     action: Extract<Action, { kind: 'grow-volume' }>,
@@ -201,7 +201,7 @@ export class KubernetesActions {
     }
   }
 
-  /** Its labels decide whose it is; the data inside is not touched. */
+  /** Adopts a claim by relabelling it; its data is not touched. */
   async #adoptVolume(
     cluster: EtcdCluster,
     action: Extract<Action, { kind: 'adopt-volume' }>,
@@ -219,7 +219,9 @@ export class KubernetesActions {
     await this.#patchOrGone(resources.volumeClaim, name, { metadata }, uid);
   }
 
-  /** Other owners than the cluster are not ours to take away, and a merge patch replaces the list. */
+  /**
+   * Adds or removes the cluster as an owner. Other owners are repeated: a patch replaces the list.
+   */
   async #ownVolume(
     cluster: EtcdCluster,
     action: Extract<Action, { kind: 'own-volume' }>,
@@ -239,7 +241,10 @@ export class KubernetesActions {
     );
   }
 
-  /** No owner any more, so deleting the cluster leaves it; the label keeps it from being used. */
+  /**
+   * Labels a claim as retained, which keeps it from being used. Unless it has an expiry time, it
+   * also loses its owner and so outlives the cluster.
+   */
   async #retainVolume(
     cluster: EtcdCluster,
     action: { readonly volumeName: string; readonly volumeId: string; readonly until?: string },
@@ -259,7 +264,7 @@ export class KubernetesActions {
     await this.#patchOrGone(resources.volumeClaim, name, patch, uid);
   }
 
-  /** Its owner follows from the retention policy, which is looked after all the time. */
+  /** Removes the labels only; `keepVolumes` then sets the owner from the retention policy. */
   async #takeVolumeBack(
     cluster: EtcdCluster,
     action: Extract<Action, { kind: 'take-volume-back' }>,
@@ -280,10 +285,10 @@ export class KubernetesActions {
   }
 
   /**
-   * Two writes, either of which is made again when the operator ends in between: the template for
-   * pods to come, with a strategy that leaves the present one alone, and the annotation that the
-   * present one reads when its container starts again. Pods of the first release have no such
-   * annotation; for them the template counts from their next pod on.
+   * Switches a founder to joining, in two idempotent writes: the template for future pods, with a
+   * strategy that leaves the current pod running, and the annotation that the current pod reads
+   * when its container restarts. Pods of the first release lack that annotation and change only
+   * when they are recreated.
    */
   async #settleMember(cluster: EtcdCluster, member: string, uid: string): Promise<void> {
     const { namespace } = cluster.metadata;
@@ -312,7 +317,7 @@ export class KubernetesActions {
     await this.#patchOrGone(resources.statefulSet, name, { metadata: { uid, annotations } }, uid);
   }
 
-  /** Takes our gate off the pod; the tests make sure that it is this pod and this gate. */
+  /** Removes our scheduling gate. The patch's `test` operations pin the pod and the gate. */
   async #startInstance(cluster: EtcdCluster, pod: string, uid: string): Promise<void> {
     const name = { namespace: cluster.metadata.namespace, name: pod };
     const known = this.#witness.known(resources.pod, name) as V1Pod | undefined;
@@ -334,8 +339,8 @@ export class KubernetesActions {
   }
 
   /**
-   * Server-side apply of one of our objects. A stranger's object of the same name is never taken
-   * over: forcing our fields onto it would be silent.
+   * Applies one of our objects server-side. A foreign object of the same name is refused, because a
+   * forced apply would silently take it over.
    */
   async #apply<T extends KubernetesObject>(
     cluster: EtcdCluster,
@@ -355,7 +360,7 @@ export class KubernetesActions {
       );
     }
     const uid = present?.metadata?.uid;
-    // With a UID the API server refuses to create it anew when it has gone meanwhile.
+    // The UID keeps the API server from recreating an object that was deleted meanwhile.
     const wanted =
       uid === undefined ? object : { ...object, metadata: { ...object.metadata, uid } };
     const answer = await this.#writer.apply(resource, wanted);
@@ -377,7 +382,7 @@ export class KubernetesActions {
     try {
       this.#witness.written(resource, await this.#writer.mergePatch(resource, name, patch));
     } catch (error) {
-      // A UID cannot change: that is the answer, too, when another object has the name now.
+      // UIDs are immutable, so 422 can also mean that another object now has this name.
       const isInvalid = hasStatus(error, 422);
       const present = isInvalid ? await this.#writer.get(resource, name) : undefined;
       const isGone = hasStatus(error, 404) || (isInvalid && present?.metadata?.uid !== uid);

@@ -13,7 +13,7 @@ import { executeForgetLeader, executeMemberAction, type MemberAction } from './m
 
 type Answer = number | Error | 'silent';
 
-/** Clients by name; each ForgetLeader they get is written down as `name` or `name campaigns`. */
+/** Clients by name. Each ForgetLeader call is recorded as `name` or `name campaigns`. */
 function survivors(answers: Readonly<Record<string, Answer>>) {
   const asked: string[] = [];
   const clientOf = (name: string): MemberClient | undefined => {

@@ -24,7 +24,7 @@ export type MemberAction = Extract<
 /** The client of a member by name; undefined while its address is not known. */
 export type ClientOf = (memberName: string) => MemberClient | undefined;
 
-/** Answers that say the wanted state is there already (a repeated action has succeeded). */
+/** Errors which mean that the action is already in effect, and so count as success. */
 const alreadyDone: Readonly<Partial<Record<MemberAction['kind'], EtcdErrorName>>> = {
   'add-learner': 'PeerURLExist',
   'promote-member': 'MemberNotLearner',
@@ -88,9 +88,9 @@ export type ForgetLeaderResult = {
 };
 
 /**
- * First the others forget, then the candidate campaigns: under PreVote and CheckQuorum a member
- * that still follows the dead leader would refuse its pre-vote until its own election timeout.
- * Nobody who answers «no longer so» is pressed: somebody else was faster.
+ * Makes the other survivors forget the leader, then has the candidate campaign. Under PreVote and
+ * CheckQuorum, a member that still follows the dead leader would refuse its pre-vote until its own
+ * election timeout. Members that already have a newer leader or term are left alone.
  */
 export async function executeForgetLeader(
   action: ForgetLeader,

@@ -5,13 +5,10 @@ import type { AccessChange } from '../model/observed-access.ts';
 import { clusterLabels } from '../resources/labels.ts';
 
 const letters = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789';
-/** 190 bits. */
+/** This length gives 190 bits of entropy. */
 const passwordLength = 32;
 
-/**
- * A Secret with a random password. Whether it goes with the cluster is decided when it is there
- * (access-keeper.ts).
- */
+/** A Secret with a random password. access-keeper.ts sets its owner later. */
 export function passwordSecret(
   cluster: EtcdCluster,
   { user, secret }: Extract<AccessChange, { do: 'make-secret' }>,

@@ -14,13 +14,12 @@ export interface StatusClient {
   ): Promise<KubernetesObject>;
 }
 
-/** Figures that move with every client write are brought up to date this often and not sooner. */
+/** The minimum interval between status writes that only update revisions, indexes and sizes. */
 export const FIGURES_MS = 10_000;
 
 /**
- * Whether a status is worth a write: at once when something changed that people or programs wait
- * for, now and then when only figures did. Otherwise a busy cluster would write its status in every
- * pass, and every write would wake everybody who watches.
+ * Whether to write the status: immediately for a meaningful change, occasionally if only figures
+ * changed. Otherwise a busy cluster would write in every pass and wake every watcher.
  */
 export function isWorthWriting(
   stored: EtcdClusterStatus | undefined,
@@ -45,12 +44,12 @@ function withoutFigures(status: EtcdClusterStatus): string {
 }
 
 /**
- * Replaces the stored status, and only on the very object that it was made for: a cluster deleted
- * and made again under the same name must not inherit it. For the status of a custom resource the
- * API server does not look at the UID of a patch but at its resourceVersion, so that is what tells
- * them apart; `known` is the newest state known of the cluster with this UID.
+ * Replaces the stored status, but only on the object it was computed for: a recreated cluster of
+ * the same name must not inherit it. For status patches of custom resources the API server ignores
+ * the UID, so the resourceVersion is the precondition. `known` is the newest known state of the
+ * cluster with this UID.
  *
- * Resolves to the object as stored; undefined when the cluster has gone, or has changed meanwhile.
+ * Resolves to the stored object, or undefined if the cluster was deleted or changed meanwhile.
  */
 export async function writeStatus(
   client: StatusClient,

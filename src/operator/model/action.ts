@@ -17,10 +17,10 @@ import type { AccessChange } from './observed-access.ts';
 export type Action =
   /** Server-side apply. The local executor only remembers kind, name and hash. */
   | { readonly kind: 'apply-object'; readonly object: KubernetesObject; readonly hash: string }
-  /** Writes certificates, after making those that are to be issued. Each time with new keys. */
+  /** Writes a Secret, issuing any requested certificates with fresh keys. */
   | { readonly kind: 'write-secret'; readonly secret: SecretPlan }
   | { readonly kind: 'ensure-volume'; readonly volume: VolumePlan }
-  /** Asks for a larger size; a refusal is written on the volume and is no failure. */
+  /** Requests a larger size. A refusal is recorded on the volume and does not fail the action. */
   | {
       readonly kind: 'grow-volume';
       readonly memberName: string;
@@ -28,7 +28,7 @@ export type Action =
       readonly volumeName: string;
       readonly sizeRequest: string;
     }
-  /** Whether the volume goes with the cluster when that is deleted. Changes nothing else of it. */
+  /** Sets whether the volume is deleted with the cluster. */
   | {
       readonly kind: 'own-volume';
       readonly memberName: string;
@@ -38,21 +38,23 @@ export type Action =
     }
   /** Makes an earlier cluster's volume one of this cluster's, data and all. */
   | ({ readonly kind: 'adopt-volume' } & VolumeNamed)
-  /** Keeps the data but takes it out of the cluster's hands: no owner, marked as retained. */
+  /** Marks the volume as retained, so that no member uses it. `until` is its expiry time. */
   | ({ readonly kind: 'retain-volume'; readonly until?: string } & VolumeNamed)
   | ({ readonly kind: 'delete-volume' } & VolumeNamed)
-  /** Keeps the data of a cluster that a restore replaces, out of the way of its successor's. */
+  /**
+   * Retains a volume of the cluster that a restore replaces, apart from its successor's volumes.
+   */
   | ({ readonly kind: 'set-volume-aside'; readonly clusterId: string } & VolumeNamed)
-  /** The other way round, before the successor has formed. */
+  /** Undoes `set-volume-aside` before the successor has formed. */
   | ({ readonly kind: 'take-volume-back' } & VolumeNamed)
   /** Creates or changes a member's workload. A changed template restarts its process gracefully. */
   | { readonly kind: 'ensure-member'; readonly member: MemberPlan }
   /**
-   * From its next start on the member joins instead of founding, whatever starts it: the workload
-   * and what runs of it are told so. Restarts nothing.
+   * Makes a founder join instead of found on every later start. Updates both the workload and its
+   * running instance, and restarts nothing.
    */
   | { readonly kind: 'settle-member'; readonly memberName: string; readonly uid: string }
-  /** One process, no more and no less, of the template that the workload has. */
+  /** Scales the workload back to exactly one process, without changing its template. */
   | { readonly kind: 'run-member'; readonly memberName: string; readonly uid: string }
   /** Deletes the workload, precondition UID; the process ends with SIGTERM. Data stays. */
   | { readonly kind: 'delete-member'; readonly memberName: string; readonly uid: string }
@@ -83,7 +85,7 @@ export type Action =
       readonly memberId: bigint;
       readonly via: readonly string[];
     }
-  /** The URLs by which the others reach the member. */
+  /** Sets the member's peer URLs. */
   | {
       readonly kind: 'update-member';
       readonly memberName: string;
@@ -99,7 +101,7 @@ export type Action =
       readonly memberId: bigint;
       readonly via: readonly string[];
     }
-  /** `memberId` 0: the alarm CORRUPT that names nobody. */
+  /** Disarms a CORRUPT alarm. `memberId` is 0 if the alarm names no member. */
   | {
       readonly kind: 'disarm-corrupt';
       readonly memberName: string;
@@ -126,12 +128,12 @@ export type Action =
   | EmitEvent;
 
 export type TrialAction =
-  /** Restores a backup for a trial, beside the members that serve: they notice nothing of it. */
+  /** Starts a trial restore of a backup, which does not affect the running members. */
   | { readonly kind: 'try-restore'; readonly source: RestoreSource; readonly image: string }
   /** Removes the trial and what it has restored. */
   | { readonly kind: 'end-trial'; readonly uid: string };
 
-/** `volumeName` is for finding it, `volumeId` says that it is the one that is meant. */
+/** `volumeName` locates the volume; `volumeId` guards against a recreated one. */
 type VolumeNamed = {
   readonly memberName: string;
   readonly volumeId: string;
@@ -139,10 +141,9 @@ type VolumeNamed = {
 };
 
 /**
- * Failover.ForgetLeader. First `forgetters` in parallel without campaign; as soon as `needed` of
- * them have forgotten (or say «no longer so»: then stop, somebody else was faster) the candidate,
- * with campaign. Every answer names what the member did. The executor appends a FailoverRecord
- * whatever the outcome, so that the rate limit also counts failures.
+ * Calls Failover.ForgetLeader on the `forgetters` in parallel, and once `needed` of them have
+ * forgotten, on the candidate with `campaign`. It stops if the members have already moved on. The
+ * executor always appends a FailoverRecord, so that the rate limit also counts failures.
  */
 export type ForgetLeader = {
   readonly kind: 'forget-leader';

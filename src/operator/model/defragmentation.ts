@@ -6,9 +6,9 @@ import type { StepInput } from './outcome.ts';
 import { ownMembers, type Picture, type PictureMember } from './picture.ts';
 
 /**
- * Whose turn it is to give free space back to the disk: followers first, the leader last. Those
- * that had theirs are known by the time in the status, which is written before the work begins. An
- * operator that ends in between leaves one member out, and does none twice.
+ * Returns the members due for defragmentation, followers first. Finished members are recognised by
+ * a time in the status, which is written before the work starts. An operator that dies in between
+ * skips one member and never repeats one.
  */
 export function dueMembers(input: StepInput, picture: Picture): readonly PictureMember[] {
   const due = ownMembers(picture).filter((member) => isDue(input, member));
@@ -34,8 +34,8 @@ function isDue({ cluster, nowMs }: StepInput, member: PictureMember): boolean {
 }
 
 /**
- * The next time for the status. One that has come stays until every member had its turn: members
- * that were missing, or a change that was under way, only put it off.
+ * The next scheduled time, for the status. A time that has arrived stays until every member is
+ * done, so missing members or an ongoing change only postpone the work.
  */
 export function nextDefragMs(input: StepInput, picture: Picture): number | undefined {
   const { cluster, nowMs } = input;
@@ -50,7 +50,7 @@ export function nextDefragMs(input: StepInput, picture: Picture): number | undef
   return nextCronMs(schedule, nowMs);
 }
 
-/** undefined: nothing is known of this schedule yet. */
+/** Returns undefined if the status has no time for this schedule yet. */
 function scheduledMs({ spec, status }: EtcdCluster): number | undefined {
   const { defragSchedule, nextDefragTime } = status?.maintenance ?? {};
   const isSame = defragSchedule === spec.maintenance?.defrag?.schedule;

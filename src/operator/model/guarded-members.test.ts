@@ -19,7 +19,7 @@ import type { ReconcileResult } from './outcome.ts';
 const names = ['main-0', 'main-1', 'main-2'];
 const all = Object.fromEntries(names.map((name) => [name, {}]));
 
-/** As the operator recorded it before authentication went on; main-0 leads. */
+/** The status recorded before authentication was enabled; main-0 leads. */
 const status: EtcdClusterStatus = (() => {
   const formed = clusterOf({ size: 3 }, { status: { clusterID: 'c1' } });
   return reconcile(inputOf(formed, observedOf(formed, all))).status;

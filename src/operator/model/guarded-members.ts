@@ -6,16 +6,16 @@ import type { GuardedReport, ListedMember, MemberReport, MemberView } from './ob
 import type { StepInput, StepOutcome } from './outcome.ts';
 
 /**
- * With authentication on etcd tells a caller without a user neither its members nor their status,
- * and takes no change of membership from one. What members show to everybody, together with the
- * members that the status recorded when they could still be asked, is enough to know how the
- * cluster is, to restart members one by one, and to bring back what was deleted.
+ * Builds reports for members that refuse the operator. With authentication on, etcd denies
+ * anonymous callers its member list, status and membership changes. The public endpoints and the
+ * members last recorded in the status are still enough to report health, restart members one by one
+ * and recreate deleted objects.
  */
 export function withGuardedMembers(input: StepInput): StepInput {
   const { observed, cluster } = input;
   const guarded = observed.views.flatMap((view) => (view.kind === 'guarded' ? [view] : []));
   if (guarded.length === 0) return input;
-  // Those of a cluster that a restore replaces had the names of its successor's.
+  // During a restore, the recorded members belong to the old cluster but have the same names.
   const remembered = openRestore(cluster) === undefined ? cluster.status?.members : undefined;
   const recorded = (remembered ?? []).filter(({ id, phase }) => id !== '' && phase !== 'Removing');
   const members = recorded.map((member) => listedAs(input, member));
@@ -23,7 +23,7 @@ export function withGuardedMembers(input: StepInput): StepInput {
   const leader =
     guarded.find(({ report }) => report.isLeader)?.report.memberId ??
     (leaderId === '' ? 0n : idOf(leaderId));
-  // In the pass in which authentication goes on some have still told their term.
+  // In the pass that enables authentication, some members have still reported their term.
   const terms = observed.views.flatMap((one) => (one.kind === 'reported' ? [one.report.term] : []));
   const term = Math.max(0, ...terms);
   const views = observed.views.map((view): MemberView => {
@@ -39,7 +39,7 @@ export function withGuardedMembers(input: StepInput): StepInput {
   return { ...input, observed: { ...observed, views } };
 }
 
-/** What etcd would refuse is not tried: it needs a person, who is told. */
+/** Replaces actions that etcd would refuse with a failure that tells the user what to do. */
 export function withoutRefusedActions(input: StepInput, outcome: StepOutcome): StepOutcome {
   if (outcome.then !== 'act' || !isGuarded(input)) return outcome;
   const refused = outcome.actions.find(({ kind }) => needsRoot.has(kind));
@@ -54,7 +54,7 @@ export function withoutRefusedActions(input: StepInput, outcome: StepOutcome): S
   };
 }
 
-/** A member has refused to speak to a caller without a user. */
+/** Whether a member has refused the operator for lack of a valid user. */
 export function isGuarded({ observed }: StepInput): boolean {
   return observed.views.some((view) => view.kind === 'reported' && view.report.isGuarded);
 }

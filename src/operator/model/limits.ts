@@ -4,32 +4,34 @@ export const reconcileLimits = Object.freeze({
   lagEntriesMax: 5_000,
   /** etcd's own rule for promoting a learner: 90 % of the leader's log. */
   promoteRatio: 0.9,
-  /** Without a leader for so long, a quorum counts as lost: a few elections of usual length. */
+  /** A quorum counts as lost after this long without a leader: a few ordinary elections. */
   electionMs: 10_000,
   /** How long a planned start may stay in one member phase before the cluster is Degraded. */
   startingMs: 60_000,
-  /** Ordinals looked at when a name is sought; retained volumes occupy names. */
+  /** The most ordinals searched for a free name; retained volumes occupy names. */
   ordinalsMax: 1_000,
-  /** Starts that end on an empty disk before the data counts as lost: half a minute of kubelet's. */
+  /** Restarts on an empty disk before the data counts as lost; kubelet takes about 30 s. */
   emptyStartsMin: 2,
-  /** Three ends in a row: what ends a member then is not going to pass. */
+  /** Kubelet's back-off after three consecutive crashes, when the cause counts as permanent. */
   backOffSecondsMin: 40,
   /** How long past its grace period a process may be stopping before its node is named. */
   nodeSilenceMs: 60_000,
-  /** After the last write before the alarm NOSPACE: those who watch read it within a moment. */
+  /** The time that watchers get to read the last write before a NOSPACE alarm. */
   watchersMs: 5_000,
-  /** Until every member has removed what a compaction lets go. */
+  /** The time that members get to finish a compaction. */
   compactionMs: 10_000,
-  /** Between two attempts to make room: a store that fills at once is too small. */
+  /** The pause between attempts to make room; a store that refills sooner is too small. */
   roomPauseMs: 60_000,
-  /** Between two defragmentations of one member that nobody has set a time for. */
+  /** The minimum interval between unscheduled defragmentations of one member. */
   defragPauseMs: 3_600_000,
-  /** Nothing to do: watches and streams wake the operator earlier. */
+  /** The polling interval of a stable cluster; watches and streams wake the operator earlier. */
   stableWaitMs: 15_000,
-  /** The status is written at the end of every pass; the next one finds it. */
+  /** The delay before the pass that reads a status just written. */
   recordWaitMs: 50,
-  /** A process starts, catches up or recovers: short, each step of a change waits for it. */
+  /**
+   * The polling interval while a member starts or catches up; every step of a change waits for it.
+   */
   settleWaitMs: 1_000,
-  /** Only a person can help; watches wake the operator when one does. */
+  /** The polling interval while waiting for a user; watches wake the operator earlier. */
   pausedWaitMs: 60_000,
 });

@@ -9,32 +9,32 @@ export type LostQuorum = {
   readonly lost: readonly string[];
   /** The member with the most advanced log. */
   readonly best: string;
-  /** Where that log ends: no other data of this cluster will ever end there again. */
+  /** The end of that log, which identifies this loss: no later log of the cluster ends there. */
   readonly logEnd: LogEnd;
   readonly revision: number;
-  /** What else still has data. */
+  /** The other members that still have data. */
   readonly others: readonly string[];
 };
 
-/** c-2 before c-10; etcd lists members by their ids, which follow nothing. */
+/** Sorts c-2 before c-10. etcd lists members by id, which is an arbitrary order. */
 const collator = new Intl.Collator('en', { numeric: true });
 
 /**
- * undefined as long as the quorum could come back. Who votes is the word of the voter with the
- * longest log; one that does not answer may have a longer one, so all that have data must.
+ * Returns undefined while the quorum could still return. The voter with the longest log defines the
+ * membership. A silent member may have a longer log, so every member with data must answer.
  */
 export function lostQuorumOf(picture: Picture, cluster: EtcdCluster): LostQuorum | undefined {
   const { quorum, silent } = assess(picture, cluster);
   return silent.length === 0 ? quorum : undefined;
 }
 
-/** Members that keep a lost quorum from being called so: they have data and do not answer. */
+/** Members that prevent the verdict because they have data and do not answer. */
 export function silentMembers(picture: Picture, cluster: EtcdCluster): readonly PictureMember[] {
   const { quorum, silent } = assess(picture, cluster);
   return quorum === undefined ? [] : silent;
 }
 
-/** `quorum`: lost for good by what can be known from those who answer. */
+/** `quorum` is set if the answering members show that the quorum is permanently lost. */
 function assess(
   { list, members, hasFormed }: Picture,
   cluster: EtcdCluster,
@@ -50,11 +50,11 @@ function assess(
   const [best] = living;
   const voters = living.map(({ member }) => votersOf(member)).find(({ length }) => length > 0);
   if (best === undefined || voters === undefined) return { silent };
-  // By id: a voter that has not told its name yet has none in the list.
+  // Match by id, because a voter is listed without a name until it has published one.
   const ids = living.map(({ member }) => member.report?.memberId);
   const lost = voters.filter(({ id, name }) => {
     if (ids.includes(id) || silent.some((member) => member.name === name)) return false;
-    // Members that somebody else runs are not seen here: they may be well, and hear each other.
+    // Foreign members are not observed, so they may be healthy and connected.
     return name === '' || maybeOrdinal(cluster, name) !== undefined;
   });
   if (voters.length - lost.length >= quorumOf(voters.length)) return { silent };
@@ -71,7 +71,7 @@ function assess(
   return { quorum, silent };
 }
 
-/** A learner that was just added and has no name yet: it has nothing that the others lack. */
+/** Whether this is a newly added, unnamed learner, which holds nothing that the others lack. */
 function isUnborn({ name, report, workload }: PictureMember, all: readonly PictureMember[]) {
   const own = workload?.birth.initialCluster.find((one) => one.name === name)?.peerUrl;
   if (report !== undefined || own === undefined) return false;
@@ -85,9 +85,9 @@ function votersOf({ report }: PictureMember): readonly ListedMember[] {
 }
 
 /**
- * undefined for a member that does not answer, or still believes in a leader: what it has may
- * change. One that speaks to users only tells no more than what is committed, which does as long as
- * there is nobody to compare it with.
+ * Returns undefined if the member is silent or still follows a leader, because its log may change.
+ * A member that requires a login shows only its commit index, which is enough if there is no other
+ * survivor to compare it with.
  */
 function logEndOf({ report, logEnd }: PictureMember, isOnly: boolean): LogEnd | undefined {
   if (report === undefined || report.leader !== 0n) return undefined;

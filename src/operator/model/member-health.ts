@@ -20,10 +20,9 @@ export type MemberFacts = {
 };
 
 /**
- * A member's identity is bound to one disk. When that disk is gone or was emptied the member must
- * never come back under its identity: it may have voted and acknowledged entries that an empty disk
- * does not know. Says what happened, undefined as long as the disk is there. A learner that never
- * started holds nothing yet and may begin on a new disk.
+ * Returns how the member lost its data, or undefined if it has not. A member's identity is bound to
+ * one disk and must never return on an empty one, which lacks its votes and acknowledged entries. A
+ * learner that never started holds nothing yet and may begin on a new disk.
  */
 export function lossOf(facts: MemberFacts, medium: '' | 'Memory'): string | undefined {
   if (isVolumeGone(facts, medium)) return 'its volume is lost';
@@ -55,8 +54,8 @@ function isVolumeGone(facts: MemberFacts, medium: '' | 'Memory'): boolean {
 }
 
 /**
- * Its claim has been deleted, and Kubernetes waits for its pod to end. Until then the member serves
- * with all its data; it may be the last that does.
+ * Whether the member's claim is deleted but still held by its pod. Until the pod ends, the member
+ * serves with all its data and may have the last copy.
  */
 export function isOnLeavingVolume({ instance, report, volume, workload }: MemberFacts): boolean {
   if (volume?.state !== 'deleting' || report === undefined) return false;
@@ -64,8 +63,8 @@ export function isOnLeavingVolume({ instance, report, volume, workload }: Member
 }
 
 /**
- * No node that may run the pod reaches its volume. One that is only full or cordoned could be the
- * right one, so with such a node among them it takes a person to say that the volume is gone.
+ * Whether no eligible node can reach the pod's volume. A node that is merely full or cordoned might
+ * be able to, so in that case a user must declare the volume lost.
  */
 function isOutOfReach(instance: ObservedInstance | undefined): boolean {
   if (!isHeldByVolume(instance)) return false;
@@ -77,7 +76,7 @@ function isOutOfReach(instance: ObservedInstance | undefined): boolean {
 
 const volumeWords = /volume\S* node affinity/i;
 
-/** The scheduler names the volume among what keeps the pod from running. */
+/** Whether the scheduler names the volume as a reason why the pod cannot run. */
 function isHeldByVolume(instance: ObservedInstance | undefined): boolean {
   if (instance?.container.state !== 'waiting') return false;
   const { reason } = instance.container;
@@ -85,9 +84,9 @@ function isHeldByVolume(instance: ObservedInstance | undefined): boolean {
 }
 
 /**
- * The server itself refuses to start a known member on an empty disk, or on data that it cannot
- * read. One refusal may come from a file system that is mounted a moment later; after a few the
- * data will not come by itself.
+ * Whether the server repeatedly exits with one of these messages. It refuses to start a known
+ * member on an empty or unreadable disk. One refusal is not enough, because the file system may be
+ * mounted late.
  */
 function endsWith(
   { workload, instance, report }: MemberFacts,
@@ -99,12 +98,12 @@ function endsWith(
   return reasons.some((words) => instance.lastWords.search(words) >= 0);
 }
 
-/** etcd's words, which a member has only for a data directory without a log. */
+/** etcd's messages that occur only for a data directory without a log. */
 const emptyDiskWords = ['has already been bootstrapped', 'error validating peerURLs'];
 
 /**
- * The server's words for a damaged log, a state that is older than its log, a damaged store, and
- * (with InitialCorruptCheck) a store that differs from the others'.
+ * The server's messages for a damaged log, a state older than its log, a damaged store, and (with
+ * InitialCorruptCheck) a store that differs from the others.
  */
 const damageWords = [
   /\bwal: \S+ at offset \d+: /,
@@ -133,7 +132,7 @@ export function healthOf(
   const { listed, instance, report, workload } = facts;
   if (facts.loss !== undefined) return unhealthy(facts.loss);
   const obstacle = instance?.isBeingDeleted === false ? obstacleOf(instance) : undefined;
-  // Without a quorum, or before there is one, no member is listed: its own trouble is the reason.
+  // Without a quorum no member is listed, so the member's own problem is the better reason.
   if (listed === undefined) {
     return unhealthy(obstacle ?? (facts.hasList ? 'not in the member list' : 'has no quorum'));
   }
@@ -157,7 +156,7 @@ export function healthOf(
   return reportHealth(facts, report, listed);
 }
 
-/** Only its node can say that a process has ended; one that is away for good never does. */
+/** Explains a terminating pod. Only its node can confirm the end, and a dead node never does. */
 function stoppingReason({ endsByMs, nodeName }: ObservedInstance, nowMs: number): string {
   const isOverdue = endsByMs !== undefined && nowMs > endsByMs + reconcileLimits.nodeSilenceMs;
   if (!isOverdue) return 'its process is stopping';
@@ -167,7 +166,7 @@ function stoppingReason({ endsByMs, nodeName }: ObservedInstance, nowMs: number)
   );
 }
 
-/** Why its process does not run, in the words of who knows; undefined when it does. */
+/** Why the process is not running, as kubelet or the server reports it; undefined if it runs. */
 export function obstacleOf(instance: ObservedInstance): string | undefined {
   const { container, message } = instance;
   if (container.state === 'running') return undefined;
@@ -184,7 +183,7 @@ export function obstacleOf(instance: ObservedInstance): string | undefined {
   return end === '' || how.endsWith(end) ? how : `${how}: ${end}`;
 }
 
-/** What its last life ended with: the cause that kubelet knows, or its own last sentence. */
+/** Why the process last exited: kubelet's reason, or the process's last log line. */
 export function whyEnded({ lastEnd, lastWords }: ObservedInstance): string {
   if (lastEnd.startsWith('OOMKilled')) {
     return 'OOMKilled: it needs more than spec.podTemplate.spec.resources.limits.memory';
@@ -195,11 +194,11 @@ export function whyEnded({ lastEnd, lastWords }: ObservedInstance): string {
 
 const wordsMax = 300;
 
-/** The server's words when it has no log and asks in vain for the members that have. */
+/** The server's message when it has no log and cannot reach a member that has one. */
 const aloneWords = 'cannot fetch cluster info from peer urls';
 const aloneReason = 'its volume is empty, and no member that has the data answers';
 
-/** Of the end of a log its last line, of a line in JSON what it says. */
+/** The last line of a log, or its message if the line is JSON. */
 function lastSentence(text: string): string {
   const line = text.trimEnd().split('\n').at(-1) ?? '';
   return printable(maybeLogMessage(line) ?? line).slice(0, wordsMax);
@@ -216,12 +215,12 @@ function maybeLogMessage(line: string): string | undefined {
   }
 }
 
-/** A status reaches terminals, which obey control characters. */
+/** Removes control characters, because statuses are printed on terminals. */
 function printable(text: string): string {
   return text.replace(/\p{Cc}/gu, ' ');
 }
 
-/** Of those whose process cannot run, which and why; '' when there is none. */
+/** Lists the members whose process cannot run, with reasons; '' if there are none. */
 export function troublesOf(
   members: readonly {
     readonly name: string;
@@ -241,8 +240,8 @@ export function troublesOf(
 }
 
 /**
- * It has ended so often in a row that kubelet makes it wait this long: 10 s after the first end,
- * and twice as long after each further one.
+ * Detects repeated crashes from kubelet's back-off, which starts at 10 s and doubles with each
+ * consecutive crash.
  */
 export function endsAgainAndAgain({ container, message }: ObservedInstance): boolean {
   if (container.state !== 'waiting' || container.reason !== 'CrashLoopBackOff') return false;
@@ -250,7 +249,7 @@ export function endsAgainAndAgain({ container, message }: ObservedInstance): boo
   return Number(minutes) * 60 + Number(seconds) >= reconcileLimits.backOffSecondsMin;
 }
 
-/** Its container does not run and will not within a moment: nothing is lost by replacing it. */
+/** Whether the container is down and will not start soon, so that replacing it loses nothing. */
 export function isStuck({ container }: ObservedInstance): boolean {
   return container.state === 'waiting' && lastingReasons.has(container.reason);
 }
@@ -267,7 +266,7 @@ const lastingReasons: ReadonlySet<string> = new Set([
   'Unschedulable',
 ]);
 
-/** A member that somebody else runs: only its own word can be had, and perhaps not even that. */
+/** The health of a member that the operator does not run, judged only by its report. */
 function foreignHealth(facts: Parameters<typeof healthOf>[0]): Health {
   const { report, listed } = facts;
   if (report === undefined || listed === undefined) return unhealthy('has no workload');
@@ -292,7 +291,7 @@ function reportHealth(
   return { isHealthy: true };
 }
 
-/** A member calls itself unready for an alarm that is about another one's store. */
+/** Whether the member is unready only because of an alarm that another member's store caused. */
 function isWronglyAlarmed({ alarms, store }: MemberReport): boolean {
   return store === 'as-the-others' && alarms.includes('CORRUPT');
 }

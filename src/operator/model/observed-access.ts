@@ -1,33 +1,33 @@
 import type { EtcdRole } from '../api/etcd-role.ts';
 import type { EtcdUser } from '../api/etcd-user.ts';
 
-/** What is declared for a cluster's users and roles, and what etcd and the Secrets have. */
+/** A cluster's declared users and roles, and their actual state in etcd and in Secrets. */
 export type ObservedAccess = {
   readonly roles: readonly EtcdRole[];
   readonly users: readonly EtcdUser[];
-  /** By user and Secret (`passwordId`), of all that have one. */
+  /** The state of each declared password, by `passwordId`. */
   readonly passwords: ReadonlyMap<string, PasswordState>;
-  /** undefined: no member has told, for want of a quorum or because it refuses the operator. */
+  /** undefined if no member answered, for lack of a quorum or because the operator is refused. */
   readonly found: FoundAccess | undefined;
-  /** Changes that etcd refused a moment ago (`changeId`), and its words. */
+  /** etcd's messages for recently refused changes, by `changeId`. */
   readonly refused: ReadonlyMap<string, string>;
 };
 
 export type PasswordState =
   /** No such Secret. */
   | { readonly kind: 'missing' }
-  /** Nobody can log in with what it has, or it may not be read. */
+  /** The Secret cannot be read, or holds an invalid password. */
   | { readonly kind: 'unusable'; readonly reason: SecretProblem; readonly message: string }
   /** Etcd has this password. */
   | { readonly kind: 'current' }
-  /** Etcd has another one, or it is not known which. */
+  /** etcd has a different or unknown password. */
   | { readonly kind: 'other' }
-  /** The user was made without a password and takes none. */
+  /** The user was created without a password and cannot be given one. */
   | { readonly kind: 'refused' };
 
 export type SecretProblem = 'SecretInvalid' | 'NotPermitted' | 'SecretUnreadable';
 
-/** Etcd's own words about those who were asked for; others are nobody's business here. */
+/** The state of the declared users and roles in etcd. Undeclared ones are not queried. */
 export type FoundAccess = {
   readonly isEnabled: boolean;
   /** Roles by user. */
@@ -35,10 +35,10 @@ export type FoundAccess = {
   readonly roles: ReadonlyMap<string, readonly Permission[]>;
 };
 
-/** A right to a range as etcd keeps it. Every character of a key stands for one byte. */
+/** A permission on a key range, as etcd stores it. Each character of a key is one byte. */
 export type Permission = {
   readonly key: string;
-  /** '': the one key; a zero byte: all keys from there on. */
+  /** '' means a single key; a zero byte means all keys from `key` on. */
   readonly rangeEnd: string;
   readonly access: 'Read' | 'Write' | 'ReadWrite';
 };
@@ -46,7 +46,7 @@ export type Permission = {
 export type SecretSource = {
   readonly name: string;
   readonly key: string;
-  /** Made with a random password when there is none. */
+  /** Whether the operator creates the Secret, with a random password, if it is missing. */
   readonly isOurs: boolean;
 };
 

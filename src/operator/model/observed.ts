@@ -21,7 +21,7 @@ import type { ObservedBackups } from './observed-backups.ts';
 export type Observed = {
   readonly objects: readonly ObservedObject[];
   readonly workloads: readonly ObservedWorkload[];
-  /** Memory volumes too: read-objects.ts makes one of each pod (`readMemoryVolume`). */
+  /** Includes Memory volumes, one for each pod (`readMemoryVolume`). */
   readonly volumes: readonly ObservedVolume[];
   readonly instances: readonly ObservedInstance[];
   /**
@@ -29,34 +29,34 @@ export type Observed = {
    * them: volumes that an earlier cluster of the same name left behind, for example.
    */
   readonly takenNames: readonly string[];
-  /** What an earlier cluster of this name left on purpose, and could go on with. */
+  /** Volumes that an earlier cluster of this name kept, and that this one could adopt. */
   readonly keptVolumes: readonly KeptVolume[];
-  /** What restores have replaced: kept, and nobody's data any more. */
+  /** Volumes that restores have replaced; they are kept but unused. */
   readonly replacedVolumes?: readonly ReplacedVolume[];
-  /** Objects of others in places that ours need, found when a write was refused. */
+  /** Foreign objects that have names we need, found when a write was refused. */
   readonly strangers: readonly Stranger[];
-  /** What each member says, asked at its own address; listed members without a workload too. */
+  /** Each member's own report, including listed members without a workload. */
   readonly views: readonly MemberView[];
   readonly streams: readonly ObservedStream[];
   /** Oldest first, at most `failoverBounds.recordsMax`; kept by the edge across passes. */
   readonly failovers: readonly FailoverRecord[];
-  /** undefined: the cluster has nothing to do with TLS. */
+  /** undefined if the cluster neither uses nor wants TLS. */
   readonly tls?: ObservedTls | undefined;
-  /** Left out where nothing is declared, or nobody looks after users. */
+  /** Absent if no users are declared or managed. */
   readonly access?: ObservedAccess | undefined;
-  /** Left out where nobody looks after backups. */
+  /** Absent where backups are not managed. */
   readonly backups?: ObservedBackups | undefined;
-  /** The EtcdBackups of the namespace, whatever cluster they are of, that a restore could name. */
+  /** All EtcdBackups in the namespace that a restore could name, of any cluster. */
   readonly restorable?: readonly EtcdBackup[] | undefined;
-  /** Of the backup that `spec.restore` names; undefined: there is none. */
+  /** The trial restore of the backup that `spec.restore` names, if there is one. */
   readonly trial?: ObservedTrial | undefined;
 };
 
-/** A backup is restored somewhere else, to see whether it can be: a Job, or a process. */
+/** A Job or process that restores a backup elsewhere to check that it is usable. */
 export type ObservedTrial = {
-  /** '' where none could be made, and `message` says why. */
+  /** '' if the trial could not be created; `message` then says why. */
   readonly uid: string;
-  /** Of the source that is tried (`restoreHash`). */
+  /** The `restoreHash` of the source being tried. */
   readonly hash: string;
   readonly state: 'running' | 'passed' | 'failed';
   /** What it waits for, or why it has failed; '' when all is well. */
@@ -64,22 +64,22 @@ export type ObservedTrial = {
   readonly isBeingDeleted: boolean;
 };
 
-/** What certificates are made from. */
+/** The inputs for planning certificates. */
 export type ObservedTls = {
   readonly secrets: readonly ObservedSecret[];
   /** The cluster's Certificates; undefined: cert-manager is not installed, or not asked. */
   readonly managed: readonly KubernetesObject[] | undefined;
-  /** Why, by name, those cannot be written that were tried a moment ago. */
+  /** The errors of recently failed Secret writes, by name. */
   readonly unwritten?: ReadonlyMap<string, string>;
 };
 
 export type ObservedSecret = {
   readonly name: string;
   readonly isOurs: boolean;
-  /** Decoded. */
+  /** The values, decoded from base64. */
   readonly data: Readonly<Record<string, string>>;
   readonly annotations: Readonly<Record<string, string>>;
-  /** Why it could not be read; then nothing else of it is known. */
+  /** Why the Secret could not be read; the other fields are then meaningless. */
   readonly refusal: SecretRefusal | undefined;
 };
 
@@ -102,11 +102,11 @@ export type ReplacedVolume = {
   readonly memberName: string;
   readonly name: string;
   readonly id: string;
-  /** Of the cluster whose data it has, in hexadecimal. */
+  /** The id of the cluster whose data the volume holds, in hexadecimal. */
   readonly clusterId: string;
   /** A Kubernetes quantity; left out where a volume has no size of its own. */
   readonly sizeRequest?: string | undefined;
-  /** What a person types to remove all of that cluster. */
+  /** The command that deletes all volumes of that cluster. */
   readonly removal: string;
 };
 
@@ -119,7 +119,7 @@ export type ObservedObject = {
   readonly uid: string;
   /** The content hash annotation that the operator wrote; '' when it is missing. */
   readonly hash: string;
-  /** What is really there; undefined where only the operator could change it. */
+  /** The live object; undefined where only the operator could change it. */
   readonly content: KubernetesObject | undefined;
   readonly isBeingDeleted: boolean;
 };
@@ -132,24 +132,24 @@ export type ObservedWorkload = {
   readonly birth: MemberBirth;
   /** The template the workload asks for; the instance may still run an older one. */
   readonly templateHash: string;
-  /** The image that it was given; '' when it cannot be told. */
+  /** The image that the operator set; '' if unknown. */
   readonly image: string;
-  /** Its image or command line is not the one that it was given. */
+  /** Whether the image or command line differs from what the operator set. */
   readonly isAltered: boolean;
-  /** How many processes it is told to run; ours is 1. */
+  /** The requested number of processes; the operator always sets 1. */
   readonly replicas: number;
   /**
-   * An instance of another revision is about to be restarted ('': not known yet to which);
-   * undefined: every instance stays.
+   * The target revision; instances of any other are about to restart. '' means not yet known, and
+   * undefined means that no instance will be restarted.
    */
   readonly revision: string | undefined;
   /** The volume its identity is bound to; '' until known (Memory before the pod exists). */
   readonly volumeId: string;
-  /** How large its volume was when it was given its quota; undefined: before there was one. */
+  /** The volume size that the quota was computed for; undefined for members without a quota. */
   readonly volumeBytes?: number | undefined;
   /** How its ports are secured; undefined: they are plain. */
   readonly tls?: MemberTls | undefined;
-  /** The word with which it was told to go on alone. */
+  /** The confirmation code of the recovery in which this member is the survivor. */
   readonly recovery?: string | undefined;
   /** A hash of the source that its first data is restored from; undefined: it begins empty. */
   readonly restoreHash?: string | undefined;
@@ -163,27 +163,29 @@ export type ObservedVolume = {
   /** Identity of the disk: a claim's UID, a marker file's content, a Memory pod's UID. */
   readonly id: string;
   readonly state: 'pending' | 'bound' | 'lost' | 'deleting';
-  /** Kept on purpose after its member was removed; nobody may use it. */
+  /** Whether the volume is deliberately kept and must not be used by any member. */
   readonly isRetained: boolean;
   /** When a retained volume expires; undefined if it is kept until a user deletes it. */
   readonly keptUntilMs?: number;
-  /** It is deleted with the cluster; undefined where there is no such thing. */
+  /** Whether the volume is deleted with the cluster; undefined unless it is a claim. */
   readonly isOwned: boolean | undefined;
-  /** The node that it was made for, if that does not exist any more; '' otherwise or unknown. */
+  /**
+   * The node that the volume was provisioned for, if that node is known to be gone; otherwise ''.
+   */
   readonly lostNode: string;
   /** The UID of the earlier cluster whose data it has; '' for a volume that began empty. */
   readonly origin: string;
-  /** The cluster in whose place it was made, by a restore; undefined for any other. */
+  /** For a volume created by a restore, the id of the cluster being replaced. */
   readonly replaces?: string | undefined;
   /** A Kubernetes quantity; '' where a volume has no size of its own. */
   readonly sizeRequest: string;
-  /** What is there of it: the disk may still be growing. undefined: it has no size of its own. */
+  /** The current size, which lags the request while the disk grows; undefined if it has no size. */
   readonly bytes?: number | undefined;
-  /** The operator has asked for more than it began with. */
+  /** Whether the operator has expanded the volume. */
   readonly hasGrown?: boolean | undefined;
-  /** Why its driver does not make it as large as was asked for; '' when nothing is wrong. */
+  /** Why the driver fails to expand the volume; '' if nothing is wrong. */
   readonly resizeProblem?: string | undefined;
-  /** The last larger size that it was refused, and why. */
+  /** The last refused size request, and the reason. */
   readonly refusedSize: { readonly size: string; readonly why: string } | undefined;
 };
 
@@ -200,16 +202,16 @@ export type ObservedInstance = {
     | { readonly state: 'waiting'; readonly reason: string }
     | { readonly state: 'running'; readonly startedMs: number }
     | { readonly state: 'terminated'; readonly reason: string; readonly exitCode: number };
-  /** What holds a waiting container up, in the words of kubelet or the scheduler. */
+  /** Kubelet's or the scheduler's explanation for a waiting container. */
   readonly message: string;
   readonly restartCount: number;
-  /** The end of what the process last ended with had to say; '' when it never ended. */
+  /** The last output of the process that most recently exited; '' if none has. */
   readonly lastWords: string;
   /** How it last ended, such as `OOMKilled (exit code 137)`; '' when it never did. */
   readonly lastEnd: string;
   /** What was restored before its first start; undefined until that is done. */
   readonly restored?: RestoredStatus | undefined;
-  /** On an empty disk its next start founds a cluster, although its workload has settled. */
+  /** Whether a restart on an empty disk would found a cluster, even if the workload has settled. */
   readonly isFounder: boolean;
   /** Waits for `start-instance` (a pod with our scheduling gate). */
   readonly isGated: boolean;
@@ -217,7 +219,7 @@ export type ObservedInstance = {
   /** When a process that is being deleted should have ended; undefined for any other. */
   readonly endsByMs: number | undefined;
   readonly nodeName: string;
-  /** The Node object is gone; kubelet cannot speak for the pod any more. */
+  /** Whether the Node object is gone, so that the pod's status is no longer updated. */
   readonly isNodeGone: boolean;
 };
 
@@ -227,12 +229,12 @@ export type MemberView =
       readonly kind: 'unreachable';
       readonly memberName: string;
       readonly reason: string;
-      /** By which it knows the members, from its port for them; undefined: that is silent, too. */
+      /** The peer URLs that the member's peer port reports; undefined if that is silent too. */
       readonly peerUrls?: readonly string[] | undefined;
     }
-  /** What answers at its address is of another cluster: its words count for nothing. */
+  /** A server of another cluster answers at the member's address; its report is ignored. */
   | { readonly kind: 'stranger'; readonly memberName: string; readonly reason: string }
-  /** Authentication is on and the operator has no user: only what everybody may see. */
+  /** Authentication is on and the operator has no user, so only public data is available. */
   | { readonly kind: 'guarded'; readonly memberName: string; readonly report: GuardedReport };
 
 /** Probes, version and metrics of one member. */
@@ -258,7 +260,7 @@ export type GuardedReport = Pick<
 export type MemberReport = {
   readonly clusterId: bigint;
   readonly memberId: bigint;
-  /** 0n: it knows none. */
+  /** 0n if the member knows no leader. */
   readonly leader: bigint;
   readonly term: number;
   readonly raftIndex: number;
@@ -267,7 +269,7 @@ export type MemberReport = {
   readonly version: string;
   readonly dbSize: number;
   readonly dbSizeInUse: number;
-  /** Negative: it has none. undefined or 0: the default. */
+  /** Negative means no quota; undefined or 0 means the default. */
   readonly dbSizeQuota?: number | undefined;
   readonly isLearner: boolean;
   /** Alarm names raised *for this member*, such as NOSPACE. */
@@ -275,17 +277,17 @@ export type MemberReport = {
   readonly errors: readonly string[];
   /** undefined: learners refuse MemberList, and so does a member that lost its quorum. */
   readonly memberList: MemberList | undefined;
-  /** Compared with a quorum's at one revision, while there is an alarm CORRUPT. */
+  /** How the store compares with a quorum's at one revision, during a CORRUPT alarm. */
   readonly store?: 'as-the-others' | 'alone';
-  /** Where it gives no list: by which URLs it knows the members, from its port for them. */
+  /** The peer URLs that the member's peer port reports, if there is no member list. */
   readonly peerUrls?: readonly string[] | undefined;
-  /** Put together from what everybody may see (guarded-members.ts); the cluster id is 0. */
+  /** Whether the report was built from public data (guarded-members.ts); its cluster id is 0. */
   readonly isGuarded?: boolean;
 };
 
 /**
- * `isConfirmed`: answered by a linearizable read, so a quorum stood behind it. Only a confirmed
- * list is a ground to change anything; a serializable one may be as old as its member.
+ * `isConfirmed` means that a linearizable read returned the list, so a quorum backs it. Only a
+ * confirmed list justifies a change; a serializable one may be stale.
  */
 export type MemberList = {
   readonly isConfirmed: boolean;
@@ -309,13 +311,13 @@ export type ObservedStream = {
   readonly state:
     | { readonly kind: 'connecting'; readonly sinceMs: number }
     | { readonly kind: 'connected'; readonly sinceMs: number }
-    /** It ended. `isRefused`: a reconnect to the same address found nobody listening. */
+    /** The stream has ended. `isRefused` means that a reconnect to the same address was refused. */
     | { readonly kind: 'broken'; readonly sinceMs: number; readonly isRefused: boolean };
-  /** The last thing it said, also after it broke. */
+  /** The last report, which is kept after the stream breaks. */
   readonly last: FailoverReport | undefined;
 };
 
-/** Why a member's storage should be moved or changed, as the member says it. */
+/** A member's warning that its storage should be moved or reconfigured. */
 export type StorageWarning = { readonly name: string; readonly message: string };
 
 export type FailoverReport = {

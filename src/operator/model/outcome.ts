@@ -16,7 +16,7 @@ export type ReconcileSettings = {
   /** false: `up --no-failover`, or the operator's `--fast-failover=false`. */
   readonly fastFailover: boolean;
   readonly addresses: MemberAddresses;
-  /** Where the services of this Kubernetes are; undefined: at `cluster.local`, as usual. */
+  /** The DNS domain of Kubernetes services; the default is `cluster.local`. */
   readonly clusterDomain?: string | undefined;
 };
 
@@ -39,12 +39,12 @@ export type StepOutcome =
       readonly reason: ProgressReason;
       readonly message: string;
     }
-  /** Refused: it needs a person, or the world to change. Shown as a Warning event once. */
+  /** The step is blocked until a user or the environment changes something. Warns once. */
   | {
       readonly then: 'fail';
       readonly reason: ProgressReason;
       readonly message: string;
-      /** What is tried again in every pass all the same; it disturbs no member. */
+      /** Actions that every pass retries anyway; they disturb no member. */
       readonly retries?: readonly Action[];
     };
 

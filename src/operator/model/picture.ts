@@ -19,22 +19,21 @@ import { plainUrl, type TlsPicture, tlsPictureOf } from './tls-stages.ts';
 import { hasOutgrownQuota } from './volume-quota.ts';
 
 /**
- * Observed, joined by member: what etcd lists, what runs, what each reports, and the verdicts that
- * all steps share. Made anew in every pass; holds no memory.
+ * The observations joined by member (list entry, process, report), with the verdicts that all steps
+ * share. Every pass rebuilds it from scratch.
  */
 export type Picture = {
   /**
-   * A leader has been seen, now or before (the recorded cluster id, or a member that was told to
-   * join, or a volume with data from before): a quorum has existed, and from then on no
-   * member is born with state `new`.
+   * Whether a quorum has ever existed, as shown by a leader, the recorded cluster id, a joining
+   * member or an adopted volume. From then on no member starts with state `new`.
    */
   readonly hasFormed: boolean;
-  /** More than one cluster id, or another than the one recorded; undefined when all agree. */
+  /** The conflicting ids if members and status disagree on the cluster id. */
   readonly clusterIdConflict: string | undefined;
   readonly clusterId: bigint | undefined;
-  /** The list of a quorum; undefined when no member gave a confirmed one: no quorum. */
+  /** The member list that a quorum confirmed; undefined without a quorum. */
   readonly list: readonly ListedMember[] | undefined;
-  /** Nobody leads for the moment, but enough members are there to elect somebody. */
+  /** Whether there is no leader at the moment, but enough members to elect one. */
   readonly isElecting: boolean;
   readonly members: readonly PictureMember[];
   readonly leader: PictureMember | undefined;
@@ -53,14 +52,14 @@ export type PictureMember = {
   readonly volume: ObservedVolume | undefined;
   readonly instance: ObservedInstance | undefined;
   readonly report: MemberReport | undefined;
-  /** The last entry of its log, committed or not; undefined while nobody listens to it. */
+  /** The last log entry, committed or not; undefined without a stream to the member. */
   readonly logEnd: LogEnd | undefined;
   readonly unreachable: string;
   readonly isLeader: boolean;
   readonly isLearner: boolean;
-  /** The workload asks for the current template and quota, and nobody else has changed it. */
+  /** Whether the workload has the current template and quota, and was not edited by hand. */
   readonly isUpdated: boolean;
-  /** Its data is gone for good: what happened. */
+  /** How the member permanently lost its data, if it has. */
   readonly loss: string | undefined;
   readonly isVolumeLost: boolean;
   readonly health: Health;
@@ -171,7 +170,7 @@ export function learners(picture: Picture): readonly PictureMember[] {
   return picture.members.filter(({ listed }) => listed?.isLearner === true);
 }
 
-/** Members the operator runs; a listed member that somebody else added is never touched. */
+/** The listed members that the operator runs. Members added by hand are never touched. */
 export function ownMembers(picture: Picture): readonly PictureMember[] {
   return picture.members.filter(
     ({ listed, ordinal }) => listed !== undefined && ordinal !== undefined,
@@ -191,7 +190,7 @@ export function via(picture: Picture): readonly string[] {
 function hasFormedBefore({ cluster, observed }: StepInput): boolean {
   const { workloads, volumes } = observed;
   if (isRecorded(cluster) || workloads.some(hasSettled)) return true;
-  // A restore begins anew beside what was kept of members that had been removed.
+  // A restore forms a new cluster even if volumes of removed members remain.
   return openRestore(cluster) === undefined && volumes.some(({ origin }) => origin !== '');
 }
 
@@ -210,7 +209,7 @@ function clusterIds(
 ): Pick<Picture, 'clusterId' | 'clusterIdConflict'> {
   const recorded = formedId(cluster);
   const ids = new Set(reports.map(({ clusterId }) => clusterId).filter((id) => id !== 0n));
-  // One that asks for users does not tell; what restored its data has.
+  // A member that requires a login hides its cluster id, but the restore has reported it.
   if (ids.size === 0 && recorded === '' && restoredId !== '') ids.add(BigInt(`0x${restoredId}`));
   if (recorded !== '') ids.add(BigInt(`0x${recorded}`));
   const [clusterId] = ids;
@@ -235,7 +234,7 @@ function isFurther(a: MemberReport, b: MemberReport): boolean {
     : a.term > b.term;
 }
 
-/** Of the highest term anybody reports, the leader anybody of that term knows. */
+/** The highest reported term, and its leader if any member knows one. */
 function leaderOf(reports: readonly MemberReport[]): { term: number; leaderId: bigint } {
   const term = Math.max(0, ...reports.map((report) => report.term));
   const knowing = reports.find((report) => report.term === term && report.leader !== 0n);
@@ -258,8 +257,8 @@ function memberNames(
   return names;
 
   /**
-   * Its own word counts first. An unstarted member has no name yet, but the operator chose its peer
-   * URL from its name.
+   * Prefers the name of the member that reports this id. An unstarted member is listed without a
+   * name, but its peer URL is derived from it.
    */
   function nameOf(listed: ListedMember): string {
     const speaker = observed.views.find(
@@ -299,8 +298,8 @@ function byOrdinal(a: PictureMember, b: PictureMember): number {
 }
 
 /**
- * Between two leaders no quorum confirms anything, and yet none is lost: enough voters answer, and
- * followed a leader a moment ago. Those that find no other soon are kept apart by something.
+ * Whether a missing leader is only an election in progress: enough voters answer, and they recently
+ * followed a leader. If that lasts, something is keeping them apart.
  */
 function isElecting({ observed, nowMs }: StepInput): boolean {
   const reports = observed.views.flatMap((view) => (view.kind === 'reported' ? [view.report] : []));
@@ -314,7 +313,7 @@ function isElecting({ observed, nowMs }: StepInput): boolean {
   return wasLed && answering.length > voters.length / 2;
 }
 
-/** By the word of the member that has applied most; learners give no list. */
+/** The voters according to the member that has applied the most; learners give no list. */
 function votersOf(reports: readonly MemberReport[]): readonly bigint[] {
   let best: MemberReport | undefined;
   for (const report of reports) {

@@ -7,12 +7,12 @@ import { type LostQuorum, lostQuorumOf } from './lost-quorum.ts';
 import type { StepInput } from './outcome.ts';
 import type { Picture } from './picture.ts';
 
-/** A quorum that is lost for good, and what is to be done about it. */
+/** A permanently lost quorum and the state of its recovery. */
 export type Recovery = {
   readonly loss: QuorumLossStatus;
   /**
-   * This pass has seen it. Otherwise it is known from the status: others are being stopped, or the
-   * survivor restarts.
+   * Whether this pass observed the loss. Otherwise it comes from the status, while the other
+   * members stop or the survivor restarts.
    */
   readonly isCertain: boolean;
 };
@@ -20,9 +20,9 @@ export type Recovery = {
 /** undefined as long as the quorum may come back by itself. */
 export function recoveryOf(input: StepInput, picture: Picture): Recovery | undefined {
   const { cluster, nowMs } = input;
-  // A cluster that is given up for a backup needs no quorum any more.
+  // A cluster that a restore is replacing no longer needs a quorum.
   if (openRestore(cluster) !== undefined) return undefined;
-  // A new leader may have confirmed the list a moment after it was asked who leads.
+  // Both are checked, because a member may confirm the list just after reporting no leader.
   if (picture.list !== undefined && picture.leader !== undefined) return undefined;
   const before = cluster.status?.recovery?.quorumLoss;
   const quorum = lostQuorumOf(picture, cluster);
@@ -54,13 +54,15 @@ function remainsOf(quorum: LostQuorum, { members }: Picture) {
   };
 }
 
-/** Short enough to type. A recovered log goes on behind this end, so it never ends here again. */
+/**
+ * A short confirmation code. It is never valid twice, since a recovered log grows past this end.
+ */
 function confirmationOf({ cluster }: StepInput, { best, logEnd }: LostQuorum): string {
   const { metadata, status } = cluster;
   return contentHash({ of: [metadata.uid, status?.clusterID], best, logEnd }).slice(0, 10);
 }
 
-/** It takes a restart of the survivor, which must not cost the data. */
+/** Whether the survivor keeps its data across the restart that a recovery needs. */
 export function mayRestart({ spec }: EtcdCluster, picture: Picture, survivor: string): boolean {
   const volume = picture.members.find(({ name }) => name === survivor)?.volume;
   return spec.storageSpec.medium !== 'Memory' && volume?.state !== 'deleting';

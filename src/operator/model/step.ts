@@ -6,9 +6,9 @@ import type { Recovery } from './recovery.ts';
 /** What a step sees: the input of the pass and its picture, made once for all steps. */
 export type PlanInput = StepInput & {
   readonly picture: Picture;
-  /** undefined: the cluster has nothing to do with TLS. */
+  /** undefined if the cluster neither uses nor wants TLS. */
   readonly certificates?: CertificatePlan | undefined;
-  /** undefined: the quorum is there, or may come back by itself. */
+  /** undefined if there is a quorum, or it may return by itself. */
   readonly recovery?: Recovery | undefined;
 };
 

@@ -5,35 +5,35 @@ import { isGuarded } from './guarded-members.ts';
 import type { ListedMember, ObservedWorkload } from './observed.ts';
 import type { StepInput } from './outcome.ts';
 
-/** How the members' surfaces are secured now, and on the way to what the resource says. */
+/** The current TLS state of the members, and the next stage towards the spec. */
 export type TlsPicture = {
   /** What every member's workload should have next; undefined: everything is plain. */
   readonly stages: MemberTls | undefined;
   /**
-   * Ports take both kinds of connections, which members of the first release cannot do for each
-   * other: as all restart anyway, they get the image that a new cluster would have.
+   * Whether ports accept both plain and TLS connections. The first release cannot do that between
+   * members, so they get the default image during the restarts that happen anyway.
    */
   readonly isChanging: boolean;
-  /** A new member is known to the others by an https URL. */
+  /** Whether a new member gets an https peer URL. */
   readonly joinsSecured: boolean;
   /**
-   * Members whose data says https, as an earlier cluster with TLS left it, run without
-   * certificates: none reaches another, so there is no quorum that a restart could disturb.
+   * Whether members run without certificates on data that lists https peer URLs. They cannot reach
+   * each other, so there is no quorum for a restart to disturb.
    */
   readonly isCutOff: boolean;
-  /** What a person has to write to let them in again; '' where nothing helps or is needed. */
+  /** The manifest change that reconnects such members; '' if none applies. */
   readonly advice: string;
-  /** Clients are told https URLs: they work already, or still. */
+  /** Whether the status gives clients https URLs. */
   readonly servesSecured: boolean;
 };
 
 /**
- * A surface changes in steps that leave nobody behind: first every member takes both plain and
- * secured connections, then the URLs by which members know each other change, then only what is
- * wanted is taken. The stage follows from what workloads and member list say, so an operator that
- * ends anywhere, and a person who thinks again, go on from there.
+ * Computes the next TLS stage. A surface changes in three steps that keep all members connected:
+ * every member accepts both plain and TLS connections, the peer URLs change, and then only the
+ * wanted kind is accepted. The stage is derived from the workloads and the member list, so a
+ * restarted operator or a reverted spec continues from there.
  *
- * `list` undefined: no quorum has confirmed one, and nothing new is begun.
+ * Without a confirmed `list`, no new step begins.
  */
 export function tlsPictureOf(
   input: StepInput,
@@ -41,14 +41,14 @@ export function tlsPictureOf(
   hasFormed: boolean,
 ): TlsPicture {
   const { spec } = input.cluster;
-  // Members that speak to users only do not tell their URLs, and nobody changes them without one.
+  // Without a login, peer URLs can be neither read nor changed.
   const urls = isGuarded(input) ? undefined : list?.flatMap(({ peerUrls }) => peerUrls);
   const isCutOff = hasFormed && list === undefined && areCutOff(input);
   const known = urls && ((wanted: Goal) => urls.every(hasScheme(wanted)));
   const now = stageOf(input, 'peer', known, hasFormed);
   const isLetIn = isCutOff && spec.tls?.peer !== undefined && hasCertificates(input, 'peer');
   const peer = isLetIn ? 'both' : now;
-  // One rolling change for both surfaces: clients wait at their half for the members' URLs.
+  // The client surface waits at `both` for the peer URLs, so one rollout finishes both surfaces.
   const isClientThrough = (): boolean => peer !== 'both' && runsItsTemplate(input);
   const client = stageOf(input, 'client', urls && isClientThrough, hasFormed);
   const clientCertAuth = spec.tls?.client?.clientCertAuth === true;
@@ -126,7 +126,7 @@ function isKept({ isBeingDeleted }: ObservedWorkload): boolean {
   return !isBeingDeleted;
 }
 
-/** Without them its pods would wait for a Secret that is not there. */
+/** Whether the surface's Secrets exist. Pods cannot start without them. */
 export function hasCertificates({ cluster, observed }: StepInput, surface: TlsSurface): boolean {
   const names =
     surface === 'peer'
@@ -139,7 +139,7 @@ export function hasCertificates({ cluster, observed }: StepInput, surface: TlsSu
   );
 }
 
-/** Nobody is left who does not yet take both kinds of connections. */
+/** Whether every member's process already runs its workload's template. */
 function runsItsTemplate({ observed }: StepInput): boolean {
   return observed.workloads
     .filter(isKept)
@@ -155,7 +155,7 @@ function hasScheme(wanted: Goal): (url: string) => boolean {
   return (url) => url.startsWith('https:') === (wanted === 'tls');
 }
 
-/** The same place over TLS. */
+/** The same URL with the https scheme. */
 export function securedUrl(url: string): string {
   return url.replace(/^http:/, 'https:');
 }

@@ -31,7 +31,7 @@ function growth(autoGrow: object | undefined, ...members: readonly MemberOptions
   return isAtLimit ? `${size} at its limit` : size;
 }
 
-// 8Gi have room for 3.6Gi of data.
+// An 8Gi volume has room for 3.6Gi of data.
 const auto = { max: '100Gi' };
 
 test('volumes grow by a step when the data comes close to what they have room for', () => {

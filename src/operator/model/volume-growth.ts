@@ -8,16 +8,16 @@ const mib = 1_024 ** 2;
 const gib = 1_024 ** 3;
 
 export type VolumeGrowth = {
-  /** What every volume is to have at least. */
+  /** The minimum size of every volume. */
   readonly size: string;
-  /** The data asks for more than `autoGrow.max` allows. */
+  /** Whether the data needs more than `autoGrow.max` allows. */
   readonly isAtLimit: boolean;
 };
 
 /**
- * The size that volumes are to have: the manifest's, or with `autoGrow` that of the largest one,
- * and more when the data needs it. The claims are the only memory of how far they have grown: an
- * operator that ends between two of them finds one that is ahead, and the others follow it.
+ * Returns the wanted volume size: the manifest's, or with `autoGrow` the largest volume's, raised
+ * if the data needs it. Only the claims record past growth, so after an interruption the smaller
+ * claims catch up with the largest.
  */
 export function volumeGrowth({ spec }: EtcdCluster, picture: Picture): VolumeGrowth {
   const { medium, volumeSizeRequest, autoGrow } = spec.storageSpec;
@@ -29,10 +29,10 @@ export function volumeGrowth({ spec }: EtcdCluster, picture: Picture): VolumeGro
   const present = [volumeSizeRequest, ...volumes.map(({ sizeRequest }) => sizeRequest)].reduce(
     (largest, size) => (valueOf(size) > valueOf(largest) ? size : largest),
   );
-  // Asked for is not there yet: nothing is added to a growth that the driver may even refuse.
+  // Wait for a pending expansion, which the driver may still refuse, before requesting more.
   if (volumes.some(isGrowing)) return { size: present, isAtLimit: false };
   const dataBytes = Math.max(0, ...own.map(({ report }) => report?.dbSizeInUse ?? 0));
-  // Members of the first release have the default until their volume grows.
+  // Members of the first release keep the default quota until their volume grows.
   const isEarly = own.some(
     ({ workload, volume }) => workload?.volumeBytes === undefined && volume?.hasGrown !== true,
   );
@@ -57,7 +57,7 @@ function valueOf(size: string): number {
   return quantityValue(size) ?? 0;
 }
 
-/** Disks come in whole gibibytes; small ones need not. */
+/** Rounds up to whole gibibytes, except for small volumes. */
 function rounded(bytes: number): number {
   const unit = bytes < gib ? mib : gib;
   return Math.ceil(bytes / unit) * unit;

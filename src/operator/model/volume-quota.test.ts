@@ -18,7 +18,7 @@ test('only a volume that has grown means a new quota', () => {
   const larger = { ...volume, bytes: 20 * gib };
   assert.equal(hasOutgrownQuota(cluster, given, volume), false);
   assert.equal(hasOutgrownQuota(cluster, given, larger), true);
-  // Both sizes have room for the same.
+  // Both sizes give the same quota.
   const small = { ...workload, volumeBytes: 3 * gib };
   assert.equal(hasOutgrownQuota(cluster, small, { ...volume, bytes: 4 * gib }), false);
 });

@@ -4,12 +4,12 @@ import { quantityValue } from '../api/quantity.ts';
 import { defaultQuotaBytes, hasOwnQuota, quotaFor } from '../resources/store-quota.ts';
 import type { ObservedVolume, ObservedWorkload } from './observed.ts';
 
-/** Of its quota; a member that is fuller than this has no room for what a change brings. */
+/** The share of its quota above which a member has too little headroom. */
 export const roomyShare = 0.8;
 
 /**
- * The member's volume has grown since it was given its quota. Members from before there were quotas
- * keep the default until their volume is made larger: an operator's upgrade restarts nothing.
+ * Whether the volume has grown since the member got its quota. Members that predate quotas keep the
+ * default until their volume grows, so upgrading the operator restarts nothing.
  */
 export function hasOutgrownQuota(
   { spec }: EtcdCluster,
@@ -25,8 +25,8 @@ export function hasOutgrownQuota(
 }
 
 /**
- * The quota that a member starts with. One that has always had the default, and has more data than
- * fits its volume by our count, keeps the default: a restart must not close the cluster for writes.
+ * The quota that a member starts with. A member that has always had the default keeps it if its
+ * data exceeds the computed quota, because a restart must not block writes.
  */
 export function volumeQuota(
   { spec }: EtcdCluster,

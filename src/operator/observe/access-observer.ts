@@ -33,7 +33,7 @@ export type PasswordReader = Pick<SecretReader, 'get'>;
 
 export type DeclaredAccess = Pick<ObservedAccess, 'roles' | 'users'>;
 
-/** How old what is known of Secrets and of etcd may be when nothing else has changed. */
+/** The maximum age of cached Secrets and etcd state when nothing else has changed. */
 const FRESH_MS = 10_000;
 
 /** A Secret that the operator made. */
@@ -46,8 +46,8 @@ type MadeSecret = {
 type Reading = PasswordText | { readonly kind: 'missing' };
 
 /**
- * What is known of one cluster's users between passes. Passwords stay in here: everybody else is
- * told whether they fit.
+ * Caches the state of one cluster's users between passes. Observations never contain passwords,
+ * only whether they match.
  */
 export class AccessObserver {
   readonly tokens = new UserTokens();
@@ -67,7 +67,7 @@ export class AccessObserver {
     this.#clock = clock;
   }
 
-  /** As whom the operator calls: its own user, or root while that one is turned away. */
+  /** The user for the operator's calls: its own, or root while its own is refused. */
   readonly user = (): UserCredentials | undefined => {
     if (this.#own === undefined) return undefined;
     const operator = this.#credentials(operatorUser, this.#own.operator);
@@ -86,7 +86,7 @@ export class AccessObserver {
     return [...this.#made.values()];
   }
 
-  /** Reads the Secrets named for the cluster, when it is time to. */
+  /** Reads the cluster's Secrets if the cached ones are stale. */
   async readSecrets(cluster: EtcdCluster, declared: DeclaredAccess): Promise<void> {
     const declaration = declarationOf(cluster, declared);
     const nowMs = this.#clock.monotonicMs();
@@ -109,7 +109,7 @@ export class AccessObserver {
     if (isNew) this.#askedMs = -Infinity;
   }
 
-  /** Asks etcd what it has of all that is declared, when it is time to. */
+  /** Reads the declared users and roles from etcd if the cached ones are stale. */
   async ask(
     cluster: EtcdCluster,
     { roles, users }: DeclaredAccess,
@@ -124,7 +124,7 @@ export class AccessObserver {
     this.#askedMs = nowMs;
   }
 
-  /** To be given to etcd before it asks for them: nobody knows whether it has them. */
+  /** Passwords that etcd is not known to have; they must be set before enabling authentication. */
   unprovenPasswords(): readonly Extract<AccessChange, { do: 'set-password' }>[] {
     return this.#users.flatMap(({ name: user, secret }) => {
       const password = secret && this.passwordOf(secret);
@@ -135,7 +135,7 @@ export class AccessObserver {
     });
   }
 
-  /** Something was changed: the next pass looks anew. */
+  /** Invalidates the cache after a change. */
   stale(): void {
     this.#readMs = -Infinity;
     this.#askedMs = -Infinity;
@@ -181,7 +181,7 @@ export class AccessObserver {
         const message = `the operator may not read Secret ${source.name}: give its account the role of the chart`;
         return [id, { kind: 'unusable', reason: 'NotPermitted', message }];
       }
-      // A password that was read before goes on being used: members still know it.
+      // Keep using the password read earlier, which the members still accept.
       const known = this.#readings.get(id);
       if (known?.kind === 'text') return [id, known];
       const why = messageOf(error);

@@ -6,7 +6,7 @@ import type { MemberClient } from '../member-client/member-client.ts';
 import { wantedAccess } from '../users/wanted-access.ts';
 import { EtcdAccess } from './etcd-access.ts';
 
-/** An etcd that counts what it is asked. */
+/** A fake etcd that counts its calls. */
 class Etcd {
   revision = 5;
   isEnabled = true;

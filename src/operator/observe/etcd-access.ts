@@ -11,9 +11,9 @@ import { readAuthStatus, readRole, readUser } from './read-access.ts';
 
 /** A change that etcd has refused is tried again after this time. */
 const REFUSED_MS = 30_000;
-/** Every password tried costs a member a slow hash; the others wait for the next pass. */
+/** The most password checks in one pass, since each costs a member a slow hash. */
 const TRIES_MAX = 8;
-/** Questions on their way at the same time; each is an entry in etcd's log. */
+/** The most concurrent queries; each is an entry in etcd's log. */
 const QUESTIONS_MAX = 16;
 
 type Tried = {
@@ -22,8 +22,8 @@ type Tried = {
 };
 
 /**
- * What etcd has said of those who are declared. It counts every change of users and roles: as long
- * as it has counted only ours, nobody else is asked about again and no password tried again.
+ * Caches etcd's state of the declared users and roles. etcd's auth revision counts every change, so
+ * nothing is queried or checked again while only the operator's changes have advanced it.
  */
 export class EtcdAccess {
   readonly #users = new Map<string, readonly string[] | undefined>();
@@ -34,7 +34,7 @@ export class EtcdAccess {
   #isKnown = false;
   #ownChanges = 0;
 
-  /** undefined while no member tells. */
+  /** undefined while no member answers. */
   get found(): FoundAccess | undefined {
     if (!this.#isKnown || this.#status === undefined) return undefined;
     const { isEnabled } = this.#status;
@@ -69,13 +69,13 @@ export class EtcdAccess {
     this.#isKnown = true;
   }
 
-  /** It was let in, or was set since nobody else has changed anything. */
+  /** Whether the password was accepted or set, with no outside change since. */
   isProven(name: string, password: string): boolean {
     const tried = this.#tried.get(name);
     return tried?.password === password && tried.result === 'let in';
   }
 
-  /** One that was not tried counts as right: while nobody logs in, none can be tried. */
+  /** An unchecked password counts as correct, since none can be checked with authentication off. */
   stateOf(name: string, password: string): PasswordState {
     const tried = this.#tried.get(name);
     if (tried?.password !== password) return { kind: 'current' };
@@ -83,7 +83,7 @@ export class EtcdAccess {
     return { kind: tried.result === 'let in' ? 'current' : 'other' };
   }
 
-  /** `password`: what the user has from now on. */
+  /** Records a change by the operator. `password` is the user's new password. */
   changed(change: AccessChange, password: string | undefined): void {
     this.#ownChanges += 1;
     if ('user' in change) this.#users.delete(change.user);

@@ -3,14 +3,14 @@ import type { ObserveResponse } from '../../etcd/proto/generated/etcdtspb.ts';
 import type { FailoverReport, ObservedStream } from '../model/observed.ts';
 import { asksForUser, isAuthRefusal } from './guarded-member.ts';
 
-/** One life of a member's process and where it listens. */
+/** One instance of a member's process, and its address. */
 export type StreamTarget = {
   readonly memberName: string;
   readonly instanceUid: string;
   readonly endpoint: string;
 };
 
-/** What this needs of a member client. */
+/** The part of a member client that the streams use. */
 export interface ObservableMember {
   observe(onReport: (report: ObserveResponse) => void, onEnd: (error: Error) => void): () => void;
   close(): void;
@@ -26,18 +26,20 @@ type Stream = {
   closed: boolean;
 };
 
-/** Reconnecting to a refused port costs nothing; a member that comes back is heard at once. */
+/**
+ * The reconnect interval. A refused connection is cheap, so a restarted member is found quickly.
+ */
 const RECONNECT_MS = 50;
-/** Authentication is on: nothing changes until a person turns it off. */
+/** The retry interval after authentication refuses the operator, which only a user can fix. */
 const REFUSED_MS = 5_000;
-/** A login that was not answered cost the member a slow hash. */
+/** The retry interval after an unanswered login, which cost the member a slow hash. */
 const LOGIN_MS = 500;
-/** A member has one per kind; they go into a status, which must not grow without end. */
+/** Bounds the warnings copied into the status; a member has one per kind. */
 const STORAGE_WARNINGS_MAX = 8;
 
 /**
- * One Failover.Observe stream to every member. The kernel closes the stream of a process that dies
- * within a millisecond, long before any pod status tells; a refused reconnect confirms it.
+ * Keeps one Failover.Observe stream to every member. The kernel closes a dead process's stream
+ * within a millisecond, long before the pod status changes, and a refused reconnect confirms it.
  */
 export class FailoverStreams {
   readonly #clock: Clock;
@@ -73,9 +75,9 @@ export class FailoverStreams {
   }
 
   /**
-   * To be called ten times a second. A report is as old as the time that the operator ran since:
-   * after it stood still, timers come before what members said meanwhile, and a healthy leader
-   * would look silent.
+   * Returns the streams' state; call it ten times a second. Reports age only while the operator
+   * runs: after a stall, timers fire before pending reports are read, and a healthy leader would
+   * otherwise look silent.
    */
   observed(): readonly ObservedStream[] {
     const nowMs = this.#clock.wallMs();
@@ -143,8 +145,7 @@ export class FailoverStreams {
       stream.state = { kind: 'broken', sinceMs, isRefused };
       this.#onChange();
     }
-    // The first attempt after a break comes at once: its refusal is the second half of the
-    // evidence.
+    // The first reconnect is immediate, because its refusal confirms that the process is dead.
     const unheardMs = asksForUser(error) ? LOGIN_MS : RECONNECT_MS;
     const againMs = isAuthRefusal(error) ? REFUSED_MS : unheardMs;
     const waitMs = was.kind === 'connected' ? 0 : againMs;
@@ -164,15 +165,14 @@ export class FailoverStreams {
 }
 
 /**
- * Longer than the operator's own rhythm (it looks at its streams ten times a second and hears each
- * member as often). What passes beyond that between two looks, this process did not run: it was
- * stopped, starved or busy, and what members said meanwhile lies unread.
+ * The longest gap between two readings that counts as running time. The operator reads ten times a
+ * second, so a longer gap means that it was stopped, starved or busy and has unread reports.
  */
 const GAP_MS_MAX = 150;
 
 /**
- * Time in which this process ran, as far as silence is concerned: a member is silent only while
- * there is a listener. To be read often, at the latest every `GAP_MS_MAX`.
+ * A clock that advances only while this process runs, so that its own stalls do not count as a
+ * member's silence. It must be read at least every `GAP_MS_MAX`.
  */
 class RunningTime {
   readonly #clock: Clock;

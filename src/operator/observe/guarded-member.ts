@@ -3,7 +3,7 @@ import { mentions } from '../../etcd/errors.ts';
 import type { GuardedReport } from '../model/observed.ts';
 import { ports } from '../resources/names.ts';
 
-/** Like a call to the member itself: one that does not answer is unreachable. */
+/** The same timeout as for gRPC calls; a member that exceeds it is unreachable. */
 const REQUEST_TIMEOUT_MS = 2_000;
 
 /** Whether the member refused a call that had no user, or a user without the needed rights. */
@@ -12,8 +12,8 @@ export function asksForUser(error: unknown): boolean {
 }
 
 /**
- * Authentication is on, and the operator has no user that is let in. A login that nobody could
- * answer, as while members elect a leader, says nothing of the kind.
+ * Whether authentication is on and the operator has no accepted user. An unanswered login, as
+ * during an election, does not show that.
  */
 export function isAuthRefusal(error: unknown): boolean {
   if (!asksForUser(error)) return false;
@@ -23,8 +23,8 @@ export function isAuthRefusal(error: unknown): boolean {
 }
 
 /**
- * A member's state from what it shows to everybody, also with authentication on: probes, version
- * and metrics. Who is in the cluster and in which term it is are not among it.
+ * Builds a report from the endpoints that need no login: probes, version and metrics. They do not
+ * show the member list or the term.
  */
 export async function guardedReportOf(endpoint: string): Promise<GuardedReport> {
   const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
@@ -56,8 +56,8 @@ export async function guardedReportOf(endpoint: string): Promise<GuardedReport> 
 }
 
 /**
- * By which URLs a member knows the others: its port for these tells everybody who speaks plain HTTP
- * there. Needed where users are asked for and nobody can log in, because no member leads.
+ * Reads a member's peer URLs from its peer port, over plain HTTP. This is the only source when
+ * authentication is on and logins fail for lack of a leader.
  */
 export async function knownPeerUrls(endpoint: string): Promise<readonly string[] | undefined> {
   const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
@@ -71,7 +71,7 @@ export async function knownPeerUrls(endpoint: string): Promise<readonly string[]
   }
 }
 
-/** They are plain where clients are secured, and answer the same. */
+/** The probe address, which stays plain when the client port uses TLS. */
 function probesOf(endpoint: string): string {
   return `http://${new URL(endpoint).hostname}:${ports.metrics}`;
 }

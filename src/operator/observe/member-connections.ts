@@ -41,7 +41,7 @@ export class MemberConnections {
     return this.#targets;
   }
 
-  /** What every member said when it was last asked. */
+  /** The latest view of every member. */
   get views(): readonly MemberView[] {
     return this.#views;
   }
@@ -74,8 +74,8 @@ export class MemberConnections {
   };
 
   /**
-   * Asks the members whose process runs, of instances with these UIDs; the others have no view. An
-   * address whose pod has gone answers nothing at all, so asking there would hold up every pass.
+   * Queries the instances with these UIDs; other members get no view. The address of a deleted pod
+   * never responds, so querying it would delay every pass.
    */
   async refreshViews(runningUids: ReadonlySet<string>): Promise<void> {
     const members = this.#targets.flatMap(({ memberName, instanceUid }) => {

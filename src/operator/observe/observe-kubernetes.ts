@@ -28,11 +28,11 @@ export type ClusterObjects = {
   readonly volumeClaims: readonly V1PersistentVolumeClaim[];
   /** Services and disruption budgets. */
   readonly others: readonly KubernetesObject[];
-  /** undefined: nodes may not be read, so none is ever called gone. */
+  /** undefined if nodes may not be read; no node then counts as gone. */
   readonly nodeNames: ReadonlySet<string> | undefined;
 };
 
-/** What the caches tell; the members' own words are added by the caller. */
+/** The observations that come from the caches. The caller adds the members' reports. */
 export type ObservedObjects = Pick<
   Observed,
   | 'objects'
@@ -77,20 +77,20 @@ export function instancesOf(
     .map((pod) => readInstance(pod, isNodeGone(pod, nodeNames)));
 }
 
-/** What an earlier cluster of the same name left, as `Kind name`. */
+/** Leftovers of an earlier cluster of the same name, as `Kind name`. */
 export type Remains = {
-  /** Kubernetes is collecting them: their names are about to be free. */
+  /** Objects that Kubernetes is deleting, whose names will soon be free. */
   readonly leaving: readonly string[];
   /**
-   * They stay: their cluster was deleted without them (`--cascade=orphan`). Its members may still
-   * serve, and the new cluster's objects would have the same names.
+   * Objects left by `--cascade=orphan`. Their members may still serve, and they have the names that
+   * the new cluster needs.
    */
   readonly orphaned: readonly string[];
-  /** UIDs of the clusters that the orphans were of; their label is how a person finds them. */
+  /** The UIDs of the orphans' clusters, for selecting them by label. */
   readonly orphansOf: readonly string[];
 };
 
-/** Volumes without an owner were kept on purpose and are in nobody's way. */
+/** Ignores volumes without an owner, which were kept deliberately and block nothing. */
 export function remainsOf(cluster: EtcdCluster, found: ClusterObjects): Remains {
   const isEarlier = (object: KubernetesObject): boolean =>
     !belongsTo(cluster, object) && hasClusterLabel(cluster, object);
@@ -120,9 +120,8 @@ function titleOf({ kind, metadata }: KubernetesObject): string {
 }
 
 /**
- * Where to listen to each member. A member whose pod has gone keeps its last target until its next
- * pod has an address: that the stream broke is the evidence a failover stands on. One that has no
- * workload any more is no member.
+ * Returns the stream target of each member that has a workload. A member keeps its last target
+ * until its next pod has an address, because the broken stream is the evidence for a failover.
  */
 export function streamTargets(
   cluster: EtcdCluster,
@@ -136,7 +135,7 @@ export function streamTargets(
     if (last !== undefined) targets.set(memberName, last);
   }
   const pods = found.pods.filter((pod) => isMember(cluster, pod));
-  // The pod that is on its way out first, so that its successor wins.
+  // Sort terminating pods first, so that their successors win.
   pods.sort((a, b) => Number(isLeaving(b)) - Number(isLeaving(a)));
   for (const pod of pods) {
     const memberName = pod.metadata?.labels?.[labelKeys.member] ?? '';
@@ -148,8 +147,8 @@ export function streamTargets(
 }
 
 /**
- * By address, not by name: the name of a pod is known a moment later than its address, is unknown
- * outside the cluster, and may lead to another pod than the one observed.
+ * Uses the pod's IP address. Its DNS name appears later, does not resolve outside the cluster, and
+ * may point to a different pod.
  */
 export function clientEndpoint(pod: V1Pod): string | undefined {
   const address = pod.status?.podIP;
@@ -163,7 +162,7 @@ function isMember(cluster: EtcdCluster, object: KubernetesObject): boolean {
   return belongsTo(cluster, object) && object.metadata?.labels?.[labelKeys.member] !== undefined;
 }
 
-/** In nobody's way: what comes after it has another claim. */
+/** A replaced claim blocks nothing, because its successor has another name. */
 function isReplaced({ metadata }: KubernetesObject): boolean {
   return metadata?.labels?.[labelKeys.replaced] !== undefined;
 }
@@ -181,7 +180,7 @@ function isNodeGone(pod: V1Pod, nodeNames: ReadonlySet<string> | undefined): boo
   return nodeNames !== undefined && nodeName !== '' && !nodeNames.has(nodeName);
 }
 
-/** Member names whose workload or volume name belongs to somebody else. */
+/** Member names whose workload or volume name is used by a foreign object. */
 function takenNames(cluster: EtcdCluster, found: ClusterObjects): readonly string[] {
   const taken = new Set<string>();
   for (const object of [...found.statefulSets, ...found.volumeClaims]) {

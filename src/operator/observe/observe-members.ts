@@ -6,11 +6,11 @@ import { asksForUser, guardedReportOf, isAuthRefusal, knownPeerUrls } from './gu
 type AskedMember = {
   readonly memberName: string;
   readonly client: MemberClient;
-  /** Where it answers probes, if that is not where the client's endpoint says. */
+  /** The probe address, if it cannot be derived from the client's endpoint. */
   readonly probesUrl?: string;
 };
 
-/** Asks every member for its own view, all at once. Silence and strangers are values. */
+/** Queries all members in parallel. Unreachable and foreign servers are results, not errors. */
 export function observeMembers(members: readonly AskedMember[]): Promise<readonly MemberView[]> {
   return Promise.all(members.map(viewOf));
 }
@@ -18,7 +18,7 @@ export function observeMembers(members: readonly AskedMember[]): Promise<readonl
 async function viewOf({ memberName, client, probesUrl }: AskedMember): Promise<MemberView> {
   try {
     const told = await reportOf(client);
-    // With authentication on and no leader nobody can log in, so nobody is given the list.
+    // With authentication on, the list needs a login, which is impossible without a leader.
     const isSilent = told.memberList === undefined && !told.isLearner && probesUrl === undefined;
     const report = isSilent ? { ...told, peerUrls: await knownPeerUrls(client.endpoint) } : told;
     const peerUrls = report.memberList?.members.flatMap((member) => member.peerUrls);
@@ -28,7 +28,7 @@ async function viewOf({ memberName, client, probesUrl }: AskedMember): Promise<M
   } catch (error) {
     if (isAuthRefusal(error)) return await guardedViewOf(memberName, probesUrl ?? client.endpoint);
     const view = unreachable(memberName, error);
-    // Until it has heard a leader, a member that starts has no port for clients.
+    // A starting member opens its client port only after it has heard from a leader.
     const isThere = asksForUser(error) || view.reason.includes('ECONNREFUSED');
     if (!isThere || probesUrl !== undefined) return view;
     return { ...view, peerUrls: await knownPeerUrls(client.endpoint) };
@@ -74,12 +74,12 @@ async function reportOf(client: MemberClient): Promise<MemberReport> {
   };
 }
 
-/** Prefers a list with a quorum behind it; without one the member's own, marked as such. */
+/** Returns a confirmed list if possible, otherwise the member's local one. */
 async function memberListOf(client: MemberClient): Promise<MemberList | undefined> {
   try {
     return { isConfirmed: true, members: (await client.memberList(true)).map(listed) };
   } catch {
-    // No quorum, or no answer in time: the serializable list below still tells who is who.
+    // Without a quorum or a timely answer, fall back to the serializable list.
   }
   try {
     return { isConfirmed: false, members: (await client.memberList(false)).map(listed) };

@@ -11,7 +11,7 @@ import {
 import type { MemberClient } from '../member-client/member-client.ts';
 import type { Permission } from '../model/observed-access.ts';
 
-/** The calls by which etcd tells of its users. Each goes through the log, so few are made. */
+/** Queries for etcd's users and roles. Each goes through the log, so they are used sparingly. */
 
 export async function readAuthStatus(
   client: MemberClient,

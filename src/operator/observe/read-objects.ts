@@ -21,9 +21,9 @@ import { commandHash, parseInitialCluster } from '../resources/member-stateful-s
 import { claimName, containerName, maybeOrdinal } from '../resources/names.ts';
 import { parseTlsText } from '../resources/tls-flags.ts';
 
-/** Kubernetes objects, as the API server answers them, into the neutral words of observed.ts. */
+/** Converts Kubernetes objects into the neutral types of observed.ts. */
 
-/** A child of this very cluster; leftovers of an earlier one of the same name are not. */
+/** Whether the object belongs to this cluster, and not to an earlier one of the same name. */
 export function belongsTo(cluster: EtcdCluster, object: KubernetesObject): boolean {
   return object.metadata?.labels?.[labelKeys.clusterUid] === cluster.metadata.uid;
 }
@@ -65,14 +65,14 @@ export function readWorkload(statefulSet: V1StatefulSet): ObservedWorkload {
   };
 }
 
-/** The pod that Kubernetes is working towards; it tells only when it has seen the last change. */
+/** The StatefulSet's target revision, valid only once its controller has seen the last change. */
 function revisionOf({ metadata, spec, status }: V1StatefulSet): string | undefined {
   if (spec?.updateStrategy?.type === 'OnDelete') return undefined;
   if (status?.observedGeneration !== metadata?.generation) return '';
   return status?.updateRevision;
 }
 
-/** The first release did not write down what it gave a member: there what is found counts. */
+/** The first release did not record a member's command, so its current one counts as unaltered. */
 function readCommand({
   metadata,
   spec,
@@ -84,7 +84,7 @@ function readCommand({
   return { image, isAltered: hash !== undefined && hash !== commandHash(found) };
 }
 
-/** `nodeNames` undefined: nodes may not be read, so none is ever called gone. */
+/** `nodeNames` is undefined if nodes may not be read; no node then counts as gone. */
 export function readVolume(
   claim: V1PersistentVolumeClaim,
   nodeNames: ReadonlySet<string> | undefined,
@@ -119,7 +119,7 @@ export function readVolume(
   };
 }
 
-/** What Kubernetes calls the failures of the two programs that a volume needs to grow. */
+/** The claim conditions that report a failed expansion. */
 const resizeErrors = ['ControllerResizeError', 'NodeResizeError'];
 
 function resizeProblemOf({ status }: V1PersistentVolumeClaim): string {
@@ -129,7 +129,7 @@ function resizeProblemOf({ status }: V1PersistentVolumeClaim): string {
   return state.endsWith('Infeasible') ? `its driver cannot make it larger (${state})` : '';
 }
 
-/** A disk may be larger than what was asked for; one that is to grow is smaller for a while. */
+/** The smaller of request and capacity: a disk may be oversized, or still growing. */
 function bytesThere({ spec, status }: V1PersistentVolumeClaim): number | undefined {
   const asked = quantityValue(spec?.resources?.requests?.['storage'] ?? '');
   const given = quantityValue(status?.capacity?.['storage'] ?? '');
@@ -137,8 +137,8 @@ function bytesThere({ spec, status }: V1PersistentVolumeClaim): number | undefin
 }
 
 /**
- * The claims without an owner that an earlier cluster of the same name left. Those of members that
- * had been removed from it are old and stay where they are.
+ * Returns the unowned claims left by an earlier cluster of the same name. Claims of its removed
+ * members are stale and are skipped.
  */
 export function readKeptVolumes(
   cluster: EtcdCluster,
@@ -162,7 +162,7 @@ export function readKeptVolumes(
   });
 }
 
-/** Of whichever EtcdCluster of this name: their claims' names are taken. */
+/** Includes the claims of every EtcdCluster of this name, because their names are taken. */
 export function readReplacedVolumes(
   claims: readonly V1PersistentVolumeClaim[],
 ): readonly ReplacedVolume[] {
@@ -206,7 +206,7 @@ export function readInstance(pod: V1Pod, isNodeGone: boolean): ObservedInstance 
     ({ name }) => name === restoreContainerName,
   );
   const restored = before?.state?.terminated?.exitCode === 0 ? before.state.terminated : undefined;
-  // Until its data are there, the container that brings them speaks for the member.
+  // Until the restore has finished, its init container represents the member.
   const status = before === undefined || restored !== undefined ? own : before;
   const ended = status?.state?.terminated ?? status?.lastState?.terminated;
   return {
@@ -233,7 +233,7 @@ export function readInstance(pod: V1Pod, isNodeGone: boolean): ObservedInstance 
   };
 }
 
-/** What `--result-file` has. That it has been restored is known without it. */
+/** Parses the content of `--result-file`. The restore counts as done even if that is missing. */
 export function readRestored(text: string | undefined): RestoredStatus {
   try {
     const { clusterId = '', ...rest } = JSON.parse(text ?? '') as Record<string, string>;
@@ -277,7 +277,7 @@ function endsByMs({ metadata }: V1Pod): number | undefined {
   return time === undefined ? undefined : toMs(time);
 }
 
-/** The client library gives dates; JSON from elsewhere has texts. */
+/** The client library returns dates, while raw JSON has strings. */
 function toMs(time: Date | string | undefined): number {
   return time === undefined ? 0 : new Date(time).getTime();
 }

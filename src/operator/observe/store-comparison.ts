@@ -13,20 +13,20 @@ type Store = NonNullable<MemberReport['store']>;
 type Asked = { readonly memberName: string; readonly client: MemberClient };
 
 /**
- * Whose store differs, once an alarm says that one does. An alarm may name the wrong member, or
- * none: whoever raised it compared two stores, and could not know which is right. A quorum of equal
- * stores does. Made beside the passes, and again when other members are there.
+ * Finds the store that differs after a CORRUPT alarm. The alarm may name the wrong member or none,
+ * because comparing two stores cannot show which is right; a quorum of equal stores can. The
+ * comparison runs beside the passes and is repeated when the members change.
  */
 export class StoreComparison {
   #found: ReadonlyMap<bigint, Store> = new Map();
   #compared = '';
   #isUnderWay = false;
 
-  /** The same views, and what is known of the stores. */
+  /** Returns the views with the comparison's results added. */
   follow(members: readonly Asked[], views: readonly MemberView[]): readonly MemberView[] {
     const reports = views.flatMap((view) => (view.kind === 'reported' ? [view] : []));
     const isAlarmed = reports.some(({ report }) => report.errors.some(isCorrupt));
-    // What was found stays true without the alarm, until that member has gone.
+    // A verdict outlives the alarm until the differing member is gone.
     const isOver = !reports.some(({ report }) => this.#found.get(report.memberId) === 'alone');
     if (!isAlarmed && isOver) {
       this.#found = new Map();
@@ -40,7 +40,7 @@ export class StoreComparison {
       void compare(members, voters)
         .then((found) => {
           this.#found = found;
-          // Without a verdict the next look tries again.
+          // Without a verdict the next pass tries again.
           this.#compared = found.size === 0 ? '' : key;
         })
         .finally(() => {
@@ -61,7 +61,7 @@ function isCorrupt(text: string): boolean {
 
 type Reported = Extract<MemberView, { kind: 'reported' }>;
 
-/** By member id; empty when no quorum of all voters has the same store. */
+/** Returns verdicts by member id; empty unless a quorum of all voters has the same store. */
 async function compare(
   members: readonly Asked[],
   voters: readonly Reported[],
@@ -85,7 +85,7 @@ async function compare(
   const found = new Map<bigint, Store>();
   if (equal === undefined) return found;
   for (const { id, answer } of answers) {
-    // One that has not compacted as far yet hashes more.
+    // Hashes are comparable only at the same compaction revision.
     if (answer?.compactRevision !== equal.compactRevision) continue;
     found.set(id, answer.hash === equal.hash ? 'as-the-others' : 'alone');
   }

@@ -11,10 +11,10 @@ import { podHost } from '../resources/names.ts';
 import { serverSecretName, tlsFiles } from '../resources/tls-names.ts';
 import { belongsTo } from './read-objects.ts';
 
-/** Of one Secret. Each pass reads them, and what a pass is for must not wait long. */
+/** The timeout for one Secret. It is short because every pass reads them. */
 export const SECRET_READ_MS = 5_000;
 
-/** What this needs of the API server. */
+/** The API server calls that this module uses. */
 export interface SecretReader {
   get<T extends KubernetesObject>(
     resource: Resource,
@@ -29,9 +29,8 @@ export interface SecretReader {
 }
 
 /**
- * The Secrets that a cluster's certificates are in, each asked for by its name: the operator never
- * lists Secrets and keeps no cache of them. undefined for a cluster that has nothing to do with
- * TLS.
+ * Reads a cluster's certificate Secrets by name; the operator never lists or caches Secrets.
+ * Returns undefined if the cluster neither uses nor wants TLS.
  */
 export async function readTlsObjects(
   reader: SecretReader,
@@ -69,12 +68,12 @@ async function readSecret(
       refusal: undefined,
     };
   } catch (error) {
-    // The rest of the cluster is looked after all the same.
+    // An unreadable Secret does not stop the rest of the pass.
     return { name, isOurs: false, data: {}, annotations: {}, refusal: refusalOf(error) };
   }
 }
 
-/** A role from before there was TLS, or an API server that has trouble with Secrets only. */
+/** Distinguishes a role that predates TLS support from other failures to read a Secret. */
 function refusalOf(error: unknown): SecretRefusal {
   if (hasStatus(error, 403)) {
     const message = 'the operator may not read it; upgrade the chart, which has the role for it';
@@ -83,7 +82,7 @@ function refusalOf(error: unknown): SecretRefusal {
   return { reason: 'SecretUnreadable', message: `it cannot be read: ${messageOf(error)}` };
 }
 
-/** Cert-manager's Certificates of this cluster; undefined: there are none in this Kubernetes. */
+/** The cluster's cert-manager Certificates; undefined if cert-manager is not installed. */
 async function managedOf(
   reader: SecretReader,
   cluster: EtcdCluster,
@@ -102,9 +101,9 @@ async function managedOf(
 }
 
 /**
- * What the operator shows a member and believes of it: the members' own certificate does for both,
- * and is for every member's name. It is there before any member is secured. The members go on with
- * what they have read when its Secret is deleted or cannot be read, and so does this.
+ * The operator's TLS credentials for calling members. It uses the members' own certificate, which
+ * covers every member name and exists before any member uses TLS. Like the members, it keeps the
+ * last good copy if the Secret is deleted or unreadable.
  */
 export class OperatorCertificate {
   #last: Omit<TlsCredentials, 'serverName'> | undefined;

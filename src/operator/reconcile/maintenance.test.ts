@@ -20,7 +20,7 @@ import type { MaintenanceStatus } from '../api/maintenance-status.ts';
 import { isoSeconds } from '../status/status.ts';
 import { reconcile } from './reconcile.ts';
 
-/** Stores that are full, and files that are larger than what is in them. */
+/** Tests for full stores and fragmented files. */
 
 const mib = 1_024 ** 2;
 const ago = (seconds: number): string => isoSeconds(startMs - seconds * 1_000);

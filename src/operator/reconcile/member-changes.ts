@@ -4,12 +4,12 @@ import type { ProgressReason, StepOutcome } from '../model/outcome.ts';
 import { type Picture, type PictureMember, via } from '../model/picture.ts';
 import { canRemove, transferee } from './safety.ts';
 
-/** The two changes that several steps make, each with its condition and its words. */
+/** Member removal and leadership transfer, which several steps share. */
 
 /**
- * Takes a member out of etcd's list, never the leader: that hands over first and is removed in a
- * later pass. Only the list changes here; workload and volume follow as leftovers (an order that a
- * crash cannot invert: a process whose member is gone is harmless, the reverse is a lost voter).
+ * Removes a member from etcd's list. A leader hands over first and is removed in a later pass.
+ * Workload and volume are deleted afterwards as leftovers. That order is crash-safe: a process
+ * without a member is harmless, while a member without a process is a lost voter.
  */
 export function planRemoval(
   picture: Picture,

@@ -10,7 +10,7 @@ import { memberVolumePlan } from '../resources/member-volume-claim.ts';
 import { claimName, memberName } from '../resources/names.ts';
 import { bytesOf } from '../resources/quantity.ts';
 
-/** The plan of one member as the cluster wants it now; birth and volume are facts of the member. */
+/** The desired plan of one member. Its birth and volume are fixed and passed in. */
 export function memberPlan(
   input: StepInput,
   picture: Picture,
@@ -27,7 +27,7 @@ export function memberPlan(
   const born = initialCluster.find(({ name }) => name === member.name)?.peerUrl ?? peerUrl;
   return {
     ...member,
-    // On an empty disk it looks for itself in the list that it was given.
+    // A member on an empty disk must find its own URL in its initial cluster list.
     peerUrl: born.startsWith('https:') ? securedUrl(peerUrl) : plainUrl(peerUrl),
     clientUrl,
     image: picture.image,
@@ -43,13 +43,13 @@ export function memberPlan(
 
 function quotaOf({ cluster }: StepInput, { members }: Picture, name: string) {
   const { volume, workload } = members.find((one) => one.name === name) ?? {};
-  // While nobody answers, the status knows how much there was.
+  // The status supplies the last known sizes when no member answers.
   const sizes = [...members.map(({ report }) => report), ...(cluster.status?.members ?? [])];
   const dataBytes = Math.max(0, ...sizes.map((one) => one?.dbSizeInUse ?? 0));
   return volumeQuota(cluster, { volume, workload, dataBytes });
 }
 
-/** A disk for a member that has none; the names of those that a restore has replaced are taken. */
+/** Plans a new volume, avoiding the names of volumes that a restore has replaced. */
 export function volumePlan({ cluster, observed }: StepInput, member: string): VolumePlan {
   const { replacedVolumes = [] } = observed;
   const plan = memberVolumePlan(
@@ -57,7 +57,7 @@ export function volumePlan({ cluster, observed }: StepInput, member: string): Vo
     member,
     replacedVolumes.map(({ name }) => name),
   );
-  // Data may have outgrown the manifest's size, and the backup has as much of them.
+  // The data, and so the backup, may have outgrown the manifest's size.
   const sizes = replacedVolumes
     .filter(({ clusterId }) => clusterId === plan.replaces)
     .map(({ sizeRequest = plan.sizeRequest }) => sizeRequest);
@@ -65,7 +65,7 @@ export function volumePlan({ cluster, observed }: StepInput, member: string): Vo
   return { ...plan, sizeRequest };
 }
 
-/** Where a member that is new will be reached. */
+/** The URLs of a new member. */
 export function joiningUrls(
   { cluster, settings }: StepInput,
   { tls }: Picture,
@@ -74,15 +74,15 @@ export function joiningUrls(
   const { peerUrl, clientUrl } = settings.addresses.of(cluster, name, ordinal);
   return {
     peerUrl: tls.joinsSecured ? securedUrl(peerUrl) : peerUrl,
-    // As long as plain clients are served, members name themselves to all clients in plain.
+    // Members advertise a plain URL for as long as they accept plain clients.
     clientUrl: tls.stages?.client === 'tls' ? securedUrl(clientUrl) : clientUrl,
   };
 }
 
 /**
- * How a member joins a cluster that has formed: everybody listed. Without a list (a workload comes
- * back on its old volume while the quorum is away) those whose workloads are known; the server
- * reads its own log then and only wants to see itself.
+ * The initial cluster of a member that joins: all listed members. Without a list (a workload is
+ * recreated while there is no quorum) the known members are used; the server then reads its own log
+ * and only needs to find itself.
  */
 export function joiningBirth(input: StepInput, picture: Picture, name: string): MemberBirth {
   const listed = picture.members.filter((member) => member.listed !== undefined);
@@ -109,18 +109,18 @@ export function joiningBirth(input: StepInput, picture: Picture, name: string): 
   };
 }
 
-/** Data that an earlier cluster left keeps the token that its identity was made from. */
+/** An adopted volume keeps the token that its identity was derived from. */
 function tokenOf({ cluster, observed }: StepInput, name: string): string {
   const origin = observed.volumes.find(({ memberName }) => memberName === name)?.origin ?? '';
   return origin === '' ? cluster.metadata.uid : origin;
 }
 
-/** A foreign unstarted member is known by its URL only, which cannot stand for a name. */
+/** Escapes the URL that stands in for the name of an unstarted foreign member. */
 function safeName(name: string): string {
   return name.replace(/[=,]/g, '_');
 }
 
-/** Something of others has the name that its workload or volume would have. */
+/** Whether a foreign object has the name that the member's workload or volume needs. */
 function isStrangers({ observed }: StepInput, member: string): boolean {
   return observed.strangers.some(
     ({ kind, name }) =>
@@ -130,9 +130,8 @@ function isStrangers({ observed }: StepInput, member: string): boolean {
 }
 
 /**
- * The lowest ordinals nobody uses: no workload, no pod that is still stopping, no list entry, no
- * volume (also none kept from a removed member or an earlier cluster). So a new member always
- * starts on an empty disk, and an old disk never meets a new identity.
+ * The lowest ordinals with no workload, pod, list entry or volume, including retained volumes. A
+ * new member therefore always starts on an empty disk, and an old disk never gets a new identity.
  */
 export function freeOrdinals(
   input: StepInput,
@@ -158,9 +157,9 @@ export function freeOrdinals(
 }
 
 /**
- * How many members there should be right now. Usually the size; but one whose claim was deleted
- * under it serves only until its pod ends, so a new one catches up before it leaves. Memory members
- * cannot be restarted without losing their data: a new template reaches them in the same way.
+ * The number of members wanted right now. It is one more than the size while a member must be
+ * exchanged, so that the new one catches up first. That applies to a member whose claim was
+ * deleted, and to outdated Memory members, which a restart would empty.
  */
 export function wantedMembers(input: StepInput, picture: Picture): number {
   const { size, storageSpec } = input.cluster.spec;

@@ -22,7 +22,7 @@ import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import type { ObservedVolume } from '../model/observed.ts';
 import { reconcile } from './reconcile.ts';
 
-/** Each row is a sentence: what is seen, and what is done about it (events left out). */
+/** Each row has a claim, an observation and the expected actions, without events. */
 
 const three = clusterOf({ size: 3 }, formed);
 const healthy3 = { 'main-0': {}, 'main-1': {}, 'main-2': {} };

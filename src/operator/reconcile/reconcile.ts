@@ -40,10 +40,9 @@ import { trackVolumes } from './steps/track-volumes.ts';
 import { awaitTrial, tryRestore } from './steps/try-restore.ts';
 
 /**
- * The order is the policy. First what must not wait (data to be kept, a dead leader), then what
- * disturbs no member, then what needs no quorum; past `requireQuorum`, users, a store that is
- * full, then unfinished work before new work: leftovers, lost members, half-added members, then
- * size, then template.
+ * The steps in priority order: urgent ones (volume retention, a dead leader), those that disturb no
+ * member, and those that need no quorum. After `requireQuorum` come users and a full store, then
+ * unfinished work (leftovers, lost members, half-added members), then size and template.
  */
 const steps: readonly Step[] = [
   keepVolumes,
@@ -83,7 +82,7 @@ const steps: readonly Step[] = [
   deleteExpiredVolume,
 ];
 
-/** One pass: the first step that wants something decides, the status is always computed. */
+/** Plans one pass. The first step with work to do decides; the status is always computed. */
 export function reconcile(seen: StepInput): ReconcileResult {
   const input = withGuardedMembers(withNamedBackups(seen));
   const certificates = certificatesOf(input);
@@ -112,8 +111,8 @@ function certificatesOf({ cluster, observed, nowMs, settings }: StepInput) {
 }
 
 /**
- * What others have put where an object of ours belongs is not changed; only they can make room. The
- * write is tried again in every pass, because they may have.
+ * Reports a foreign object that has the name of one of ours. It is never changed, and the write is
+ * retried in every pass in case it has been removed.
  */
 function aroundStrangers({ observed }: StepInput, outcome: StepOutcome): StepOutcome {
   if (outcome.then !== 'act') return outcome;
@@ -141,11 +140,11 @@ function placesOf(action: Action): readonly string[] {
 }
 
 /**
- * Only the failover step, for an edge that has just seen a stream break: `observed` may be the
- * last one with fresh streams and instances; nothing else of it is looked at but the member list.
+ * Runs only the failover step, right after a stream breaks. `observed` needs fresh streams and
+ * instances; its member list may be old, and nothing else is read.
  */
 export function reconcileFailover(input: StepInput): StepOutcome {
-  // Its members are stopped because it is given up.
+  // A restore stops the members deliberately.
   if (openRestore(input.cluster) !== undefined) return { then: 'continue' };
   return firstOutcome(input, [deleteCluster, pause, forgetDeadLeader]);
 }
@@ -161,7 +160,7 @@ function firstOutcome<Input>(
   return { then: 'continue' };
 }
 
-/** Workloads somebody deleted come back even when, or just because, the quorum went with them. */
+/** Recreates deleted workloads without a quorum, since their absence may be why it is missing. */
 function restoreWithoutQuorum(input: PlanInput): StepOutcome {
   const outcome = requireQuorum(input);
   return outcome.then === 'wait' ? restoreWorkloads(input) : { then: 'continue' };
@@ -184,7 +183,7 @@ function requeueAfterMs(outcome: StepOutcome): number {
   }
 }
 
-/** When something keeps a running cluster from new certificates, or is another thing than before. */
+/** Warns when a running cluster gets a new or different certificate problem. */
 function certificateNotices({ cluster, certificates, observed }: PlanInput): readonly Action[] {
   const { reason, message = '' } = certificates?.problem ?? {};
   const before = cluster.status?.conditions.find(({ type }) => type === 'TLSReady');
@@ -193,7 +192,7 @@ function certificateNotices({ cluster, certificates, observed }: PlanInput): rea
   return [{ kind: 'emit-event', type: 'Warning', reason: 'CertificatesNotReady', message }];
 }
 
-/** Told once, and by this alone where the pass had more to say than about a restore. */
+/** Warns once about a failed trial restore, unless the pass's outcome already reports it. */
 function restoreNotices(plan: PlanInput, outcome: StepOutcome): readonly Action[] {
   const message = trialOf(plan)?.state === 'failed' ? restoreObstacle(plan) : undefined;
   const isTold = outcome.then === 'fail' && outcome.message === message;
@@ -238,7 +237,7 @@ function notices({ cluster }: StepInput, outcome: StepOutcome): readonly Action[
   return found;
 }
 
-/** Everything is as wanted; if a member is not well yet, look again soon. */
+/** Schedules another pass soon while any member is unhealthy. */
 function awaitHealth(input: PlanInput): StepOutcome {
   const ill = input.picture.members.find(
     ({ listed, health }) => listed !== undefined && !health.isHealthy,
@@ -248,8 +247,8 @@ function awaitHealth(input: PlanInput): StepOutcome {
 }
 
 /**
- * Owner references let Kubernetes collect everything, volumes as their retention policy says, and
- * there is no finalizer: nothing remains to be done here but to keep from making children anew.
+ * Stops later steps from recreating the children of a deleted cluster. There is no finalizer:
+ * Kubernetes collects everything through owner references, volumes according to their policy.
  */
 function deleteCluster({ cluster }: StepInput): StepOutcome {
   if (!cluster.metadata.isBeingDeleted) return { then: 'continue' };
@@ -261,7 +260,7 @@ function deleteCluster({ cluster }: StepInput): StepOutcome {
   };
 }
 
-/** Nothing at all is done to a paused cluster, not even failover; its status goes on. */
+/** Skips all later steps for a paused cluster, including failover. Its status is still updated. */
 function pause({ cluster }: StepInput): StepOutcome {
   if (cluster.metadata.annotations[reconcileAnnotation] !== 'disabled') return { then: 'continue' };
   return {

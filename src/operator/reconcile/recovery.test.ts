@@ -15,7 +15,7 @@ import { acceptLossAnnotation, recoverAnnotation } from '../api/recovery-spec.ts
 import type { ReconcileResult } from '../model/outcome.ts';
 import { reconcile } from './reconcile.ts';
 
-/** A quorum that is lost for good: what the status says, and what is done when a person agrees. */
+/** Tests for a permanently lost quorum: its status, and the recovery once a user confirms it. */
 
 const lost: MemberOptions = {
   volume: false,
@@ -35,7 +35,7 @@ type Given = {
   readonly isConfirmed?: boolean;
 };
 
-/** Passes follow each other: each has the status of the one before. */
+/** Runs one pass, starting from the status of `given.before`. */
 function pass(members: Readonly<Record<string, MemberOptions>>, given: Given = {}) {
   const { before, annotations = {}, laterMs = 0, lastIndex = 700, isConfirmed = false } = given;
   const plain = given.cluster ?? clusterOf({ size: 3 }, formed);
@@ -113,7 +113,7 @@ test('afterwards it says what may be missing until somebody accepts that', () =>
   const recovery = wordOf(first);
   const hash = hashOf(clusterOf({ size: 3 }, formed));
   const survivor = { 'main-1': { id: 2n, workload: { recovery, templateHash: hash } } };
-  // Its list is confirmed before it has told that it leads.
+  // The survivor confirms its list before it reports that it leads.
   const leaderless = { 'main-1': { ...survivor['main-1'], report: { leader: 0n } } };
   const early = pass(leaderless, { before, annotations, isConfirmed: true });
   const back = pass(survivor, { before: early, annotations, isConfirmed: true });

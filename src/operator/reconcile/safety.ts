@@ -1,8 +1,8 @@
 import { type Picture, type PictureMember, quorumOf, voters } from '../model/picture.ts';
 
-/** The questions asked before anything is done to a member. All need a confirmed list. */
+/** Safety checks before any change to a member. All of them need a confirmed list. */
 
-/** The first voter other than `except` that is not healthy: while there is one, nobody is touched. */
+/** The first unhealthy voter other than `except`. While there is one, no member is disturbed. */
 export function disturbedVoter(
   picture: Picture,
   except: PictureMember | undefined,
@@ -10,26 +10,26 @@ export function disturbedVoter(
   return voters(picture).find((member) => member !== except && !member.health.isHealthy);
 }
 
-/** Without this voter the healthy ones are still a quorum of those that remain. */
+/** Whether the healthy voters are still a quorum after removing this member. */
 export function canRemove(picture: Picture, member: PictureMember): boolean {
   if (member.isLearner) return true;
   const others = voters(picture).filter((one) => one !== member);
   return others.length > 0 && healthyCount(others) >= quorumOf(others.length);
 }
 
-/** With this learner as a voter the healthy ones are a quorum of the larger set. */
+/** Whether the healthy voters are a quorum after promoting this learner. */
 export function canPromote(picture: Picture, learner: PictureMember): boolean {
   const after = [...voters(picture), learner];
   return learner.health.isHealthy && healthyCount(after) >= quorumOf(after.length);
 }
 
-/** A learner can be added when, once promoted, it would not be the one a quorum hangs on. */
+/** Whether enough voters are healthy to add a learner and later promote it. */
 export function canAdd(picture: Picture): boolean {
   const present = voters(picture);
   return healthyCount(present) + 1 >= quorumOf(present.length + 1);
 }
 
-/** Who takes leadership over: healthy, voting, with the current template if possible, furthest. */
+/** Picks the next leader: a healthy voter, preferably updated, with the most advanced log. */
 export function transferee(picture: Picture, from: PictureMember): PictureMember | undefined {
   const able = voters(picture).filter((member) => member !== from && member.health.isHealthy);
   return able.sort(

@@ -17,14 +17,13 @@ import { ownMembers, pictureOf } from '../model/picture.ts';
 import { reconcile, reconcileFailover } from './reconcile.ts';
 
 /**
- * The closed loop: reconcile, a model of Kubernetes and etcd (operator-world.ts) and a
- * seeded world of trouble: members killed, disks and workloads lost, members unreachable, actions
- * that fail after they took effect, statuses not written, the operator killed between any two
- * actions, and a spec that changes all the time; now and then most volumes go at once, and somebody
- * types what the status then says. When the trouble ends it must converge, and at no
- * moment may the operator have done something dangerous.
+ * Runs reconcile in a closed loop against a model of Kubernetes and etcd (operator-world.ts) with
+ * seeded faults: killed or unreachable members, lost disks and workloads, actions that fail after
+ * taking effect, unwritten statuses, a killed operator and a changing spec. Occasionally most
+ * volumes are lost and a user runs the command from the status. The operator must never do anything
+ * dangerous, and the cluster must converge once the faults stop.
  *
- * One seed again: SEED=n node --test src/operator/reconcile/simulation.test.ts
+ * To repeat one seed: SEED=n node --test src/operator/reconcile/simulation.test.ts
  */
 const seeds =
   process.env['SEED'] === undefined
@@ -44,10 +43,10 @@ type Spec = {
 const destination = { s3: { bucket: 'backups' } };
 
 const certificates = madeCertificates();
-/** Of the events that were made. */
+/** The reasons of all emitted events. */
 const reasons = new Set<string>();
 
-/** As they are when the operator has made them. */
+/** Certificates as the operator issues them. */
 function madeCertificates(): ObservedTls {
   const made = new CertificateWorld(clusterOf({ tls: {} }));
   while (made.pass() !== '');
@@ -72,20 +71,20 @@ for (const medium of ['', 'Memory'] as const) {
   });
 }
 
-/** Returns how often a cluster went on with what was left of it. */
+/** Runs one seed and returns the number of quorum recoveries. */
 function run(seed: number, medium: '' | 'Memory'): number {
   const random = seededRandom(seed);
   const chance = (percent: number): boolean => random.below(100) < percent;
   const trace: string[] = [];
   const hasTls = seed % 3 === 0;
   let spec = randomSpec();
-  /** Restores that somebody asked for; each may happen once, or be taken back. */
+  /** Requested restores; each may happen once or be withdrawn. */
   const asked = new Set<string>();
   if (seed % 4 === 0) spec = { ...spec, bootstrap: { restore: { destination, name: 'first' } } };
   let status: EtcdClusterStatus | undefined;
   let generation = 1;
   let nowMs = startMs;
-  /** What a person has written, and left there. */
+  /** Annotations that the user set and never removes. */
   let annotations: Readonly<Record<string, string>> = {};
   const world = new World(cluster(), random);
   if (hasTls) world.tls = certificates;
@@ -96,12 +95,12 @@ function run(seed: number, medium: '' | 'Memory'): number {
     if (chance(4)) changeSpec();
     if (chance(12)) trouble();
     if (chance(20)) person();
-    // Somebody deletes its Job, whatever that is at.
+    // A user deletes the trial's Job at an arbitrary point.
     if (chance(3)) world.trials.observed = undefined;
     if (chance(80)) operate(true);
     check();
   }
-  // A backup that cannot be restored takes a person, now at the latest.
+  // An unusable backup needs a user's correction before the cluster can converge.
   if (spec.restore?.name !== 'good') changeRestore();
   let calm = 0;
   for (let tick = 0; tick < quietTicksMax && calm < 5; tick += 1) {
@@ -143,11 +142,11 @@ function run(seed: number, medium: '' | 'Memory'): number {
     };
   }
 
-  /** Another backup for the bad one, or none: the cluster goes on with what it had. */
+  /** Replaces the bad backup with a good one, or withdraws the restore. */
   function changeRestore(): void {
     const { restore, ...rest } = spec;
     if (restore === undefined) return;
-    // What was in memory is gone with its members.
+    // A Memory cluster cannot withdraw: its data went with its members.
     spec = medium === '' && chance(50) ? rest : { ...rest, restore: { ...restore, name: 'good' } };
     generation += 1;
     world.cluster = cluster();
@@ -168,7 +167,7 @@ function run(seed: number, medium: '' | 'Memory'): number {
     if (spec.restore !== undefined && spec.restore.name !== 'good' && chance(50))
       return changeRestore();
     const { size, etcdOptions, tls, storageSpec } = randomSpec();
-    // Volumes that were kept know their members by the URLs that they had: that needs certificates.
+    // A cluster recreated on kept volumes needs certificates if they list https peer URLs.
     if (hasTls && world.workloads.size > 0 && chance(50)) {
       const { tls: _, ...rest } = spec;
       spec = tls === undefined ? rest : { ...rest, tls };
@@ -183,9 +182,9 @@ function run(seed: number, medium: '' | 'Memory'): number {
     );
   }
 
-  /** At most one fault at a time and only where the others can carry on: the rest is disaster. */
+  /** Injects one fault, and only into a cluster that has recovered from the last. */
   function trouble(): void {
-    // What has been given up may be lost: it is on its way out.
+    // A cluster that a restore is replacing gets no faults.
     if (spec.restore !== undefined && spec.restore.replaces === status?.clusterID) return;
     if (!world.allVotersRun() || !world.hasLastingVolumes) return;
     if (status?.clusterID === undefined || status.clusterID === '') return;
@@ -194,12 +193,12 @@ function run(seed: number, medium: '' | 'Memory'): number {
     if (victim === undefined) return;
     const mayLose = voters.length >= 3;
     const kinds = medium === 'Memory' ? [] : ['kill'];
-    // Workloads tell how ports are secured. Without any of them only the manifest does.
+    // A recreated cluster has no record of its TLS stage, so the manifest must fit its data.
     const isKnownPlain = world.members.every(({ peerUrl }) => peerUrl.startsWith('http:'));
     const isAsTold = isKnownPlain || spec.tls !== undefined;
     if (medium !== 'Memory') kinds.push('delete-workload');
     if (mayLose) kinds.push('lose-volume', 'empty-volume');
-    // Before its founders are told to join only the server holds an emptied one back.
+    // Until the founders are settled, only the server guards against an emptied one.
     if (mayLose && medium !== 'Memory' && world.hasSettled) kinds.push('black-out');
     if (medium !== 'Memory' && isAsTold) kinds.push('make-again');
     if (mayLose && medium !== 'Memory' && world.hasSettled) kinds.push('delete-claims');
@@ -250,7 +249,7 @@ function run(seed: number, medium: '' | 'Memory'): number {
       `${outcome.then} ${outcome.then === 'continue' ? '' : outcome.reason} ${said} ` +
         `[${result.actions.map(describe).join(' ')}]`,
     );
-    // Recorded before anything is done; a write that fails ends the pass.
+    // The status is written before any action; a failed write ends the pass.
     if (isTroubled && chance(10)) return 'unrecorded';
     status = result.status;
     for (const action of result.actions) {
@@ -259,7 +258,7 @@ function run(seed: number, medium: '' | 'Memory'): number {
         return 'killed';
       }
       const isDone = world.execute(action);
-      // An answer that got lost: done, but the operator does not know.
+      // A lost response: the action took effect, but the operator sees a failure.
       if (!isDone || (isTroubled && chance(4))) break;
     }
     return outcome.then;

@@ -12,7 +12,7 @@ import type { ObservedTls } from '../model/observed.ts';
 import { securedUrl } from '../model/tls-stages.ts';
 import { memberTemplateHash } from '../resources/template-hash.ts';
 
-/** How a cluster becomes secured, and plain again: what is seen, and what is done about it. */
+/** Tests for switching TLS on and off. */
 
 const plain = clusterOf({ size: 3 }, formed);
 const secured = clusterOf({ size: 3, tls: {} }, formed);
@@ -22,7 +22,7 @@ const made = new CertificateWorld(secured);
 while (made.pass() !== '');
 const tls: ObservedTls = { secrets: [...made.secrets.values()], managed: undefined };
 
-/** Three members whose ports take what `stage` says and who know each other by these URLs. */
+/** Three members at the given stage, with https or http peer URLs. */
 function members(
   stage: TlsStage,
   isKnownSecured: boolean,

@@ -76,7 +76,7 @@ const unscheduled = (lostNode: string, why: string): MemberOptions => ({
 const paused = { 'etcd-ts.dev/reconcile': 'disabled' };
 
 const rows: readonly Row[] = [
-  // ---- data that is to be kept
+  // ---- volume retention
   [
     'a changed retention policy comes first, without a quorum, too',
     clusterOf({ size: 1, storageSpec: { volumeSizeRequest: '9Gi' } }, formed),
@@ -288,7 +288,7 @@ const rows: readonly Row[] = [
     'wait: no quorum of members answers',
     { isConfirmed: false, leader: 0n },
   ],
-  // ---- data that nobody can read
+  // ---- unreadable data
   ...[
     'wal: /var/lib/etcd/data/member/wal/0-0.wal at offset 512: crc mismatch',
     'no log in /var/lib/etcd/data: bring it back, or remove this member and add it again',

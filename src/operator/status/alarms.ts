@@ -6,14 +6,14 @@ export type RaisedAlarm = {
   readonly alarm: string;
 };
 
-/** What a person does about a store that is full. */
+/** The manual remedy for a full store. */
 export const roomByHand =
   'Make room (etcdctl compact REVISION) or raise --quota-backend-bytes in spec.etcdOptions, ' +
   'then: etcdctl alarm disarm';
 
 /**
- * Every alarm that any member tells of, each once. One member's alarm closes the whole cluster, and
- * it stays when that member is down or was removed, so all of them are asked, not only its own.
+ * The distinct alarms that any member reports. One member's alarm blocks the whole cluster and
+ * outlasts that member, so all reports are searched.
  */
 export function alarmsOf(picture: Picture): readonly RaisedAlarm[] {
   const found = new Map<string, RaisedAlarm>();
@@ -33,7 +33,7 @@ export function alarmsOf(picture: Picture): readonly RaisedAlarm[] {
   return [...found.values()];
 }
 
-/** Whom alarms CORRUPT are about: members by id, also such as have left; 0 for nobody. */
+/** The member ids in CORRUPT alarms, including removed members; 0 if an alarm names no member. */
 export function corruptAlarmsOf(picture: Picture): readonly bigint[] {
   const texts = picture.members.flatMap(({ report }) => report?.errors ?? []);
   const found = texts.flatMap((text) => {

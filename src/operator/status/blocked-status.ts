@@ -2,17 +2,17 @@ import type { Condition, EtcdCluster, EtcdClusterStatus } from '../api/etcd-clus
 import { clusterSelectorText } from '../resources/labels.ts';
 import { isoSeconds } from './status.ts';
 
-/** Why nothing is done for a cluster, in the words of a condition. */
+/** Why a cluster is blocked, as a condition's reason and message. */
 export type Obstacle = {
   readonly reason: string;
   readonly message: string;
-  /** It goes by itself and soon; otherwise a person is needed, and an event says so. */
+  /** Whether the obstacle clears by itself soon. Otherwise an event alerts the user. */
   readonly isPassing: boolean;
 };
 
 /**
- * The status of a cluster that the operator cannot look after: what was known of its members stays
- * as it was, and every condition says that it is not known to hold, and why.
+ * The status of a cluster that the operator cannot manage. The last known members are kept, and the
+ * conditions give the obstacle as their reason.
  */
 export function blockedStatus(
   cluster: EtcdCluster,
@@ -53,7 +53,7 @@ export function blockedStatus(
       ...(status?.conditions ?? [])
         .filter(({ type }) => type === 'TLSReady')
         .map(({ type }) => condition(type, 'Unknown')),
-      // What was saved is no worse for it.
+      // Existing backups are unaffected.
       ...(status?.conditions ?? []).filter(({ type }) => type === 'BackupReady'),
     ],
   };

@@ -16,12 +16,9 @@ import { tlsReady } from './tls-ready.ts';
 type Verdict = Pick<Condition, 'type' | 'status' | 'reason' | 'message'>;
 
 /**
- * Available: a quorum answers, and no alarm refuses writes. Progressing: the operator is changing
- * something or waits to. Degraded: fewer failures can be survived than the size promises.
- * StorageHealthy: no member finds a fault with the file system or disk that it is on. TLSReady is
- * there for clusters that have TLS, or are to have it (tls-ready.ts), AuthReady for those that ask
- * who calls, or are told whether to, BackupReady for those that are to be saved. QuorumLost means
- * for good, DataLossPossible that a person should know what that has cost (recovery.ts).
+ * Computes the conditions that docs/conditions.md describes. Available, Progressing, Degraded and
+ * StorageHealthy are always present. TLSReady, AuthReady and BackupReady appear when the feature is
+ * used or requested. QuorumLost and DataLossPossible concern a permanent loss (recovery.ts).
  */
 export function conditionsOf(
   input: PlanInput,
@@ -146,7 +143,7 @@ function degraded(picture: Picture, outcome: StepOutcome, advice: string | undef
   return { type, status: 'False', reason: 'ClusterHealthy', message };
 }
 
-/** Left out as long as nobody wants etcd to ask who calls, and it does not. */
+/** Returns undefined while authentication is neither requested nor enabled. */
 function authReady(input: StepInput): Verdict | undefined {
   const verdict = authVerdict(input.cluster, input.observed.access, isGuarded(input));
   return verdict && { type: 'AuthReady', ...verdict };

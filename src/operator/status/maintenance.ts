@@ -8,8 +8,8 @@ import { commonRevision } from '../model/store-room.ts';
 import { roomByHand } from './alarms.ts';
 
 /**
- * The status is written before the actions of its pass, so what is in it may not have come about.
- * It is what keeps an operator that ends, or fails, from doing the same again and again.
+ * Records planned maintenance. The status is written before the actions, so the work may not have
+ * happened; the record keeps a crashing or failing operator from repeating it endlessly.
  */
 export function maintenanceStatus(
   input: PlanInput,
@@ -49,7 +49,7 @@ export function defragmentedTime(
   return last === undefined ? {} : { defragmentedTime: last };
 }
 
-/** Where the operator makes room by itself, the message says what is to come of it. */
+/** Describes the automatic remedy in the message if the operator makes room itself. */
 export function withSpaceAdvice<Verdict extends Pick<Condition, 'reason' | 'message'>>(
   input: PlanInput,
   verdict: Verdict,

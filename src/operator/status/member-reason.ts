@@ -4,16 +4,15 @@ import type { Picture, PictureMember } from '../model/picture.ts';
 import type { PlanInput } from '../model/step.ts';
 
 /**
- * Why a member is not well, empty when it is. That its process cannot run comes first: while a
- * cluster forms, or has lost its quorum, there is no member list, and all that could be said of it
- * otherwise is that it is not in the list.
+ * Why a member is unhealthy; '' if it is healthy. A process that cannot run takes precedence,
+ * because without a quorum the only other reason would be that the member is not listed.
  */
 export function reasonOf({ health, instance, isVolumeLost, report }: PictureMember): string {
   if (health.isHealthy) return '';
   if (instance === undefined || instance.isBeingDeleted || isVolumeLost) return health.reason;
   const obstacle = obstacleOf(instance);
   if (obstacle !== undefined) return obstacle;
-  // Between two failures it runs for a moment; what it failed with is still the answer.
+  // A crashing process runs briefly between failures; its last failure is still the reason.
   const isRetrying = report === undefined && !instance.isReady && instance.lastEnd !== '';
   return isRetrying ? `starts again after: ${whyEnded(instance)}` : health.reason;
 }

@@ -10,7 +10,7 @@ import { reasonOf } from './member-reason.ts';
 
 type Verdict = Pick<Condition, 'type' | 'status' | 'reason' | 'message'>;
 
-/** What is lost now, and what the last recovery may have cost, until somebody accepts it. */
+/** The current quorum loss, and the possible data loss of the last recovery. */
 export function recoveryStatusOf(input: PlanInput, now: string): RecoveryStatus | undefined {
   const { cluster, recovery } = input;
   const before = cluster.status?.recovery;
@@ -25,7 +25,7 @@ export function recoveryStatusOf(input: PlanInput, now: string): RecoveryStatus 
   return { ...(quorumLoss && { quorumLoss }), ...(dataLoss && { dataLoss }) };
 }
 
-/** The survivor leads a cluster that knows nobody of those who are lost. */
+/** Detects a finished recovery: the survivor leads a cluster without any of the lost members. */
 function recoveredJustNow(
   { cluster, picture }: PlanInput,
   now: string,
@@ -39,7 +39,7 @@ function recoveredJustNow(
   return { ...remains, recoveredAt: now, isAccepted: false };
 }
 
-/** Each is there only where there is something to say. */
+/** The QuorumLost and DataLossPossible conditions, each only when it applies. */
 export function recoveryConditions(
   input: PlanInput,
   recovery: RecoveryStatus | undefined,
@@ -61,7 +61,7 @@ export function recoveryConditions(
   return found;
 }
 
-/** What a cluster without a quorum needs, if it is more than patience. */
+/** Advice for a cluster without a quorum; undefined if waiting may be enough. */
 export function quorumAdvice(
   input: PlanInput,
   recovery: RecoveryStatus | undefined,
@@ -78,7 +78,7 @@ export function quorumAdvice(
   );
 }
 
-/** What is lost and the one command that helps. */
+/** Names the lost members and the command that recovers the cluster. */
 function lossAdvice({ cluster, picture }: PlanInput, loss: QuorumLossStatus): string {
   const { survivor, lostMembers, revision, phase, confirmation } = loss;
   const what = `the quorum is lost for good: the data of ${lostMembers.join(', ')} is gone`;
@@ -111,7 +111,7 @@ function annotate({ metadata }: EtcdCluster, key: string, word: string): string 
   return `kubectl annotate --overwrite etcdcluster -n ${namespace} ${name} ${key}=${word}`;
 }
 
-/** Once when a loss is certain, and once when the cluster is back. */
+/** Emits one event when a loss is certain and one when the cluster has recovered. */
 export function recoveryNotices(
   input: PlanInput,
   recovery: RecoveryStatus | undefined,

@@ -27,8 +27,8 @@ import { recoveryStatusOf } from './recovery.ts';
 import { growingVolumes } from './storage-healthy.ts';
 
 /**
- * The whole status, computed in every pass whatever the outcome was. Facts come from the picture;
- * only times of transition, the cluster id and the failover count are carried over.
+ * Computes the whole status in every pass. Facts come from the picture; only records that cannot be
+ * observed, such as transition times and the cluster id, are carried over.
  */
 export function statusOf(input: PlanInput, outcome: StepOutcome): EtcdClusterStatus {
   const { cluster, nowMs, picture } = input;
@@ -77,8 +77,8 @@ export function isoSeconds(ms: number): string {
 }
 
 /**
- * Set when first seen and kept for ever: bootstrap never runs again once it is there. A restore
- * leaves the id that it replaces until its own cluster has formed: that ends it.
+ * The cluster id is recorded once and prevents any further bootstrap. A restore keeps the old id
+ * until the new cluster has formed; recording the new id completes the restore.
  */
 function recordedClusterId({ cluster }: PlanInput, picture: Picture): string {
   const recorded = cluster.status?.clusterID ?? '';
@@ -86,7 +86,7 @@ function recordedClusterId({ cluster }: PlanInput, picture: Picture): string {
   return picture.clusterId?.toString(16) ?? recorded;
 }
 
-/** Seen once, on the founder's first instance, and true for as long as the cluster is the same. */
+/** The restore result appears only on the founder's first instance, so the status keeps it. */
 function restoredOf({ cluster, observed }: PlanInput): RestoredStatus | undefined {
   const seen = observed.instances.find(({ restored }) => restored !== undefined)?.restored;
   const before = cluster.status?.restored;
@@ -118,7 +118,7 @@ function memberStatus(
   const { listed, report, volume, instance, workload, health, isLeader, isLearner } = member;
   const before = input.cluster.status?.members.find(({ name }) => name === member.name);
   const phase = memberPhase(picture, member);
-  // Nobody says who it is while there is no quorum, and it may be the only place that knows.
+  // Without a quorum, the previous status may be the only record of a silent member's identity.
   const known = picture.list === undefined && report === undefined ? before : undefined;
   const isSame = before?.phase === phase && before.isHealthy === health.isHealthy;
   return {
@@ -247,7 +247,7 @@ function warningsOf(input: PlanInput, picture: Picture): readonly string[] {
   return found;
 }
 
-/** What is kept until a person removes it, and a `spec.restore` that waits for another cluster. */
+/** Warns about volumes kept from before a restore, and a `spec.restore` for another cluster. */
 function restoreWarnings({ cluster, observed }: PlanInput): readonly string[] {
   const removals = new Map<string, string[]>();
   for (const { name, removal } of observed.replacedVolumes ?? []) {

@@ -8,8 +8,8 @@ import { bytesOf } from '../resources/quantity.ts';
 type Verdict = Pick<Condition, 'type' | 'status' | 'reason' | 'message'>;
 
 /**
- * First what keeps volumes from growing, as the API server and the volumes' driver say it. Then
- * what members say on the streams that fast failover keeps to them; without those nobody knows.
+ * Reports failed volume expansions first, then the members' storage warnings. Those arrive on the
+ * failover streams, so the condition is Unknown without them.
  */
 export function storageHealthy(input: PlanInput): Verdict {
   const type = 'StorageHealthy';
@@ -60,7 +60,7 @@ function growthTrouble({
   return { reason: 'GrowthLimitReached', message };
 }
 
-/** No driver says that it will not come: some storage classes only promise to expand. */
+/** Lists pending expansions, because some storage classes accept one and never carry it out. */
 export function growingVolumes(picture: Picture): readonly string[] {
   return ownMembers(picture).flatMap(({ volume }) => {
     const { name = '', sizeRequest = '', bytes } = volume ?? {};

@@ -6,8 +6,8 @@ import { commonStage } from '../model/tls-stages.ts';
 type Verdict = Pick<Condition, 'type' | 'status' | 'reason' | 'message'>;
 
 /**
- * TLSReady: what the resource says about TLS is so, and the certificates for it will be renewed.
- * undefined for a cluster that neither has TLS nor wants it.
+ * TLSReady is true if TLS matches the spec and its certificates can be renewed. Returns undefined
+ * for a cluster that neither uses nor wants TLS.
  */
 export function tlsReady({
   cluster,

@@ -10,7 +10,7 @@ import { until } from '../../support/until.ts';
 
 export type Subject = {
   readonly title: string;
-  /** The least time between two kills; a controller refuses to act as often as a test may kill. */
+  /** The minimum time between kills, which keeps the run below the failover rate limit. */
   readonly paceMs: number;
   readonly endpoints: readonly string[];
   connect(endpoint: string, timeoutMs: number): EtcdClient;

@@ -1,8 +1,8 @@
 import type { EtcdClient } from '../../support/etcd-client.ts';
 
-/** A put to every member each so often, answered or not: what an impatient fleet of clients does. */
+/** The interval between puts to each member, whether or not earlier ones were answered. */
 const issueEveryMs = 5;
-/** Puts without an answer at one member; beyond it none is added, as a client's pool would do. */
+/** The most unanswered puts per member, like a client's connection pool. */
 const outstandingMax = 400;
 
 /**

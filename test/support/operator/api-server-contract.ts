@@ -1,6 +1,6 @@
 /**
- * What the operator relies on of an API server, each as a claim that throws when it is not so: for
- * the one in memory and, in the end-to-end tests, for a real one with the CRD installed.
+ * Assertions for the API server behaviour that the operator relies on. They run against the fake
+ * server and, in the end-to-end tests, against a real one.
  */
 import assert from 'node:assert/strict';
 import type { KubernetesObject } from '@kubernetes/client-node';

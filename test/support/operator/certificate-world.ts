@@ -1,6 +1,6 @@
 /**
- * The Secrets of a cluster's certificates and whoever holds them: plans are carried out as the
- * operator does, and every holder may still have what was there up to a while ago.
+ * A model of a cluster's certificate Secrets and their readers. It executes plans as the operator
+ * does, and any reader may still hold a recent older version.
  */
 import { X509Certificate } from 'node:crypto';
 import type { EtcdCluster } from '../../../src/operator/api/etcd-cluster.ts';
@@ -17,7 +17,7 @@ import type { ObservedSecret } from '../../../src/operator/model/observed.ts';
 import { tlsFiles } from '../../../src/operator/resources/tls-names.ts';
 import { startMs } from './operator-fixtures.ts';
 
-/** Kubelet needs this long at most to carry a Secret to a pod. */
+/** The longest time that kubelet takes to update a mounted Secret. */
 const carriedMs = 119_000;
 
 type Version = { readonly secret: ObservedSecret; readonly untilMs: number };
@@ -39,7 +39,7 @@ export class CertificateWorld {
     return planCertificates({ cluster, secrets, managed, clusterDomain: 'cluster.local', nowMs });
   }
 
-  /** One pass; names of the Secrets that it wrote. */
+  /** Runs one pass and returns the names of the Secrets written. */
   pass(): string {
     const { writes } = this.plan();
     for (const write of writes) {
@@ -74,7 +74,7 @@ export class CertificateWorld {
     return new X509Certificate(this.text(name));
   }
 
-  /** Who would refuse whom, of all that may hold an older version by now. */
+  /** Lists the handshakes that would fail between any versions that may still be in use. */
   refusals(from: string, to: string): readonly string[] {
     return this.#held(from).flatMap((shown) =>
       this.#held(to).flatMap((asked) => {

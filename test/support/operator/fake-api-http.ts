@@ -22,7 +22,7 @@ type Asked = {
 };
 
 export type ServedApi = AsyncDisposable & {
-  /** What a kubeconfig file for it says; such a file may be JSON. */
+  /** The content of a kubeconfig file for this server, as JSON. */
   readonly kubeconfig: string;
 };
 

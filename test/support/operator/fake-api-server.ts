@@ -1,7 +1,6 @@
 /**
- * A Kubernetes API server in memory, as far as the operator uses one: versions, UIDs, selectors and
- * what a watch says about them. api-server-contract.ts has that as claims which also hold for a
- * real one.
+ * An in-memory Kubernetes API server with the features that the operator uses: versions, UIDs,
+ * selectors and watches. api-server-contract.ts checks it against a real one.
  */
 import type { KubernetesObject } from '@kubernetes/client-node';
 import {
@@ -40,9 +39,9 @@ export class FakeApiServer {
   /** Every write as `verb Kind name`; a status is the verb `status`. */
   readonly writes: string[] = [];
   readonly notes: { readonly reason: string; readonly note: string }[] = [];
-  /** Watches are accepted and say nothing. */
+  /** If set, watches are accepted but deliver no events. */
   isMute = false;
-  /** Called with each write that has arrived, before anything is looked at; may throw. */
+  /** Called before each write is processed; throws to refuse it. */
   refuse: ((write: string) => void) | undefined;
   /** Called before a single object is answered; throws to refuse it. */
   refuseGet: ((resource: Resource, name: ObjectName) => void) | undefined;
@@ -51,7 +50,7 @@ export class FakeApiServer {
   version = 1;
   #uids = 0;
   readonly #listeners = new Set<Listener>();
-  /** What a watch from an older version has missed. */
+  /** Past changes, replayed to watches that start at an older version. */
   readonly #history: Change[] = [];
 
   async list<T extends KubernetesObject>(
@@ -124,7 +123,7 @@ export class FakeApiServer {
       throw conflict('resourceVersion');
     }
     if (subresource === 'status') {
-      // Nothing but the status is taken over from such a patch, the UID is not even looked at.
+      // A status patch changes only the status, and its UID is ignored.
       const { status } = patch as Fields;
       return this.#stored(resource, merged(present, { status }));
     }
@@ -155,7 +154,7 @@ export class FakeApiServer {
     return undefined;
   }
 
-  /** Events are only noted. */
+  /** Events are recorded but not stored. */
   async create<T extends KubernetesObject>(resource: Resource, object: T): Promise<T> {
     if (resource.kind !== 'Event') {
       const { namespace = '', name = '' } = object.metadata ?? {};
@@ -170,7 +169,7 @@ export class FakeApiServer {
     return object;
   }
 
-  /** What a person or another controller does: made, or changed if it is there. */
+  /** Creates or replaces an object, as a user or another controller would. */
   store(resource: Resource, object: KubernetesObject): KubernetesObject {
     const { namespace = '', name = '' } = object.metadata ?? {};
     const path = objectPath(resource, { namespace, name });
@@ -258,7 +257,7 @@ function isSelected(
   return key === '' || (label !== undefined && (value === undefined || value === label));
 }
 
-/** RFC 6902, of which the operator uses these. What a `test` finds is not looked at. */
+/** The subset of RFC 6902 that the operator uses. `test` operations are ignored. */
 function changeField(object: object, { op, path, value }: JsonPatch[number]): void {
   const keys = path.split('/').slice(1);
   const last = keys.pop()?.replace('~1', '/') ?? '';

@@ -53,7 +53,7 @@ export class FormedCluster implements AsyncDisposable {
     this.#running = controller.run(this.#abort.signal);
   }
 
-  /** undefined where another program has etcd's port on every address. */
+  /** Returns undefined if another program listens on etcd's port on every address. */
   static async start(spec: object): Promise<FormedCluster | undefined> {
     const members = names.map((name) => ({
       name,
@@ -71,7 +71,7 @@ export class FormedCluster implements AsyncDisposable {
     return formed;
   }
 
-  /** With long steps members seem silent between them: such a cluster is without fast failover. */
+  /** Advances time until `isSo` holds. Long steps look like silence, so disable fast failover. */
   passUntil(what: string, isSo: () => unknown, stepMs = 50): Promise<true> {
     return until(what, async () => {
       this.etcd.speak(1);
@@ -81,7 +81,7 @@ export class FormedCluster implements AsyncDisposable {
     });
   }
 
-  /** What kubelet does for workloads: each has a pod of its template, which is ready. */
+  /** Stands in for Kubernetes by giving each workload a ready pod. */
   runPods(): void {
     for (const [at, name] of names.entries()) {
       const workload = this.workload(name);
@@ -90,7 +90,7 @@ export class FormedCluster implements AsyncDisposable {
     }
   }
 
-  /** As a person changes the manifest. */
+  /** Changes the spec as a user would. */
   change(spec: object): void {
     const object = this.server.objects.get(objectPath(resources.etcdCluster, cluster));
     const generation = (object?.metadata?.generation ?? 0) + 1;

@@ -1,6 +1,6 @@
 /**
- * Three members of a cluster as the operator sees them, in a thread of their own: they can speak
- * while the test's event loop stands still.
+ * Three fake members. They run in their own thread, so they can report while the test's event loop
+ * is blocked.
  */
 import { randomInt } from 'node:crypto';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
@@ -35,7 +35,7 @@ const port = 2379;
 const leaderId = 1n;
 
 export class ObservedMembers implements AsyncDisposable {
-  /** Of each member, on loopback; '' where another program has the port on every address. */
+  /** Each member's loopback address; '' if another program has the port on every address. */
   readonly hosts: readonly string[];
   readonly #worker: Worker;
   readonly #signal: Int32Array;
@@ -58,7 +58,7 @@ export class ObservedMembers implements AsyncDisposable {
     return new ObservedMembers(hosts, worker, signal);
   }
 
-  /** Returns when every member has said that it follows the first; nothing of it is read by then. */
+  /** Blocks until every member has reported that it follows the first. The reports stay unread. */
   speak(term: number): void {
     const before = Atomics.load(this.#signal, 0);
     this.#worker.postMessage(term);

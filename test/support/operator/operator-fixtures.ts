@@ -1,4 +1,4 @@
-/** EtcdClusters and observations for the operator's tests, complete, with what a test changes. */
+/** Builds complete EtcdClusters and observations from a test's overrides. */
 import type { EtcdCluster, EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
 import type { MemberBirth, MemberPlan } from '../../../src/operator/api/member-plan.ts';
 import { parseEtcdCluster } from '../../../src/operator/api/parse.ts';
@@ -46,7 +46,7 @@ export function hashOf(cluster: EtcdCluster): string {
   return memberTemplateHash(cluster, imageOf(cluster));
 }
 
-/** What a cluster without members would run. */
+/** The image that a new cluster would run. */
 export function imageOf(cluster: EtcdCluster): string {
   return memberImage(cluster, podSettings.defaultImage, undefined);
 }
@@ -80,7 +80,7 @@ export function addressOf(
   return podAddresses.of(cluster, name);
 }
 
-/** Everything about one member; a healthy follower unless said otherwise. */
+/** Overrides for one member; the default is a healthy follower. */
 export type MemberOptions = {
   readonly id?: bigint;
   readonly listed?: Partial<ListedMember> | false;

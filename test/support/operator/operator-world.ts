@@ -1,16 +1,16 @@
 /**
- * A small model of Kubernetes and etcd for the operator's closed loop: workloads keep one instance
- * each alive, volumes carry a member's identity, voters elect and replicate. It executes actions
- * like a real executor and complains (`violations`) when one of them was a danger:
+ * A small model of Kubernetes and etcd for the operator's closed loop: each workload keeps one
+ * instance alive, volumes carry a member's identity, and voters elect and replicate. It executes
+ * actions and records these dangers in `violations`:
  * - an empty disk under an identity that has already served,
- * - a voter stopped by the operator while another voter was down for the operator's doing,
- * - a removal, an addition or a restart that leaves the intact voters short of a quorum,
- * - the process of a listed voter ended by the deletion of its workload or volume,
- * - a member stopped for a backup that has not proved good,
- * - a backup in the place of a cluster that nobody gave up, or beside what is left of it,
- * - a member known by a URL that its port does not take, or that others cannot dial,
- * - a member that goes on alone without need, beside others of the old cluster, twice for one word,
- *   or with less than another volume has; and a volume that was set aside and is not left alone.
+ * - a voter stopped while the operator already has another one down,
+ * - a removal, addition or restart that leaves the intact voters short of a quorum,
+ * - the deletion of a listed voter's workload or volume,
+ * - a member stopped for a backup that has not passed its trial,
+ * - a restore that was not requested, or that runs beside the old cluster,
+ * - a peer URL that its member does not serve, or that others cannot dial,
+ * - a recovery that is needless, repeated, beside old members or not from the best log,
+ * - the deletion of a retained volume.
  */
 import { type Random } from '../../../src/base/random.ts';
 import type { EtcdCluster } from '../../../src/operator/api/etcd-cluster.ts';
@@ -54,7 +54,7 @@ export class World {
   term = 1;
   committed = 0;
   isFormed = false;
-  /** For each time that a member went on alone: the word, and the last entry it had. */
+  /** The survivor's last log index for each recovery, by confirmation code. */
   readonly recoveries = new Map<string, number>();
   clusterId = 0xc1n;
   /** What restores have set aside, by cluster and member. */
@@ -62,7 +62,7 @@ export class World {
   /** Names of the backups that clusters began with, in order. */
   readonly restores: string[] = [];
   #token = '';
-  /** Certificates, made beforehand; their own story is told elsewhere. */
+  /** Pre-issued certificates; certificate-world.ts models their life cycle. */
   tls: ObservedTls | undefined;
   readonly events: string[] = [];
   readonly store = new StoreModel();
@@ -81,7 +81,7 @@ export class World {
     this.#cluster = cluster;
   }
 
-  /** One step of everybody but the operator. */
+  /** Advances Kubernetes and etcd by one step. */
   tick(): void {
     this.#runWorkloads();
     this.#runInstances();
@@ -259,7 +259,7 @@ export class World {
     Object.assign(volume, { wiped: true, memberId: 0n, index: 0 });
   }
 
-  /** Of so many voters that no quorum is left, the volumes are gone. The others may lag behind. */
+  /** Destroys enough volumes to lose the quorum. The surviving logs may lag behind. */
   loseQuorum(): readonly string[] {
     const voters = [...this.voters()].sort(() => this.#random.below(3) - 1);
     const left = 1 + this.#random.below(Math.max(1, quorum(voters.length) - 1));
@@ -293,7 +293,7 @@ export class World {
     for (const { id } of this.voters()) Object.assign(this.#volumeOf(id) ?? {}, { deleting: true });
   }
 
-  /** Nobody serves from a volume that is on its way out. */
+  /** Whether no volume is being deleted. */
   get hasLastingVolumes(): boolean {
     return [...this.volumes.values()].every(({ deleting }) => !deleting);
   }
@@ -378,7 +378,7 @@ export class World {
       }
       if (instance.gated || instance.memberId !== 0n) continue;
       if (instance.exited) {
-        // Kubelet tries again; what refuses an empty disk refuses it every time.
+        // Kubelet restarts the server, which refuses the empty disk every time.
         if (instance.lastWords !== '') instance.restarts += 1;
         continue;
       }
@@ -403,7 +403,7 @@ export class World {
     if (volume === undefined || workload === undefined) return;
     const { restore } = instance;
     if (restore !== undefined && workload.birth.initialClusterState === 'new') {
-      // What tells a pod's first container from its second: that fails for ever, or data are there.
+      // The init container keeps failing on a bad backup, unless the data is already there.
       if (restore.name !== 'good' && restore.name !== 'first' && volume.memberId === 0n) {
         instance.lastWords = 'there is no such backup';
         return;
@@ -428,7 +428,7 @@ export class World {
         if (this.leader === 0n && birth.initialClusterState === 'new') {
           this.#accuse(`lets ${name} found again under an identity that has served`);
         }
-        // Its peers say so, or nobody answers: it ends and is started again.
+        // The server exits and is restarted, whether its peers refuse it or do not answer.
         instance.exited = this.leader !== 0n;
         instance.lastWords = `member ${listed.id} has already been bootstrapped`;
         return;
@@ -483,7 +483,7 @@ export class World {
     });
   }
 
-  /** Another token makes other ids: it is another cluster, whatever there was. */
+  /** Starts a different cluster, because a new token gives new ids. */
   #replace(): void {
     const isLeft = [...this.volumes.values()].some(
       ({ memberId, retained }) => memberId !== 0n && !retained,
@@ -494,7 +494,7 @@ export class World {
     this.#ourDown.clear();
   }
 
-  /** A person has said that the cluster is to end. */
+  /** Whether the user has asked for a restore that replaces this cluster. */
   #isGivenUp(): boolean {
     return this.#cluster.spec.restore?.replaces === this.clusterId.toString(16);
   }
@@ -518,7 +518,7 @@ export class World {
     this.leader = able[this.#random.below(able.length)]?.id ?? 0n;
   }
 
-  /** Members that run and are known to each other can reach each other. */
+  /** Checks that all running members can reach each other. */
   #connect(): void {
     const running = this.members.flatMap(({ id, name, peerUrl }) => {
       const instance = [...this.instances.values()].find((one) => one.memberId === id);
@@ -549,7 +549,7 @@ export class World {
         ? this.committed
         : volume.index + Math.ceil((this.committed - volume.index) / 2);
     }
-    // A commit needs a quorum, which has run: the fastest voters hold it.
+    // A quorum is running, and all running voters hold the committed entries.
     for (const { id } of this.voters()) {
       const volume = this.#volumeOf(id);
       if (volume !== undefined && this.#runs(id)) volume.index = this.committed;
@@ -606,7 +606,7 @@ export class World {
   #deleteMember(name: string, uid: string): boolean {
     const workload = this.workloads.get(name);
     if (workload?.uid !== uid) return true;
-    // A successor that never had data is nobody's voter yet.
+    // A restoring founder without data is not a voter yet.
     const isUnborn = workload.restore !== undefined && this.volumes.get(name)?.memberId === 0n;
     const isMeant = this.#isGivenUp() || isUnborn || this.#isQuorumGone();
     if (this.#isVoter(name) && !isMeant) {
@@ -623,7 +623,7 @@ export class World {
 
   #stopOne(name: string, verb: string): void {
     const listed = this.members.find((one) => one.name === name);
-    // Before there is a leader nothing depends on anybody yet.
+    // Restarts are harmless before the first leader is elected.
     if (!this.isFormed || listed === undefined || listed.isLearner) return;
     if (this.#isQuorumGone()) return;
     if (!this.#runs(listed.id)) return;

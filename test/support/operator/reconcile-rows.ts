@@ -1,4 +1,4 @@
-/** The table tests of reconcile: each row is a sentence, what is seen, and what is done about it. */
+/** Table tests for reconcile. Each row has a claim, an observation and the expected actions. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { EtcdCluster } from '../../../src/operator/api/etcd-cluster.ts';
@@ -14,7 +14,7 @@ import { hashOf, inputOf, type MemberOptions, observedOf, startMs } from './oper
 
 export const formed = { status: { clusterID: 'c1' } } as const;
 
-/** The objects that are as they should be, so that a row shows only what it is about. */
+/** Up-to-date services and budget, so that a row shows only the actions it is about. */
 export function settled(cluster: EtcdCluster, voters: number): Observed['objects'] {
   const budget = disruptionBudget(cluster, Math.max(voters, cluster.spec.size));
   return [peerService(cluster), clientService(cluster), budget].map((object) => ({
@@ -91,7 +91,7 @@ export type Row = readonly [
   more?: Parameters<typeof observedOf>[2],
 ];
 
-/** Events are left out of what is done. */
+/** Declares one test per row. Events are not compared. */
 export function testRows(rows: readonly Row[]): void {
   for (const [sentence, cluster, members, expected, more] of rows) {
     test(sentence, () => {

@@ -5,8 +5,8 @@ const quota = 100;
 const data = 10;
 
 /**
- * Sizes of the members' stores: every write leaves an old version behind, a full store stops all
- * writes, and what is removed stays free in each member's file until that is written anew.
+ * Models store sizes: every write leaves an old version, a full store stops all writes, and
+ * compacted space stays in each member's file until it is defragmented.
  */
 export class StoreModel {
   #old = 0;

@@ -1,4 +1,4 @@
-/** The backups of the operator's closed loop: one is restored for a trial before members stop. */
+/** Models the trial restore that precedes stopping any member. */
 import type { Random } from '../../../src/base/random.ts';
 import type { EtcdCluster } from '../../../src/operator/api/etcd-cluster.ts';
 import type { TrialAction } from '../../../src/operator/model/action.ts';
@@ -8,7 +8,7 @@ import { restoreHash } from '../../../src/operator/resources/founder-restore.ts'
 /** `bad` is damaged from the beginning, `spoiled` from the moment after its trial. */
 export class TrialModel {
   readonly #random: Random;
-  /** Hashes of what was seen to be good. */
+  /** Hashes of the sources that have passed a trial. */
   readonly #passed = new Set<string>();
   observed: ObservedTrial | undefined;
   #count = 0;
@@ -27,12 +27,12 @@ export class TrialModel {
       : { ...this.observed, state: 'failed', message };
   }
 
-  /** The backup that the manifest names. */
+  /** Whether the backup that the manifest names has passed. */
   isPassed({ spec }: EtcdCluster): boolean {
     return spec.restore !== undefined && this.#passed.has(restoreHash(spec.restore));
   }
 
-  /** False: another one has its name. */
+  /** Returns false if another trial already has the name. */
   execute(action: TrialAction): boolean {
     if (action.kind === 'end-trial') {
       if (this.observed?.uid === action.uid) this.observed = undefined;

@@ -1,4 +1,4 @@
-/** What the model of Kubernetes and etcd in operator-world.ts consists of. */
+/** The objects of the model in operator-world.ts. */
 import type { MemberBirth, MemberPlan, MemberTls } from '../../../src/operator/api/member-plan.ts';
 import type { RestoreSource } from '../../../src/operator/api/restore-spec.ts';
 import type { ListedMember, Observed } from '../../../src/operator/model/observed.ts';
@@ -16,29 +16,29 @@ export type Workload = {
   restore: RestoreSource | undefined;
   deleting: boolean;
   volumeBytes: number | undefined;
-  /** Of its template: another one is another process. */
+  /** The template's revision; a change restarts the process. */
   revision: string;
 };
 export type Volume = {
   id: string;
-  /** What was asked for; the disk itself takes a moment. */
+  /** The requested size, which the disk reaches after a delay. */
   sizeRequest: string;
   bytes: number;
   retained: boolean;
   deleting: boolean;
-  /** By trouble, not by the operator. */
+  /** Whether a fault, and not the operator, emptied the volume. */
   wiped: boolean;
-  /** Left by an earlier cluster of the name, which is this one before it was made again. */
+  /** Whether the volume dates from before the cluster was recreated. */
   isEarlier: boolean;
   origin: string;
   memberId: bigint;
   index: number;
   term: number;
-  /** Its data is of the cluster that there is, not of one that another went on from. */
+  /** Whether the data belongs to the current cluster, and not to one from before a recovery. */
   isOfLast: boolean;
-  /** The word for which its member has gone on alone. */
+  /** The confirmation code of the last recovery from this volume. */
   recovery: string | undefined;
-  /** Of the cluster in whose place it was made. */
+  /** The id of the cluster that this volume's restore replaces. */
   replaces: string | undefined;
 };
 export type Instance = {
@@ -55,7 +55,7 @@ export type Instance = {
   exited: boolean;
   restarts: number;
   lastWords: string;
-  /** As its pod has it: a corrected one comes with the next. */
+  /** The pod's restore source; a correction reaches only the next pod. */
   restore: RestoreSource | undefined;
   restored: boolean;
 };
@@ -88,7 +88,7 @@ export function quorum(voters: number): number {
   return Math.floor(voters / 2) + 1;
 }
 
-/** False when it is not more. */
+/** Returns false unless the new size is larger. */
 export function askForMore(volume: Volume, sizeRequest: string): boolean {
   const isMore = bytesOf(sizeRequest) > bytesOf(volume.sizeRequest);
   volume.sizeRequest = sizeRequest;
@@ -116,7 +116,7 @@ export function containerOf({ exited, memberId, lastWords }: Instance) {
   return { state: 'waiting', reason } as const;
 }
 
-/** What members that hear no leader say of their logs. */
+/** The log ends that leaderless members report. */
 export function logEndsOf(
   world: {
     readonly instances: ReadonlyMap<string, Instance>;

@@ -5,17 +5,17 @@ import type { PlanInput } from '../../model/step.ts';
 import { event, waitFor } from '../member-changes.ts';
 
 /**
- * A cluster that is made again under its old name goes on with the volumes that were kept: names,
- * claims and peer addresses are the same, so its members find themselves in their own data. All of
- * them are taken over before any member starts; an operator that ends half way leaves some with
- * the mark of their origin, and the next one takes the rest of that origin.
+ * Adopts the kept volumes when a cluster is recreated under its old name. Names, claims and peer
+ * addresses are unchanged, so each member recognises its data. All volumes are adopted before any
+ * member starts. Each is marked with its origin, so a restarted operator adopts the rest of the
+ * same cluster.
  */
 export function adoptVolumes(input: PlanInput): StepOutcome {
   const { cluster, observed, picture } = input;
   if (cluster.spec.storageSpec.medium === 'Memory') return { then: 'continue' };
   const begun = observed.volumes.find(({ origin }) => origin !== '')?.origin;
-  // One that formed beside kept volumes has data of its own. A status alone is none: a backup may
-  // have brought the object back with what an earlier one had reported.
+  // A cluster with its own data adopts nothing. A status alone does not prove that it has any,
+  // because a backup tool may have restored the object with an old status.
   const hasOwn =
     observed.workloads.length > 0 || (picture.hasFormed && observed.volumes.length > 0);
   if (begun === undefined && hasOwn) return { then: 'continue' };
@@ -43,7 +43,7 @@ function adoption({ memberName, id: volumeId, name: volumeName }: KeptVolume): A
   return { kind: 'adopt-volume', memberName, volumeId, volumeName };
 }
 
-/** Which of them is meant only a person knows; an empty cluster beside them is meant by nobody. */
+/** Asks the user to choose between earlier clusters, instead of starting an empty one. */
 function askWhich(
   { namespace }: { readonly namespace: string },
   kept: readonly KeptVolume[],

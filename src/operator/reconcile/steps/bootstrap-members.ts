@@ -14,11 +14,10 @@ import { waitFor } from '../member-changes.ts';
 import { freeOrdinals, joiningUrls, memberPlan, volumePlan } from '../member-plans.ts';
 
 /**
- * The first formation: volumes, then all members at once with state `new` and one common list.
- * The list is frozen into the first workload, so an operator that crashes in between goes on with
- * the same one even when the size has changed meanwhile. Once any member has reported a cluster id
- * this step never acts again: a member that is missing later is restored or replaced, never born
- * anew. Nothing can be disturbed yet, so many actions go in one pass and templates change freely.
+ * Forms a new cluster: volumes first, then all members at once with state `new` and a common list.
+ * The list is stored in the first workload, so a restarted operator reuses it even if the size has
+ * changed. Once the cluster has formed this step never acts again; missing members are then
+ * restored or replaced. Nothing can be disturbed yet, so one pass may take many actions.
  */
 export function bootstrapMembers(input: PlanInput): StepOutcome {
   const { picture } = input;
@@ -63,11 +62,11 @@ function foundersOf(input: PlanInput, picture: Picture): readonly Founder[] {
       return ordinal === undefined ? [] : [{ name, ordinal }];
     });
   }
-  // Volumes that an interrupted attempt made are still empty and are used.
+  // Volumes from an interrupted attempt are still empty and can be reused.
   const isOurs = (name: string): boolean =>
     !observed.takenNames.includes(name) &&
     observed.volumes.every((volume) => volume.memberName !== name || isUsable(volume));
-  // One brings the backup and the others get its data from it: two could begin with different ones.
+  // Only one member restores the backup, because two might pick different ones.
   const count = firstData(cluster) === undefined ? cluster.spec.size : 1;
   return freeOrdinals(input, picture, count, isOurs).map((ordinal) => ({
     name: memberName(cluster, ordinal),
@@ -75,7 +74,7 @@ function foundersOf(input: PlanInput, picture: Picture): readonly Founder[] {
   }));
 }
 
-/** A corrected source is a reason like a corrected template: the first may have been a wrong one. */
+/** Compares the restore source as well as the template, since either may have been corrected. */
 function isAsWanted(
   { cluster, picture }: PlanInput,
   workload: ObservedWorkload | undefined,
@@ -86,8 +85,8 @@ function isAsWanted(
 }
 
 /**
- * Founders that have begun empty may have acknowledged something already, and one that restores may
- * have the backup's data: neither becomes the other by a line in the manifest.
+ * Detects a manifest that switches between an empty start and a restore after the founders have
+ * started. Either kind may already hold data, so the switch is refused.
  */
 function begunOtherwise({ cluster, observed }: PlanInput): StepOutcome | undefined {
   const founder = observed.workloads.find(({ birth }) => birth.initialClusterState === 'new');
@@ -104,9 +103,8 @@ function isUsable(volume: { readonly isRetained: boolean; readonly state: string
 }
 
 /**
- * A founder in memory that runs, or has just been let run, is left alone: it may be forming the
- * cluster at this moment, and a restart would cost its data. On claims a restart costs nothing and
- * may be the cure.
+ * Whether a Memory founder is running or about to. It may be forming the cluster, and a restart
+ * would lose its data. A founder on a claim can always be restarted.
  */
 function mayBeForming({ cluster }: PlanInput, member: PictureMember | undefined): boolean {
   if (cluster.spec.storageSpec.medium !== 'Memory' || member?.instance === undefined) return false;
@@ -155,13 +153,12 @@ function announce({ cluster }: PlanInput, founders: readonly Founder[]): Action 
 }
 
 /**
- * The cluster id in the status says «formed» to every later operator, also when no member can be
- * asked. So it must be stored before anything is done to a formed cluster: without it, an operator
- * that starts while the quorum is away would take the members for founders and form them anew.
+ * Waits until the status holds the cluster id before changing a formed cluster. Without that
+ * record, an operator that starts while there is no quorum would form the cluster again.
  */
 export function awaitRecord({ cluster, picture }: PlanInput): StepOutcome {
   if (!picture.hasFormed || formedId(cluster) !== '') return { then: 'continue' };
-  // No member can be asked: its members that were told to join say that it has formed.
+  // No member answers, but the settled workloads already record that the cluster has formed.
   if (picture.clusterId === undefined) return { then: 'continue' };
   return {
     then: 'wait',
@@ -172,10 +169,10 @@ export function awaitRecord({ cluster, picture }: PlanInput): StepOutcome {
 }
 
 /**
- * A cluster is founded once. When it has formed its founders are told to join from then on: one
- * whose disk comes back empty would otherwise found it again under its old identity, and its vote
- * could undo acknowledged writes. Needs no quorum, restarts nothing. An operator that ends before
- * this leaves founders that the next one settles; so are those of the first release.
+ * Switches the founders to joining once the cluster has formed. Otherwise a founder with an emptied
+ * disk would found it again under its old identity, and its vote could undo acknowledged writes.
+ * This needs no quorum and restarts nothing. It also settles founders left by an interrupted
+ * operator or by the first release.
  */
 export function settleFounders({ picture, observed }: PlanInput): StepOutcome {
   if (!picture.hasFormed) return { then: 'continue' };

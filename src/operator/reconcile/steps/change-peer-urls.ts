@@ -5,9 +5,8 @@ import { plainUrl, securedUrl } from '../../model/tls-stages.ts';
 import { event, waitFor } from '../member-changes.ts';
 
 /**
- * The middle of a change to TLS between members, or from it: all of them take both kinds of
- * connections, and now each gets the URL that will do afterwards. One at a time, and only while
- * every member is well and runs what its workload says: one that could not follow would be cut off.
+ * Switches peer URLs between http and https while all members accept both. It changes one URL at a
+ * time, and only while every member is healthy and updated, since any other could be cut off.
  */
 export function changePeerUrls(input: PlanInput): StepOutcome {
   const { picture, cluster } = input;

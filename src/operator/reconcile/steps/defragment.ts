@@ -5,8 +5,8 @@ import type { PlanInput } from '../../model/step.ts';
 import { event } from '../member-changes.ts';
 
 /**
- * One member in a pass, and only when nothing else is wanted of any (the steps before this one) and
- * all are well: a copy of the whole store is work for a disk.
+ * Defragments one member per pass, and only when all are healthy and earlier steps have nothing to
+ * do, because copying a whole store loads the disk.
  */
 export function defragment(input: PlanInput): StepOutcome {
   const { picture } = input;

@@ -6,12 +6,12 @@ import { corruptAlarmsOf } from '../../status/alarms.ts';
 import { event } from '../member-changes.ts';
 
 /**
- * An alarm CORRUPT closes the whole cluster until somebody disarms it. It has done its work when
- * its member has left, or when the comparison of all stores found that it named the wrong one.
+ * Disarms a CORRUPT alarm, which blocks the whole cluster, once its member has left or the
+ * comparison of all stores shows that it names the wrong member.
  */
 export function disarmAlarms({ picture }: PlanInput): StepOutcome {
   const members = voters(picture);
-  // It keeps clients from writing by what that one believes.
+  // The alarm must stay while clients could still read the differing store.
   if (members.some(({ report }) => report?.store === 'alone')) return { then: 'continue' };
   const areAllEqual = members.every(({ report }) => report?.store === 'as-the-others');
   const over = corruptAlarmsOf(picture).filter((id) => {

@@ -7,10 +7,9 @@ import { event, waitFor } from '../member-changes.ts';
 import { planObjects } from './ensure-objects.ts';
 
 /**
- * Certificates are made and renewed beside the members, who read them at every connection: none of
- * this disturbs anybody. Where it cannot go on, what members have stays in use and the condition
- * TLSReady says why; only a cluster that has neither members nor certificates waits, because it
- * must not begin in plain.
+ * Issues and renews certificates. Members read them for each connection, so nothing restarts. After
+ * a failure the current certificates stay in use and TLSReady gives the reason. Only a cluster with
+ * neither members nor certificates waits, because it must not start in cleartext.
  */
 export function ensureCertificates(input: PlanInput): StepOutcome {
   const { certificates, cluster, observed } = input;

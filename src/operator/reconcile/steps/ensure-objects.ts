@@ -37,7 +37,7 @@ export function planObjects(
   return { then: 'act', reason: 'ApplyingServices', actions };
 }
 
-/** Why it is applied, for people; undefined when there is no reason to. */
+/** The reason for applying the object, for its event; undefined if it is up to date. */
 function causeOf(
   present: ObservedObject | undefined,
   object: KubernetesObject,
@@ -49,7 +49,7 @@ function causeOf(
   if (present.hash !== hash) return notice('Normal', reason, `changed ${what}`);
   const { content } = present;
   if (content === undefined) return undefined;
-  // Asked for before, and the API server or an admission rule has it otherwise.
+  // This content was already applied, and the API server or an admission rule changed it.
   if (content.metadata?.annotations?.[annotationKeys.overruled] === hash) return undefined;
   const drift = driftOf(content, object);
   if (drift === undefined) return undefined;
@@ -60,7 +60,7 @@ function notice(type: EmitEvent['type'], reason: EventReason, message: string): 
   return { kind: 'emit-event', type, reason, message };
 }
 
-/** Both services, before any member: pods are found through the peer service's names. */
+/** Creates both services before any member, because pods find each other by the peer service. */
 export function ensureServices(input: StepInput): StepOutcome {
   const { cluster } = input;
   const services: KubernetesObject[] = [peerService(cluster), clientService(cluster)];
@@ -68,8 +68,8 @@ export function ensureServices(input: StepInput): StepOutcome {
 }
 
 /**
- * Sized for whichever is larger, the voters there are or the size wanted: while a cluster grows or
- * shrinks an eviction must not take the quorum of the larger one.
+ * Sizes the budget for the larger of the current voters and the wanted size, so that an eviction
+ * during scaling cannot break either quorum.
  */
 export function ensureDisruptionBudget(input: PlanInput): StepOutcome {
   const { picture } = input;

@@ -7,10 +7,9 @@ import { bytesOf } from '../../resources/quantity.ts';
 import { event } from '../member-changes.ts';
 
 /**
- * A larger size, the manifest's or what the data needs (volume-growth.ts), reaches the existing
- * claims, one per pass. Last of all steps: a storage class that cannot expand refuses it, and
- * nothing else must wait for that. A refused one is asked for again in every pass, because the
- * class or a quota may have been changed.
+ * Expands existing claims to the wanted size (volume-growth.ts), one per pass. This step comes late
+ * so that a storage class that cannot expand blocks no other change. Every pass retries a refused
+ * request, because the class or a quota may have changed.
  */
 export function ensureVolumes(input: PlanInput): StepOutcome {
   const { medium, volumeSizeRequest } = input.cluster.spec.storageSpec;

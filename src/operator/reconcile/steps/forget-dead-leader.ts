@@ -32,7 +32,7 @@ export function forgetDeadLeader(input: StepInput): StepOutcome {
   const survivors = watched.filter(
     ({ report }) => report.memberId !== leaderId && report.term === term,
   );
-  // One may have forgotten already (an attempt that went half way); none may follow another.
+  // A survivor may have no leader after a partial attempt, but none may follow a different one.
   if (survivors.some(({ report }) => report.leader !== leaderId && report.leader !== 0n)) {
     return { then: 'continue' };
   }
@@ -96,7 +96,7 @@ function forget(
 
 type Watched = { readonly name: string; readonly report: FailoverReport };
 
-/** Voters whose stream stands and whose last word is recent. */
+/** Voters with a connected stream and a recent report. */
 function watchedVoters(
   listed: readonly ListedMember[],
   streams: readonly ObservedStream[],
@@ -123,8 +123,8 @@ function suspectOf(watched: readonly Watched[]): Suspect | undefined {
 }
 
 /**
- * With the leader dead nobody can confirm a list, so any member's own is good enough here: the
- * election itself decides by the true configuration, a wrong list can only make it fail.
+ * Any member's list will do, since none can be confirmed without a leader. The election uses the
+ * true configuration, so a wrong list can only make the failover fail.
  */
 function lastKnownList(input: StepInput): readonly ListedMember[] | undefined {
   let best: { index: number; members: readonly ListedMember[] } | undefined;

@@ -4,8 +4,8 @@ import { describeChange } from '../../users/describe-change.ts';
 import { planAccess } from '../../users/plan-access.ts';
 
 /**
- * Users, roles and whether etcd asks for them. Needs a quorum and disturbs no member, so it does
- * not wait for a change of members to end; what only a person can mend holds no other step up.
+ * Reconciles users, roles and the authentication setting. This needs a quorum but disturbs no
+ * member, so it runs before membership changes. Problems that need a user block no other step.
  */
 export function keepAccess({ cluster, observed }: StepInput): StepOutcome {
   if (observed.access === undefined) return { then: 'continue' };

@@ -2,13 +2,13 @@ import type { StepInput, StepOutcome } from '../../model/outcome.ts';
 import { event } from '../member-changes.ts';
 
 /**
- * What is to be kept must be safe at the moment when the cluster is deleted, and nothing of ours
- * runs at that moment. So a changed retention policy comes before everything else, paused or not,
- * with a quorum or without, and in a write of its own that no other change can spoil.
+ * Applies `whenDeleted` to the volumes' owner references. The operator does not take part in a
+ * deletion, so they must be right beforehand. This step therefore runs first, even when paused or
+ * without a quorum, and uses a separate write that no other change can make fail.
  */
 export function keepVolumes({ cluster, observed }: StepInput): StepOutcome {
   const isOwned = cluster.spec.storageSpec.retentionPolicy.whenDeleted === 'Delete';
-  // Nothing is added to what is on its way out; what is to be kept may still be saved.
+  // During a deletion volumes may still be saved, but none is added to it.
   if (isOwned && cluster.metadata.isBeingDeleted) return { then: 'continue' };
   const changed = observed.volumes.filter(
     (volume) =>

@@ -10,10 +10,10 @@ import { alarmsOf } from '../../status/alarms.ts';
 import { event, waitFor } from '../member-changes.ts';
 
 /**
- * The alarm NOSPACE stops all writes, and nothing in etcd takes it back. Where it is wanted, old
- * versions of keys are removed up to what every member has applied; as soon as there is room the
- * alarm goes. Where that is not enough, a larger volume or fewer keys are for others to bring: no
- * revision is compacted twice, and the steps after this one, which may let volumes grow, go on.
+ * Remedies a NOSPACE alarm, which stops all writes and which etcd never clears itself. If the spec
+ * asks for it, the step compacts to the revision that all members have applied, and disarms the
+ * alarm once there is room. No revision is compacted twice, so if that is not enough, later steps
+ * still run and may grow the volumes.
  */
 export function makeRoom(input: PlanInput): StepOutcome {
   const { cluster, picture, nowMs } = input;
@@ -53,7 +53,7 @@ export function makeRoom(input: PlanInput): StepOutcome {
   }
   const revision = commonRevision(picture);
   const isTooSoon = since(compactedTime) < reconcileLimits.roomPauseMs;
-  // A smaller one is of another history: the cluster has gone back to a backup.
+  // A lower revision does not count as compacted: the cluster was restored from a backup.
   if (revision === compactedRevision || isTooSoon) return { then: 'continue' };
   const message = `the store is full: removed old versions of keys before revision ${revision}`;
   return {

@@ -6,7 +6,7 @@ import { event, waitFor } from '../member-changes.ts';
 import { wantedMembers } from '../member-plans.ts';
 import { canPromote } from '../safety.ts';
 
-/** A learner that has caught up becomes a voter. One that others added is theirs to promote. */
+/** Promotes a learner that has caught up. Learners added by hand are left alone. */
 export function promoteLearner(input: PlanInput): StepOutcome {
   const { picture } = input;
   const learner = learners(picture).find(({ ordinal }) => ordinal !== undefined);
@@ -30,7 +30,7 @@ export function promoteLearner(input: PlanInput): StepOutcome {
   };
 }
 
-/** etcd refuses below 90 %; we ask for the same of what is applied, which is never ahead of it. */
+/** Applies etcd's 90 % rule to the applied index, which is never ahead of the log. */
 function hasCaughtUp(picture: Picture, appliedIndex: number): boolean {
   return appliedIndex >= picture.leaderIndex * reconcileLimits.promoteRatio;
 }

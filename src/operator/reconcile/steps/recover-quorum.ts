@@ -6,11 +6,10 @@ import { event, waitFor } from '../member-changes.ts';
 import { memberPlan } from '../member-plans.ts';
 
 /**
- * Brings a quorum back that is lost for good, once that is wanted: everybody but the survivor ends,
- * their volumes are set aside as they are, and the survivor goes on alone with its data. Scaling
- * then adds the others anew. An order that a crash cannot invert: what could still speak for the
- * old cluster is out of the way before there is a new one. The status has said `Recovering` before
- * the first of these actions, and each pass goes on from what it sees.
+ * Recovers a permanently lost quorum once that is confirmed. All other members stop, their volumes
+ * are retained unchanged, and the survivor restarts as the only member; scaling then adds new ones.
+ * This order ensures that no old member runs beside the new cluster, even after a crash. The status
+ * says `Recovering` before the first action, and each pass resumes from what it sees.
  */
 export function recoverQuorum(input: PlanInput): StepOutcome {
   const { picture, recovery } = input;

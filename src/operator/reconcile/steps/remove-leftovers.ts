@@ -5,9 +5,9 @@ import type { PlanInput } from '../../model/step.ts';
 import { event, waitFor } from '../member-changes.ts';
 
 /**
- * What a removed member left behind: first its workload, then, when its process has ended, its
- * volume as the retention policy says. Stands on the confirmed list alone, so it finishes what a
- * crashed operator began, and also clears up after `etcdctl member remove`.
+ * Deletes a removed member's workload, then releases its volume according to the retention policy.
+ * It relies only on the confirmed list, so it also finishes an interrupted removal and cleans up
+ * after `etcdctl member remove`.
  */
 export function removeLeftovers(input: PlanInput): StepOutcome {
   const { picture } = input;

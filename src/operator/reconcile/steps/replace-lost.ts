@@ -69,8 +69,9 @@ export function deleteExpiredVolume({ observed, nowMs }: PlanInput): StepOutcome
 }
 
 /**
- * A voter that ends at every start while all others run the very same template: it is not the
- * settings but its data, volume or node, and the others have all it had. Memory is a setting.
+ * Whether a voter keeps crashing while all others are healthy on the same template. The cause is
+ * then its data, volume or node, and the others hold all its data. Running out of memory does not
+ * count, because the limit is a setting.
  */
 function isHopeless(picture: Picture, member: PictureMember): boolean {
   const { instance, isLearner, isUpdated } = member;

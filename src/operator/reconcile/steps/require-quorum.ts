@@ -4,8 +4,8 @@ import type { StepOutcome } from '../../model/outcome.ts';
 import type { PlanInput } from '../../model/step.ts';
 
 /**
- * The gate before everything that changes membership or restarts a member that runs: one cluster
- * id, and a member list that a quorum has confirmed just now.
+ * Blocks all later steps unless the members agree on the cluster id and a quorum has just confirmed
+ * the member list.
  */
 export function requireQuorum(input: PlanInput): StepOutcome {
   const { picture } = input;
@@ -34,7 +34,7 @@ export function requireQuorum(input: PlanInput): StepOutcome {
   };
 }
 
-/** Members that a survivor knows and that have left nothing here, not even a volume. */
+/** Members that a survivor lists but that have neither a process nor a volume. */
 function absentOf({ observed, picture }: PlanInput): readonly string[] {
   const lists = observed.views.flatMap((view) =>
     view.kind === 'reported' ? [view.report.memberList?.members ?? []] : [],

@@ -4,17 +4,16 @@ import type { PlanInput } from '../../model/step.ts';
 import { event, waitFor } from '../member-changes.ts';
 
 /**
- * Founders in memory may lose their disks before the cluster has formed: a drained node, or a new
- * template, and each new pod stays gated because its identity may have voted. When fewer than a
- * quorum are left no leader can ever come of this list, so all of them go and the forming starts
- * over. Nothing can be lost: what any of them ever held is gone with the quorum's memory.
+ * Starts the bootstrap over if too many Memory founders lose their data before the cluster forms,
+ * through a drain or a new template. Their new pods stay gated, because their identities may have
+ * voted, so no leader can be elected. Deleting the rest loses nothing more.
  */
 export function restartBootstrap(input: PlanInput): StepOutcome {
   const { picture, cluster, observed } = input;
   if (picture.hasFormed || cluster.spec.storageSpec.medium !== 'Memory') {
     return { then: 'continue' };
   }
-  // Once begun it is finished, also by the operator that comes after a crash.
+  // A restart that has begun is always finished, even after an operator crash.
   if (observed.workloads.some(({ isBeingDeleted }) => isBeingDeleted)) {
     const rest = observed.workloads.filter(({ isBeingDeleted }) => !isBeingDeleted);
     if (rest.length === 0) return waitFor('Bootstrapping', 'the first founders are stopping');

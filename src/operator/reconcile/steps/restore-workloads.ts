@@ -7,9 +7,8 @@ import { event, waitFor } from '../member-changes.ts';
 import { joiningBirth, memberPlan, volumePlan, wantedMembers } from '../member-plans.ts';
 
 /**
- * Members that should run and have no workload. Two cases, one rule: a learner just added to
- * etcd's list gets its volume, then its process (the middle of a scale-out, also after a crash);
- * and a workload that somebody deleted comes back on the volume it left, with its identity.
+ * Creates the workloads that members lack. A newly added learner gets a volume and then a process.
+ * A deleted workload is recreated on its old volume with its old identity.
  */
 export function restoreWorkloads(input: PlanInput): StepOutcome {
   const { picture } = input;
@@ -22,7 +21,7 @@ export function restoreWorkloads(input: PlanInput): StepOutcome {
     }
     const isMemory = input.cluster.spec.storageSpec.medium === 'Memory';
     if (!isMemory && volume === undefined) {
-      // The others may have outgrown the size that the manifest has.
+      // The other volumes may have outgrown the manifest's size.
       const { size: sizeRequest } = volumeGrowth(input.cluster, picture);
       const volume = { ...volumePlan(input, name), sizeRequest };
       return act([{ kind: 'ensure-volume', volume }]);
@@ -42,9 +41,8 @@ export function restoreWorkloads(input: PlanInput): StepOutcome {
 }
 
 /**
- * With a confirmed list: listed members. Without one the list is out of reach precisely because
- * members are missing, so whoever left a volume comes back; had it been removed, its peers would
- * refuse it.
+ * Returns the listed members without a workload. Without a confirmed list, every member that has a
+ * volume counts, because the quorum may depend on it. Its peers refuse it if it was removed.
  */
 function workloadless(input: PlanInput, picture: Picture): readonly PictureMember[] {
   const candidates =
@@ -54,7 +52,7 @@ function workloadless(input: PlanInput, picture: Picture): readonly PictureMembe
   return candidates.filter(({ workload }) => workload === undefined);
 }
 
-/** The size was reduced while it was being added: scale-members takes it back instead. */
+/** Whether the size was reduced while this learner was being added; scale-members removes it. */
 function isSurplusLearner(input: PlanInput, picture: Picture, member: PictureMember): boolean {
   return member.isLearner && ownMembers(picture).length > wantedMembers(input, picture);
 }
@@ -64,8 +62,8 @@ function act(actions: readonly Action[]): StepOutcome {
 }
 
 /**
- * A workload that was scaled by hand runs one process again: none means a member that is missing,
- * two would share a disk. Needs no quorum, because the missing one may be what the quorum lacks.
+ * Resets a manually scaled workload to one replica: zero is a missing member, and two would share a
+ * disk. This needs no quorum, because the quorum may depend on that member.
  */
 export function runWorkloads({ observed, picture }: PlanInput): StepOutcome {
   const scaled = observed.workloads.filter(({ memberName, replicas, isBeingDeleted }) => {

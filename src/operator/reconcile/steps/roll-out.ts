@@ -9,10 +9,10 @@ import { memberPlan } from '../member-plans.ts';
 import { disturbedVoter } from '../safety.ts';
 
 /**
- * A new template reaches the members one by one: those that do not take part, followers from the
- * highest ordinal down, and the leader last, after it has handed leadership to a member that is
- * already updated. The next one waits until every other voter is healthy again: two members are
- * never down for our doing. Memory members are exchanged instead (wanted-members.ts).
+ * Rolls a new template out one member at a time: unhealthy members and learners, then followers
+ * from the highest ordinal down, then the leader after a handover. Each restart waits until all
+ * other voters are healthy, so the operator never takes two down. Memory members are exchanged
+ * instead (`wantedMembers`).
  */
 export function rollOut(input: PlanInput): StepOutcome {
   if (input.cluster.spec.storageSpec.medium === 'Memory') return { then: 'continue' };
@@ -21,7 +21,7 @@ export function rollOut(input: PlanInput): StepOutcome {
   if (next === undefined) return { then: 'continue' };
   const disturbed = disturbedVoter(picture, next);
   if (disturbed !== undefined) return waitFor('RollingOut', waitingFor(disturbed));
-  // Without a user the operator cannot ask for it; a member that is stopped hands over by itself.
+  // A handover request needs a login; without one, the leader hands over itself when stopped.
   const mayAsk = !isGuarded(input);
   if (next.isLeader && voters(picture).length > 1 && mayAsk) {
     return planHandOver(picture, next, 'RollingOut');
@@ -30,9 +30,9 @@ export function rollOut(input: PlanInput): StepOutcome {
 }
 
 /**
- * A member whose container does not run (it cannot be pulled, scheduled or keeps crashing) loses
- * nothing by a new template and may be waiting for exactly that, quorum or not. Nor does one that
- * no other can reach, for want of certificates.
+ * Updates members that are stuck (image pull, scheduling, crashes) or cut off for lack of
+ * certificates, even without a quorum. They lose nothing by a restart, and the new template may be
+ * the fix.
  */
 export function rollOutStopped(input: PlanInput): StepOutcome {
   if (input.cluster.spec.storageSpec.medium === 'Memory') return { then: 'continue' };
@@ -48,7 +48,7 @@ export function rollOutStopped(input: PlanInput): StepOutcome {
 
 function isStopped({ workload, instance, ordinal }: PictureMember): boolean {
   if (workload === undefined || workload.isBeingDeleted || ordinal === undefined) return false;
-  // Between two pods there is none for a moment; the new one will have the template of its time.
+  // A member between two pods is not stuck.
   if (instance === undefined || instance.isBeingDeleted) return false;
   return isStuck(instance);
 }

@@ -8,9 +8,9 @@ import { freeOrdinals, joiningUrls, wantedMembers } from '../member-plans.ts';
 import { canAdd, disturbedVoter } from '../safety.ts';
 
 /**
- * One member at a time towards the size. Out: etcd learns of the learner first, then it gets a
- * volume and a process (restore-workloads), then it is promoted: at no moment does a voter exist
- * that has not caught up. In: etcd forgets the member first, then its process ends.
+ * Scales by one member at a time. A new member is added as a learner, gets a volume and a process
+ * (restore-workloads) and is then promoted, so every voter has caught up. A surplus member is
+ * removed from etcd before its process stops.
  */
 export function scaleMembers(input: PlanInput): StepOutcome {
   const { picture } = input;
@@ -57,9 +57,8 @@ function scaleIn(input: PlanInput, picture: Picture, own: readonly PictureMember
 }
 
 /**
- * Who goes first: a learner, who carries nothing; then one whose claim was deleted; then an
- * unhealthy member, whose loss costs nothing more; then one of an old template; then the highest
- * ordinal.
+ * Picks the member to remove. In order of preference: a learner, a member whose claim was deleted,
+ * an unhealthy one, an outdated one, the highest ordinal.
  */
 function victimOf(own: readonly PictureMember[]): PictureMember | undefined {
   const rank = (member: PictureMember): number =>
