@@ -12,6 +12,11 @@ export const memberStartFlags: readonly Flag[] = [
       "As the member that starts next has it: with 'new' data that is there already is left " +
       "alone, with 'existing' nothing is restored",
   },
+  {
+    name: 'bump-from',
+    type: 'integer',
+    about: 'Count --bump-revision from this revision if it is later than the restored one',
+  },
   { name: 'result-file', type: 'text', about: 'File for what was restored, as JSON' },
 ];
 

@@ -126,7 +126,10 @@ async function restoreBackup(
     stop.throwIfAborted();
     throw new Failure(exitCodes.error, `${named} is not restored: ${error.message}`);
   });
-  await restoreSnapshot(dbCall(call, path, progress), history);
+  const bump = call.flags.number('bump-revision');
+  const behind = call.flags.number('bump-from') - (history?.toRevision ?? backup.note.revision);
+  const totalBump = bump > 0 ? bump + Math.max(0, behind) : bump;
+  await restoreSnapshot(dbCall(call, path, progress, totalBump), history);
   progress.hide();
 }
 
@@ -161,7 +164,7 @@ function assertVersion(named: string, { note }: Backup): void {
   throw new Failure(exitCodes.error, `${named} is not restored: ${versions}`);
 }
 
-function dbCall({ flags, session }: Call, path: string, progress: Progress): DbCall {
+function dbCall({ flags, session }: Call, path: string, progress: Progress, bump: number): DbCall {
   const { output, form } = session;
   const warn = (message: string): void => {
     progress.hide();
@@ -173,7 +176,7 @@ function dbCall({ flags, session }: Call, path: string, progress: Progress): DbC
     flags: {
       text: (name) => flags.text(name),
       isOn: (name) => flags.isOn(name),
-      count: (name) => flags.number(name),
+      count: (name) => (name === 'bump-revision' ? bump : flags.number(name)),
     },
     printResult: (result) => {
       progress.hide();

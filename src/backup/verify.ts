@@ -83,7 +83,10 @@ async function compare(path: string, note: Note, progress: Progress): Promise<vo
     .then(() =>
       withStoppedMember({ dataDir, walDir: '', disk: nodeDisk, log: silentLog }, (source) => {
         const { hash } = hashKvOfBuckets(source, revision);
-        return { hash, keys: keysAt(source, revision).liveCount };
+        const keys = keysAt(source, revision);
+        // A revision bump leaves a record with an empty key, which a member does not count.
+        keys.note(new Uint8Array(0), { main: revision, sub: 0 }, true);
+        return { hash, keys: keys.liveCount };
       }),
     )
     .catch((error: Error) => {

@@ -299,8 +299,9 @@ step(
       const large = { key: utf8Bytes('large/'), rangeEnd: utf8Bytes('large0'), countOnly: true };
       assert.equal((await client.range(large)).count, 18);
     });
-    await declare('EtcdBackup', 'pruning', { destination: streamed, retention: { keep: 1 } });
-    const saved = await ended('pruning');
+    await declare('EtcdBackup', 'afterwards', { destination: streamed });
+    const saved = await ended('afterwards');
+    assert.equal(saved.verified, true, JSON.stringify(saved));
     await covered((range) => range.clusterID === saved.clusterID);
     await clusterSays(/BackedUp/);
   },

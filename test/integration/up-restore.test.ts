@@ -231,13 +231,17 @@ test(
       await until('another cluster', () => idOf(up) !== former);
       await up.settled(1);
       assert.equal(await valueIn(up), 'at 3');
+
+      // A second attempt at an earlier point must not reuse the revisions of the first.
+      const second = idOf(up);
+      const earlier = `path: ${place}, clusterID: "${former}", toRevision: 2`;
+      up.writeManifest(1, [`restore: { replaces: "${second}", ${earlier} }`]);
+      await until('a third cluster', () => idOf(up) !== second);
+      await up.settled(1);
+      assert.equal(await valueIn(up), 'at 2');
+      assert.equal((await figuresOf(world, up.status().endpoints.join())).revision, 3 + 2 * ahead);
     });
-    for (const [point, value] of [
-      ['toRevision: 2', 'at 2'],
-      ['latest: true', 'at 4'],
-    ]) {
-      const spec = [`bootstrap: { restore: { path: ${place}, ${point} } }`];
-      await withUp({ size: 1, spec }, async (up) => assert.equal(await valueIn(up), value));
-    }
+    const spec = [`bootstrap: { restore: { path: ${place}, latest: true } }`];
+    await withUp({ size: 1, spec }, async (up) => assert.equal(await valueIn(up), 'at 4'));
   },
 );

@@ -11,10 +11,11 @@ export function openRestore(cluster: EtcdCluster): RestoreSpec | undefined {
   const restore = wantedRestore(cluster);
   const { restoring } = cluster.status ?? {};
   if (restore === undefined || restoring?.replaces !== restore.replaces) return undefined;
+  const { bumpFrom } = restoring.source;
   // The EtcdBackup may have been deleted since; the status remembers its location.
   return 'backupRef' in restore.place
     ? { ...restoring.source, ...{ replaces: restore.replaces } }
-    : restore;
+    : { ...restore, ...(bumpFrom !== undefined && { bumpFrom }) };
 }
 
 /** Returns the restore that targets this cluster, whether or not its trial has passed. */

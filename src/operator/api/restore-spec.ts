@@ -12,6 +12,8 @@ export type RestoreSource = {
   readonly name: string | undefined;
   /** How far to replay the streamed changes; absent: the snapshot alone is restored. */
   readonly point?: RestorePoint;
+  /** Set by the operator: the revision of the replaced cluster, from which the bump counts. */
+  readonly bumpFrom?: number;
 };
 
 /** Exactly one of `toRevision`, `toTime` and `latest` is set. */

@@ -1,6 +1,6 @@
 import { isSuccessors, openRestore, wantedRestore } from '../api/replaced-cluster.ts';
 import { describeSource, type RestoringStatus } from '../api/restore-spec.ts';
-import { restoreHash } from '../resources/founder-restore.ts';
+import { restoreHash, revisionsAhead } from '../resources/founder-restore.ts';
 import { missingBackup } from './named-backups.ts';
 import type { ObservedTrial } from './observed.ts';
 import type { StepInput } from './outcome.ts';
@@ -25,7 +25,18 @@ export function restoringOf({ cluster, observed }: StepInput): RestoringStatus |
   const { trial } = observed;
   if (trial?.state !== 'passed' || trial.hash !== hash) return undefined;
   const { replaces, ...source } = restore;
-  return { replaces, source };
+  return { replaces, source: { ...source, ...bumpBase(cluster) } };
+}
+
+/**
+ * A cluster that was itself restored is already a whole bump ahead of older backups. The next bump
+ * must count from its revision, or clients would see revisions repeat and keep stale caches.
+ */
+function bumpBase({ status }: StepInput['cluster']): { readonly bumpFrom?: number } {
+  const { members = [], restored } = status ?? {};
+  const start = restored === undefined ? 0 : (restored.revision ?? 0) + revisionsAhead;
+  const bumpFrom = Math.max(start, ...members.map(({ revision }) => revision));
+  return bumpFrom >= revisionsAhead ? { bumpFrom } : {};
 }
 
 /** Returns the trial of the current source, or its rejection; undefined if it has not started. */

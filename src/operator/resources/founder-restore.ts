@@ -7,7 +7,7 @@ import { contentHash } from './content-hash.ts';
 export const restoreContainerName = 'restore';
 const scratchVolume = 'restore-scratch';
 /** The revision bump; it puts the restored cluster ahead of what old clients have seen. */
-const revisionsAhead = 1_000_000_000;
+export const revisionsAhead = 1_000_000_000;
 
 /** Identifies a source, to detect that the manifest has changed it. */
 export function restoreHash({ place, name, point }: RestoreSource): string {
@@ -19,7 +19,7 @@ export function restoreHash({ place, name, point }: RestoreSource): string {
  * repeat: it does nothing if data exists or the state is `existing`.
  */
 export function restoreFlags(
-  { name, birth, peerUrl }: Pick<MemberPlan, 'name' | 'birth' | 'peerUrl'>,
+  { name, birth, peerUrl, restore }: Pick<MemberPlan, 'restore' | 'name' | 'birth' | 'peerUrl'>,
   place: { readonly dataDir: string; readonly state: string; readonly resultFile: string },
 ): readonly string[] {
   const initialCluster = birth.initialCluster.map((one) => `${one.name}=${one.peerUrl}`);
@@ -32,6 +32,7 @@ export function restoreFlags(
     `--initial-cluster-token=${birth.initialClusterToken}`,
     // The bump and the compaction force watchers and caches to resync.
     `--bump-revision=${revisionsAhead}`,
+    ...(restore?.bumpFrom === undefined ? [] : [`--bump-from=${restore.bumpFrom}`]),
     '--mark-compacted',
     `--result-file=${place.resultFile}`,
   ];

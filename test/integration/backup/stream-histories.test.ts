@@ -203,3 +203,28 @@ test('a time whose changes were pruned or lost is refused', { skip }, async (t) 
   assert.match(stderr, new RegExp(`revisions ${lost} to ${lost} were pruned or lost`));
   assert.equal(existsSync(dataDir), false);
 });
+
+test('the backups of a restored cluster verify, generation after generation', {
+  skip,
+}, async (t) => {
+  const world = new DbWorld(t);
+  let member = await world.member('etcd-ts', 'generation-0');
+  for (const generation of [1, 2, 3]) {
+    await world.start(member);
+    const revision = await put(member, 'a', '1', '2');
+    await put(member, 'a', '3');
+    const place = world.path(`backups-${generation}`);
+    await world.run(
+      'etcd-ts',
+      'backup',
+      'save',
+      '--verify',
+      `--endpoints=${member.endpoint}`,
+      place,
+    );
+    await member.kill('SIGKILL');
+    member = await world.member('etcd-ts', `generation-${generation}`);
+    const flags = [`--to-revision=${revision}`, '--bump-revision=1000000000', '--mark-compacted'];
+    await world.run('etcd-ts', 'backup', 'restore', place, ...flags, ...world.restoreFlags(member));
+  }
+});
