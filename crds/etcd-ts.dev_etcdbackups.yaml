@@ -88,8 +88,8 @@ spec:
                       required:
                         - name
                       description: "A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and ca.crt where the server
-                        has an authority of its own. Default: the rights of the service account or
-                        the node."
+                        has a private CA. Default: the credentials of the service account or the
+                        node."
                       properties:
                         name:
                           type: string
@@ -111,10 +111,10 @@ spec:
                           type: string
                           maxLength: 512
                           pattern: ^https?://[^/]
-                          description: "URL of a server that speaks S3. Default: Amazon’s own."
+                          description: "URL of an S3-compatible server. Default: AWS."
                         forcePathStyle:
                           type: boolean
-                          description: "Whether the bucket stands in the path. Default: with an endpoint."
+                          description: "Put the bucket in the URL path. Default: true with an endpoint."
                     pvc:
                       type: object
                       required:
@@ -133,29 +133,29 @@ spec:
                 verify:
                   type: boolean
                   default: true
-                  description: Restore the backup for a trial and compare it with what the cluster said of its data.
-                    Needs room for it on the node, or as resources say.
+                  description: Verify the backup with a trial restore against the hash and key count of the cluster.
+                    Needs ephemeral storage for it on the node.
                 snapshotTimeout:
                   type: string
                   maxLength: 32
                   pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$
                   default: 1h
-                  description: How long all of it may take, waiting for a pod and further tries included.
+                  description: Overall timeout, including scheduling and retries.
                 retention:
                   type: object
-                  description: What stays at the destination once this backup is good. Without it everything does. The
-                    newest sound and the newest verified backup always stay, and those of other
-                    clusters.
+                  description: "Which backups and changes to keep after this backup succeeds. Default: all. The newest
+                    intact and newest verified backup are always kept, as are those of other
+                    clusters."
                   properties:
                     keep:
                       type: integer
                       format: int32
                       minimum: 0
-                      description: How many of the newest sound backups stay.
+                      description: Number of newest intact backups to keep.
                     keepWithin:
                       type: string
                       pattern: ^[0-9]{1,6}[mhdw]$
-                      description: How young a backup is that stays, such as 30d or 12h.
+                      description: Keep backups younger than this, such as 30d or 12h.
                   x-kubernetes-validations:
                     - rule: has(self.keep) || has(self.keepWithin)
                       message: say keep, keepWithin or both
@@ -167,8 +167,8 @@ spec:
                   type: string
                   minLength: 1
                   maxLength: 253
-                  description: For a destination that knows a pod by its service account. The pod gets no token for
-                    the API server.
+                  description: Service account for workload identity at the destination. The pod gets no token for the
+                    API server.
               x-kubernetes-validations:
                 - rule: self == oldSelf
                   message: "a backup cannot change: make another one"
@@ -246,4 +246,4 @@ spec:
                     - type
           x-kubernetes-validations:
             - rule: self.metadata.name.size() <= 63
-              message: "the name can have 63 characters: a Job is called so, too"
+              message: the name can have 63 characters, because a Job is named after it

@@ -73,7 +73,7 @@ spec:
                   type: string
                   minLength: 1
                   maxLength: 256
-                  description: "When, as cron has it: `0 3 * * *` is each night at three."
+                  description: "A cron expression: `0 3 * * *` is each night at three."
                 timeZone:
                   type: string
                   minLength: 1
@@ -86,26 +86,26 @@ spec:
                 immediate:
                   type: boolean
                   default: false
-                  description: Make the first one at once, and not only when its time comes.
+                  description: Start the first backup immediately.
                 startingDeadlineSeconds:
                   type: integer
                   format: int64
                   minimum: 10
-                  description: "How late a backup may begin whose time was missed. Default: any time later."
+                  description: "How late a missed backup may still start. Default: no limit."
                 successfulJobsHistoryLimit:
                   type: integer
                   format: int32
                   minimum: 1
                   maximum: 100
                   default: 7
-                  description: How many EtcdBackups stay that succeeded. What they have saved stays as retention says.
+                  description: Successful EtcdBackup objects to keep. Stored data follows retention instead.
                 failedJobsHistoryLimit:
                   type: integer
                   format: int32
                   minimum: 1
                   maximum: 100
                   default: 3
-                  description: How many stay that failed.
+                  description: Failed EtcdBackup objects to keep.
                 continuous:
                   type: object
                   description: Also stream every change to the destination, so that a restore can reach any revision
@@ -142,8 +142,8 @@ spec:
                           required:
                             - name
                           description: "A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and ca.crt where the server
-                            has an authority of its own. Default: the rights of the service account
-                            or the node."
+                            has a private CA. Default: the credentials of the service account or the
+                            node."
                           properties:
                             name:
                               type: string
@@ -165,10 +165,10 @@ spec:
                               type: string
                               maxLength: 512
                               pattern: ^https?://[^/]
-                              description: "URL of a server that speaks S3. Default: Amazon’s own."
+                              description: "URL of an S3-compatible server. Default: AWS."
                             forcePathStyle:
                               type: boolean
-                              description: "Whether the bucket stands in the path. Default: with an endpoint."
+                              description: "Put the bucket in the URL path. Default: true with an endpoint."
                         pvc:
                           type: object
                           required:
@@ -187,29 +187,29 @@ spec:
                     verify:
                       type: boolean
                       default: true
-                      description: Restore the backup for a trial and compare it with what the cluster said of its data.
-                        Needs room for it on the node, or as resources say.
+                      description: Verify the backup with a trial restore against the hash and key count of the cluster.
+                        Needs ephemeral storage for it on the node.
                     snapshotTimeout:
                       type: string
                       maxLength: 32
                       pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$
                       default: 1h
-                      description: How long all of it may take, waiting for a pod and further tries included.
+                      description: Overall timeout, including scheduling and retries.
                     retention:
                       type: object
-                      description: What stays at the destination once this backup is good. Without it everything does. The
-                        newest sound and the newest verified backup always stay, and those of other
-                        clusters.
+                      description: "Which backups and changes to keep after this backup succeeds. Default: all. The newest
+                        intact and newest verified backup are always kept, as are those of other
+                        clusters."
                       properties:
                         keep:
                           type: integer
                           format: int32
                           minimum: 0
-                          description: How many of the newest sound backups stay.
+                          description: Number of newest intact backups to keep.
                         keepWithin:
                           type: string
                           pattern: ^[0-9]{1,6}[mhdw]$
-                          description: How young a backup is that stays, such as 30d or 12h.
+                          description: Keep backups younger than this, such as 30d or 12h.
                       x-kubernetes-validations:
                         - rule: has(self.keep) || has(self.keepWithin)
                           message: say keep, keepWithin or both
@@ -221,8 +221,8 @@ spec:
                       type: string
                       minLength: 1
                       maxLength: 253
-                      description: For a destination that knows a pod by its service account. The pod gets no token for
-                        the API server.
+                      description: Service account for workload identity at the destination. The pod gets no token for the
+                        API server.
                   description: What each backup does, as in an EtcdBackup.
               x-kubernetes-validations:
                 - rule: self.clusterRef == oldSelf.clusterRef
@@ -315,4 +315,4 @@ spec:
                     - type
           x-kubernetes-validations:
             - rule: self.metadata.name.size() <= 52
-              message: "the name can have 52 characters: a Job is called so, too"
+              message: the name can have 52 characters, because a Job is named after it

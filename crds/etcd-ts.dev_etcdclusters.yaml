@@ -77,15 +77,14 @@ spec:
                   minimum: 1
                   maximum: 9
                   default: 3
-                  description: "Voting members. Odd sizes: an even one survives no more than one less."
+                  description: "Voting members. Prefer odd sizes: an even size tolerates no more failures."
                 version:
                   type: string
                   maxLength: 64
                   pattern: ^v?[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.-]+)?$
                   description: Image tag of the members, such as v0.1.0. Without it a new cluster gets that of the
                     operator and keeps it when the operator is upgraded. A version of etcd, such as
-                    v3.5.21, is passed over with a warning in the status, unless imageRegistry is
-                    there.
+                    v3.5.21, is ignored with a warning in the status, unless imageRegistry is set.
                 imageRegistry:
                   type: string
                   maxLength: 255
@@ -131,8 +130,8 @@ spec:
                       type: object
                       required:
                         - max
-                      description: Volumes become larger by themselves when the data does, if their storage class can
-                        expand. They never become smaller.
+                      description: Grow volumes automatically with the data, if their storage class allows expansion. They
+                        never become smaller.
                       properties:
                         enabled:
                           type: boolean
@@ -141,19 +140,19 @@ spec:
                           type: string
                           pattern: ^[1-9][0-9]?%$
                           default: 80%
-                          description: The part of the quota that fits the volume at which it grows.
+                          description: A volume grows when this share of the quota that fits it is used.
                         step:
                           type: string
                           pattern: ^([1-9][0-9]?|100)%$
                           default: 25%
-                          description: How much is added, of the present size.
+                          description: How much to add, relative to the current size.
                         max:
                           type: string
                           maxLength: 32
                           description: No volume grows beyond this size.
                       x-kubernetes-validations:
                         - rule: isQuantity(self.max) && quantity(self.max).compareTo(quantity('1')) >= 0
-                          message: max is no quantity of Kubernetes, such as 100Gi
+                          message: max is not a Kubernetes quantity, such as 100Gi
                     retentionPolicy:
                       type: object
                       default:
@@ -186,7 +185,7 @@ spec:
                     - rule: "isQuantity(self.volumeSizeRequest) &&
                         quantity(self.volumeSizeRequest).compareTo(quantity(self.medium == 'Memory'
                         ? '0' : '1')) >= 0"
-                      message: "volumeSizeRequest is no quantity of Kubernetes: write a number and one of the units k
+                      message: "volumeSizeRequest is not a Kubernetes quantity: write a number and one of the units k
                         (small), M, G, T, P, E or Ki, Mi, Gi, Ti, Pi, Ei, as in 8Gi"
                 etcdOptions:
                   type: array
@@ -339,9 +338,9 @@ spec:
                         securityContext:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
-                          description: Of the pod, merged over the restricted default (non-root 65532, RuntimeDefault). The
-                            container always has a read-only root, no capabilities and no way to
-                            more rights.
+                          description: The pod context, merged over the default (non-root 65532, RuntimeDefault). The
+                            container always has a read-only root, no capabilities and no privilege
+                            escalation.
                           properties:
                             allowPrivilegeEscalation:
                               type: boolean
@@ -363,7 +362,7 @@ spec:
                   properties:
                     enabled:
                       type: boolean
-                      description: Whether etcd asks who calls. May change while the cluster runs.
+                      description: Whether clients must authenticate. May change while the cluster runs.
                     rootCredentialsSecretRef:
                       type: object
                       required:
@@ -377,7 +376,7 @@ spec:
                           maxLength: 253
                 bootstrap:
                   type: object
-                  description: How a new cluster begins. Without effect once it has formed.
+                  description: The initial data of a new cluster. Has no effect once it has formed.
                   properties:
                     restore:
                       type: object
@@ -388,7 +387,7 @@ spec:
                           type: object
                           required:
                             - name
-                          description: An EtcdBackup of this namespace, in the place of destination and name.
+                          description: An EtcdBackup in this namespace, instead of destination and name.
                           properties:
                             name:
                               type: string
@@ -413,8 +412,8 @@ spec:
                               required:
                                 - name
                               description: "A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and ca.crt where the server
-                                has an authority of its own. Default: the rights of the service
-                                account or the node."
+                                has a private CA. Default: the credentials of the service account or
+                                the node."
                               properties:
                                 name:
                                   type: string
@@ -436,10 +435,10 @@ spec:
                                   type: string
                                   maxLength: 512
                                   pattern: ^https?://[^/]
-                                  description: "URL of a server that speaks S3. Default: Amazon’s own."
+                                  description: "URL of an S3-compatible server. Default: AWS."
                                 forcePathStyle:
                                   type: boolean
-                                  description: "Whether the bucket stands in the path. Default: with an endpoint."
+                                  description: "Put the bucket in the URL path. Default: true with an endpoint."
                             pvc:
                               type: object
                               required:
@@ -459,7 +458,7 @@ spec:
                           type: string
                           maxLength: 253
                           pattern: ^[A-Za-z0-9][A-Za-z0-9._-]*$
-                          description: 'Name of a backup, as "etcd-ts backup list" has it. Default: the newest sound one.'
+                          description: 'Name of a backup, as "etcd-ts backup list" has it. Default: the newest intact one.'
                         toRevision:
                           type: integer
                           format: int64
@@ -492,25 +491,24 @@ spec:
                         - rule: has(self.backupRef) != has(self.destination)
                           message: give backupRef or destination
                         - rule: "!(has(self.backupRef) && has(self.name))"
-                          message: "name goes with destination: the EtcdBackup says its own"
+                          message: "name goes with destination: an EtcdBackup already names its backup"
                 restore:
                   type: object
                   required:
                     - replaces
                   description: "Takes this cluster back to a backup, once: the restored cluster has another id, so
                     this may stay in the manifest for ever. The backup is restored for a trial
-                    before any member stops, and the volumes that there were are kept."
+                    before any member stops, and the old volumes are kept."
                   properties:
                     replaces:
                       type: string
                       pattern: ^[0-9a-f]{1,16}$
-                      description: status.clusterID of the cluster that is given up. Nothing happens to one with another
-                        id.
+                      description: status.clusterID of the cluster to replace. A cluster with another id is unaffected.
                     backupRef:
                       type: object
                       required:
                         - name
-                      description: An EtcdBackup of this namespace, in the place of destination and name.
+                      description: An EtcdBackup in this namespace, instead of destination and name.
                       properties:
                         name:
                           type: string
@@ -535,8 +533,8 @@ spec:
                           required:
                             - name
                           description: "A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and ca.crt where the server
-                            has an authority of its own. Default: the rights of the service account
-                            or the node."
+                            has a private CA. Default: the credentials of the service account or the
+                            node."
                           properties:
                             name:
                               type: string
@@ -558,10 +556,10 @@ spec:
                               type: string
                               maxLength: 512
                               pattern: ^https?://[^/]
-                              description: "URL of a server that speaks S3. Default: Amazon’s own."
+                              description: "URL of an S3-compatible server. Default: AWS."
                             forcePathStyle:
                               type: boolean
-                              description: "Whether the bucket stands in the path. Default: with an endpoint."
+                              description: "Put the bucket in the URL path. Default: true with an endpoint."
                         pvc:
                           type: object
                           required:
@@ -614,7 +612,7 @@ spec:
                     - rule: has(self.backupRef) != has(self.destination)
                       message: give backupRef or destination
                     - rule: "!(has(self.backupRef) && has(self.name))"
-                      message: "name goes with destination: the EtcdBackup says its own"
+                      message: "name goes with destination: an EtcdBackup already names its backup"
                     - rule: "has(self.backupRef) || has(self.name) || (has(self.toRevision) ? 1 : 0) + (has(self.toTime) ?
                         1 : 0) + (has(self.latest) && self.latest ? 1 : 0) > 0"
                       message: name must name one backup unless toRevision, toTime or latest is set
@@ -674,12 +672,12 @@ spec:
                               type: string
                               maxLength: 32
                               pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$
-                              description: "Of a certificate. Default: 90d. Such as 90d or 2160h."
+                              description: "Certificate lifetime. Default: 90d. Such as 90d or 2160h."
                             renewBefore:
                               type: string
                               maxLength: 32
                               pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$
-                              description: "It is replaced when it has this left. Default: a third of its duration. Such as 90d or
+                              description: "Renew this long before expiry. Default: a third of the duration. Such as 90d or
                                 2160h."
                             authoritySecret:
                               type: string
@@ -703,12 +701,12 @@ spec:
                               type: string
                               maxLength: 32
                               pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$
-                              description: "Of a certificate. Default: 90d. Such as 90d or 2160h."
+                              description: "Certificate lifetime. Default: 90d. Such as 90d or 2160h."
                             renewBefore:
                               type: string
                               maxLength: 32
                               pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$
-                              description: "It is replaced when it has this left. Default: a third of its duration. Such as 90d or
+                              description: "Renew this long before expiry. Default: a third of the duration. Such as 90d or
                                 2160h."
                             issuerRef:
                               type: object
@@ -769,12 +767,12 @@ spec:
                               type: string
                               maxLength: 32
                               pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$
-                              description: "Of a certificate. Default: 90d. Such as 90d or 2160h."
+                              description: "Certificate lifetime. Default: 90d. Such as 90d or 2160h."
                             renewBefore:
                               type: string
                               maxLength: 32
                               pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$
-                              description: "It is replaced when it has this left. Default: a third of its duration. Such as 90d or
+                              description: "Renew this long before expiry. Default: a third of the duration. Such as 90d or
                                 2160h."
                             authoritySecret:
                               type: string
@@ -798,12 +796,12 @@ spec:
                               type: string
                               maxLength: 32
                               pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$
-                              description: "Of a certificate. Default: 90d. Such as 90d or 2160h."
+                              description: "Certificate lifetime. Default: 90d. Such as 90d or 2160h."
                             renewBefore:
                               type: string
                               maxLength: 32
                               pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$
-                              description: "It is replaced when it has this left. Default: a third of its duration. Such as 90d or
+                              description: "Renew this long before expiry. Default: a third of the duration. Such as 90d or
                                 2160h."
                             issuerRef:
                               type: object
@@ -896,8 +894,8 @@ spec:
                             - Automatic
                             - Disabled
                           default: Manual
-                          description: "Manual: the status names the command that goes on with the data that is left.
-                            Automatic: the operator does so by itself. Disabled: nobody does."
+                          description: "Manual: the status gives the command that recovers from the remaining data. Automatic:
+                            the operator recovers by itself. Disabled: no recovery."
                         graceWindow:
                           type: string
                           pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$
@@ -906,7 +904,7 @@ spec:
                           description: "With Automatic: how long the loss must have been certain."
                 maintenance:
                   type: object
-                  description: What is done by itself about a store that is full, or larger than its data.
+                  description: Automatic handling of a full or fragmented store.
                   properties:
                     nospace:
                       type: string
@@ -915,11 +913,11 @@ spec:
                         - Remediate
                       default: ReportOnly
                       description: "When the alarm NOSPACE stops all writes. Remediate: old versions of keys are removed,
-                        members are defragmented, and the alarm is taken back when there is room."
+                        members are defragmented, and the alarm is disarmed once there is room."
                     defrag:
                       type: object
                       description: "When members give free space of their files back to the disk, one at a time. With both
-                        fields: at these times, those that have so much."
+                        fields: at the scheduled times, only members above the threshold."
                       properties:
                         schedule:
                           type: string
@@ -938,7 +936,7 @@ spec:
                         - rule: has(self.schedule) || has(self.freeSpaceAbove)
                           message: a schedule or freeSpaceAbove is needed
                         - rule: "!has(self.freeSpaceAbove) || isQuantity(self.freeSpaceAbove)"
-                          message: freeSpaceAbove is no quantity of Kubernetes, such as 200Mi
+                          message: freeSpaceAbove is not a Kubernetes quantity, such as 200Mi
               x-kubernetes-validations:
                 - rule: "!has(self.image) || (!has(self.version) && !has(self.imageRegistry))"
                   message: image excludes version and imageRegistry

@@ -83,7 +83,7 @@ spec:
                       rangeEnd:
                         type: string
                         maxLength: 1024
-                        description: The first key behind the range.
+                        description: The exclusive end of the range.
                       prefix:
                         type: string
                         maxLength: 1024

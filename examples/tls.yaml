@@ -1,4 +1,4 @@
-# Members speak TLS with each other and with clients, who must show a certificate. Apply it to a cluster
+# Members use TLS with each other and require client certificates. You can apply this to a cluster
 # that runs, too: docs/tls.md. Applications mount the Secret secured-client-tls.
 apiVersion: etcd-ts.dev/v1alpha1
 kind: EtcdCluster

@@ -1,4 +1,4 @@
-# What is most often set, each with the reason. Without a field its default counts.
+# The most common settings, each with its reason. Omitted fields keep their defaults.
 apiVersion: etcd-ts.dev/v1alpha1
 kind: EtcdCluster
 metadata:

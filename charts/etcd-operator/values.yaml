@@ -60,7 +60,7 @@ metrics:
   prometheusRule:
     enabled: false
     labels: {}
-    # How old the last good backup of a cluster may be that has a schedule or an EtcdBackup.
+    # Maximum age of the last good backup, for clusters with a schedule or an EtcdBackup.
     backupHours: 26
 
 resources:

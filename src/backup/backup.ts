@@ -17,7 +17,7 @@ import { verify } from './verify.ts';
 
 const root: Command = {
   name: 'etcd-ts backup',
-  about: 'Saves all data of a cluster and brings it back',
+  about: 'Saves and restores all data of a cluster',
   flags: globalFlags,
   commands: [
     save,

@@ -25,3 +25,8 @@ export async function backupsIn(store: Store): Promise<readonly Backup[]> {
   }
   return backups;
 }
+
+/** The backup itself is damaged, as opposed to being unreachable. */
+export class DamagedBackup extends Error {
+  override readonly name = 'DamagedBackup';
+}

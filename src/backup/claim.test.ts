@@ -45,7 +45,7 @@ const ofDeadProcess = (text: string): string =>
 const ofOtherMachine = (text: string): string =>
   ofDeadProcess(text).replace(/"machine":"/, '$&other');
 
-test('a name is claimed once, and never that of a backup', async (t) => {
+test('a name can be claimed once, and not if a backup has it', async (t) => {
   const { folder, store } = world(t);
   const claim = await Claim.take(store, 'a', systemClock);
   assert.ok(claim);
@@ -57,14 +57,14 @@ test('a name is claimed once, and never that of a backup', async (t) => {
   assert.deepEqual(readdirSync(folder), ['a.snapshot']);
 });
 
-test('what a killed save of this machine has left goes at once', async (t) => {
+test('the leftovers of a save killed on this machine are removed at once', async (t) => {
   const at = world(t);
   await leftover(at, ['old.snapshot.part', 'other.snapshot', 'mine.txt'], ofDeadProcess);
   assert.deepEqual(await removeLeftovers(at.store, 'own'), ['old']);
   assert.deepEqual(readdirSync(at.folder), ['mine.txt', 'other.snapshot']);
 });
 
-test('a backup is whole with its note, though the save was killed behind it', async (t) => {
+test('a backup with its note is complete, even if the save was killed afterwards', async (t) => {
   const at = world(t);
   await leftover(at, ['old.snapshot', 'old.json'], ofDeadProcess);
   writeFileSync(join(at.folder, 'old.json'), note);
@@ -72,7 +72,7 @@ test('a backup is whole with its note, though the save was killed behind it', as
   assert.deepEqual(readdirSync(at.folder), ['old.json', 'old.snapshot']);
 });
 
-test('a note that was cut short makes no backup', async (t) => {
+test('a truncated note does not count as a backup', async (t) => {
   const at = world(t);
   await leftover(at, ['old.snapshot', 'old.json'], ofDeadProcess);
   writeFileSync(join(at.folder, 'old.json'), note.slice(0, 40));
@@ -89,7 +89,7 @@ test('a save that may still run is left alone', async (t) => {
   }
 });
 
-test('a save of another machine is dead when its claim is old by the clock of the store', async (t) => {
+test('a save on another machine is dead once its claim is old by the store clock', async (t) => {
   const at = world(t);
   await leftover(at, ['old.snapshot'], ofOtherMachine);
   const claim = await Claim.take(at.store, 'own', systemClock);
@@ -100,11 +100,11 @@ test('a save of another machine is dead when its claim is old by the clock of th
   await claim?.release();
 });
 
-test('a save that was taken for dead does not end as a backup', async (t) => {
+test('a save that was considered dead cannot complete', async (t) => {
   const { folder, store } = world(t);
   const claim = await Claim.take(store, 'a', systemClock);
   rmSync(join(folder, 'a.saving'));
-  await assert.rejects(async () => await claim?.assertHeld(), /took this one for dead/);
+  await assert.rejects(async () => await claim?.assertHeld(), /another save removed its files/);
 });
 
 test('a retry on another machine removes the leftovers of its own request at once', async (t) => {

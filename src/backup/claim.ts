@@ -59,7 +59,7 @@ export class Claim {
     await this.#renewal;
     const text = await this.#store.readText(this.#name + claimSuffix);
     if (text === ownerText(this.#renewed, this.#request)) return;
-    throw new Error('another save took this one for dead, because it stood still for too long');
+    throw new Error('this save stalled for too long, and another save removed its files');
   }
 
   /** A claim that cannot be removed is a leftover, as after a kill. */

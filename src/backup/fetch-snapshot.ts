@@ -6,7 +6,7 @@ import type { Progress } from '../base/progress.ts';
 import { nodeDisk } from '../etcd/io/node-disk.ts';
 import { writeChunks } from '../etcd/snap/snapshot-file.ts';
 import type { Backup } from './backups.ts';
-import { DamagedBackup } from './damaged-backup.ts';
+import { DamagedBackup } from './backups.ts';
 import { snapshotSuffix } from './note.ts';
 import type { Store } from './store.ts';
 
@@ -28,12 +28,12 @@ export async function fetchSnapshot(
   const hash = createHash('sha256');
   let bytes = 0;
   const checked = async function* (): AsyncGenerator<Uint8Array> {
-    for await (const piece of store.read(file)) {
+    for await (const chunk of store.read(file)) {
       stop.throwIfAborted();
-      hash.update(piece);
-      bytes += piece.length;
-      progress.advance(piece.length);
-      yield piece;
+      hash.update(chunk);
+      bytes += chunk.length;
+      progress.advance(chunk.length);
+      yield chunk;
     }
   };
   progress.begin('reading the backup', note.bytes, 'bytes');

@@ -52,11 +52,11 @@ export class FolderStore implements Store {
     return await readFile(this.pathOf(name), 'utf8').catch(nothingThere);
   }
 
-  async write(name: string, pieces: AsyncIterable<Uint8Array>): Promise<void> {
+  async write(name: string, chunks: AsyncIterable<Uint8Array>): Promise<void> {
     const path = this.pathOf(name);
     if (await nodeDisk.exists(path)) throw new FileExists(path);
     await nodeDisk.makeDir(this.#folder);
-    await writeChunks(nodeDisk, path, pieces);
+    await writeChunks(nodeDisk, path, chunks);
   }
 
   read(name: string): AsyncIterable<Uint8Array> {

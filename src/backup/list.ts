@@ -14,7 +14,7 @@ export const list: Command = {
   name: 'list',
   usage: '<destination>',
   about: 'Lists backups, the oldest first',
-  details: `Lists the backups of a place, the oldest first, and the changes that "stream" has kept. With "-w json" a program can read it.`,
+  details: `Lists the backups at a destination, oldest first, and the changes that "stream" has stored. Use "-w json" for scripts.`,
   flags: s3Flags,
   run: runList,
 };

@@ -9,7 +9,7 @@ import { processOutput } from '../ctl/output.ts';
 import { Session } from '../ctl/session.ts';
 import { openSnapshot } from './member-snapshot.ts';
 
-test('a member that has died since it was chosen is given up soon', {
+test('a member that died after it was chosen times out quickly', {
   timeout: 60_000,
 }, async () => {
   const surroundings = { environment: {}, output: processOutput, input: processInput };

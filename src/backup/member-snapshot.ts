@@ -22,7 +22,7 @@ export type MemberSnapshot = {
   /** The file size, including the trailing checksum. */
   readonly bytes: number;
   /** Throws at the end if the checksum does not match. */
-  readonly pieces: AsyncIterable<Uint8Array>;
+  readonly chunks: AsyncIterable<Uint8Array>;
   close(): void;
 };
 
@@ -50,7 +50,7 @@ export async function openSnapshot(
       });
       if (opened !== undefined) return opened;
     }
-    throw new Error(`${member.name} compacts its keys without a pause`);
+    throw new Error(`${member.name} compacts too often for a consistent snapshot`);
   } catch (error) {
     connection.close();
     throw error;
@@ -78,7 +78,7 @@ async function openOnce(
     if (first.done === true) throw new Error(`${member.name} sent an empty snapshot`);
     await assertNotCompacted(connection, figures);
     const { blob, remainingBytes, version } = first.value;
-    const pieces = async function* (): AsyncGenerator<Uint8Array> {
+    const chunks = async function* (): AsyncGenerator<Uint8Array> {
       const checksum = new Checksum();
       checksum.add(blob);
       yield blob;
@@ -95,7 +95,7 @@ async function openOnce(
     };
     const bytes = blob.length + remainingBytes + checksumBytes;
     const served = version === '' ? (member.status?.version ?? '') : version;
-    return { member, version: served, figures, bytes, pieces: pieces(), close };
+    return { member, version: served, figures, bytes, chunks: chunks(), close };
   } catch (error) {
     cancel();
     throw error;

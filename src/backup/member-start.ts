@@ -9,7 +9,7 @@ export const memberStartFlags: readonly Flag[] = [
     name: 'initial-cluster-state',
     type: 'text',
     about:
-      "As the member that starts next has it: with 'new' data that is there already is left " +
+      "The state of the member that starts next: with 'new' existing data is left " +
       "alone, with 'existing' nothing is restored",
   },
   {
@@ -17,7 +17,7 @@ export const memberStartFlags: readonly Flag[] = [
     type: 'integer',
     about: 'Count --bump-revision from this revision if it is later than the restored one',
   },
-  { name: 'result-file', type: 'text', about: 'File for what was restored, as JSON' },
+  { name: 'result-file', type: 'text', about: 'File that receives the result as JSON' },
 ];
 
 /**

@@ -22,7 +22,7 @@ test('names sort by time and name the revision', () => {
   assert.ok(backupName(at, 99_999) < backupName(at + 1_000, 5));
 });
 
-test('a note is read as it was written; anything else is no note', () => {
+test('a note round-trips, and other text is rejected', () => {
   assert.deepEqual(maybeParseNote(formatNote(note)), note);
   const others = [
     '',

@@ -5,7 +5,7 @@ import { formatId, maybeParseId } from '../etcd/proto/ids.ts';
 import { type Backup, backupsIn } from './backups.ts';
 import { destinationOf } from './location.ts';
 import { snapshotSuffix } from './note.ts';
-import { keepFlags, maybeKeep, removeOld } from './remove-old.ts';
+import { keepFlags, maybeKeep, removeOld } from './retention.ts';
 import { runUntilStopped } from './run-until-stopped.ts';
 import { s3Flags } from './s3-settings.ts';
 import { removeOldChanges } from './stream/old-changes.ts';
@@ -18,15 +18,15 @@ export const prune: Command = {
 
   etcd-ts backup prune /backups/main/ --keep=14 --keep-within=30d
 
-What one of the two keeps stays. So do the newest backup that is sound, the newest that was
-verified, those of other clusters, and every other file. Changes that "stream" has kept go with the
-last backup that they could follow.`,
+A backup stays if either flag covers it. So do the newest intact backup, the newest verified one,
+those of other clusters, and unrelated files. Streamed changes are removed when no remaining backup
+precedes them.`,
   flags: [
     ...keepFlags,
     {
       name: 'cluster-id',
       type: 'text',
-      about: 'Whose backups, in hexadecimal; otherwise those of --endpoints, or of the only one',
+      about: 'Cluster id in hexadecimal; defaults to that of --endpoints, or the only one',
     },
     { name: 'dry-run', type: 'bool', about: 'Only say what would be removed' },
     ...s3Flags,
@@ -63,7 +63,7 @@ async function clusterOf({ flags, session }: Call, all: readonly Backup[]): Prom
   const given = flags.text('cluster-id');
   if (given !== '') {
     const id = maybeParseId(given);
-    if (id === undefined) throw badArguments(`--cluster-id ${given} is no id in hexadecimal`);
+    if (id === undefined) throw badArguments(`--cluster-id ${given} is not a hexadecimal id`);
     return formatId(id);
   }
   if (flags.isGiven('endpoints')) {

@@ -152,7 +152,7 @@ export async function wantedBackup({ store, name }: Location): Promise<Backup> {
   if (name === undefined) throw new Error(`there is no sound backup in ${store.location}`);
   const file = store.location + name + snapshotSuffix;
   throw new Error(
-    `${file} is no backup of "etcd-ts backup save", or has lost its note: ` +
+    `${file} is not a backup of "etcd-ts backup save", or has lost its note: ` +
       '"etcd-ts db restore" takes any snapshot of etcd',
   );
 }

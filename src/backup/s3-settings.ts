@@ -23,17 +23,17 @@ export type S3Settings = {
 const authorityVariable = 'ETCD_TS_S3_CA';
 
 export const s3Flags: readonly Flag[] = [
-  { name: 's3-endpoint', type: 'text', about: 'URL of a server that speaks S3' },
+  { name: 's3-endpoint', type: 'text', about: 'URL of an S3-compatible server' },
   { name: 's3-region', type: 'text', about: 'Region of the bucket' },
   {
     name: 's3-path-style',
     type: 'bool',
-    about: 'Name the bucket in the path; always so with an endpoint of your own',
+    about: 'Put the bucket in the URL path; the default with a custom endpoint',
   },
   {
     name: 's3-cacert',
     type: 'text',
-    about: 'File with the authorities that the S3 server is checked by',
+    about: 'CA certificates for verifying the S3 server',
   },
 ];
 

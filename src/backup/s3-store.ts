@@ -17,7 +17,6 @@ import {
   UploadPartCommand,
 } from '@aws-sdk/client-s3';
 import type { Environment } from '../ctl/global-flags.ts';
-import { inParts } from './parts.ts';
 import { isRefusal, isUnknownToServer, isWithoutFile, S3Failure } from './s3-failure.ts';
 import type { S3Place, S3Settings } from './s3-settings.ts';
 import { FileExists, type Store, type StoredFile, type Write } from './store.ts';
@@ -92,9 +91,9 @@ export class S3Store implements Store {
     }
   }
 
-  async write(name: string, pieces: AsyncIterable<Uint8Array>, how: Write): Promise<void> {
+  async write(name: string, chunks: AsyncIterable<Uint8Array>, how: Write): Promise<void> {
     const { bytes, about, stop } = how;
-    if (bytes <= partBytesMin) return await this.#writeAtOnce(name, pieces, how);
+    if (bytes <= partBytesMin) return await this.#writeAtOnce(name, chunks, how);
     const object = this.#object(name);
     if (await this.#exists(name)) throw new FileExists(this.location + name);
     const create = new CreateMultipartUploadCommand({ ...object, Metadata: { ...about } });
@@ -111,10 +110,10 @@ export class S3Store implements Store {
       const partBytes = Math.max(partBytesMin, Math.ceil(bytes / partsMax));
       const Parts: CompletedPart[] = [];
       let onItsWay: Promise<CompletedPart> | undefined;
-      for await (const part of inParts(pieces, partBytes)) {
+      for await (const part of inParts(chunks, partBytes)) {
         if (onItsWay !== undefined) Parts.push(await onItsWay);
         onItsWay = send(part, Parts.length + 1);
-        onItsWay.catch(() => {}); // Whoever awaits it hears of it.
+        onItsWay.catch(() => {}); // The error surfaces where the part is awaited.
       }
       if (onItsWay !== undefined) Parts.push(await onItsWay);
       await this.#complete(name, { ...upload, MultipartUpload: { Parts } });
@@ -129,11 +128,11 @@ export class S3Store implements Store {
   /** Writes a small file with one request instead of four; there are many such files. */
   async #writeAtOnce(
     name: string,
-    pieces: AsyncIterable<Uint8Array>,
+    chunks: AsyncIterable<Uint8Array>,
     { about, stop }: Write,
   ): Promise<void> {
     const parts: Uint8Array[] = [];
-    for await (const piece of pieces) parts.push(piece);
+    for await (const chunk of chunks) parts.push(chunk);
     const Body = Buffer.concat(parts);
     const request = { ...this.#object(name), Body, Metadata: { ...about } };
     const options = { abortSignal: stop };
@@ -144,7 +143,7 @@ export class S3Store implements Store {
       if (isRefusal(error)) {
         // The answer to the first attempt may have been lost, and the second one refused.
         const there: Uint8Array[] = [];
-        for await (const piece of this.read(name)) there.push(piece);
+        for await (const chunk of this.read(name)) there.push(chunk);
         if (Body.equals(Buffer.concat(there))) return;
         throw new FileExists(this.location + name);
       }
@@ -164,9 +163,9 @@ export class S3Store implements Store {
       const answer = await this.#named(name, this.#client.send(request));
       total ??= answer.ContentLength;
       try {
-        for await (const piece of bodyOf(answer)) {
-          at += piece.length;
-          yield piece;
+        for await (const chunk of bodyOf(answer)) {
+          at += chunk.length;
+          yield chunk;
         }
         return;
       } catch (error) {
@@ -228,7 +227,7 @@ export class S3Store implements Store {
 }
 
 function bodyOf({ Body }: GetObjectCommandOutput): AsyncIterable<Uint8Array> {
-  return Body as unknown as AsyncIterable<Uint8Array>; // In Node.js it is a stream of Node's.
+  return Body as unknown as AsyncIterable<Uint8Array>; // Under Node.js the body is a Node stream.
 }
 
 /** The SDK takes omitted settings from its own variables and files. */
@@ -254,4 +253,26 @@ function clientConfig(settings: S3Settings, environment: Environment): S3ClientC
       httpsAgent: new Agent({ keepAlive: true, ...(ca !== undefined && { ca }) }),
     },
   };
+}
+
+/** Regroups chunks into upload parts of equal size; only the last may be smaller. */
+export async function* inParts(
+  chunks: AsyncIterable<Uint8Array>,
+  partBytes: number,
+): AsyncGenerator<Uint8Array> {
+  let part = Buffer.allocUnsafe(partBytes);
+  let filled = 0;
+  for await (const chunk of chunks) {
+    for (let at = 0; at < chunk.length; ) {
+      const taken = chunk.subarray(at, at + partBytes - filled);
+      part.set(taken, filled);
+      filled += taken.length;
+      at += taken.length;
+      if (filled < partBytes) continue;
+      yield part;
+      part = Buffer.allocUnsafe(partBytes); // The previous call is still in flight.
+      filled = 0;
+    }
+  }
+  if (filled > 0) yield part.subarray(0, filled);
 }

@@ -15,8 +15,8 @@ import { Claim, removeLeftovers } from './claim.ts';
 import { destinationOf } from './location.ts';
 import { type MemberSnapshot, openSnapshot } from './member-snapshot.ts';
 import { backupName, formatNote, type Note, noteSuffix, snapshotSuffix, timeText } from './note.ts';
-import { keepFlags, maybeKeep, removeOld } from './remove-old.ts';
 import { ReportFile } from './report-file.ts';
+import { keepFlags, maybeKeep, removeOld } from './retention.ts';
 import { runUntilStopped } from './run-until-stopped.ts';
 import { s3Flags } from './s3-settings.ts';
 import type { Store } from './store.ts';
@@ -27,21 +27,25 @@ export const save: Command = {
   name: 'save',
   usage: '<destination>',
   about: 'Saves all data of a cluster',
-  details: `Saves all data of a cluster, from a follower that is well if there is one:
+  details: `Saves all data of a cluster, from a healthy follower if there is one:
 
   etcd-ts backup save --endpoints=127.0.0.1:2379 /backups/main/
 
 The backup counts only once it is whole. No earlier one is ever changed. With --keep or
 --keep-within old ones are removed when the new one is good, as "prune" does.`,
   flags: [
-    { name: 'verify', type: 'bool', about: 'Restore it for a trial at once, as "verify" does' },
+    {
+      name: 'verify',
+      type: 'bool',
+      about: 'Verify the backup with a trial restore, as "verify" does',
+    },
     ...keepFlags,
     {
       name: 'once',
       type: 'text',
-      about: 'A word of your own: of several tries with the same one, only one makes a backup',
+      about: 'Request id: successive attempts with the same id produce one backup',
     },
-    { name: 'report', type: 'text', about: 'File to write what came of it to, as JSON' },
+    { name: 'report', type: 'text', about: 'File that receives the outcome as JSON' },
     ...s3Flags,
   ],
   run: async (call) => {
@@ -137,7 +141,7 @@ async function firstSnapshot(
       reasons.push(`${member.name}: ${(error as Error).message}`);
     }
   }
-  const why = reasons.length === 0 ? 'none that votes answers and is sound' : reasons.join('\n');
+  const why = reasons.length === 0 ? 'no healthy voting member answers' : reasons.join('\n');
   throw new Failure(exitCodes.interrupted, `no member gives a snapshot: ${why}`);
 }
 
@@ -172,11 +176,11 @@ async function saveSnapshot(
     const counted = async function* (): AsyncGenerator<Uint8Array> {
       // A failure while waiting for a chunk is the member's.
       report.stage = 'cluster';
-      for await (const piece of snapshot.pieces) {
+      for await (const chunk of snapshot.chunks) {
         report.stage = 'destination';
-        hash.update(piece);
-        yield piece;
-        progress.advance(piece.length);
+        hash.update(chunk);
+        yield chunk;
+        progress.advance(chunk.length);
         report.stage = 'cluster';
       }
       report.stage = 'destination';

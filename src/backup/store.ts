@@ -37,11 +37,18 @@ export interface Store {
    * Writes a file of any size atomically: a failed write leaves nothing. Throws FileExists instead
    * of overwriting.
    */
-  write(name: string, pieces: AsyncIterable<Uint8Array>, how: Write): Promise<void>;
+  write(name: string, chunks: AsyncIterable<Uint8Array>, how: Write): Promise<void>;
   read(name: string): AsyncIterable<Uint8Array>;
   /** The file's local path; undefined for a remote store. */
   pathOf(name: string): string | undefined;
   remove(name: string): Promise<void>;
   /** Removes the partial data that killed writes left for names with this prefix. */
   removeUnfinished(beginning: string): Promise<void>;
+}
+
+/** Reads a whole file, which must fit in memory. */
+export async function readBytes(store: Store, name: string): Promise<Uint8Array> {
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of store.read(name)) chunks.push(chunk);
+  return Buffer.concat(chunks);
 }

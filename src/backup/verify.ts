@@ -10,7 +10,7 @@ import { restoreCommand } from '../etcd/db/restore.ts';
 import { withStoppedMember } from '../etcd/db/stopped-member.ts';
 import { nodeDisk } from '../etcd/io/node-disk.ts';
 import type { Backup } from './backups.ts';
-import { DamagedBackup } from './damaged-backup.ts';
+import { DamagedBackup } from './backups.ts';
 import { fetchSnapshot, scratchFolder } from './fetch-snapshot.ts';
 import { locationOf } from './location.ts';
 import { formatNote, type Note, noteSuffix, snapshotSuffix, timeText } from './note.ts';
@@ -23,11 +23,11 @@ import { verifyChanges } from './stream/verify-changes.ts';
 export const verify: Command = {
   name: 'verify',
   usage: '<destination or backup>',
-  about: 'Restores a backup for a trial, by default the newest, and compares it',
+  about: 'Verifies a backup, by default the newest, with a trial restore',
   details: `Restores a backup into a folder below TMPDIR and compares its hash, revision and number
 of keys with what the cluster said when it was saved. Ends with 0 when they are equal, and with 2
 when the backup is damaged. The changes that "stream" has kept are read too: all of them, or those
-from the backup on that is named.`,
+after the named backup.`,
   flags: s3Flags,
   run: async (call) => {
     const { store, name } = await locationOf(call);

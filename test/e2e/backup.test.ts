@@ -74,7 +74,7 @@ function step(
   });
 }
 
-step('a backup that is asked for with its cluster waits for it, and is proved', async () => {
+step('a backup created together with its cluster waits for it, and is verified', async () => {
   const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' };
   await applyManifest({
     ...{ apiVersion: 'v1', kind: 'Namespace' },
@@ -132,7 +132,7 @@ step(
 );
 
 step(
-  'what is missing or refused is told, and made good when it comes',
+  'missing or rejected resources are reported, and the backup proceeds once they exist',
   async () => {
     await makeSecret('wrong', { ...s3Keys, AWS_SECRET_ACCESS_KEY: 'other' });
     await declare('EtcdBackup', 'early', { destination: s3('early', 'later') });
@@ -154,7 +154,7 @@ step(
 );
 
 step(
-  'pods that are killed, of the operator too, double nothing',
+  'pods that are killed, including the operator, cause no duplicate',
   async () => {
     await declare('EtcdBackup', 'killed', { destination: s3('killed') });
     const pod = await until('its pod runs', async () => {
@@ -174,7 +174,7 @@ step(
   missingS3Program,
 );
 
-step('a schedule has made a backup in time, and removes old ones', async () => {
+step('a schedule makes a backup on time, and prunes old ones', async () => {
   const name = await until('a Job of the schedule', async () => {
     const { items } = await api.list<V1Job>(resources.job, namespace, '');
     const names = items.map(({ metadata }) => metadata?.name ?? '');
@@ -308,7 +308,7 @@ step(
   missingS3Program || fullRunOnly,
 );
 
-step('an EtcdBackup goes, and what it has saved stays', async () => {
+step('deleting an EtcdBackup keeps its stored data', async () => {
   const { name } = await ended('first');
   await kubectl('delete', 'etcdbackup', '-n', namespace, 'first', '--timeout=60s');
   if (missingS3Program === false) {

@@ -49,7 +49,7 @@ function step(name: string, body: () => Promise<void>): void {
   });
 }
 
-step('a cluster is saved on a volume, and then comes to harm', async () => {
+step('a cluster is saved to a volume, and then a key is overwritten', async () => {
   const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' };
   await applyManifest({
     ...{ apiVersion: 'v1', kind: 'Namespace' },
@@ -74,28 +74,25 @@ step('a cluster is saved on a volume, and then comes to harm', async () => {
   await withClient(main, (client) => client.put('key/1', 'bad'));
 });
 
-step(
-  'what cannot be restored is told with its cause, and a corrected manifest goes on',
-  async () => {
-    const missing = { s3: { bucket: 'none' }, secretRef: { name: 'no-such-secret' } };
-    await applyManifest(
-      manifestOf(copy, { size: 1, bootstrap: { restore: { destination: missing } } }),
-    );
-    await told(copy, /no-such-secret/);
-    const unknown = { backupRef: { name: 'nowhere' } };
-    await applyManifest(manifestOf(copy, { size: 1, bootstrap: { restore: unknown } }));
-    await told(copy, /EtcdBackup nowhere is not there/);
-    const wrong = { destination, name: 'no-such-backup' };
-    await applyManifest(manifestOf(copy, { size: 1, bootstrap: { restore: wrong } }));
-    await told(copy, /no-such-backup\.snapshot is no backup/);
-    assert.equal((await clusterObject(api, copy))?.status?.clusterID ?? '', '');
-    await applyManifest(manifestOf(copy, { size: 1, bootstrap: { restore: { destination } } }));
-    const { clusterID, restored } = await settled(copy, 1);
-    assert.notEqual(clusterID, former);
-    assert.equal(restored?.backup, `pvc://backups/main/${backup.name}.snapshot`);
-    await isAsSaved(copy);
-  },
-);
+step('a failed restore reports its cause, and a corrected manifest proceeds', async () => {
+  const missing = { s3: { bucket: 'none' }, secretRef: { name: 'no-such-secret' } };
+  await applyManifest(
+    manifestOf(copy, { size: 1, bootstrap: { restore: { destination: missing } } }),
+  );
+  await told(copy, /no-such-secret/);
+  const unknown = { backupRef: { name: 'nowhere' } };
+  await applyManifest(manifestOf(copy, { size: 1, bootstrap: { restore: unknown } }));
+  await told(copy, /EtcdBackup nowhere is not there/);
+  const wrong = { destination, name: 'no-such-backup' };
+  await applyManifest(manifestOf(copy, { size: 1, bootstrap: { restore: wrong } }));
+  await told(copy, /no-such-backup\.snapshot is not a backup/);
+  assert.equal((await clusterObject(api, copy))?.status?.clusterID ?? '', '');
+  await applyManifest(manifestOf(copy, { size: 1, bootstrap: { restore: { destination } } }));
+  const { clusterID, restored } = await settled(copy, 1);
+  assert.notEqual(clusterID, former);
+  assert.equal(restored?.backup, `pvc://backups/main/${backup.name}.snapshot`);
+  await isAsSaved(copy);
+});
 
 step('a backup that is damaged stops no member', async () => {
   const uidsOf = async () =>
@@ -154,7 +151,7 @@ step('a running cluster goes back to its backup, whenever its operator is killed
   );
 });
 
-step('a member that loses its volume gets the data of today, not the backup', async () => {
+step('a member that loses its volume gets current data, not the backup', async () => {
   await withClient(main, (client) => client.put('key/1', 'newer'));
   const { clusterID } = await settled(main, 3);
   const name = 'main-0';

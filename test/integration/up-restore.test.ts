@@ -173,7 +173,7 @@ test('a running cluster goes back to a backup, once, and keeps what it had', lim
   });
 });
 
-test('a backup that is no good is told, and the members never hear of it', limit, async (t) => {
+test('a bad backup is reported, and no member is affected', limit, async (t) => {
   await withBackup(t, async ({ up, ctl, place, name }) => {
     const former = idOf(up);
     const file = `${place}${name}.snapshot`;

@@ -41,8 +41,8 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
 {{- end }}
 
 {{/*
-Of roles and bindings that are shared by all namespaces, or are in those of others: two releases of one name
-have one each. No namespace has a dot in its name.
+The name of cluster-wide roles and bindings, and of those in other namespaces. It includes the release's
+namespace, which cannot contain a dot, so two releases of the same name do not collide.
 */}}
 {{- define "etcd-operator.roleName" -}}
 {{- printf "%s.%s" (include "etcd-operator.fullname" .) .Release.Namespace }}
@@ -71,7 +71,7 @@ takes that off), and every cluster would go with it.
 {{- end }}
 
 {{/*
-The same of one CRD, for (list . PLURAL): those that are newer than EtcdCluster's may have come by another way.
+The same for one CRD, given (list . PLURAL). CRDs newer than EtcdCluster may have been installed separately.
 */}}
 {{- define "etcd-operator.ownsCrdOf" -}}
 {{- $name := printf "%s.etcd-ts.dev" (last .) }}
@@ -89,7 +89,7 @@ The same of one CRD, for (list . PLURAL): those that are newer than EtcdCluster'
 
 {{/*
 What the operator may do where its clusters are: what it uses, and no more. It reads Secrets by name
-only, but whoever creates StatefulSets can mount any: docs/security.md.
+only, but the right to create workloads allows mounting any: docs/security.md.
 */}}
 {{- define "etcd-operator.rules" -}}
 - apiGroups: [etcd-ts.dev]

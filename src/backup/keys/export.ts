@@ -14,18 +14,18 @@ import { endLine, headerLine, recordLine } from './keys-file.ts';
 export const exportKeys: Command = {
   name: 'export',
   usage: '<file or ->',
-  about: 'Writes the keys of a prefix as lines that people can read',
+  about: 'Writes the keys under a prefix as readable JSON lines',
   details: `Writes the keys of a tenant, or all, as they are at one revision:
 
   etcd-ts backup export --prefix=/tenants/a/ a.jsonl
 
 Each line is JSON: text as text, other bytes in base64. "import" puts them into a cluster.`,
   flags: [
-    { name: 'prefix', type: 'text', about: 'Only keys that begin so' },
+    { name: 'prefix', type: 'text', about: 'Export only keys with this prefix' },
     {
       name: 'rev',
       type: 'integer',
-      about: 'As they were at this revision, if it is not compacted',
+      about: 'Export the keys at this revision, unless it is compacted',
     },
   ],
   run: runExport,
@@ -53,7 +53,7 @@ async function runExport({ args, flags, session }: Call): Promise<void> {
       yield Buffer.from(endLine(keys));
     };
     if (path !== '-') await writeChunks(nodeDisk, path, lines());
-    else for await (const piece of lines()) session.output.raw(piece);
+    else for await (const chunk of lines()) session.output.raw(chunk);
     progress.hide();
     session.output.complaint(`exported ${keys} keys as they were at revision ${revision}`);
   });

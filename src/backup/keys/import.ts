@@ -20,11 +20,15 @@ export const importKeys: Command = {
   etcd-ts backup import --prefix=/tenants/a/ --to-prefix=/tenants/b/ a.jsonl
 
 A key that has another value there is not touched without --overwrite: nothing is imported then.
-Leases stay behind.`,
+Leases are not imported.`,
   flags: [
-    { name: 'prefix', type: 'text', about: 'Only keys of the file that begin so' },
-    { name: 'to-prefix', type: 'text', about: 'What they begin with instead' },
-    { name: 'overwrite', type: 'bool', about: 'Replace what has another value in the cluster' },
+    { name: 'prefix', type: 'text', about: 'Import only keys with this prefix' },
+    { name: 'to-prefix', type: 'text', about: 'Replace the prefix with this one' },
+    {
+      name: 'overwrite',
+      type: 'bool',
+      about: 'Overwrite keys that have a different value in the cluster',
+    },
     {
       name: 'delete-others',
       type: 'bool',
@@ -35,7 +39,7 @@ Leases stay behind.`,
       name: 'max-txn-ops',
       type: 'integer',
       initial: '128',
-      about: 'Most changes in one transaction',
+      about: 'Maximum number of changes per transaction',
     },
   ],
   run: runImport,
@@ -46,7 +50,7 @@ async function runImport(call: Call): Promise<void> {
   const [given = '', ...more] = args;
   if (given === '' || more.length > 0) throw badArguments('give one file, or - for the input');
   const operationsMax = flags.number('max-txn-ops');
-  if (operationsMax < 1) throw badArguments('--max-txn-ops is at least 1');
+  if (operationsMax < 1) throw badArguments('--max-txn-ops must be at least 1');
   await runUntilStopped(async (stop, progress) => {
     // The input is read twice: nothing is written until all of it has been validated.
     const path = given === '-' ? await inputAsFile() : given;

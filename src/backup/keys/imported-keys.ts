@@ -145,6 +145,6 @@ export class ImportedKeys {
 }
 
 function changedMeanwhile(key: Uint8Array): Error {
-  const words = 'got another value while others were imported: import the file again';
+  const words = 'changed during the import: import the file again';
   return new Error(`the key ${quoted(key)} ${words}`);
 }

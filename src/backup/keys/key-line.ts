@@ -62,12 +62,12 @@ export function bytesOfField(fields: Fields, name: string): Uint8Array {
 export function countOf(fields: Fields, name: string): number {
   const count = fields[name];
   if (Number.isSafeInteger(count) && Number(count) >= 0) return Number(count);
-  throw new Error(`its ${name} is no number`);
+  throw new Error(`its ${name} is not a number`);
 }
 
 export function leaseOf(text: unknown): bigint {
   const id = typeof text === 'string' ? maybeParseId(text) : undefined;
-  if (id === undefined) throw new Error('its lease is no id in hexadecimal');
+  if (id === undefined) throw new Error('its lease is not a hexadecimal id');
   return BigInt.asIntN(64, id);
 }
 
@@ -77,5 +77,5 @@ export function fieldsOf(line: string): Fields {
   if (typeof fields === 'object' && fields !== null && !Array.isArray(fields)) {
     return fields as Fields;
   }
-  throw new Error('it is no JSON object');
+  throw new Error('it is not a JSON object');
 }

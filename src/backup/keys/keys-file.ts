@@ -57,12 +57,12 @@ export type KeysFile = {
 };
 
 /** Parses an export. Errors include the line number. */
-export async function readKeys(pieces: AsyncIterable<Uint8Array>): Promise<KeysFile> {
-  const lines = linesOf(pieces);
+export async function readKeys(chunks: AsyncIterable<Uint8Array>): Promise<KeysFile> {
+  const lines = linesOf(chunks);
   const first = await lines.next();
   const fields = first.done === true ? {} : numbered(1, () => fieldsOf(first.value));
   if (fields['format'] !== format) {
-    throw new Error(`it is no export of keys: its first line does not say "${format}"`);
+    throw new Error(`it is not an export of keys: its first line does not say "${format}"`);
   }
   const header = numbered(1, () => ({
     clusterId: String(fields['clusterId']),
@@ -103,16 +103,16 @@ function numbered<T>(line: number, read: () => T): T {
 }
 
 /** Splits at newlines only. Node's readline also splits at characters that a value may contain. */
-async function* linesOf(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<string, undefined> {
+async function* linesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<string, undefined> {
   let begun: Uint8Array[] = [];
-  for await (const piece of pieces) {
+  for await (const chunk of chunks) {
     let start = 0;
-    for (let end = piece.indexOf(0x0a); end !== -1; end = piece.indexOf(0x0a, start)) {
-      yield Buffer.concat([...begun, piece.subarray(start, end)]).toString('utf8');
+    for (let end = chunk.indexOf(0x0a); end !== -1; end = chunk.indexOf(0x0a, start)) {
+      yield Buffer.concat([...begun, chunk.subarray(start, end)]).toString('utf8');
       begun = [];
       start = end + 1;
     }
-    if (start < piece.length) begun.push(piece.subarray(start));
+    if (start < chunk.length) begun.push(chunk.subarray(start));
   }
   if (begun.length > 0) yield Buffer.concat(begun).toString('utf8');
   return undefined;

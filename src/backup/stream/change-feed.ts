@@ -150,7 +150,7 @@ export class ChangeFeed {
   #next(revision: number, changes: Changes): FeedNews {
     const last = this.#position.revision;
     if (revision !== last + 1) {
-      throw new Error(`a member told of revision ${revision} right after ${last}`);
+      throw new Error(`a member sent revision ${revision} right after ${last}`);
     }
     this.#position = { revision, changes };
     return { kind: 'revision', revision, changes };
@@ -209,7 +209,8 @@ class Progress {
       const atMs = systemClock.wallMs();
       const revision = await currentRevision(this.#connection, frozenMs);
       const isSilent = !this.isWaiting && systemClock.monotonicMs() - this.#movedMs > callMs;
-      if (this.#asked !== undefined && isSilent) throw new Error('a member tells of no changes');
+      if (this.#asked !== undefined && isSilent)
+        throw new Error('the member has stopped sending changes');
       this.#asked ??= { revision, atMs };
       this.#stream.write({ progressRequest: {} });
     } catch (error) {

@@ -3,19 +3,18 @@ import { systemClock } from '../../base/clock.ts';
 import { noProgress } from '../../base/progress.ts';
 import { hashKv } from '../../ctl/endpoint-commands.ts';
 import type { Session } from '../../ctl/session.ts';
-import { type Backup, backupsIn } from '../backups.ts';
-import { DamagedBackup } from '../damaged-backup.ts';
+import { type Backup, backupsIn, DamagedBackup } from '../backups.ts';
 import { snapshotSuffix, timeText } from '../note.ts';
 import { ReportFile } from '../report-file.ts';
 import { saveBackup } from '../save.ts';
 import type { Store } from '../store.ts';
+import { readBytes } from '../store.ts';
 import { ChangeFeed, currentRevision, HistoryLost, type Position } from './change-feed.ts';
 import { decodeChanges } from './changes-file.ts';
 import { ChangesWriter } from './changes-writer.ts';
 import type { MemberChoice } from './member-choice.ts';
 import { mergeFiles } from './merge-files.ts';
 import { formatSeriesNote, type SeriesNote, seriesIn, seriesSuffix, spansOf } from './series.ts';
-import { readBytes } from './stored-bytes.ts';
 import type { StreamClaim } from './stream-claim.ts';
 
 export type StreamOptions = {
@@ -173,7 +172,7 @@ export class ChangeStream {
     const giveUp = new AbortController();
     const limit = (): void => {
       void systemClock.after(lastWriteMs, ended.signal).then(
-        () => giveUp.abort(new Error('what was received last could not be written')),
+        () => giveUp.abort(new Error('the last received changes could not be written')),
         () => {},
       );
     };

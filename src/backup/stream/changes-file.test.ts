@@ -3,7 +3,7 @@ import { randomInt } from 'node:crypto';
 import { test } from 'node:test';
 import { gunzipSync } from 'node:zlib';
 import { seededRandom } from '../../base/random.ts';
-import { DamagedBackup } from '../damaged-backup.ts';
+import { DamagedBackup } from '../backups.ts';
 import {
   type ChangesContents,
   decodeChanges,
@@ -44,7 +44,7 @@ test('changes are read as they were written', async () => {
   assert.match(gunzipSync(bytes).toString(), /"key":"grüße\u2028\\n\\"","valueBase64":"AP8K"/);
 });
 
-test('any damage is found, or changes nothing', async () => {
+test('damage is either detected or harmless', async () => {
   const seed = randomInt(2 ** 31);
   const random = seededRandom(seed);
   const bytes = await encodeChanges(contents);

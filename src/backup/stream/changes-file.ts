@@ -1,5 +1,5 @@
 /**
- * A file of changes: lines of JSON, compressed by gzip, so that `zcat` shows who changed what.
+ * A file of changes: lines of JSON, compressed by gzip, so that `zcat` shows what changed.
  *
  *   {"format":"etcd-ts changes 1","clusterId":"…","series":"…","first":88121,"last":88190}
  *   {"lease":"694d…","ttl":60}                                    a lease that keys below have
@@ -7,7 +7,7 @@
  *   {"at":"…","key":"b","modRevision":88122,"deleted":true}
  *   {"sha256":"…"}                                                of all lines before it
  *
- * Changes stand in the order in which they were made. Those of one revision were made together and
+ * Changes appear in the order in which they were made. Those of one revision were made together and
  * are never in two files. `at` is when the change was received; with `"late":true` it was made
  * before that, at a time that is not known.
  */
@@ -16,7 +16,7 @@ import { promisify } from 'node:util';
 import { gunzip, gunzipSync, gzip } from 'node:zlib';
 import type { HistoryChange } from '../../etcd/db/later-history.ts';
 import { formatId } from '../../etcd/proto/ids.ts';
-import { DamagedBackup } from '../damaged-backup.ts';
+import { DamagedBackup } from '../backups.ts';
 import {
   bytesField,
   bytesOfField,
@@ -121,7 +121,7 @@ function headerOf(fields: Fields): ChangesHeader {
   const { clusterId, series } = fields;
   if (fields['format'] !== format) throw new Error(`its format is not "${format}"`);
   if (typeof clusterId !== 'string' || typeof series !== 'string') {
-    throw new Error('it does not say what it is of');
+    throw new Error('its header is incomplete');
   }
   return { clusterId, series, first: countOf(fields, 'first'), last: countOf(fields, 'last') };
 }

@@ -108,14 +108,14 @@ export class ChangesWriter {
     const contents = { clusterId, series, first, last, leaseTtls, changes };
     const bytes = await encodeChanges(contents);
     const name = changesFileName(series, first, last, changes.at(-1)?.atMs ?? systemClock.wallMs());
-    const pieces = async function* (): AsyncGenerator<Uint8Array> {
+    const chunks = async function* (): AsyncGenerator<Uint8Array> {
       yield bytes;
     };
     const about = { clusterId, first: String(first), last: String(last) };
     for (let pauseMs = retryMsFirst; ; pauseMs = Math.min(2 * pauseMs, retryMsMax)) {
       try {
         await assertHeld();
-        await store.write(name, pieces(), { bytes: bytes.length, about, stop: giveUp });
+        await store.write(name, chunks(), { bytes: bytes.length, about, stop: giveUp });
         break;
       } catch (error) {
         // An earlier attempt succeeded, but its response was lost.

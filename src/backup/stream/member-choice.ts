@@ -53,7 +53,7 @@ export class MemberChoice {
     const known = members.map(({ endpoint }) => endpoint);
     this.#endpoints = [...new Set([...given, ...known])];
     const member = members.find(({ endpoint }) => endpoint !== this.#left) ?? members[0];
-    if (member === undefined) throw new Error('no member that votes answers and is sound');
+    if (member === undefined) throw new Error('no healthy voting member answers');
     this.#left = member.endpoint;
     this.#connection = await this.#session.connect([member.endpoint]);
     this.name = nameOf(member);

@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { FolderStore } from '../folder-store.ts';
+import { readBytes } from '../store.ts';
 import { decodeChanges, encodeChanges, type ReceivedChange } from './changes-file.ts';
 import { mergeFiles } from './merge-files.ts';
 import { changesFileName, filesFor, formatSeriesNote, seriesIn, seriesSuffix } from './series.ts';
-import { readBytes } from './stored-bytes.ts';
 
 const series = '2026-12-23T130000Z';
 const clusterId = '1';
@@ -23,10 +23,10 @@ async function write(store: FolderStore, revision: number): Promise<void> {
   const about = { clusterId, series, first: revision, last: revision };
   const changes = [change(revision)];
   const bytes = await encodeChanges({ ...about, leaseTtls: new Map([[5n, revision]]), changes });
-  const pieces = async function* (): AsyncGenerator<Uint8Array> {
+  const chunks = async function* (): AsyncGenerator<Uint8Array> {
     yield bytes;
   };
-  await store.write(changesFileName(series, revision, revision, startMs + revision), pieces());
+  await store.write(changesFileName(series, revision, revision, startMs + revision), chunks());
 }
 
 async function revisionsIn(store: FolderStore, from: number, to: number): Promise<number[]> {

@@ -1,7 +1,7 @@
 import type { Store } from '../store.ts';
+import { readBytes } from '../store.ts';
 import { type ChangesContents, decodeChanges, encodeChanges } from './changes-file.ts';
 import { type ChangesFile, changesFileName, type Series, seriesIn } from './series.ts';
-import { readBytes } from './stored-bytes.ts';
 
 /** Files below this size are merged: a new one comes every few seconds and slows listings. */
 const smallBytes = 512 * 1024;
@@ -72,10 +72,10 @@ async function merge(
   const [first, last] = [parts[0]?.first ?? 0, parts.at(-1)?.last ?? 0];
   const about = { clusterId, series, first, last };
   const bytes = await encodeChanges({ ...about, leaseTtls, changes });
-  const pieces = async function* (): AsyncGenerator<Uint8Array> {
+  const chunks = async function* (): AsyncGenerator<Uint8Array> {
     yield bytes;
   };
   const name = changesFileName(series, first, last, parts.at(-1)?.toMs ?? 0);
   const told = { clusterId, first: String(first), last: String(last) };
-  await store.write(name, pieces(), { bytes: bytes.length, about: told, stop });
+  await store.write(name, chunks(), { bytes: bytes.length, about: told, stop });
 }

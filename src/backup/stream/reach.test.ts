@@ -56,7 +56,7 @@ test('a damaged backup reaches nothing', () => {
   assert.match(unreachableWords({ backups: [damaged], series: [former] }, 200), /no sound backup/);
 });
 
-test('what is missing is named, with the nearest that is there', () => {
+test('an error names the missing revisions and the nearest reachable ones', () => {
   const gap = series(hour(1), hour(5), [100, 200], [260, 400]);
   const at = { backups: [backup(150, hour(2)), backup(300, hour(3))], series: [gap] };
   assert.deepEqual(reachable(at), [
@@ -70,7 +70,7 @@ test('what is missing is named, with the nearest that is there', () => {
   assert.deepEqual(routesTo(at, 270), []);
 });
 
-test('changes go that no kept backup can be followed by', () => {
+test('changes that follow no kept backup are pruned', () => {
   const names = (...backups: Backup[]) => dispensableFiles([former, present], backups);
   assert.deepEqual(names(backup(450, hour(8))), [
     ...former.files.map(({ name }) => name),

@@ -1,5 +1,5 @@
 /**
- * Files of changes that belong together: a series is of one history without a gap.
+ * A series is a set of change files that cover one history without a gap.
  *
  *   2026-12-23T130000Z.stream                                            its note
  *   2026-12-23T130000Z.88121-88190.2026-12-23T130012.345Z.jsonl.gz      revisions, last time

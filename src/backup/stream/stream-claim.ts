@@ -58,7 +58,7 @@ export class StreamClaim {
     this.#file = file;
     this.#owner = owner;
     this.#stopRenewing = clock.every(renewMs, () => {
-      this.#renewal = this.#renewal.then(() => this.#renew()).catch(() => {}); // The next one may.
+      this.#renewal = this.#renewal.then(() => this.#renew()).catch(() => {}); // Retried later.
     });
   }
 
@@ -66,7 +66,7 @@ export class StreamClaim {
   async assertHeld(): Promise<void> {
     const text = await this.#store.readText(this.#file);
     if (text !== undefined && maybeOwner(text)?.id === this.#owner.id) return;
-    throw new ClaimLost('another stream took over, because this one stood still for too long');
+    throw new ClaimLost('another stream took over, because this one stalled for too long');
   }
 
   /** A claim that cannot be removed is a leftover, as after a kill. */

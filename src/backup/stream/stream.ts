@@ -25,7 +25,7 @@ has compacted that meanwhile, it saves a backup and begins anew.`,
       name: 'max-lag',
       type: 'duration',
       initial: '10s',
-      about: 'How old a change may become before it is in its place',
+      about: 'How long a change may take to reach the destination',
     },
     {
       name: 'listen-status',
@@ -42,7 +42,7 @@ const lagMsMin = 1_000;
 async function runStream(call: Call): Promise<void> {
   const { flags, session } = call;
   const lagMs = flags.number('max-lag');
-  if (lagMs < lagMsMin) throw badArguments('--max-lag is at least one second');
+  if (lagMs < lagMsMin) throw badArguments('--max-lag must be at least one second');
   const { store } = await destinationOf(call);
   const status = new StatusServer();
   await runUntilStopped(async (stop) => {
@@ -51,7 +51,9 @@ async function runStream(call: Call): Promise<void> {
     const { choice: members, view } = await MemberChoice.of(session);
     const clusterId = formatId(view.clusterId);
     const claim = await StreamClaim.take(store, clusterId, stop, () => {
-      session.output.complaint('another stream has been here: waiting whether it still runs');
+      session.output.complaint(
+        'found the claim of another stream: waiting to see whether it still runs',
+      );
     });
     try {
       const changes = new ChangeStream({ session, store, clusterId, members, claim, lagMs, stop });

@@ -5,19 +5,19 @@ import { formatId, maybeParseId } from '../../etcd/proto/ids.ts';
 import { backupsIn } from '../backups.ts';
 import type { Location } from '../location.ts';
 import type { Store } from '../store.ts';
+import { readBytes } from '../store.ts';
 import { decodeChanges } from './changes-file.ts';
 import { endOf, isSound, type Kept, type Route, routesTo, unreachableWords } from './reach.ts';
 import { type Series, seriesIn } from './series.ts';
-import { readBytes } from './stored-bytes.ts';
 
 export const targetFlags: readonly Flag[] = [
-  { name: 'to-revision', type: 'integer', about: 'The state of this revision' },
-  { name: 'to-time', type: 'text', about: 'The state of this moment: 2026-12-23T13:00:00Z' },
-  { name: 'latest', type: 'bool', about: 'With every change that "stream" has kept' },
+  { name: 'to-revision', type: 'integer', about: 'Restore to this revision' },
+  { name: 'to-time', type: 'text', about: 'Restore to this time: 2026-12-23T13:00:00Z' },
+  { name: 'latest', type: 'bool', about: 'Restore every change that "stream" has stored' },
   {
     name: 'cluster-id',
     type: 'text',
-    about: 'With these: of which cluster, in hexadecimal, when there are several',
+    about: 'Cluster id in hexadecimal, if the destination holds several clusters',
   },
 ];
 
@@ -48,7 +48,7 @@ function parseTime(text: string): number {
   const isWhole = /^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/.test(text);
   const ms = isWhole ? Date.parse(text) : Number.NaN;
   if (!Number.isNaN(ms)) return ms;
-  throw badArguments(`--to-time ${text} is no time such as 2026-12-23T13:00:00Z`);
+  throw badArguments(`--to-time ${text} is not a time such as 2026-12-23T13:00:00Z`);
 }
 
 async function keptOf({ store, name }: Location, givenId: string): Promise<Kept> {
@@ -101,8 +101,8 @@ async function targetAtTime(store: Store, kept: Kept, timeMs: number): Promise<T
   }
   const { revision, isUnsure } = await revisionAt(store, series, timeMs);
   const warning = isUnsure
-    ? `what followed revision ${revision} was received after an interruption, and may be of before ` +
-      'that time: --to-revision takes more of it'
+    ? `the changes after revision ${revision} arrived after an interruption, and may predate ` +
+      'that time: restore to a revision to include them'
     : undefined;
   return targetAt({ ...kept, series: [series] }, revision, warning);
 }

@@ -1,10 +1,10 @@
 import type { Progress } from '../../base/progress.ts';
-import { DamagedBackup } from '../damaged-backup.ts';
+import { DamagedBackup } from '../backups.ts';
 import type { Store } from '../store.ts';
+import { readBytes } from '../store.ts';
 import { type ChangesContents, decodeChanges } from './changes-file.ts';
 import { endOf } from './reach.ts';
 import { type ChangesFile, type Series, seriesIn } from './series.ts';
-import { readBytes } from './stored-bytes.ts';
 
 type Wanted = {
   readonly store: Store;

@@ -36,7 +36,7 @@ export function authSchema(): Schema {
     properties: {
       enabled: {
         type: 'boolean',
-        description: 'Whether etcd asks who calls. May change while the cluster runs.',
+        description: 'Whether clients must authenticate. May change while the cluster runs.',
       },
       rootCredentialsSecretRef: secretRefSchema(
         "A Secret whose `password` is that of etcd's user root. Default: one that the operator " +

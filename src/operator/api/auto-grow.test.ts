@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseAutoGrow } from './auto-grow.ts';
 
-test('volumes that are to grow need a limit; the rest has a usual value', () => {
+test('autoGrow requires a maximum and defaults the other fields', () => {
   const problems: string[] = [];
   assert.deepEqual(parseAutoGrow({ max: '100Gi' }, problems), {
     enabled: true,
@@ -14,10 +14,10 @@ test('volumes that are to grow need a limit; the rest has a usual value', () => 
   assert.deepEqual(problems, []);
 });
 
-test('what is no percentage or size is refused by its name', () => {
+test('an invalid percentage or size is refused with its field name', () => {
   const rows: readonly (readonly [object, RegExp])[] = [
     [{}, /autoGrow\.max must say/],
-    [{ max: '100GB' }, /autoGrow\.max is no quantity of Kubernetes: write 100G/],
+    [{ max: '100GB' }, /autoGrow\.max is not a Kubernetes quantity: write 100G/],
     [{ max: '1Gi', step: '0%' }, /autoGrow\.step must be a percentage from 1% to 100%/],
     [{ max: '1Gi', step: 25 }, /autoGrow\.step/],
     [{ max: '1Gi', whenUsedAbove: '100%' }, /autoGrow\.whenUsedAbove .* to 99%/],

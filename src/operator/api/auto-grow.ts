@@ -51,21 +51,21 @@ export function autoGrowSchema(): Schema {
     type: 'object',
     required: ['max'],
     description:
-      'Volumes become larger by themselves when the data does, if their storage class can expand. ' +
+      'Grow volumes automatically with the data, if their storage class allows expansion. ' +
       'They never become smaller.',
     properties: {
       enabled: { type: 'boolean', default: true },
       whenUsedAbove: percentage(
         'whenUsedAbove',
-        'The part of the quota that fits the volume at which it grows.',
+        'A volume grows when this share of the quota that fits it is used.',
       ),
-      step: percentage('step', 'How much is added, of the present size.'),
+      step: percentage('step', 'How much to add, relative to the current size.'),
       max: { type: 'string', maxLength: 32, description: 'No volume grows beyond this size.' },
     },
     'x-kubernetes-validations': [
       {
         rule: "isQuantity(self.max) && quantity(self.max).compareTo(quantity('1')) >= 0",
-        message: 'max is no quantity of Kubernetes, such as 100Gi',
+        message: 'max is not a Kubernetes quantity, such as 100Gi',
       },
     ],
   };

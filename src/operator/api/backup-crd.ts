@@ -86,7 +86,7 @@ function rootSchema(backup: BackupKind): Schema {
     'x-kubernetes-validations': [
       {
         rule: `self.metadata.name.size() <= ${nameLengthMax}`,
-        message: `the name can have ${nameLengthMax} characters: a Job is called so, too`,
+        message: `the name can have ${nameLengthMax} characters, because a Job is named after it`,
       },
     ],
   };

@@ -36,7 +36,7 @@ test('slashes around a prefix do not matter', () => {
   }
 });
 
-test('what cannot be meant is named', () => {
+test('an invalid destination is refused with its field name', () => {
   assert.deepEqual(problemsOf({ provider: 'gcs', s3: { bucket: 'abc' } }), [
     'd.provider must be s3 or pvc',
   ]);

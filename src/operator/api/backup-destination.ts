@@ -99,7 +99,7 @@ export function backupDestinationSchema(description: string): Schema {
       },
       secretRef: secretRefSchema(
         'A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and ca.crt where the server ' +
-          'has an authority of its own. Default: the rights of the service account or the node.',
+          'has a private CA. Default: the credentials of the service account or the node.',
       ),
       s3: {
         type: 'object',
@@ -111,11 +111,11 @@ export function backupDestinationSchema(description: string): Schema {
             type: 'string',
             maxLength: 512,
             pattern: endpointPattern.source.replaceAll('\\/', '/'),
-            description: 'URL of a server that speaks S3. Default: Amazon’s own.',
+            description: 'URL of an S3-compatible server. Default: AWS.',
           },
           forcePathStyle: {
             type: 'boolean',
-            description: 'Whether the bucket stands in the path. Default: with an endpoint.',
+            description: 'Put the bucket in the URL path. Default: true with an endpoint.',
           },
         },
       },

@@ -64,15 +64,15 @@ export function backupRunProperties(): Record<string, Schema> {
       type: 'boolean',
       default: true,
       description:
-        'Restore the backup for a trial and compare it with what the cluster said of its data. ' +
-        'Needs room for it on the node, or as resources say.',
+        'Verify the backup with a trial restore against the hash and key count of the cluster. ' +
+        'Needs ephemeral storage for it on the node.',
     },
     snapshotTimeout: {
       type: 'string',
       maxLength: 32,
       pattern: durationPattern.source,
       default: timeoutDefault,
-      description: 'How long all of it may take, waiting for a pod and further tries included.',
+      description: 'Overall timeout, including scheduling and retries.',
     },
     retention: retentionSchema,
     resources: {
@@ -85,7 +85,7 @@ export function backupRunProperties(): Record<string, Schema> {
       minLength: 1,
       maxLength: 253,
       description:
-        'For a destination that knows a pod by its service account. The pod gets no token for the ' +
+        'Service account for workload identity at the destination. The pod gets no token for the ' +
         'API server.',
     },
   };
@@ -94,19 +94,19 @@ export function backupRunProperties(): Record<string, Schema> {
 const retentionSchema: Schema = {
   type: 'object',
   description:
-    'What stays at the destination once this backup is good. Without it everything does. The ' +
-    'newest sound and the newest verified backup always stay, and those of other clusters.',
+    'Which backups and changes to keep after this backup succeeds. Default: all. The ' +
+    'newest intact and newest verified backup are always kept, as are those of other clusters.',
   properties: {
     keep: {
       type: 'integer',
       format: 'int32',
       minimum: 0,
-      description: 'How many of the newest sound backups stay.',
+      description: 'Number of newest intact backups to keep.',
     },
     keepWithin: {
       type: 'string',
       pattern: '^[0-9]{1,6}[mhdw]$',
-      description: 'How young a backup is that stays, such as 30d or 12h.',
+      description: 'Keep backups younger than this, such as 30d or 12h.',
     },
   },
   'x-kubernetes-validations': [

@@ -104,7 +104,7 @@ function specSchema(): Schema {
         minimum: 1,
         maximum: specBounds.sizeMax,
         default: 3,
-        description: 'Voting members. Odd sizes: an even one survives no more than one less.',
+        description: 'Voting members. Prefer odd sizes: an even size tolerates no more failures.',
       },
       version: {
         type: 'string',
@@ -113,7 +113,7 @@ function specSchema(): Schema {
         description:
           'Image tag of the members, such as v0.1.0. Without it a new cluster gets that of the ' +
           'operator and keeps it when the operator is upgraded. A version of etcd, such as v3.5.21, ' +
-          'is passed over with a warning in the status, unless imageRegistry is there.',
+          'is ignored with a warning in the status, unless imageRegistry is set.',
       },
       imageRegistry: {
         type: 'string',
@@ -229,7 +229,7 @@ function volumeSizeRule(): Schema {
   const least = "quantity(self.medium == 'Memory' ? '0' : '1')";
   return rule(
     `isQuantity(${size}) && quantity(${size}).compareTo(${least}) >= 0`,
-    `volumeSizeRequest is no quantity of Kubernetes: ${quantityAdvice}`,
+    `volumeSizeRequest is not a Kubernetes quantity: ${quantityAdvice}`,
   );
 }
 
@@ -311,8 +311,8 @@ function podTemplateSchema(): Schema {
           securityContext: {
             ...anyObject,
             description:
-              'Of the pod, merged over the restricted default (non-root 65532, RuntimeDefault). The ' +
-              'container always has a read-only root, no capabilities and no way to more rights.',
+              'The pod context, merged over the default (non-root 65532, RuntimeDefault). The ' +
+              'container always has a read-only root, no capabilities and no privilege escalation.',
             properties: {
               allowPrivilegeEscalation: { type: 'boolean', enum: [false] },
               privileged: { type: 'boolean', enum: [false] },

@@ -5,7 +5,7 @@ import { nextCronMs } from './cron.ts';
 /** A Sunday. */
 const after = Date.UTC(2026, 10, 1, 12, 30, 20);
 
-test('the next time of a schedule', () => {
+test('a schedule yields its next time', () => {
   const rows: readonly (readonly [string, string])[] = [
     ['* * * * *', '2026-11-01T12:31'],
     ['30 12 * * *', '2026-11-02T12:30'],
@@ -25,7 +25,7 @@ test('the next time of a schedule', () => {
   }
 });
 
-test('what is no schedule, or never comes, has no next time', () => {
+test('an invalid or impossible schedule has no next time', () => {
   const wrong = ['', '* * * *', '60 * * * *', '* 24 * * *', '* * 0 * *', '*/0 * * * *', '@daily'];
   for (const text of [...wrong, '0 0 30 2 *', '0 5-3 * * *', '0 0 * * * *']) {
     assert.equal(nextCronMs(text, after), undefined, text);

@@ -149,7 +149,7 @@ const timing: Record<string, Schema> = {
     type: 'string',
     minLength: 1,
     maxLength: 256,
-    description: 'When, as cron has it: `0 3 * * *` is each night at three.',
+    description: 'A cron expression: `0 3 * * *` is each night at three.',
   },
   timeZone: {
     type: 'string',
@@ -165,19 +165,19 @@ const timing: Record<string, Schema> = {
   immediate: {
     type: 'boolean',
     default: false,
-    description: 'Make the first one at once, and not only when its time comes.',
+    description: 'Start the first backup immediately.',
   },
   startingDeadlineSeconds: {
     type: 'integer',
     format: 'int64',
     minimum: 10,
-    description: 'How late a backup may begin whose time was missed. Default: any time later.',
+    description: 'How late a missed backup may still start. Default: no limit.',
   },
   successfulJobsHistoryLimit: count(
     historyDefaults.successful,
-    'How many EtcdBackups stay that succeeded. What they have saved stays as retention says.',
+    'Successful EtcdBackup objects to keep. Stored data follows retention instead.',
   ),
-  failedJobsHistoryLimit: count(historyDefaults.failed, 'How many stay that failed.'),
+  failedJobsHistoryLimit: count(historyDefaults.failed, 'Failed EtcdBackup objects to keep.'),
 };
 
 function count(standard: number, description: string): Schema {

@@ -6,7 +6,7 @@ import { readEtcdBackupSchedule } from './etcd-backup-schedule.ts';
 const metadata = { name: 'first', namespace: 'db', uid: 'u' };
 const destination = { pvc: { claimName: 'backups' }, prefix: 'main' };
 
-test('a backup that says only where it goes is verified, and removes nothing', () => {
+test('a backup is verified and prunes nothing by default', () => {
   const backup = readEtcdBackup({ metadata, ...{ spec: { clusterRef: 'main', destination } } });
   assert.deepEqual(backup.problems, []);
   assert.equal(backup.clusterRef, 'main');
@@ -21,7 +21,7 @@ test('a backup that says only where it goes is verified, and removes nothing', (
   });
 });
 
-test('what the schema cannot say is a problem of the object', () => {
+test('errors that the schema cannot catch are reported as problems', () => {
   const spec = { clusterRef: 'main', destination, snapshotTimeout: '10ms' };
   const labels = { [scheduleLabel]: 'nightly' };
   const backup = readEtcdBackup({ metadata: { ...metadata, labels }, ...{ spec } });
@@ -29,7 +29,7 @@ test('what the schema cannot say is a problem of the object', () => {
   assert.equal(backup.schedule, 'nightly');
 });
 
-test('a schedule hands its template on as it was written', () => {
+test('a schedule passes its template on unchanged', () => {
   const template = { destination, retention: { keep: 3 } };
   const spec = { clusterRef: 'main', schedule: '0 3 * * *', immediate: true, template };
   const schedule = readEtcdBackupSchedule({ metadata, ...{ spec } });

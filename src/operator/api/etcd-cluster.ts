@@ -188,7 +188,7 @@ export type ClientEndpoints = {
 
 export type ClusterPhase =
   | 'Creating'
-  | 'Restoring' // a backup takes the place of its data
+  | 'Restoring' // its data is being replaced by a backup
   | 'Healthy'
   | 'Progressing'
   | 'Degraded'

@@ -6,7 +6,7 @@ import { isDestructive, optionComplaint, optionValue, refusedFlags } from './etc
 
 const owned = refusedFlags[0]?.names ?? [];
 
-test('options that tune a member may stand', () => {
+test('tuning options are accepted', () => {
   for (const option of [
     '--election-timeout=2000',
     '--experimental-watch-progress-notify-interval=5m',
@@ -36,7 +36,7 @@ test("the operator's own flags are refused under every name that the server take
   assert.match(optionComplaint('--experimental-force-new-cluster=true') ?? '', /belongs to the/);
 });
 
-test('what cannot take effect is refused with the reason, unless it is off', () => {
+test('an ineffective option is refused with the reason, unless it is off', () => {
   for (const option of ['--auto-tls', '--client-cert-auth=true', '--trusted-ca-file=/ca.crt']) {
     assert.match(optionComplaint(option) ?? '', /has no effect here: spec\.tls/);
   }
@@ -46,7 +46,7 @@ test('what cannot take effect is refused with the reason, unless it is off', () 
   assert.notEqual(optionComplaint('--cert-file=/a=false'), undefined);
 });
 
-test('an option that would keep a member from starting is refused as the server says it', () => {
+test('an option that prevents startup is refused with the error of the server', () => {
   const reasons: Record<string, RegExp> = {
     '--log-level': /needs an argument/,
     '--heartbeat-interval=fast': /invalid value "fast"/,

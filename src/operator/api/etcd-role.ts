@@ -69,7 +69,7 @@ function permissionsSchema(): Schema {
       required: ['access'],
       properties: {
         key: key('One key, or with rangeEnd the first of a range.'),
-        rangeEnd: key('The first key behind the range.'),
+        rangeEnd: key('The exclusive end of the range.'),
         prefix: key("All keys that begin with it; '' is every key."),
         access: { type: 'string', enum: ['Read', 'Write', 'ReadWrite'] },
       },

@@ -59,7 +59,7 @@ function parseDefrag(value: unknown, doubts: string[]): DefragPolicy | undefined
 export function maintenanceSchema(): Schema {
   return {
     type: 'object',
-    description: 'What is done by itself about a store that is full, or larger than its data.',
+    description: 'Automatic handling of a full or fragmented store.',
     properties: {
       nospace: {
         type: 'string',
@@ -67,13 +67,13 @@ export function maintenanceSchema(): Schema {
         default: choices[0],
         description:
           'When the alarm NOSPACE stops all writes. Remediate: old versions of keys are removed, ' +
-          'members are defragmented, and the alarm is taken back when there is room.',
+          'members are defragmented, and the alarm is disarmed once there is room.',
       },
       defrag: {
         type: 'object',
         description:
           'When members give free space of their files back to the disk, one at a time. With both ' +
-          'fields: at these times, those that have so much.',
+          'fields: at the scheduled times, only members above the threshold.',
         properties: {
           schedule: {
             type: 'string',
@@ -94,7 +94,7 @@ export function maintenanceSchema(): Schema {
           },
           {
             rule: '!has(self.freeSpaceAbove) || isQuantity(self.freeSpaceAbove)',
-            message: 'freeSpaceAbove is no quantity of Kubernetes, such as 200Mi',
+            message: 'freeSpaceAbove is not a Kubernetes quantity, such as 200Mi',
           },
         ],
       },

@@ -9,7 +9,7 @@ const object = (kind: string, spec: object, name: unknown = 'a') => ({
   spec: { clusterRef: 'main', ...spec },
 });
 
-test('users and roles are read with their defaults, and others are of another kind', () => {
+test('users and roles get their defaults, and other kinds are skipped', () => {
   const user = parseDeclared(object('EtcdUser', { passwordSecretRef: { name: 'login' } }));
   assert.partialDeepStrictEqual(user, {
     kind: 'declared',

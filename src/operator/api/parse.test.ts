@@ -71,7 +71,7 @@ const refused: readonly [string, object, RegExp][] = [
   ['two words as one option', manifest({ etcdOptions: ['--a b'] }), /form --flag=value/],
   ['an unknown medium', manifest({ storageSpec: { medium: 'Disk' } }), /medium/],
   [
-    'a size that is no quantity',
+    'a size that is not a quantity',
     manifest({ storageSpec: { volumeSizeRequest: 'big' } }),
     /quantity/,
   ],
@@ -115,7 +115,7 @@ const refused: readonly [string, object, RegExp][] = [
   [
     'a value that no label can have',
     manifest({ podTemplate: { metadata: { labels: { team: 'a b' } } } }),
-    /no value of a label/,
+    /not a valid label value/,
   ],
   ['a name with a dot', manifest({}, 'a.b'), /small letters, digits and hyphens/],
   ['a name that is too long', manifest({}, 'a'.repeat(41)), /at most 40 characters/],
@@ -131,7 +131,7 @@ for (const [what, object, why] of refused) {
   });
 }
 
-test('a stored cluster with options from before their rule is looked after, and warned about', () => {
+test('a stored cluster whose options predate their rule is accepted with a warning', () => {
   const etcdOptions = ['--auto-tls', '--experimental-force-new-cluster=true', '--pre-vote'];
   assert.equal(parseEtcdCluster(manifest({ etcdOptions })).kind, 'refused');
   const parsed = parseEtcdCluster(manifest({ etcdOptions, fieldOfTomorrow: 1 }), 'stored');
@@ -147,7 +147,7 @@ test('a stored cluster with options from before their rule is looked after, and 
   );
 });
 
-test('all unknown fields are told at once, each with the one that is meant', () => {
+test('all unknown fields are reported together, each with a suggestion', () => {
   const parsed = parseEtcdCluster({
     ...manifest({
       replicas: 3,
@@ -169,7 +169,7 @@ test('all unknown fields are told at once, each with the one that is meant', () 
   ]);
 });
 
-test('a file that is something else altogether has enough with a few of its fields', () => {
+test('only a few fields are reported for a file that is not a manifest', () => {
   const spec = Object.fromEntries(Array.from({ length: 500 }, (_, i) => [`field-${i}`, i]));
   const parsed = parseEtcdCluster(manifest(spec));
   assert.ok(parsed.kind === 'refused');
@@ -183,7 +183,7 @@ test('a field without a value is absent', () => {
   assert.deepEqual(parsed, bare);
 });
 
-test('a version of etcd is passed over and said, and is no image of ours', () => {
+test('an etcd version is ignored with a warning, and not used as an image tag', () => {
   for (const version of ['v3.5.21', '3.6.11', 'v3.7.0-rc.1']) {
     for (const origin of ['file', 'stored'] as const) {
       const parsed = parseEtcdCluster(manifest({ version }), origin);

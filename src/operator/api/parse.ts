@@ -197,11 +197,12 @@ function parsePodTemplate(template: Fields, { problems, doubts }: Findings): Pod
   const annotations = textMapAt(metadata['annotations'], `${at}.annotations`, problems);
   for (const key of [...Object.keys(labels), ...Object.keys(annotations)]) {
     if (patterns.reservedKey.test(key)) problems.push(`${at}: ${key} belongs to the operator`);
-    if (!patterns.labelKey.test(key)) doubts.push(`${at}: ${JSON.stringify(key)} is no name`);
+    if (!patterns.labelKey.test(key))
+      doubts.push(`${at}: ${JSON.stringify(key)} is not a valid name`);
   }
   for (const [key, value] of Object.entries(labels)) {
     if (!patterns.labelValue.test(value) || value.length > specBounds.labelValueLengthMax) {
-      doubts.push(`${at}.labels: ${JSON.stringify(value)} of ${key} is no value of a label`);
+      doubts.push(`${at}.labels: ${JSON.stringify(value)} of ${key} is not a valid label value`);
     }
   }
   checkResources(objectAt(spec['resources'] ?? {}, 'spec.podTemplate.spec.resources', problems));

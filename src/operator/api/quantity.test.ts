@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { quantityComplaint, quantityValue } from './quantity.ts';
 
-test('quantities are those of Kubernetes', () => {
+test('quantities follow the Kubernetes syntax', () => {
   const sizes: Record<string, number> = {
     '8Gi': 8 * 1024 ** 3,
     '8000000k': 8e9,
@@ -20,7 +20,7 @@ test('quantities are those of Kubernetes', () => {
   }
 });
 
-test('a quantity that is none is answered with the right spelling', () => {
+test('the error for an invalid quantity suggests the right spelling', () => {
   const meant: Record<string, string> = {
     '8000000K': '8000000k',
     '10GB': '10G',

@@ -42,7 +42,7 @@ export function quantityComplaint(text: string): string {
   let meant = text.toLowerCase();
   for (const [from, to] of unitSpellings) meant = meant.replaceAll(from, to);
   const isClear = (quantityValue(meant) ?? 0) > 0;
-  return `is no quantity of Kubernetes: ${isClear ? `write ${meant}` : quantityAdvice}`;
+  return `is not a Kubernetes quantity: ${isClear ? `write ${meant}` : quantityAdvice}`;
 }
 
 export const quantityAdvice =

@@ -74,8 +74,8 @@ export function recoverySchema(): Schema {
             enum: policies,
             default: 'Manual',
             description:
-              'Manual: the status names the command that goes on with the data that is left. ' +
-              'Automatic: the operator does so by itself. Disabled: nobody does.',
+              'Manual: the status gives the command that recovers from the remaining data. ' +
+              'Automatic: the operator recovers by itself. Disabled: no recovery.',
           },
           graceWindow: {
             type: 'string',

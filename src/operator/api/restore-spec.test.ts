@@ -12,7 +12,7 @@ function problemsOf(restore: unknown): string {
   return problems.join('\n');
 }
 
-test('a restore in place names the cluster that it ends, and one backup', () => {
+test('an in-place restore names the cluster to replace and a backup', () => {
   const whole = { destination, name: 'b-rev-1', replaces: 'c1' };
   assert.equal(problemsOf(whole), '');
   assert.match(problemsOf({ ...whole, replaces: undefined }), /replaces must be the id/);
@@ -37,7 +37,7 @@ test('a backup may be named by either of its files', () => {
   assert.deepEqual(problems, []);
 });
 
-test('a restore is open while the recorded cluster is the one that it names, and gives way', () => {
+test('a restore is open while it names the recorded cluster and its trial has passed', () => {
   const spec = { restore: { destination, name: 'b', replaces: 'c1' } };
   const source = clusterOf(spec).spec.restore ?? assert.fail('it was not read');
   const restoring = { replaces: 'c1', source };

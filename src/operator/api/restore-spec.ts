@@ -77,7 +77,7 @@ export function parseRestore(value: unknown, problems: string[]): RestoreSpec | 
   const isId = isClusterId(replaces);
   if (!isId) {
     problems.push(
-      `${at}.replaces must be the id of the cluster that is given up, in quotes, as ` +
+      `${at}.replaces must be the id of the cluster to replace, in quotes, as ` +
         'status.clusterID has it',
     );
   }
@@ -159,7 +159,7 @@ function parseBackup(
   }
   if (isNamedThere) {
     if (name !== undefined && name !== null) {
-      problems.push(`${at}.name goes with destination: the EtcdBackup says its own`);
+      problems.push(`${at}.name goes with destination: an EtcdBackup already names its backup`);
     }
     return { place: parseBackupRef(backupRef, `${at}.backupRef`, problems), name: undefined };
   }
@@ -188,14 +188,14 @@ function parseBackupRef(value: unknown, at: string, problems: string[]): NamedBa
 export function bootstrapSchema(): Schema {
   return {
     type: 'object',
-    description: 'How a new cluster begins. Without effect once it has formed.',
+    description: 'The initial data of a new cluster. Has no effect once it has formed.',
     properties: {
       restore: {
         type: 'object',
         description:
           'Begin with the data of a backup. A member that loses its volume later gets its data ' +
           'from the others, never from here.',
-        properties: sourceSchema('Default: the newest sound one.'),
+        properties: sourceSchema('Default: the newest intact one.'),
         'x-kubernetes-validations': sourceRules,
       },
     },
@@ -209,13 +209,13 @@ export function restoreSchema(): Schema {
     description:
       'Takes this cluster back to a backup, once: the restored cluster has another id, so this may ' +
       'stay in the manifest for ever. The backup is restored for a trial before any member stops, ' +
-      'and the volumes that there were are kept.',
+      'and the old volumes are kept.',
     properties: {
       replaces: {
         type: 'string',
         pattern: idPattern.source,
         description:
-          'status.clusterID of the cluster that is given up. Nothing happens to one with another id.',
+          'status.clusterID of the cluster to replace. A cluster with another id is unaffected.',
       },
       ...sourceSchema('Required with destination, unless toRevision, toTime or latest is set.'),
     },
@@ -245,7 +245,7 @@ const sourceRules = [
   },
   {
     rule: '!(has(self.backupRef) && has(self.name))',
-    message: 'name goes with destination: the EtcdBackup says its own',
+    message: 'name goes with destination: an EtcdBackup already names its backup',
   },
 ];
 
@@ -254,7 +254,7 @@ function sourceSchema(which: string): Record<string, Schema> {
     backupRef: {
       type: 'object',
       required: ['name'],
-      description: 'An EtcdBackup of this namespace, in the place of destination and name.',
+      description: 'An EtcdBackup in this namespace, instead of destination and name.',
       properties: { name: { type: 'string', maxLength: 253, pattern: namePattern.source } },
     },
     destination: backupDestinationSchema('Where the backups are.'),

@@ -51,10 +51,8 @@ export function tlsSchema(): Schema {
 
 function surfaceSchema(surface: 'peer' | 'client'): Schema {
   const lifetime = {
-    duration: duration(`Of a certificate. Default: ${certificateBounds.durationDefault}.`),
-    renewBefore: duration(
-      'It is replaced when it has this left. Default: a third of its duration.',
-    ),
+    duration: duration(`Certificate lifetime. Default: ${certificateBounds.durationDefault}.`),
+    renewBefore: duration('Renew this long before expiry. Default: a third of the duration.'),
   };
   const isPeer = surface === 'peer';
   return {

@@ -27,7 +27,7 @@ test('durations are read as people write them', () => {
   for (const [text, ms] of rows) assert.equal(durationMs(text), ms, text);
 });
 
-test('without a word everything is plain, with an empty one both surfaces are secured', () => {
+test('absent tls means plain, and empty tls secures both surfaces', () => {
   for (const none of [undefined, null]) assert.equal(read(none).tls, undefined);
   const { tls, problems, doubts } = read({});
   assert.deepEqual([...problems, ...doubts], []);
@@ -59,7 +59,7 @@ test('the community’s short form means both surfaces', () => {
   assert.deepEqual(managed.tls?.client?.source, { kind: 'cert-manager', issuer });
 });
 
-test('what nothing can be made of is a problem, a slip of the pen a doubt', () => {
+test('an unusable value is a problem, and a typo is a doubt', () => {
   const problems: [unknown, RegExp][] = [
     ['yes', /spec\.tls must be a map/],
     [{ peer: { provider: 'secret' } }, /secret\.name is needed/],
@@ -70,10 +70,10 @@ test('what nothing can be made of is a problem, a slip of the pen a doubt', () =
   const doubts: [object, RegExp][] = [
     [{ peer: {}, provider: 'auto' }, /exclude provider/],
     [{ pier: {} }, /spec\.tls\.pier is not a field/],
-    [{ client: { auto: { duration: '90 days' } } }, /no time such as/],
+    [{ client: { auto: { duration: '90 days' } } }, /not a duration such as/],
     [{ client: { auto: { duration: '1m' } } }, /10m or more/],
     [{ client: { auto: { duration: '1h', renewBefore: '2h' } } }, /less than duration/],
-    [{ client: { extraNames: ['a b'] } }, /no name and no address/],
+    [{ client: { extraNames: ['a b'] } }, /neither a name nor an address/],
     [{ peer: { clientCertAuth: false } }, /always ask/],
   ];
   for (const [value, words] of doubts) {

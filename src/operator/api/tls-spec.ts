@@ -150,7 +150,7 @@ function lifetimeAt(
     const ms = text === undefined ? undefined : durationMs(text);
     if (text !== undefined && ms === undefined) {
       findings.doubts.push(
-        `${at}.${field} ${JSON.stringify(text)} is no time such as 90d or 2160h`,
+        `${at}.${field} ${JSON.stringify(text)} is not a duration such as 90d or 2160h`,
       );
     }
     return ms;
@@ -184,7 +184,9 @@ function extraNamesAt(value: unknown, at: string, findings: Findings): readonly 
   const isName = (name: unknown): name is string =>
     typeof name === 'string' && (isAddress(name) || extraNamePattern.test(name));
   for (const name of value.filter((one) => !isName(one))) {
-    findings.doubts.push(`${at}.extraNames: ${JSON.stringify(name)} is no name and no address`);
+    findings.doubts.push(
+      `${at}.extraNames: ${JSON.stringify(name)} is neither a name nor an address`,
+    );
   }
   return value.filter(isName);
 }

@@ -218,7 +218,7 @@ test('a backup waits for its cluster, and not for ever', async () => {
   assert.deepEqual(bench.names(resources.job), []);
 });
 
-test("a Job that is somebody else's is left alone, and one that was deleted is told", async () => {
+test('an unrelated Job is left alone, and a deleted Job is reported', async () => {
   const bench = new Bench();
   const labels = { [backupLabel]: 'other' };
   const job = { metadata: { namespace: 'db', name: 'first', uid: 'theirs', labels } };
@@ -239,7 +239,7 @@ test("a Job that is somebody else's is left alone, and one that was deleted is t
 
 const nightly = { schedule: '0 3 * * *', timeZone: 'Europe/Berlin', template: { destination } };
 
-test('each Job of a schedule has one EtcdBackup, and goes with it', async () => {
+test('each scheduled Job has one EtcdBackup, and is deleted with it', async () => {
   const bench = new Bench();
   bench.declare(resources.etcdBackupSchedule, 'nightly', nightly);
   bench.start();

@@ -85,7 +85,7 @@ export class BackupKeeper {
       (await client.get<V1Job>(resources.job, { namespace, name }));
     if (job === undefined) return await this.#withoutJob(backup);
     if (!belongsTo(backup, job)) {
-      const message = `there is a Job ${name} already, which has to go first`;
+      const message = `an unrelated Job is already named ${name}`;
       return await this.#wait(backup, { phase: 'Pending', reason: 'NameTaken', message }, WAIT_MS);
     }
     return await this.#follow(backup, job);
@@ -112,7 +112,7 @@ export class BackupKeeper {
     const { problems, status } = backup;
     if (status?.startTime !== undefined || isMadeByJob(backup)) {
       const message =
-        'its Job was deleted before it was seen to end; what it has saved by then is still there';
+        'its Job was deleted before the result was read; anything it saved is still stored';
       return await this.#wait(backup, { phase: 'Failed', reason: 'JobDeleted', message });
     }
     if (problems.length > 0) {

@@ -38,7 +38,7 @@ function bench() {
   };
 }
 
-test('a Job restores the backup as a member would, and its pod says how that went', async () => {
+test('a trial Job restores as a member would, and its pod reports the result', async () => {
   const { server, caches, trials } = bench();
   assert.equal(await trials.observe(cluster), undefined);
   await trials.execute(cluster, begin);
@@ -58,7 +58,7 @@ test('a Job restores the backup as a member would, and its pod says how that wen
   server.store(resources.pod, { metadata: { namespace: 'db', name: 'p', labels }, ...{ status } });
   const again = await trials.observe(cluster);
   assert.equal(again?.state, 'running');
-  assert.match(again.message, /another follows: its checksum/);
+  assert.match(again.message, /will be retried: its checksum/);
   const failed = { conditions: [{ type: 'Failed', status: 'True' }] };
   caches.jobs.cache.put({ ...job, ...{ status: failed } });
   const found = await trials.observe(cluster);
@@ -71,7 +71,7 @@ test('a Job restores the backup as a member would, and its pod says how that wen
   assert.equal(await trials.observe(cluster), undefined);
 });
 
-test('a Job that the API server refuses is told, offered again, and stops no pass', async () => {
+test('a rejected Job is reported and retried without failing the pass', async () => {
   const { server, clock, trials } = bench();
   server.refuse = () => {
     throw new KubernetesError(403, 'Forbidden', 'exceeded quota: jobs');
@@ -84,10 +84,10 @@ test('a Job that the API server refuses is told, offered again, and stops no pas
   assert.equal(await trials.observe(cluster), undefined);
 });
 
-test('a Job of something else is left alone', async () => {
+test('an unrelated Job is left alone', async () => {
   const { server, trials } = bench();
   server.store(resources.job, { metadata: named });
   const trial = await trials.observe(cluster);
   assert.equal(trial?.uid, '');
-  assert.match(trial.message, /Job main-restore-trial of something else/);
+  assert.match(trial.message, /unrelated Job is already named main-restore-trial/);
 });

@@ -44,7 +44,7 @@ export class RestoreTrials {
       const job = known ?? (await client.get<V1Job>(resources.job, { namespace, name }));
       if (job === undefined) return undefined;
       if (job.metadata?.ownerReferences?.some(({ uid: owner }) => owner === uid) !== true) {
-        return refusal(`there is a Job ${name} of something else, which has to go first`);
+        return refusal(`an unrelated Job is already named ${name}`);
       }
       const selector = `batch.kubernetes.io/job-name=${name}`;
       const { items } = await client.list<V1Pod>(resources.pod, namespace, selector);

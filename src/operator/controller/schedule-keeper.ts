@@ -90,7 +90,7 @@ export class ScheduleKeeper {
       verdict: { status: 'False', reason, message } as const,
     });
     if (present !== undefined && !isOurs) {
-      return no('NameTaken', `there is a CronJob ${name} already, which has to go first`);
+      return no('NameTaken', `an unrelated CronJob is already named ${name}`);
     }
     if (schedule.problems.length > 0) return no('Refused', schedule.problems.join('; '));
     const source = sourceOf(this.#edge, schedule);
@@ -98,7 +98,7 @@ export class ScheduleKeeper {
     const wanted = backupCronJob(schedule, source);
     const verdict = schedule.isSuspended
       ? { status: 'True', reason: 'Suspended', message: 'no backup is begun' }
-      : { status: 'True', reason: 'Scheduled', message: 'Kubernetes begins them in time' };
+      : { status: 'True', reason: 'Scheduled', message: 'a CronJob starts the backups' };
     const hash = annotationKeys.hash;
     if (present?.metadata?.annotations?.[hash] === wanted.metadata?.annotations?.[hash]) {
       return { cronJob: present, verdict: verdict as ReadyVerdict };

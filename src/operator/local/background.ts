@@ -24,7 +24,7 @@ export async function runInBackground(options: UpOptions, text: string): Promise
   const start = sizeOf(output);
   const child = spawnUp({ ...options, file: isFile ? file : '-', isDetached: false }, output);
   closeSync(output);
-  child.stdin?.on('error', () => undefined); // It ended first, and says why.
+  child.stdin?.on('error', () => undefined); // The child exited first and reports why.
   child.stdin?.end(isFile ? '' : text);
   const answer = await firstAnswer(child);
   if (answer.kind === 'serves') {

@@ -19,7 +19,7 @@ function accessOf(cluster: typeof plain, stages: readonly TlsStage[], status?: E
   return clientAccess(cluster, plans, status, (name) => `/my data/${name}`);
 }
 
-test('while ports change, clients are told what every member takes', () => {
+test('during a TLS change, clients get the scheme that every member accepts', () => {
   const schemes = (...input: Parameters<typeof accessOf>): string | undefined =>
     accessOf(...input)
       ?.endpoints.map((url) => url.replace(/:.*/, ''))
@@ -32,7 +32,7 @@ test('while ports change, clients are told what every member takes', () => {
   assert.equal(schemes(plain, ['both', 'both']), undefined);
 });
 
-test('the line to copy has files and a user, each where it is asked for', () => {
+test('the client command includes certificates and a user where required', () => {
   const folder = '/my data/main-client-tls';
   const files = `--cacert '${folder}/ca.crt' --cert '${folder}/tls.crt' --key '${folder}/tls.key'`;
   const login = `--user "root:$(cat '/my data/main-root/password')"`;

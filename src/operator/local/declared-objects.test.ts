@@ -24,7 +24,7 @@ function place(t: TestContext) {
   return { file, told, open };
 }
 
-test('what has left the manifest is being deleted until it is released, in the next run, too', async (t) => {
+test('an object removed from the manifest stays in deletion until released, across runs', async (t) => {
   const { open } = place(t);
   open().declare([user('a'), user('b')]);
   const later = open();
@@ -45,7 +45,7 @@ test('what has left the manifest is being deleted until it is released, in the n
   );
 });
 
-test('a change counts as one, and another name in etcd is another user', (t) => {
+test('an edit counts as a change, and a new etcd name as a new user', (t) => {
   const { open } = place(t);
   const objects = open();
   const generations = () => objects.all.users.map(({ metadata }) => metadata.generation);
@@ -62,7 +62,7 @@ test('a change counts as one, and another name in etcd is another user', (t) => 
   ]);
 });
 
-test('what a person has to mend is told once, and kept', async (t) => {
+test('a problem that needs a manual fix is reported once and remembered', async (t) => {
   const { told, open } = place(t);
   const objects = open();
   objects.declare([user('a')]);
@@ -86,7 +86,7 @@ test('what a person has to mend is told once, and kept', async (t) => {
   assert.equal('lastDrift' in (open().all.users[0]?.status ?? {}), false);
 });
 
-test('a damaged file is refused: nobody would know whom to delete', (t) => {
+test('a damaged file is refused, because it lists the users to delete', (t) => {
   const { file, open } = place(t);
   for (const text of ['', '{', 'null', '{}']) {
     writeFileSync(file, text);

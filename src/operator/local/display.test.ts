@@ -48,14 +48,14 @@ test('the table names member, role, process, revision, term and health', () => {
   );
 });
 
-test('a member without a process has a dash, and its reason is whole', () => {
+test('a member without a process shows a dash and its full reason', () => {
   const reason = `ended: exit code 1: ${'word '.repeat(30)}end`;
   const status = statusOf([member('m-0', { isHealthy: false, reason })]);
   const row = renderTable(status, () => undefined).split('\n')[2] ?? '';
   assert.match(row, /^m-0 +follower +- +5 +2 +ended: exit code 1: (word ){30}end$/);
 });
 
-test('a reason without room in its row is whole below the table', () => {
+test('a reason too long for its row is printed below the table', () => {
   const reason = `ended: exit code 1: ${'word '.repeat(30)}${'x'.repeat(100)}`;
   const status = statusOf([member('m-0', { isHealthy: false, reason }), member('m-1')]);
   const [, , row = '', , ...below] = renderTable(status, () => 7, 80)
@@ -66,7 +66,7 @@ test('a reason without room in its row is whole below the table', () => {
   assert.equal(below.join('').replaceAll(' ', ''), `m-0: ${reason}`.replaceAll(' ', ''));
 });
 
-test('a log file gets the table again only when somebody does something else', () => {
+test('a log file gets the table again only when a role or state changes', () => {
   const { out, text } = output(false);
   const display = createDisplay(out);
   display.show(statusOf([member('m-0')]), () => 1);
@@ -121,7 +121,7 @@ test('a table that is higher than the terminal is cut: what left the screen cann
   assert.equal(text().split('\n').length - 1, 4);
 });
 
-test('in the end the table goes and the last words stay', () => {
+test('closing erases the table and leaves the final message', () => {
   const { out, text } = output(true);
   const display = createDisplay(out);
   display.show(statusOf([member('m-0')]), () => 1);

@@ -9,7 +9,7 @@ test('variables that keep members from starting are named', () => {
   assert.match(environmentProblem(options, { ETCD_LOG_LEVEL: 'info' }) ?? '', /ETCD_LOG_LEVEL$/);
 });
 
-test('all others stay the user’s', () => {
+test('other variables are accepted', () => {
   const env = { ETCD_LOG_LEVEL: 'debug', ETCDCTL_ENDPOINTS: 'a', ETCD_CONFIG_FILE: '', PATH: '/' };
   assert.equal(environmentProblem(['--pre-vote=false'], env), undefined);
 });

@@ -16,7 +16,7 @@ const instances = (restartCount: number): readonly ObservedInstance[] => {
   return [instance as ObservedInstance];
 };
 
-test('the answer is there when the cluster is whole, or serves and stays incomplete', () => {
+test('startup succeeds when the cluster is complete, or serves and stays incomplete', () => {
   const judge = new FirstAnswerJudge(0);
   assert.equal(judge.judge(statusOf('Creating', false), instances(0), 1_000), undefined);
   assert.equal(judge.judge(statusOf('Progressing', true), instances(0), 2_000), undefined);
@@ -25,7 +25,7 @@ test('the answer is there when the cluster is whole, or serves and stays incompl
   assert.deepEqual(judge.judge(statusOf('Degraded', true), instances(0), 12_000), serves);
 });
 
-test('a member that ends again and again is the cause', () => {
+test('a crash-looping member is reported as the cause', () => {
   const judge = new FirstAnswerJudge(0);
   const status = statusOf('Creating', false);
   assert.equal(judge.judge(status, instances(2), 5_000), undefined);
@@ -37,7 +37,7 @@ test('a member that ends again and again is the cause', () => {
   });
 });
 
-test('one that takes its time is not given up', () => {
+test('a slow member does not end the run', () => {
   const judge = new FirstAnswerJudge(0);
   const status = statusOf('Creating', false);
   assert.equal(judge.judge(status, instances(0), 299_000), undefined);

@@ -7,7 +7,7 @@ function shown(first: FirstQuorum, phase: ClusterPhase, hasFailed = false, nowMs
   return first.shown({ phase } as EtcdClusterStatus, hasFailed, nowMs).phase;
 }
 
-test('members that start have lost no quorum', () => {
+test('starting members are not shown as a lost quorum', () => {
   const first = new FirstQuorum(0);
   for (const phase of ['Creating', 'QuorumLost', 'Healthy', 'QuorumLost'] as const) {
     assert.equal(shown(first, phase), phase === 'QuorumLost' ? 'Progressing' : phase);
@@ -16,7 +16,7 @@ test('members that start have lost no quorum', () => {
   assert.equal(shown(first, 'QuorumLost'), 'QuorumLost', 'it had one');
 });
 
-test('a member that ended, or silence for too long, is told as it is', () => {
+test('an exit or a long silence reveals the real status', () => {
   assert.equal(shown(new FirstQuorum(0), 'QuorumLost', true), 'QuorumLost');
   assert.equal(shown(new FirstQuorum(0), 'QuorumLost', false, 61_000), 'QuorumLost');
 });

@@ -133,7 +133,7 @@ test('a cluster that has formed is never founded again by its next run', async (
   assert.match(String(next.commandOf('c-0')), /--initial-cluster-state=existing/);
 });
 
-test('a member that joins does not find what an earlier one left', async (t) => {
+test('a joining member does not inherit the files of an earlier one', async (t) => {
   const { dir, open } = setUp(t);
   const log = join(dir, 'c-0', 'data', 'log');
   const leave = (): void => {
@@ -162,7 +162,7 @@ test('another cluster’s directory and other ports are refused', async (t) => {
   assert.match(open({ basePort: 9 }).mismatch ?? '', /--port 1, not 9/);
 });
 
-test('figures that move all the time do not touch the disk', (t) => {
+test('changes to volatile figures are not persisted', (t) => {
   const { dir, open } = setUp(t);
   const cluster = open();
   const statusAt = (revision: number, role: string) =>
@@ -180,14 +180,14 @@ test('figures that move all the time do not touch the disk', (t) => {
   assert.notEqual(readFileSync(file, 'utf8'), 'untouched');
 });
 
-test('while it stops nothing new is begun', async (t) => {
+test('no action starts during shutdown', async (t) => {
   const cluster = setUp(t).open();
   await cluster.stop(undefined);
   await assert.rejects(cluster.execute({ kind: 'ensure-member', member: plan }), /stopping/);
   assert.equal(cluster.pidOf('c-0'), undefined);
 });
 
-test('another port is advised only as long as it would be taken', async (t) => {
+test('another port is suggested only while it would be accepted', async (t) => {
   const { open } = setUp(t);
   const stranger = createServer((socket) => socket.destroy());
   await new Promise<void>((resolve) => stranger.listen(0, '127.0.0.1', resolve));

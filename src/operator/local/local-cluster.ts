@@ -12,10 +12,11 @@ import { FailoverRecords } from '../failover/rate-limit.ts';
 import { MemberClient } from '../member-client/member-client.ts';
 import { expectedClusterId } from '../member-client/member-identity.ts';
 import type { Action } from '../model/action.ts';
-import type { MemberView, Observed } from '../model/observed.ts';
+import type { MemberView, Observed, ObservedWorkload } from '../model/observed.ts';
 import { FailoverStreams } from '../observe/failover-streams.ts';
 import { observeMembers } from '../observe/observe-members.ts';
 import { StoreComparison } from '../observe/store-comparison.ts';
+import { restoreHash } from '../resources/founder-restore.ts';
 import { serverFlags } from '../resources/server-flags.ts';
 import { addressConflict, type MemberPlace } from './address-check.ts';
 import { type ClientAccess, clientAccess } from './client-access.ts';
@@ -24,8 +25,6 @@ import { LocalSecurity } from './local-security.ts';
 import { LocalTrial } from './local-trial.ts';
 import { LocalVolumes } from './local-volumes.ts';
 import { listenUrls, loopbackUrls, type Place, probesOf } from './loopback-addresses.ts';
-import { isMemberReady } from './member-readiness.ts';
-import { observedWorkload } from './observed-workload.ts';
 import {
   type LocalState,
   type LocalWorkload,
@@ -493,4 +492,32 @@ export class LocalCluster {
 
 function byOrdinal(a: LocalWorkload, b: LocalWorkload): number {
   return a.plan.ordinal - b.plan.ordinal;
+}
+
+/** A member that takes longer to answer its probe is not ready. */
+const ANSWER_MS_MAX = 2_000;
+
+/** Queries the member's readiness endpoint. */
+async function isMemberReady(plan: MemberPlan): Promise<boolean> {
+  try {
+    const signal = AbortSignal.timeout(ANSWER_MS_MAX);
+    const answer = await fetch(`${probesOf(plan)}/readyz`, { signal });
+    await answer.arrayBuffer();
+    return answer.ok;
+  } catch {
+    return false;
+  }
+}
+
+/** A local workload never drifts: only this program changes it, and it does so at once. */
+function observedWorkload({ uid, plan }: LocalWorkload): ObservedWorkload {
+  const { name: memberName, ordinal, birth, templateHash, image, volumeId, tls, recovery } = plan;
+  return {
+    ...{ memberName, uid, ordinal, birth, templateHash, image, volumeId, tls, recovery },
+    restoreHash: plan.restore && restoreHash(plan.restore),
+    isAltered: false,
+    replicas: 1,
+    revision: undefined,
+    isBeingDeleted: false,
+  };
 }

@@ -20,7 +20,7 @@ function folderFor(t: TestContext): string {
   return folder;
 }
 
-test('a Secret is read as it was written last, and nothing of an earlier one stays', async (t) => {
+test('writing a Secret replaces all of its earlier content', async (t) => {
   const folder = folderFor(t);
   const secrets = new LocalSecrets(folder, 'uid');
   assert.equal(await secrets.get(resources.secret, at), undefined);
@@ -35,14 +35,14 @@ test('a Secret is read as it was written last, and nothing of an earlier one sta
   assert.equal(readdirSync(folder).length, 2, 'the folder and the link to it');
 });
 
-test('one that is there is not made again', async (t) => {
+test('an existing Secret is not recreated', async (t) => {
   const secrets = new LocalSecrets(folderFor(t), 'uid');
   await secrets.create(resources.secret, secretOf('one'));
   await assert.rejects(secrets.create(resources.secret, secretOf('two')), { status: 409 });
   assert.equal(readFileSync(join(secrets.folderOf('a'), 'password'), 'utf8'), 'one');
 });
 
-test('in a copy without links it can be replaced, too', (t) => {
+test('a Secret can be replaced in a copy without symlinks', (t) => {
   const folder = folderFor(t);
   new LocalSecrets(join(folder, 'old'), 'uid').write(secretOf('one'));
   cpSync(join(folder, 'old/a'), join(folder, 'new/a'), { recursive: true, dereference: true });

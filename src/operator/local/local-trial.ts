@@ -5,9 +5,8 @@ import type { Clock } from '../../base/clock.ts';
 import type { TrialAction } from '../model/action.ts';
 import type { ObservedTrial } from '../model/observed.ts';
 import { restoreHash } from '../resources/founder-restore.ts';
-import { endRecordedProcess } from './end-process.ts';
 import { backupArguments } from './local-backup.ts';
-import { removeProcessRecord, writeProcessRecord } from './process-record.ts';
+import { endRecordedProcess, removeProcessRecord, writeProcessRecord } from './process-record.ts';
 
 /** How much of a failed process's output is reported. */
 const WORDS_MAX = 2_048;

@@ -59,7 +59,7 @@ for (const [what, text, why] of refused) {
   });
 }
 
-test('many keys are read in one go, not each compared with all others', () => {
+test('the duplicate key check is not quadratic', () => {
   const text = Array.from({ length: 60_000 }, (_, i) => `key-${i}: 1`).join('\n');
   assert.throws(() => clusterManifest(`${text}\nkey-7: 2\n`), /line 60001: "key-7" is there twice/);
 });

@@ -70,7 +70,7 @@ function listed(folder: string): readonly string[] {
   try {
     return readdirSync(folder);
   } catch {
-    return []; // Not ours to look into.
+    return []; // No permission to inspect it.
   }
 }
 

@@ -22,7 +22,7 @@ function newDir(t: TestContext): string {
   return dir;
 }
 
-test('no state yet is undefined, a written one comes back', (t) => {
+test('a missing state is undefined, and a written one round-trips', (t) => {
   const file = join(newDir(t), 'deeper', 'state.json');
   assert.equal(readState(file), undefined);
   replaceFile(file, JSON.stringify(state));
@@ -46,7 +46,7 @@ test('a replaced file leaves nothing beside it', (t) => {
   assert.deepEqual(readdirSync(dir), ['a']);
 });
 
-test('a synced file is on the disk with its name, and so are the folders that were made for it', (t) => {
+test('a synced write also syncs its folder and any new parent folders', (t) => {
   const dir = newDir(t);
   const synced: number[] = [];
   t.mock.method(fs, 'fsyncSync', (handle: number) => synced.push(fs.fstatSync(handle).ino));
@@ -75,7 +75,7 @@ test('a directory has one owner at a time', (t) => {
   third.release();
 });
 
-test('the process id that a killed owner left behind keeps nobody out', (t) => {
+test('the process id of a killed owner does not block the directory', (t) => {
   const dir = newDir(t);
   writeFileSync(join(dir, 'up.pid'), `${process.ppid}\n`);
   const lock = acquireDirectory(dir);

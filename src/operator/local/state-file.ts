@@ -90,7 +90,7 @@ export class StateDamagedError extends Error {
 
   constructor(file: string, what = 'members') {
     super(
-      `${file} is damaged, and without it nobody knows which ${what} there are: bring a copy of it ` +
+      `${file} is damaged, and it is the only record of which ${what} there are: bring a copy of it ` +
         'back, or choose another --dir to start a new cluster',
     );
   }

@@ -62,7 +62,7 @@ test('status.json names endpoints and each member’s process, URLs, data and ro
   });
 });
 
-test('nothing is said of a member that an earlier run, or a process that has ended, was', (t) => {
+test('stale state from an earlier run or an exited process is omitted', (t) => {
   const write = writer(t);
   const told = (pid: number | undefined, state: RunState, phase?: string) => {
     const { phase: said, ready, leader, members } = write(clusterOf(pid, phase), state);

@@ -73,7 +73,7 @@ test('a process that was killed is restarted as another instance', async (t) => 
   assert.notEqual(after.uid, before.uid);
 });
 
-test('its last words are told, and not those of the process before it', async (t) => {
+test('an exit reports the output of that process only', async (t) => {
   const { clock, supervise, plan, events } = setUp(t, 'echo first; exit 3');
   const supervisor = supervise();
   await until('it has ended', () => supervisor.pid === undefined);
@@ -86,7 +86,7 @@ test('its last words are told, and not those of the process before it', async (t
   assert.equal(supervisor.observed().lastWords, 'second\n');
 });
 
-test('one that ends at once again waits twice as long each time', async (t) => {
+test('the restart delay doubles after each quick exit', async (t) => {
   const { clock, supervise } = setUp(t, ends);
   const supervisor = supervise();
   for (const waitMs of [500, 1_000, 2_000, 4_000, 5_000, 5_000]) {
@@ -115,7 +115,7 @@ test('a stopped process gets SIGTERM and is not restarted', async (t) => {
   assert.equal(supervisor.pid, undefined);
 });
 
-test('one that does not heed SIGTERM is killed', async (t) => {
+test('a process that ignores SIGTERM is killed', async (t) => {
   const { clock, supervise, started } = setUp(
     t,
     `trap '' TERM; ${waits.replace(/trap "[^;]*;/, '')}`,
@@ -155,7 +155,7 @@ test('a program that cannot be started is an ended process, and a stop does not 
   assert.ok(events.length > 0);
 });
 
-test('what an earlier run left behind is ended before a new process starts', async (t) => {
+test('a leftover process is stopped before a new one starts', async (t) => {
   const { clock, plan, supervise, started } = setUp(t, waits);
   const leftover = spawn('/bin/sh', ['-c', waits], { detached: true, stdio: 'ignore' });
   const gone = new Promise<void>((resolve) => leftover.once('exit', () => resolve()));
@@ -172,7 +172,7 @@ test('what an earlier run left behind is ended before a new process starts', asy
   assert.equal(maybeRunningProcess(recordFile), supervisor.pid);
 });
 
-test('a record of a process that is gone, or whose id was used again, ends nobody', async (t) => {
+test('a stale record or a reused process id kills no process', async (t) => {
   const { plan } = setUp(t, waits);
   const { recordFile } = plan('');
   assert.equal(maybeRunningProcess(recordFile), undefined);

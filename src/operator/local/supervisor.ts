@@ -4,9 +4,14 @@ import { dirname } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
 import { whyEnded } from '../model/member-health.ts';
 import type { ObservedInstance } from '../model/observed.ts';
-import { endRecordedProcess, TERM_GRACE_MS } from './end-process.ts';
 import { lastWords, sizeOf } from './last-words.ts';
-import { maybeRunningProcess, removeProcessRecord, writeProcessRecord } from './process-record.ts';
+import {
+  endRecordedProcess,
+  maybeRunningProcess,
+  removeProcessRecord,
+  TERM_GRACE_MS,
+  writeProcessRecord,
+} from './process-record.ts';
 
 /** How to start a member's process. */
 export type ProcessPlan = {
@@ -174,7 +179,7 @@ export class Supervisor {
     this.#runningHash = this.#plan.templateHash;
     this.#runningRecovery = this.#plan.recovery;
     this.#startedMs = this.#options.clock.wallMs();
-    child.stdin?.on('error', () => {}); // The member ended first; its exit tells.
+    child.stdin?.on('error', () => {}); // Its exit is reported separately.
     child.once('error', ({ message }) =>
       this.#exited(child, { reason: message, exitCode: 127 }, false),
     );

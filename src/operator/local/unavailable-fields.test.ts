@@ -5,7 +5,7 @@ import { unavailableFields } from './unavailable-fields.ts';
 
 const found = (spec: object): string => unavailableFields(clusterOf(spec), { spec }).join('\n');
 
-test('what only Kubernetes has is refused by its name', () => {
+test('Kubernetes-only fields are refused by name', () => {
   const auto = { provider: 'auto' };
   const issuerRef = { name: 'i' };
   const secretRef = { name: 's' };

@@ -52,17 +52,17 @@ for (const [argv, words] of [
   });
 }
 
-test('help is help wherever it stands', () => {
+test('the help flag works in any position', () => {
   assert.equal(parseUpArguments(['-f', 'a', '--help']).kind, 'help');
 });
 
-test('the manifest that help shows is one', () => {
+test('the manifest in the help text is valid', () => {
   const [, text = ''] = upUsage.split('A manifest for three members:');
   const parsed = parseEtcdCluster(clusterManifest(text).cluster);
   assert.equal(parsed.kind === 'cluster' && parsed.cluster.spec.size, 3);
 });
 
-test('the command that goes on is understood as the run that it is of', () => {
+test('the restart command parses back to the same options', () => {
   for (const argv of [
     ['-f', 'a.yaml'],
     ['-d', '-f', "it's mine.yaml", '--dir', 'other dir', '--port', '25000', '--no-failover'],

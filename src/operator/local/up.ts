@@ -1,5 +1,6 @@
 import { existsSync, mkdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { destination } from 'pino';
 import { systemClock } from '../../base/clock.ts';
 import { whenAllIsRead } from '../../base/end-of-turn.ts';
 import { messageOf } from '../../base/error-text.ts';
@@ -16,6 +17,7 @@ import { lostQuorumOf } from '../model/lost-quorum.ts';
 import type { ReconcileSettings, StepInput } from '../model/outcome.ts';
 import { pictureOf } from '../model/picture.ts';
 import { reconcile, reconcileFailover } from '../reconcile/reconcile.ts';
+import { inManifestWords, quorumAdvice, securityNews } from './advice.ts';
 import { runInBackground } from './background.ts';
 import { clientCommand } from './client-access.ts';
 import { acquireDirectory } from './directory-lock.ts';
@@ -24,7 +26,6 @@ import { environmentProblem } from './environment-check.ts';
 import { FirstAnswerJudge } from './first-answer.ts';
 import { FirstQuorum } from './first-quorum.ts';
 import { LocalCluster } from './local-cluster.ts';
-import { openLogFile } from './log-file.ts';
 import { loopbackAddresses } from './loopback-addresses.ts';
 import {
   type ClusterManifest,
@@ -32,9 +33,6 @@ import {
   readManifestText,
   titleOf,
 } from './manifest-file.ts';
-import { inManifestWords } from './manifest-words.ts';
-import { quorumAdvice } from './quorum-advice.ts';
-import { securityNews } from './security-news.ts';
 import { StateDamagedError } from './state-file.ts';
 import { type RunState, StatusFile } from './status-file.ts';
 import { unavailableFields } from './unavailable-fields.ts';
@@ -477,4 +475,9 @@ class Up {
 /** The namespace is fixed: it has no meaning locally, but certificates contain it. */
 function withIdentity(cluster: EtcdCluster, uid: string): EtcdCluster {
   return { ...cluster, metadata: { ...cluster.metadata, uid, namespace: 'default' } };
+}
+
+/** Appends JSON lines to a file; written synchronously, so the last line before a crash is there. */
+function openLogFile(file: string) {
+  return destination({ dest: file, append: true, sync: true, mkdir: true });
 }

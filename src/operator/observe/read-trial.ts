@@ -25,7 +25,7 @@ export function readTrial(job: V1Job, pods: readonly V1Pod[]): ObservedTrial {
   const last = pods.at(-1);
   const obstacle =
     last && containerState(last)?.terminated === undefined ? obstacleOf(last) : undefined;
-  const failure = cause && `a try has failed, another follows: ${cause}`;
+  const failure = cause && `an attempt failed and will be retried: ${cause}`;
   return { ...facts, state: 'running', message: obstacle?.message ?? failure ?? '' };
 }
 

@@ -48,7 +48,7 @@ test('a backup is tried before any member stops, and the cluster is looked after
   assert.equal(running.status.restoring, undefined);
 });
 
-test('a backup that cannot be restored is told with its cause, and nothing else happens', () => {
+test('a failed trial reports its cause and changes nothing', () => {
   const trial = trialOf(restore, 'failed', 'its checksum is not the one');
   const { actions, status, outcome } = pass({ restore }, { trial });
   const cause =
@@ -59,7 +59,7 @@ test('a backup that cannot be restored is told with its cause, and nothing else 
   assert.ok(actions.every(({ kind }) => kind === 'emit-event'));
 });
 
-test('when it has proved good that is recorded first, then the trial goes and the members stop', () => {
+test('a passed trial is recorded, then removed, and then the members stop', () => {
   const trial = trialOf(restore, 'passed');
   const proved = pass({ restore }, { trial });
   assert.equal(proved.requeueAfterMs, 0);
@@ -76,7 +76,7 @@ test('when it has proved good that is recorded first, then the trial goes and th
   assert.equal(changed.status.restoring, undefined, 'the next pass tries the other one');
 });
 
-test('a trial that nobody asks for any more is removed', () => {
+test('a trial that is no longer wanted is removed', () => {
   assert.equal(doing(pass({}, { trial: trialOf(restore, 'failed', 'x') })), 'end-trial trial');
   const trial = trialOf({ ...restore, name: 'other' }, 'passed');
   assert.equal(doing(pass({ restore }, { trial })), 'end-trial trial');
@@ -112,7 +112,7 @@ test('an EtcdBackup says where the backup is, once it is completed', () => {
   assert.match(doing(gone), /^ensure-volume main-0/);
 });
 
-test('a new cluster waits for the EtcdBackup that it is to begin with', () => {
+test('a new cluster waits for the EtcdBackup that it refers to', () => {
   const cluster = clusterOf({ bootstrap: { restore: { backupRef: { name: 'nightly' } } } });
   const objects = settled(cluster, 3);
   const result = reconcile(inputOf(cluster, observedOf(cluster, {}, { objects, restorable: [] })));

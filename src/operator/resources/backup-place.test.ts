@@ -23,7 +23,7 @@ test('a bucket comes as flags, its credentials as variables from the Secret', ()
   assert.deepEqual(place.env, [{ name: 'ETCD_TS_S3_CA', valueFrom: { secretKeyRef } }]);
 });
 
-test('without a Secret the pod has the rights of its surroundings', () => {
+test('without a Secret the pod uses ambient credentials', () => {
   const place = placeOf({ s3: { bucket: 'b-1' } });
   assert.deepEqual([place.env, place.envFrom, place.flags], [[], [], []]);
 });

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { clusterDomainOf } from './cluster-domain.ts';
 
-test('a pod knows the domain of the services by what it searches', () => {
+test('the cluster domain is read from the DNS search list', () => {
   const rows: readonly (readonly [string, string | undefined])[] = [
     ['search db.svc.k8s.example svc.k8s.example k8s.example\nnameserver 10.0.0.2\n', 'k8s.example'],
     ['nameserver 10.0.0.2\nsearch svc.cluster.local cluster.local corp.example\n', 'cluster.local'],

@@ -21,7 +21,7 @@ const answered = {
   },
 };
 
-test('what the API server and others add is no drift', () => {
+test('fields added by the API server or other controllers are not drift', () => {
   assert.equal(driftOf(answered, service), undefined);
 });
 

@@ -82,7 +82,7 @@ test('a member in memory has a tmpfs and waits at a gate', () => {
   assertGolden(golden('memory'), yaml(memberStatefulSet(cluster, plan)));
 });
 
-test('a member on its way to TLS takes both kinds of connections, later one', () => {
+test('a member switching to TLS accepts both schemes, then only TLS', () => {
   const cluster = clusterOf({ size: 3, tls: { peer: {}, client: { clientCertAuth: true } } });
   const plan = planOf(cluster, 'main-0', ['main-0']);
   const stages = [
@@ -93,14 +93,14 @@ test('a member on its way to TLS takes both kinds of connections, later one', ()
   assertGolden(golden('secured'), yaml(...rendered));
 });
 
-test('evictions leave a quorum; of two members one may go, unless its data went with it', () => {
+test('evictions leave a quorum; one of two members may be evicted unless it is in memory', () => {
   const floor = (medium: string) => (voters: number) =>
     disruptionBudget(clusterOf({ storageSpec: { medium } }), voters).spec?.minAvailable;
   assert.deepEqual([1, 2, 3, 4, 5].map(floor('')), [0, 1, 2, 3, 3]);
   assert.deepEqual([1, 2, 3, 4, 5].map(floor('Memory')), [0, 2, 2, 3, 3]);
 });
 
-test('a root user may be one, and what only a container can have is not put on the pod', () => {
+test('a root user is allowed, and container-only fields are not put on the pod', () => {
   const securityContext = {
     runAsUser: 0,
     readOnlyRootFilesystem: true,
@@ -162,7 +162,7 @@ test('what a cluster runs stays, whatever image the operator has, until the spec
   assert.equal(image({ image: 'c@sha256:00' }, 'old/etcd-ts:v1.0.0'), 'c@sha256:00');
 });
 
-test('members in the middle of a change are led to one image', () => {
+test('members in mid-rollout converge on one image', () => {
   const present = (...images: string[]): string | undefined =>
     presentImage(images.map((image, ordinal) => ({ image, ordinal })));
   assert.equal(present(), undefined);

@@ -27,13 +27,13 @@ const told = (backups: readonly EtcdBackup[], of = cluster): string => {
   return `${verdict?.status} ${verdict?.reason}: ${verdict?.message}`;
 };
 
-test('a cluster that nobody saves has no word about backups', () => {
+test('a cluster without backups has no BackupReady condition', () => {
   assert.equal(backupReady(cluster, { backups: [], schedules: [] }), undefined);
   assert.equal(backupReady(cluster, undefined), undefined);
   assert.equal(clusterBackups(cluster, undefined), undefined);
 });
 
-test('the newest end decides whether all is well, and the last good one is always named', () => {
+test('the latest result decides readiness, and the last good backup is always named', () => {
   const good = backup(2, 'Completed');
   const last = 'the last good one is day-2 of 2026-11-02T03:00:00Z';
   assert.equal(told([backup(1, 'Pending')]), 'Unknown NoneYet: there is no backup yet');
@@ -43,7 +43,7 @@ test('the newest end decides whether all is well, and the last good one is alway
   assert.equal(told([backup(3, 'Failed')]), `${failure}; there is no good backup`);
 });
 
-test('a backup counts for the cluster that it is of, and only verified when it is', () => {
+test('a backup counts only for its own cluster, and as verified only if it is', () => {
   const other = backup(5, 'Completed', { clusterID: 'of an earlier one' });
   const unproved = backup(3, 'Completed', { verified: false });
   const found = clusterBackups(cluster, {

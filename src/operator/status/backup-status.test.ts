@@ -58,7 +58,7 @@ function told(backup = backupOf({}), job = jobThat(), pods: readonly V1Pod[] = [
 
 const refused = { at: 'destination', message: 'b: the key is not known (403)' } as const;
 
-test('a good backup tells where it is and what is in it', () => {
+test('a good backup reports its location and content', () => {
   const { status, others, text } = told(backupOf({}), jobThat('Complete'), [
     ended(1, { failure: refused }),
     ended(0, { backup: verified }),
@@ -86,7 +86,7 @@ test('a good backup tells where it is and what is in it', () => {
   });
 });
 
-test('what is said while a backup is not there, or never will be', () => {
+test('pending and failed backups report their reason', () => {
   const unscheduled = {
     conditions: [
       { type: 'PodScheduled', status: 'False', reason: 'Unschedulable', message: 'no claim "x"' },
@@ -116,11 +116,11 @@ test('what is said while a backup is not there, or never will be', () => {
     ],
     [
       told(backupOf({}), jobThat(), [ended(1, { failure: refused }), podThat({ running: {} })]),
-      `Running Saving: one try failed, the last one so: ${refused.message}`,
+      `Running Saving: one try failed, the last with: ${refused.message}`,
     ],
     [
       told(backupOf({}), jobThat(), [ended(1, 'Error: old'), evicted]),
-      'Running TryingAgain: one try failed, the last one so: Evicted: disk full',
+      'Running TryingAgain: one try failed, the last with: Evicted: disk full',
     ],
     [
       told(backupOf({}), jobThat('Failed'), [ended(1, { failure: refused })]),
@@ -146,14 +146,14 @@ test('what is said while a backup is not there, or never will be', () => {
     [told(backupOf({}, { ...before, phase: 'Running' }), jobThat()), 'Running x: no secret "s3"'],
     [
       told(backupOf({}), jobThat('Complete')),
-      'Failed ResultLost: its Job succeeded, but the pod is gone and with it what it said: list ' +
+      'Failed ResultLost: its Job succeeded, but the pod and its report are gone: list ' +
         'the destination',
     ],
   ];
   for (const [{ text }, expected] of cases) assert.equal(text, expected);
 });
 
-test('a backup that nobody wanted proved is good when it is saved, another is not', () => {
+test('an unverified backup completes only if verification is off', () => {
   const pods = [ended(1, { backup: saved, failure: { at: 'verify', message: 'disk full' } })];
   const unproved = told(backupOf({}), jobThat('Failed'), pods);
   assert.match(unproved.text, /^Failed NotVerified: disk full/);

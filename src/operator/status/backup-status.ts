@@ -111,7 +111,7 @@ function unfinished(
 
 function again(pods: readonly V1Pod[], { message }: Failure): string {
   const tries = pods.filter((pod) => containerState(pod)?.terminated !== undefined).length;
-  return `${tries === 1 ? 'one try' : `${tries} tries`} failed, the last one so: ${message}`;
+  return `${tries === 1 ? 'one try' : `${tries} tries`} failed, the last with: ${message}`;
 }
 
 /** Returns why kubelet or the scheduler cannot start the pod; both keep retrying. */
@@ -170,7 +170,7 @@ function failed(
     return { phase, reason: failureReasons[failure.at], message: `${failure.message}${kept}` };
   }
   const message = end.isGood
-    ? 'its Job succeeded, but the pod is gone and with it what it said: list the destination'
+    ? 'its Job succeeded, but the pod and its report are gone: list the destination'
     : `its Job failed, and no pod is left to tell why: ${end.message}`;
   return { phase, reason: 'ResultLost', message };
 }
@@ -184,7 +184,7 @@ function pruned(failure: Failure | undefined): Omit<BackupVerdict, 'phase'> & {
   if (failure !== undefined) {
     return { type, status: 'False', reason: 'PruneFailed', message: failure.message };
   }
-  return { type, status: 'True', reason: 'AsAsked', message: 'old backups stay as retention says' };
+  return { type, status: 'True', reason: 'AsAsked', message: 'old backups were pruned' };
 }
 
 type Told = {

@@ -57,7 +57,7 @@ for (const kind of ['etcd-ts', 'etcd'] satisfies ServerKind[]) {
   });
 }
 
-test('the leader is asked only when no follower is well', { skip }, async (t) => {
+test('the leader is asked only when no follower is healthy', { skip }, async (t) => {
   const world = new DbWorld(t);
   await withCluster(t, { size: 2 }, async (cluster) => {
     await cluster.addMember('learner');
@@ -95,7 +95,7 @@ async function withBackup(t: TestContext): Promise<{ world: DbWorld; place: stri
   return { world, place };
 }
 
-test('what is no sound backup of this major version is refused, and no file made', async (t) => {
+test('a damaged backup or another major version is refused, and no file is created', async (t) => {
   const { world, place } = await withBackup(t);
   const [backup] = await listed(world, place);
   assert.ok(backup);
@@ -125,7 +125,7 @@ test('what is no sound backup of this major version is refused, and no file made
   await refused(/there is no sound backup in/);
 
   writeFileSync(`${place}other.snapshot`, bytes);
-  await refused(/other\.snapshot is no backup/, `${place}other.snapshot`);
+  await refused(/other\.snapshot is not a backup/, `${place}other.snapshot`);
 
   writeFileSync(backup.location, bytes);
   await world.run('etcd-ts', 'backup', 'restore', place, `--data-dir=${dataDir}`);
@@ -133,7 +133,7 @@ test('what is no sound backup of this major version is refused, and no file made
   assert.equal(readdirSync(place).length, 3);
 });
 
-test('a backup of the minor version before is proved too', {
+test('a backup of the previous minor version verifies too', {
   skip: missingPeers('etcd-3.6', 'etcdctl'),
 }, async (t) => {
   const world = new DbWorld(t);

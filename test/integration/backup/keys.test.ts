@@ -46,7 +46,7 @@ async function keysBelow(client: EtcdClient, prefix: string): Promise<Record<str
   );
 }
 
-test('keys with any bytes go out at one revision and come back under another prefix', {
+test('binary keys are exported at one revision and imported under another prefix', {
   skip,
 }, async (t) => {
   const { client, file, backup } = await start(t);
@@ -82,7 +82,7 @@ test('keys with any bytes go out at one revision and come back under another pre
   assert.equal((await client.status()).header?.revision, header?.revision);
 });
 
-test('what changed since is overwritten or deleted only when that is asked for', {
+test('changed keys are overwritten or deleted only on request', {
   skip,
 }, async (t) => {
   const { client, file, backup } = await start(t);
@@ -115,7 +115,7 @@ test('what changed since is overwritten or deleted only when that is asked for',
   assert.deepEqual(await keysBelow(client, '/b/'), { more: 'new' });
 });
 
-test('of a file that is cut short or wrong nothing is imported', { skip }, async (t) => {
+test('nothing is imported from a truncated or invalid file', { skip }, async (t) => {
   const { client, file, backup } = await start(t);
   await txn(client, [putOf('/a/1', 'x'), putOf('/a/2', 'x')]);
   await backup('export', '--prefix=/a/', file);
@@ -124,10 +124,10 @@ test('of a file that is cut short or wrong nothing is imported', { skip }, async
   const lines = whole.trimEnd().split('\n');
   for (const [text, why] of [
     [lines.slice(0, -1).join('\n'), /it is cut short: its last line is missing/],
-    [lines.slice(1).join('\n'), /it is no export of keys/],
+    [lines.slice(1).join('\n'), /it is not an export of keys/],
     [whole.replace('"value":"x"', '"value":7'), /line 2: it has no value as text or in base64/],
     [whole.replace('/a/2', '/a/1'), /the file has the key "\/a\/1" twice/],
-    ['', /it is no export of keys/],
+    ['', /it is not an export of keys/],
   ] as const) {
     writeFileSync(file, text);
     const { code, stderr } = await backup('import', file);

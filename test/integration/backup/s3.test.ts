@@ -56,7 +56,7 @@ async function listed({ backup }: World): Promise<readonly ListedBackup[]> {
   return JSON.parse(output) as readonly ListedBackup[];
 }
 
-test('a backup goes to S3 in parts, is proved there and comes back', { skip }, async (t) => {
+test('a backup is uploaded to S3 in parts, verified and restored', { skip }, async (t) => {
   const s3 = await start(t, 20);
   const { world, member, server, backup } = s3;
   const saved = await backup(['save', `--endpoints=${member.endpoint}`, '--verify', place]);
@@ -83,7 +83,7 @@ test('a backup goes to S3 in parts, is proved there and comes back', { skip }, a
   assert.equal(server.objects('main').length, 2);
 });
 
-test('a server with an authority of its own is trusted only when that is named', {
+test('a server with a private CA is trusted only when that CA is given', {
   skip,
 }, async (t) => {
   const world = new DbWorld(t);
@@ -218,7 +218,7 @@ test('a save that is killed at any of its steps leaves nothing for long', { skip
   assert.equal(bytes.length, backups.at(-1)?.bytes);
 });
 
-test('a server that falls silent is given up, and the upload with it', { skip }, async (t) => {
+test('a silent server times out, and the upload is aborted', { skip }, async (t) => {
   const s3 = await start(t, 20);
   const { member, server, backup } = s3;
   const silent = await faultyFront(t, server, ({ url }) => isSecondPart(url) || undefined);

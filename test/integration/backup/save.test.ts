@@ -6,7 +6,7 @@ import { type BackupReport, maybeParseBackupReport } from '../../../src/base/bac
 import { DbWorld } from '../../support/storage/db-world.ts';
 import { listed } from './backup-world.ts';
 
-test('of several tries only one makes a backup, and each reports it', async (t) => {
+test('several attempts produce one backup, and each reports it', async (t) => {
   const world = new DbWorld(t);
   const member = await world.member('etcd-ts', 'source');
   await world.start(member);

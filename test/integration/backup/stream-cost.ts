@@ -53,7 +53,7 @@ const withStream: number[] = [];
 const withSave: number[] = [];
 const lags: number[] = [];
 try {
-  await write(); // So that both begin warm.
+  await write(); // Warm-up.
   for (let turn = 0; turn < turns; turn += 1) {
     without.push((await write()).rate);
     const save = ['backup', 'save', `--endpoints=${cluster.endpoints}`, join(folder, 'saved')];

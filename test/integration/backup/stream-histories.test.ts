@@ -38,7 +38,7 @@ async function untilSaved(world: DbWorld, place: string, count: number): Promise
   await until(`${count} backups`, async () => (await listed(world, place)).length >= count);
 }
 
-test('what was compacted while nothing streamed is missed, named and never bridged', {
+test('changes compacted while no stream ran are reported as a gap, never bridged', {
   skip,
 }, async (t) => {
   const world = new DbWorld(t);
@@ -77,7 +77,7 @@ test('what was compacted while nothing streamed is missed, named and never bridg
   await assertRestores(world, place, after);
 });
 
-test('a cluster that was restored begins another history, and both can be had', {
+test('a restored cluster starts a new history, and both can be restored', {
   skip,
 }, async (t) => {
   const world = new DbWorld(t);
@@ -114,7 +114,7 @@ test('a cluster that was restored begins another history, and both can be had', 
   await assertRestores(world, place, badTruth, `--to-time=${badTime}`);
 });
 
-test('a second stream refuses, and goes on from a killed one', { skip }, async (t) => {
+test('a second stream refuses to start, but resumes from a killed one', { skip }, async (t) => {
   const world = new DbWorld(t);
   const place = world.path('backups');
   const member = await world.member('etcd-ts', 'source');

@@ -8,7 +8,7 @@ import { backupCommand, bucket, ended, faultyFront, missingS3, S3Server } from '
 
 const place = `s3://${bucket}/main/`;
 
-test('what an S3 server refuses for a while is there in the end, and comes back', {
+test('changes that S3 rejects for a while are stored eventually, and restore', {
   skip: missingS3(),
 }, async (t) => {
   const world = new DbWorld(t);

@@ -98,7 +98,7 @@ test('any revision comes back, though streams and members are killed at any mome
   });
 });
 
-test('a member that freezes is left for another one', { skip }, async (t) => {
+test('the stream switches away from a frozen member', { skip }, async (t) => {
   const world = new DbWorld(t);
   const place = world.path('backups');
   await withCluster(t, { size: 3 }, async (cluster) => {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Backup } from './backups.ts';
-import { dispensable } from './keep-rules.ts';
+import { dispensable } from './retention.ts';
 
 const dayMs = 24 * 3_600_000;
 const nowMs = Date.parse('2026-12-21T08:00:00Z');
@@ -27,7 +27,7 @@ function gone(from: readonly Backup[], keep: number, days: number): string {
     .join('');
 }
 
-test('what is neither among the newest nor young goes', () => {
+test('backups outside both the count and the age limit are removed', () => {
   const four = backups('saved', 'saved', 'saved', 'saved');
   assert.equal(gone(four, 2, 0), '01');
   assert.equal(gone(four, 1, 1), '01');
@@ -40,7 +40,7 @@ test('a damaged backup does not count as one of those to keep', () => {
   assert.equal(gone(backups('saved', 'saved', 'damaged', 'saved'), 2, 0), '02');
 });
 
-test('the newest sound one and the newest proved one never go, whatever the rules say', () => {
+test('the newest intact and the newest verified backup are always kept', () => {
   const states = ['saved', 'verified', 'damaged', 'gone'] as const;
   for (const a of states)
     for (const b of states)

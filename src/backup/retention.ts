@@ -3,13 +3,13 @@ import type { Flag } from '../ctl/command.ts';
 import { badArguments } from '../ctl/failure.ts';
 import type { FlagValues } from '../ctl/flag-values.ts';
 import type { Backup } from './backups.ts';
-import { dispensable } from './keep-rules.ts';
 import { noteSuffix, snapshotSuffix } from './note.ts';
 import type { Store } from './store.ts';
+import { isSound } from './stream/reach.ts';
 
 export const keepFlags: readonly Flag[] = [
-  { name: 'keep', type: 'integer', about: 'How many of the newest sound backups stay' },
-  { name: 'keep-within', type: 'text', about: 'How young a backup is that stays: 30d, 12h' },
+  { name: 'keep', type: 'integer', about: 'Number of newest intact backups to keep' },
+  { name: 'keep-within', type: 'text', about: 'Keep backups younger than this: 30d, 12h' },
 ];
 
 export type Keep = { readonly keep: number; readonly keepWithinMs: number };
@@ -47,6 +47,30 @@ const unitMs = { m: 60_000, h: 3_600_000, d: 24 * 3_600_000, w: 7 * 24 * 3_600_0
 function parseAge(text: string): number {
   if (text === '') return 0;
   const [, count, unit] = /^(\d{1,6})([mhdw])$/.exec(text) ?? [];
-  if (count === undefined) throw badArguments(`--keep-within ${text} is no age such as 30d or 12h`);
+  if (count === undefined)
+    throw badArguments(`--keep-within ${text} is not an age such as 30d or 12h`);
   return Number(count) * unitMs[unit as keyof typeof unitMs];
+}
+
+export type KeepRules = {
+  /** How many of the newest intact backups to keep. */
+  readonly keep: number;
+  /** Backups younger than this are kept as well. */
+  readonly keepWithinMs: number;
+  readonly nowMs: number;
+};
+
+/**
+ * Selects the removable backups of one cluster, oldest first. The newest intact backup and the
+ * newest verified one are always kept.
+ */
+export function dispensable(
+  backups: readonly Backup[],
+  { keep, keepWithinMs, nowMs }: KeepRules,
+): readonly Backup[] {
+  const sound = backups.filter(isSound);
+  const proved = sound.filter(({ note }) => note.verifiedAt !== undefined);
+  const kept = new Set([...sound.slice(-Math.max(1, keep)), ...proved.slice(-1)]);
+  const isYoung = ({ note }: Backup): boolean => Date.parse(note.savedAt) >= nowMs - keepWithinMs;
+  return backups.filter((backup) => !kept.has(backup) && !isYoung(backup));
 }

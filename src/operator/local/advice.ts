@@ -1,0 +1,60 @@
+import { join } from 'node:path';
+import { inShell } from '../../base/in-shell.ts';
+import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
+import type { LostQuorum } from '../model/lost-quorum.ts';
+
+/**
+ * Lists the shell steps that recover the cluster; `command` starts the survivor manually. The other
+ * members' data is dealt with first, or the next run would restart the old cluster.
+ */
+export function quorumAdvice(quorum: LostQuorum, dir: string, command: readonly string[]): string {
+  const { lost, best, others, voterCount } = quorum;
+  const folders = others.map((name) => inShell(join(dir, name)));
+  const steps = [
+    'stop this program (Ctrl-C)',
+    ...(folders.length === 0 ? [] : [`move away the data of the others: ${folders.join(' ')}`]),
+    `run this until it says "became leader", then stop it:\n     ` +
+      [...command, '--force-new-cluster'].map(inShell).join(' '),
+    'start this program again: it adds the other members anew',
+  ];
+  return [
+    `the quorum is lost: ${lost.join(', ')} of ${voterCount} voting members have no data any ` +
+      'more, and without a majority nothing can be written.',
+    `If their data cannot be brought back, go on with what ${best} has:`,
+    ...steps.map((step, at) => `  ${at + 1}. ${step}`),
+  ].join('\n');
+}
+
+const annotateCommand = /kubectl annotate --overwrite etcdcluster -n \S+ \S+ (\S+)=(\S+)/g;
+
+/** Rewrites a status's kubectl advice as an edit to the manifest. */
+export function inManifestWords(message: string, file: string): string {
+  const place = file === '-' ? 'the manifest' : file;
+  return message.replace(
+    annotateCommand,
+    (_, key: string, word: string) =>
+      `write ${key}: "${word}" below metadata.annotations in ${place}`,
+  );
+}
+
+export type SecurityNews = {
+  readonly type: string;
+  readonly text: string;
+  /** Whether the user has to act. */
+  readonly isProblem: boolean;
+};
+
+/** Describes the state of TLS and authentication for the output of `etcd-ts up`. */
+export function securityNews({
+  conditions,
+  clusterID,
+}: Pick<EtcdClusterStatus, 'conditions' | 'clusterID'>): readonly SecurityNews[] {
+  return conditions.flatMap(({ type, status, reason, message }) => {
+    if (type !== 'TLSReady' && type !== 'AuthReady') return [];
+    // Events report changes in progress, and an unformed cluster has nothing to fix yet.
+    if (status === 'Unknown' || reason === 'Changing' || clusterID === '') return [];
+    const where = message.includes('Secret ') ? ' (Secrets are folders in secrets/ here)' : '';
+    const what = type === 'TLSReady' ? 'TLS' : 'authentication';
+    return [{ type, text: `${what}: ${message}${where}`, isProblem: status === 'False' }];
+  });
+}
