@@ -76,9 +76,13 @@ const refused: readonly [string, object, RegExp][] = [
   [
     'a size with a large K',
     { storageSpec: { volumeSizeRequest: '8000000K' } },
-    /no quantity of Kubernetes: .* k \(small\)/,
+    /not a Kubernetes quantity: .* k \(small\)/,
   ],
-  ['a volume of nothing', { storageSpec: { volumeSizeRequest: '0Gi' } }, /no quantity/],
+  [
+    'a volume of nothing',
+    { storageSpec: { volumeSizeRequest: '0Gi' } },
+    /not a Kubernetes quantity/,
+  ],
   [
     'a privileged container',
     { podTemplate: { spec: { securityContext: { privileged: true } } } },

@@ -47,3 +47,8 @@ export function quantityComplaint(text: string): string {
 
 export const quantityAdvice =
   'write a number and one of the units k (small), M, G, T, P, E or Ki, Mi, Gi, Ti, Pi, Ei, as in 8Gi';
+
+/** Like `quantityValue`, but NaN for an invalid quantity, so that every comparison is false. */
+export function bytesOf(quantity: string): number {
+  return quantityValue(quantity) ?? Number.NaN;
+}

@@ -1,4 +1,5 @@
 import type { MemberBirth, MemberPlan, VolumePlan } from '../api/member-plan.ts';
+import { bytesOf } from '../api/quantity.ts';
 import { firstData } from '../api/replaced-cluster.ts';
 import { reconcileLimits } from '../model/limits.ts';
 import { isOnLeavingVolume } from '../model/member-health.ts';
@@ -8,7 +9,6 @@ import { plainUrl, securedUrl } from '../model/tls-stages.ts';
 import { volumeQuota } from '../model/volume-quota.ts';
 import { memberVolumePlan } from '../resources/member-volume-claim.ts';
 import { claimName, memberName } from '../resources/names.ts';
-import { bytesOf } from '../resources/quantity.ts';
 
 /** The desired plan of one member. Its birth and volume are fixed and passed in. */
 export function memberPlan(

@@ -1,9 +1,9 @@
 import type { Condition } from '../api/etcd-cluster.ts';
+import { bytesOf } from '../api/quantity.ts';
 import type { StorageWarning } from '../model/observed.ts';
 import { ownMembers, type Picture } from '../model/picture.ts';
 import type { PlanInput } from '../model/step.ts';
 import { volumeGrowth } from '../model/volume-growth.ts';
-import { bytesOf } from '../resources/quantity.ts';
 
 type Verdict = Pick<Condition, 'type' | 'status' | 'reason' | 'message'>;
 

@@ -15,6 +15,7 @@
 import { type Random } from '../../../src/base/random.ts';
 import type { EtcdCluster } from '../../../src/operator/api/etcd-cluster.ts';
 import type { MemberBirth, VolumePlan } from '../../../src/operator/api/member-plan.ts';
+import { bytesOf } from '../../../src/operator/api/quantity.ts';
 import type { Action } from '../../../src/operator/model/action.ts';
 import type {
   MemberView,
@@ -24,7 +25,6 @@ import type {
 } from '../../../src/operator/model/observed.ts';
 import { plainUrl } from '../../../src/operator/model/tls-stages.ts';
 import { restoreHash } from '../../../src/operator/resources/founder-restore.ts';
-import { bytesOf } from '../../../src/operator/resources/quantity.ts';
 import { addressOf } from './operator-fixtures.ts';
 import { StoreModel } from './store-model.ts';
 import { TrialModel } from './trial-model.ts';

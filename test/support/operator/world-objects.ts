@@ -1,8 +1,8 @@
 /** The objects of the model in operator-world.ts. */
 import type { MemberBirth, MemberPlan, MemberTls } from '../../../src/operator/api/member-plan.ts';
+import { bytesOf } from '../../../src/operator/api/quantity.ts';
 import type { RestoreSource } from '../../../src/operator/api/restore-spec.ts';
 import type { ListedMember, Observed } from '../../../src/operator/model/observed.ts';
-import { bytesOf } from '../../../src/operator/resources/quantity.ts';
 
 export type Workload = {
   uid: string;

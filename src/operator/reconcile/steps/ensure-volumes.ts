@@ -1,9 +1,9 @@
+import { bytesOf } from '../../api/quantity.ts';
 import type { Action } from '../../model/action.ts';
 import type { StepOutcome } from '../../model/outcome.ts';
 import { ownMembers } from '../../model/picture.ts';
 import type { PlanInput } from '../../model/step.ts';
 import { volumeGrowth } from '../../model/volume-growth.ts';
-import { bytesOf } from '../../resources/quantity.ts';
 import { event } from '../member-changes.ts';
 
 /**
