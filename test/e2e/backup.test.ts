@@ -7,7 +7,7 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
-import { after, type TestContext, test } from 'node:test';
+import { after } from 'node:test';
 import { credentials } from '@grpc/grpc-js';
 import type { V1Job, V1Pod, V1Secret } from '@kubernetes/client-node';
 import { utf8Bytes } from '../../src/base/bytes.ts';
@@ -42,6 +42,7 @@ import {
   startS3,
   unfinishedUploads,
 } from './s3-pod.ts';
+import { story } from './story.ts';
 
 const cluster = { namespace: 'e2e-backup', name: 'main' };
 const { namespace } = cluster;
@@ -52,27 +53,11 @@ const s3 = (prefix: string, secret = 's3'): object => ({
   ...{ prefix, secretRef: { name: secret } },
 });
 const secured = { tls: { client: { clientCertAuth: true } }, auth: { enabled: true } };
-const fullRunOnly = (process.env['E2E_QUICK'] ?? '') !== '' && 'only in the full run';
+const isFullRun = (process.env['E2E_QUICK'] ?? '') === '';
 const streamed = s3('continuous');
-let brokenBy: string | undefined;
+const step = story();
 
 after(() => api.close());
-
-function step(
-  name: string,
-  body: (t: TestContext) => Promise<void>,
-  skip: string | false = false,
-): void {
-  test(name, { skip }, async (t) => {
-    if (brokenBy !== undefined) assert.fail(`an earlier step failed: ${brokenBy}`);
-    try {
-      await body(t);
-    } catch (error) {
-      brokenBy = name;
-      throw error;
-    }
-  });
-}
 
 step('a backup created together with its cluster waits for it, and is verified', async () => {
   const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' };
@@ -128,7 +113,7 @@ step(
     const login = [`--user=root:${password}`, '--command-timeout=60s', '--dial-timeout=30s'];
     assert.deepEqual(await hashOf(await world.run('etcdctl', ...asked, ...login)), hash);
   },
-  missingS3Program || missingPeers('etcd', 'etcdctl', 'etcdutl'),
+  !missingS3Program && !missingPeers('etcd', 'etcdctl', 'etcdutl'),
 );
 
 step(
@@ -150,7 +135,7 @@ step(
       });
     }
   },
-  missingS3Program,
+  !missingS3Program,
 );
 
 step(
@@ -171,7 +156,7 @@ step(
     const whole = files.filter((name) => name.endsWith('.json'));
     assert.deepEqual(whole, [`${status.name}.json`]);
   },
-  missingS3Program,
+  !missingS3Program,
 );
 
 step('a schedule makes a backup on time, and prunes old ones', async () => {
@@ -232,7 +217,7 @@ step(
     });
     await covered((range) => range.clusterID === clusterID);
   },
-  missingS3Program,
+  !missingS3Program,
 );
 
 step(
@@ -253,7 +238,7 @@ step(
     assert.equal(await asRoot((client) => client.get('precious')), 'second');
     await covered((range) => range.clusterID === clusterID);
   },
-  missingS3Program || fullRunOnly,
+  !missingS3Program && isFullRun,
 );
 
 step(
@@ -279,7 +264,7 @@ step(
     assert.equal(createHash('sha256').update(bytes).digest('hex'), earlier.sha256);
     await covered(({ toRevision }) => toRevision >= revision);
   },
-  missingS3Program || fullRunOnly,
+  !missingS3Program && isFullRun,
 );
 
 step(
@@ -305,7 +290,7 @@ step(
     await covered((range) => range.clusterID === saved.clusterID);
     await clusterSays(/BackedUp/);
   },
-  missingS3Program || fullRunOnly,
+  !missingS3Program && isFullRun,
 );
 
 step('deleting an EtcdBackup keeps its stored data', async () => {

@@ -2,8 +2,9 @@
  * Restores on a real Kubernetes, as one scenario: into a new cluster, and in place. Needs
  * KUBECONFIG, helm and E2E_IMAGE (run.sh).
  */
+
 import assert from 'node:assert/strict';
-import { after, test } from 'node:test';
+import { after } from 'node:test';
 import type { V1PersistentVolumeClaim, V1StatefulSet } from '@kubernetes/client-node';
 import { utf8Bytes } from '../../src/base/bytes.ts';
 import { readEtcdBackup } from '../../src/operator/api/etcd-backup.ts';
@@ -22,6 +23,7 @@ import {
   operatorNamespace,
   podsOf,
 } from './kubernetes.ts';
+import { story } from './story.ts';
 
 const namespace = 'e2e-restore';
 const main: Cluster = { namespace, name: 'main' };
@@ -33,21 +35,9 @@ const keys = 300;
 const api = connect();
 let backup = { name: '', revision: 0, keys: 0 };
 let former = '';
-let brokenBy: string | undefined;
+const step = story();
 
 after(() => api.close());
-
-function step(name: string, body: () => Promise<void>): void {
-  test(name, async () => {
-    if (brokenBy !== undefined) assert.fail(`an earlier step failed: ${brokenBy}`);
-    try {
-      await body();
-    } catch (error) {
-      brokenBy = name;
-      throw error;
-    }
-  });
-}
 
 step('a cluster is saved to a volume, and then a key is overwritten', async () => {
   const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' };
