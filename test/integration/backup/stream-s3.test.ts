@@ -1,7 +1,10 @@
 /** Streaming to a real S3 server that rejects writes for a while. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { readStreamReport } from '../../../src/operator/observe/read-stream-report.ts';
 import { EtcdClient } from '../../support/etcd-client.ts';
+import { freePort } from '../../support/network/ports.ts';
 import { DbWorld } from '../../support/storage/db-world.ts';
 import { until } from '../../support/until.ts';
 import { backupCommand, bucket, ended, faultyFront, missingS3, S3Server } from './s3-world.ts';
@@ -28,6 +31,10 @@ test('changes that S3 rejects for a while are stored eventually, and restore', {
   const s3 = `--s3-endpoint=http://127.0.0.1:${port}`;
   const once = { AWS_MAX_ATTEMPTS: '1' };
   const args = ['stream', place, s3, `--endpoints=${member.endpoint}`, '--max-lag=1s'];
+  const statusPort = await freePort();
+  const report = () => readStreamReport('127.0.0.1', statusPort);
+  const isLive = async () => (await fetch(`http://127.0.0.1:${statusPort}/livez`)).ok;
+  args.push(`--listen-status=127.0.0.1:${statusPort}`);
   await using stream = backupCommand(world, args, once);
   await stream.waitFor('.snapshot');
   const client = new EtcdClient(member.endpoint);
@@ -36,7 +43,13 @@ test('changes that S3 rejects for a while are stored eventually, and restore', {
   await client.put('a', '1');
   await until('a file is refused', () => refused > 1);
   await client.put('a', '2');
+  await until('the stall is reported', async () => (await report()).problem.includes('SlowDown'));
+  assert.equal(await isLive(), false);
   isRefusing = false;
+  await until('the stream has caught up', async () => {
+    const { problem, coverage } = await report();
+    return problem === '' && coverage?.restorable.at(-1)?.toRevision === 3 && (await isLive());
+  });
   const { header } = await client.put('a', '3');
   assert.equal(await stream.stop(), 0, stream.output);
   assert.match(stream.output, /SlowDown not now; it is tried again/);
