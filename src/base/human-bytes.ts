@@ -1,4 +1,4 @@
-const byteUnits = ['B', 'kB', 'MB', 'GB', 'TB', 'PB'];
+const byteUnits = ['B', 'kB', 'MB', 'GB', 'TB', 'PB', 'EB'];
 
 /** `24576` → `25 kB`: two digits, powers of 1000. */
 export function humanBytes(bytes: number): string {

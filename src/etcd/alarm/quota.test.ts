@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { decimalSize, hasSpace, quotaNotices } from './quota.ts';
+import { humanBytes } from '../../base/human-bytes.ts';
+import { hasSpace, quotaNotices } from './quota.ts';
 
 test('a full store accepts requests that cost nothing', () => {
   assert.ok(hasSpace(100, 0, 100));
@@ -33,7 +34,7 @@ for (const [setting, notices] of [
 
 test('sizes are written as etcd writes them', () => {
   const sizes = [0, 9, 10, 999, 1_000, 1_500, 10_000, 82_854_982, 1e15];
-  assert.deepEqual(sizes.map(decimalSize), [
+  assert.deepEqual(sizes.map(humanBytes), [
     '0 B',
     '9 B',
     '10 B',

@@ -1,3 +1,4 @@
+import { humanBytes } from '../../base/human-bytes.ts';
 import { limits } from '../config/limits.ts';
 import type { PutRequest, RequestOp, TxnRequest } from '../proto/generated/etcdserverpb.ts';
 
@@ -45,7 +46,7 @@ export function quotaNotices(setting: number): readonly QuotaNotice[] {
   const bytes = setting === 0 ? limits.quotaBytesDefault : setting;
   const fields = { 'quota-name': 'v3-applier', 'quota-size-bytes': bytes };
   if (setting < 0) return [{ level: 'info', message: 'disabled backend quota', fields }];
-  const sized = { ...fields, 'quota-size': decimalSize(bytes) };
+  const sized = { ...fields, 'quota-size': humanBytes(bytes) };
   if (setting === 0) {
     const message = 'enabled backend quota with default value';
     return [{ level: 'info', message, fields: sized }];
@@ -54,18 +55,8 @@ export function quotaNotices(setting: number): readonly QuotaNotice[] {
   if (setting <= quotaBytesRecommended) return [enabled];
   const largest = {
     'quota-maximum-size-bytes': quotaBytesRecommended,
-    'quota-maximum-size': decimalSize(quotaBytesRecommended),
+    'quota-maximum-size': humanBytes(quotaBytesRecommended),
   };
   const message = 'quota exceeds the maximum value';
   return [{ level: 'warn', message, fields: { ...sized, ...largest } }, enabled];
-}
-
-const sizeUnits = ['B', 'kB', 'MB', 'GB', 'TB', 'PB', 'EB'];
-
-/** Formats a size as etcd does: powers of 1,000, with one decimal below 10 (`2.1 GB`). */
-export function decimalSize(bytes: number): string {
-  if (bytes < 10) return `${bytes} B`;
-  const power = Math.floor(Math.log10(bytes) / 3);
-  const value = Math.floor((bytes / 1_000 ** power) * 10 + 0.5) / 10;
-  return `${value.toFixed(value < 10 ? 1 : 0)} ${sizeUnits[power] ?? ''}`;
 }

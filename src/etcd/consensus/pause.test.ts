@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
+import { turns } from '../../../test/support/manual-clock.ts';
 import type { Clock } from '../../base/clock.ts';
-import { yieldToLoop } from '../../base/end-of-turn.ts';
 import { silentLog } from '../../base/log.ts';
 import { seededRandom } from '../../base/random.ts';
 import { type Entry, type Message, MessageType } from '../proto/generated/raftpb.ts';
@@ -94,28 +94,23 @@ class LonelyMember {
   async tickAfter(ms: number): Promise<void> {
     this.#nowMs += ms;
     this.#onTick();
-    await settled();
+    await turns(4);
   }
 
   async hear(type: number, more: Partial<Message> = {}): Promise<void> {
     const { term } = this.loop.status();
     this.loop.step(buildMessage({ type, to: 1n, ...more }, 2n, more.term ?? term));
-    await settled();
+    await turns(4);
   }
 
   async lead(): Promise<void> {
     this.loop.forgetLeader({ leaderId: 0n, term: 0, campaign: true });
-    await settled();
+    await turns(4);
     await this.hear(MessageType.MsgVoteResp);
     await this.hear(MessageType.MsgAppResp, { index: 1 });
     assert.equal(this.loop.status().role, 'leader');
     assert.equal(this.loop.status().appliedIndex, 1);
   }
-}
-
-/** Waits a few turns of the event loop for all pending effects. */
-async function settled(): Promise<void> {
-  for (let i = 0; i < 4; i += 1) await yieldToLoop();
 }
 
 test('a leader that ticks on time needs no quorum check', async () => {
@@ -133,7 +128,7 @@ test('after a pause a leader asks a quorum, also when its first tick came before
   const asked = member.loop.ensureLeadership();
   let isAnswered = false;
   void asked.then(() => (isAnswered = true));
-  await settled();
+  await turns(4);
   assert.equal(isAnswered, false, 'it may have been deposed meanwhile');
   await member.hear(MessageType.MsgHeartbeat, { term: 5 });
   assert.equal(member.loop.status().role, 'follower');
@@ -146,7 +141,7 @@ test('a leader that a quorum confirmed after its pause is trusted again', async 
   await member.lead();
   await member.tickAfter(3_000);
   const asked = member.loop.ensureLeadership();
-  await settled();
+  await turns(4);
   const question = member.sent.findLast(
     ({ type, context }) => type === MessageType.MsgHeartbeat && context.length > 0,
   );

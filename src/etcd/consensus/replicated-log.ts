@@ -1,9 +1,9 @@
 import { EventEmitter } from 'node:events';
 import type { Clock } from '../../base/clock.ts';
+import { humanBytes } from '../../base/human-bytes.ts';
 import type { Log } from '../../base/log.ts';
 import { memoryShare } from '../../base/memory-share.ts';
 import { systemRandom } from '../../base/random.ts';
-import { decimalSize } from '../alarm/quota.ts';
 import type { Boot } from '../bootstrap/boot.ts';
 import { type Config, requestTimeoutMs } from '../config/config.ts';
 import { limits } from '../config/limits.ts';
@@ -181,7 +181,7 @@ export class ReplicatedLog
     const { config, log } = this.#options;
     log.warn('message exceeded backend quota; raising alarm', {
       'quota-size-bytes': config.quotaShownBytes,
-      'quota-size': decimalSize(config.quotaShownBytes),
+      'quota-size': humanBytes(config.quotaShownBytes),
     });
     try {
       await this.loop.propose({ alarm });

@@ -11,7 +11,7 @@ export type Resource = {
   readonly plural: string;
   readonly isNamespaced: boolean;
   /**
-   * Only names are asked for and kept. Of a kind that the operator does not own there can be
+   * Only names are fetched and cached, because a kind that the operator does not own can have
    * thousands of large objects.
    */
   readonly isNameOnly?: true;
@@ -40,7 +40,7 @@ export const resources = Object.freeze({
   node: { ...namespaced('v1', 'Node', 'nodes'), isNamespaced: false, isNameOnly: true },
 } satisfies Record<string, Resource>);
 
-/** The resource of an object that reconcile renders; undefined for a kind nobody taught us. */
+/** The resource of an object that reconcile renders, or undefined for an unknown kind. */
 export function maybeResourceOf(kind: string): Resource | undefined {
   return Object.values(resources).find((resource) => resource.kind === kind);
 }
