@@ -74,6 +74,17 @@ test('a half-written Secret is reported, and a renewed one is used without a res
   assert.deepEqual(await containers(), running);
 });
 
+test('StatefulSets deleted as TLS is switched off return with TLS, and the switch completes', async () => {
+  const main = ['-n', namespace, 'etcdcluster/main'];
+  await kubectl('annotate', ...main, 'etcd-ts.dev/reconcile=disabled');
+  await reaches('Paused', 'Secured');
+  await kubectl('patch', ...main, '--type=merge', '-p', '{"spec":{"tls":null,"size":1}}');
+  await kubectl('delete', 'statefulsets', '-n', namespace, '--all', '--cascade=foreground');
+  await kubectl('annotate', ...main, 'etcd-ts.dev/reconcile-');
+  await reaches('Progressing', 'Changing');
+  await reaches('Healthy', undefined);
+});
+
 async function issue(name: string, ...more: readonly string[]): Promise<void> {
   const key = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes'];
   const files = ['-keyout', join(folder, `${name}.key`), '-out', join(folder, `${name}.crt`)];
@@ -91,7 +102,7 @@ function writeSecret(certificate: string, key: string): Promise<void> {
   return applyManifest({ apiVersion: 'v1', kind: 'Secret', metadata, data });
 }
 
-async function reaches(phase: string, reason: string): Promise<void> {
+async function reaches(phase: string, reason: string | undefined): Promise<void> {
   await until(`${phase} and ${reason}`, async () => {
     const status = (await clusterObject(api, cluster))?.status;
     const tls = status?.conditions.find(({ type }) => type === 'TLSReady');

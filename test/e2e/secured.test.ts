@@ -95,6 +95,21 @@ step('a certificate without a login is its user, who may do nothing', async () =
   }
 });
 
+step('a user without a password logs in with the certificate issued for it', async () => {
+  await applyManifest(manifestOf('EtcdUser', 'app', { clusterRef: 'main', roles: ['writer'] }));
+  await kubectl('wait', '-n', namespace, 'etcduser/app', '--for=condition=Ready', '--timeout=100s');
+  const [pod] = await podsOf(api, cluster);
+  assert.ok(pod !== undefined);
+  const security = await securityOf(pod, 'main-app-certificate');
+  const client = new EtcdClient(`${pod.status?.podIP}:2379`, 20_000, security);
+  try {
+    await until('this member knows the user', () => client.put('e2e/x', '2'));
+    await assert.rejects(client.put('other', '1'), /permission denied/);
+  } finally {
+    client.close();
+  }
+});
+
 step('only probes and metrics are answered in cleartext, whichever port is asked', async () => {
   const [pod] = await podsOf(api, cluster);
   assert.ok(pod !== undefined);
@@ -302,10 +317,10 @@ async function clientOf(pod: V1Pod, timeoutMs = 2_000): Promise<EtcdClient> {
 }
 
 /** Uses plain connections if the member accepts them, otherwise the applications' Secret. */
-async function securityOf(pod: V1Pod): Promise<ChannelCredentials> {
+async function securityOf(pod: V1Pod, name = 'main-client-tls'): Promise<ChannelCredentials> {
   const stage = pod.metadata?.annotations?.['etcd-ts.dev/tls'] ?? '';
   if (!stage.includes('client=tls')) return credentials.createInsecure();
-  const secret = await api.get<V1Secret>(resources.secret, { namespace, name: 'main-client-tls' });
+  const secret = await api.get<V1Secret>(resources.secret, { namespace, name });
   const bytes = (file: string): Buffer => Buffer.from(secret?.data?.[file] ?? '', 'base64');
   return credentials.createSsl(bytes('ca.crt'), bytes('tls.key'), bytes('tls.crt'));
 }

@@ -2,7 +2,7 @@ import type { KubernetesObject } from '@kubernetes/client-node';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import type { CertificateOrder, SecretPlan } from '../api/secret-plan.ts';
 import type { IssuerRef, SurfaceSpec, TlsSurface } from '../api/tls-spec.ts';
-import type { ObservedSecret } from '../model/observed.ts';
+import type { ObservedSecret, UserCertificates } from '../model/observed.ts';
 import { peerServiceName } from '../resources/names.ts';
 import {
   anyMemberHost,
@@ -16,10 +16,17 @@ import { isSelfSigned, readCertificates, union } from './certificate-text.ts';
 import type { TlsProblem } from './judge-secret.ts';
 import { authorityProblem, type LeafNeeds, leafProblem } from './judge-secret.ts';
 import { type MountedSecret, mountedSecrets, securedSurfaces } from './secret-names.ts';
-import { pairOf, planSurface, type SurfacePlan, type WantedLeaf } from './surface-secrets.ts';
+import {
+  pairOf,
+  planSurface,
+  type SurfacePlan,
+  type WantedLeaf,
+  type WantedSecret,
+} from './surface-secrets.ts';
 
 export type CertificateInput = {
   readonly cluster: EtcdCluster;
+  readonly users?: UserCertificates;
   /** The existing Secrets among those that secret-names.ts lists. */
   readonly secrets: readonly ObservedSecret[];
   /** The cluster's Certificates, or undefined if cert-manager is not installed. */
@@ -59,6 +66,7 @@ export function planCertificates(input: CertificateInput): CertificatePlan {
   const problems = [
     ...plans.map(({ problem }) => problem),
     ...writes.map(({ name }) => unwritableProblem(name, unwritten.get(name))),
+    ...(input.users?.wanted ?? []).map(({ secretName }) => userProblem(input, secretName)),
   ];
   return {
     writes: writes.filter(({ name }) => !unwritten.has(name)),
@@ -81,11 +89,11 @@ type OnePlan = Partial<SurfacePlan> & {
 function planOf(input: CertificateInput, surface: TlsSurface, spec: SurfaceSpec): OnePlan {
   const { cluster, secrets, nowMs } = input;
   const mounted = mountedSecrets(cluster, surface);
-  const refused = secrets.find(({ refusal }) => refusal !== undefined);
-  if (refused?.refusal !== undefined) {
-    const { reason, message } = refused.refusal;
-    return { problem: { reason, message: `Secret ${refused.name}: ${message}` } };
-  }
+  const refused = secrets
+    .filter(({ name }) => !input.users?.wanted.some(({ secretName }) => secretName === name))
+    .map(unreadableProblem)
+    .find((problem) => problem !== undefined);
+  if (refused !== undefined) return { problem: refused };
   const taken = mounted.find(({ name }) => find(input, name)?.isOurs === false);
   if (taken !== undefined) return strangers(taken.name);
   const sources = sourcesOf(input, surface, spec, mounted);
@@ -94,9 +102,35 @@ function planOf(input: CertificateInput, surface: TlsSurface, spec: SurfaceSpec)
     const leaf = sources.leaves[at] ?? { kind: 'none' as const };
     return { name, present: find(input, name), leaf };
   });
+  if (surface === 'client') wanted.push(...userSecrets(input, sources.leaves[0]));
   const authorities = union(...sources.authorities.map(readCertificates));
   const settle = Math.min(Math.max(spec.durationMs / 100, settleMs.min), settleMs.max);
   return { ...planSurface(wanted, authorities, settle, nowMs), requests: sources.requests ?? [] };
+}
+
+/**
+ * Users' certificates are signed, renewed and rotated together with the members' `leaf`. A Secret
+ * with a problem is left out, so that it cannot block the renewal of the others.
+ */
+function userSecrets(input: CertificateInput, leaf: WantedLeaf | undefined): WantedSecret[] {
+  if (leaf?.kind !== 'issue') return [];
+  return (input.users?.wanted ?? [])
+    .filter(({ secretName }) => userProblem(input, secretName) === undefined)
+    .map(({ secretName: name, userName: commonName }) => ({
+      name,
+      present: find(input, name),
+      leaf: { ...leaf, order: { ...leaf.order, commonName, hosts: [] } },
+    }));
+}
+
+function userProblem(input: CertificateInput, name: string): TlsProblem | undefined {
+  const secret = find(input, name);
+  if (secret?.isOurs === false) return unreadableProblem(secret) ?? strangers(name).problem;
+  return unwritableProblem(name, input.unwritten?.get(name));
+}
+
+function unreadableProblem({ name, refusal }: ObservedSecret): TlsProblem | undefined {
+  return refusal && { reason: refusal.reason, message: `Secret ${name}: ${refusal.message}` };
 }
 
 type Sources = {

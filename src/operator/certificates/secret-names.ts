@@ -33,7 +33,7 @@ export function securedSurfaces({
 
 /**
  * The Secrets to observe, which is empty for a cluster without TLS. While any member still uses
- * TLS, the operator needs the server Secret to reach it, whatever the resource says now.
+ * TLS, the operator needs the mounted Secrets to reach or recreate it, whatever the spec says now.
  */
 export function secretNames(cluster: EtcdCluster, hasSecuredMembers: boolean): readonly string[] {
   const names = securedSurfaces(cluster).flatMap(([surface, { source }]) => {
@@ -42,5 +42,6 @@ export function secretNames(cluster: EtcdCluster, hasSecuredMembers: boolean): r
     if (source.kind === 'secret') return [...mounted, source.name];
     return [...mounted, source.authoritySecret ?? authoritySecretName(cluster, surface)];
   });
-  return [...new Set([...names, ...(hasSecuredMembers ? [serverSecretName(cluster)] : [])])];
+  const inUse = [serverSecretName(cluster), peerSecretName(cluster), clientSecretName(cluster)];
+  return [...new Set([...names, ...(hasSecuredMembers ? inUse : [])])];
 }

@@ -196,7 +196,7 @@ export class Controller {
       const declared = this.#caches.declaredFor(key);
       await this.#access.identify(tended, declared);
       tended.follow(early);
-      await tended.readTls(client, early);
+      await tended.readTls(client, early, declared.users);
       await tended.refreshViews(early);
       const found = await this.#confirmed(cluster);
       if (this.#isNewlyPaused(cluster)) {

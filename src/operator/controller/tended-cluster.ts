@@ -1,6 +1,7 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import type { EtcdCluster, RestoredStatus } from '../api/etcd-cluster.ts';
+import type { EtcdUser } from '../api/etcd-user.ts';
 import { executeForgetLeader } from '../execute/member-actions.ts';
 import { FailoverRecords } from '../failover/rate-limit.ts';
 import type { MemberCredentials } from '../member-client/member-credentials.ts';
@@ -93,13 +94,17 @@ export class TendedCluster {
   }
 
   /** Reads the TLS Secrets. Every pass does so, so that changes apply immediately. */
-  async readTls(reader: SecretReader, { statefulSets }: ClusterObjects): Promise<void> {
+  async readTls(
+    reader: SecretReader,
+    { statefulSets }: ClusterObjects,
+    users: readonly EtcdUser[],
+  ): Promise<void> {
     const isSecured =
       this.cluster.status?.tlsStages !== undefined ||
       statefulSets.some(
         ({ metadata }) => metadata?.annotations?.[annotationKeys.tls] !== undefined,
       );
-    this.#tls = await readTlsObjects(reader, this.cluster, isSecured);
+    this.#tls = await readTlsObjects(reader, this.cluster, isSecured, users);
     this.#certificate.take(this.cluster, this.#tls);
   }
 

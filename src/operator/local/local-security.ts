@@ -98,7 +98,8 @@ export class LocalSecurity {
   /** Must run before members are queried, because it supplies the credentials. */
   async readSecrets(hasSecuredMembers: boolean): Promise<void> {
     const cluster = this.#options.cluster();
-    const tls = await readTlsObjects(this.#secrets, cluster, hasSecuredMembers);
+    const { users } = this.#declared.all;
+    const tls = await readTlsObjects(this.#secrets, cluster, hasSecuredMembers, users);
     this.#certificate.take(cluster, tls);
     this.#seen = { ...this.#seen, tls };
     await this.#keeper.identify(this.#kept, this.#declared.all);

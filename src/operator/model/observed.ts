@@ -64,8 +64,16 @@ export type ObservedTrial = {
   readonly isBeingDeleted: boolean;
 };
 
+/** The client certificates of declared users that have no password. */
+export type UserCertificates = {
+  readonly wanted: readonly { readonly secretName: string; readonly userName: string }[];
+  /** Why some of these users get no certificate. */
+  readonly warnings: readonly string[];
+};
+
 /** The inputs for planning certificates. */
 export type ObservedTls = {
+  readonly users?: UserCertificates;
   readonly secrets: readonly ObservedSecret[];
   /** The cluster's Certificates; undefined: cert-manager is not installed, or not asked. */
   readonly managed: readonly KubernetesObject[] | undefined;

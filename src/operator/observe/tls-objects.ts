@@ -1,6 +1,7 @@
 import type { KubernetesObject, V1Secret } from '@kubernetes/client-node';
 import { messageOf } from '../../base/error-text.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
+import type { EtcdUser } from '../api/etcd-user.ts';
 import { secretNames } from '../certificates/secret-names.ts';
 import { hasStatus, type ObjectList } from '../kubernetes-client/kubernetes-client.ts';
 import { type ObjectName, type Resource, resources } from '../kubernetes-client/resources.ts';
@@ -9,6 +10,7 @@ import type { ObservedSecret, ObservedTls, SecretRefusal } from '../model/observ
 import { clusterSelectorText } from '../resources/labels.ts';
 import { podHost } from '../resources/names.ts';
 import { serverSecretName, tlsFiles } from '../resources/tls-names.ts';
+import { userCertificatesOf } from '../users/user-certificates.ts';
 import { belongsTo } from './read-objects.ts';
 
 /** The timeout for one Secret. It is short because every pass reads them. */
@@ -36,14 +38,17 @@ export async function readTlsObjects(
   reader: SecretReader,
   cluster: EtcdCluster,
   hasSecuredMembers: boolean,
+  declared: readonly EtcdUser[] = [],
 ): Promise<ObservedTls | undefined> {
   const names = secretNames(cluster, hasSecuredMembers);
   if (names.length === 0) return undefined;
+  const users = userCertificatesOf(cluster, declared);
   const [managed, ...secrets] = await Promise.all([
     managedOf(reader, cluster),
     ...names.map((name) => readSecret(reader, cluster, name)),
+    ...users.wanted.map(({ secretName }) => readSecret(reader, cluster, secretName)),
   ]);
-  return { managed, secrets: secrets.filter((one) => one !== undefined) };
+  return { managed, users, secrets: secrets.filter((one) => one !== undefined) };
 }
 
 async function readSecret(

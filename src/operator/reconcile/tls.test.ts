@@ -8,6 +8,7 @@ import {
 } from '../../../test/support/operator/operator-fixtures.ts';
 import { formed, type Row, run, testRows } from '../../../test/support/operator/reconcile-rows.ts';
 import type { MemberTls, TlsStage } from '../api/member-plan.ts';
+import { secretNames } from '../certificates/secret-names.ts';
 import type { ObservedTls } from '../model/observed.ts';
 import { securedUrl } from '../model/tls-stages.ts';
 import { memberTemplateHash } from '../resources/template-hash.ts';
@@ -203,7 +204,9 @@ for (const [when, cluster, stage, isKnownSecured] of returns) {
   test(`workloads that are all deleted ${when} return at the stage that they had`, () => {
     const { status } = run(cluster, members(stage, isKnownSecured), { tls });
     const deleted = { 'main-0': { workload: false, instance: false, report: false } } as const;
-    const [action] = run({ ...cluster, status }, deleted, { ...noQuorum, tls }).actions;
+    const secrets = tls.secrets.filter(({ name }) => secretNames(cluster, true).includes(name));
+    const seen = { ...noQuorum, tls: { ...tls, secrets } };
+    const [action] = run({ ...cluster, status }, deleted, seen).actions;
     assert.ok(action?.kind === 'ensure-member');
     assert.deepEqual(action.member.tls, { peer: stage, client: stage, clientCertAuth: false });
   });

@@ -219,7 +219,10 @@ function endpointsOf({ cluster, settings, picture }: PlanInput): ClientEndpoints
 
 function warningsOf(input: PlanInput, picture: Picture): readonly string[] {
   const { size } = input.cluster.spec;
-  const found: string[] = [...input.cluster.warnings];
+  const found: string[] = [
+    ...input.cluster.warnings,
+    ...(input.observed.tls?.users?.warnings ?? []),
+  ];
   if (isGuarded(input)) {
     found.push(
       'etcd asks for users and the operator has none: members cannot be added, replaced or ' +

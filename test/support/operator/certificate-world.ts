@@ -13,7 +13,7 @@ import {
   planCertificates,
 } from '../../../src/operator/certificates/plan-certificates.ts';
 import { secretOf } from '../../../src/operator/execute/secret-of.ts';
-import type { ObservedSecret } from '../../../src/operator/model/observed.ts';
+import type { ObservedSecret, UserCertificates } from '../../../src/operator/model/observed.ts';
 import { tlsFiles } from '../../../src/operator/resources/tls-names.ts';
 import { startMs } from './operator-fixtures.ts';
 
@@ -26,6 +26,7 @@ export class CertificateWorld {
   nowMs = startMs;
   cluster: EtcdCluster;
   managed: Parameters<typeof planCertificates>[0]['managed'];
+  users: UserCertificates = { wanted: [], warnings: [] };
   readonly secrets = new Map<string, ObservedSecret>();
   readonly #past = new Map<string, Version[]>();
 
@@ -34,9 +35,16 @@ export class CertificateWorld {
   }
 
   plan(): CertificatePlan {
-    const { cluster, nowMs, managed } = this;
+    const { cluster, nowMs, managed, users } = this;
     const secrets = [...this.secrets.values()];
-    return planCertificates({ cluster, secrets, managed, clusterDomain: 'cluster.local', nowMs });
+    return planCertificates({
+      cluster,
+      secrets,
+      managed,
+      users,
+      clusterDomain: 'cluster.local',
+      nowMs,
+    });
   }
 
   /** Runs one pass and returns the names of the Secrets written. */
