@@ -24,7 +24,7 @@ test('without flags every namespace is watched and both addresses are served', (
   });
 });
 
-test('a flag stands above its variable', () => {
+test('a flag overrides its variable', () => {
   const variables = {
     ETCD_TS_OPERATOR_DEFAULT_IMAGE: 'env:1',
     ETCD_TS_OPERATOR_WATCH_NAMESPACE: 'a, b,',

@@ -43,7 +43,7 @@ const flags: readonly Flag[] = [
     name: 'watch-namespace',
     value: 'NAMES',
     fallback: '',
-    text: 'namespaces to look after, separated by commas (default: all); also --namespace',
+    text: 'namespaces to manage, separated by commas (default: all); also --namespace',
   },
   {
     name: 'default-image',

@@ -48,11 +48,11 @@ test('a path is answered, its query is not looked at', async () => {
   ]);
 });
 
-test('what is not served is not found, also what every object has', async () => {
+test('unknown paths are not found, including inherited property names', async () => {
   assert.deepEqual(await answersOf('/nothing', '/constructor'), ['404 not found', '404 not found']);
 });
 
-test('an endpoint that fails says so and nothing falls over', async () => {
+test('a failing endpoint returns an error and the server keeps running', async () => {
   assert.deepEqual(await answersOf('/metrics', '/healthz'), ['500 Error: broken', '200 ok']);
 });
 

@@ -6,7 +6,7 @@ async function linesOf(metrics: OperatorMetrics): Promise<readonly string[]> {
   return (await metrics.text()).split('\n').filter((line) => line !== '' && !line.startsWith('#'));
 }
 
-test('gauges are asked when they are scraped', async () => {
+test('gauges are read when they are scraped', async () => {
   const phases = ['Healthy', 'Healthy', 'QuorumLost'];
   const source = { queueDepth: () => 4, phases: () => phases, isLeading: () => true };
   const metrics = new OperatorMetrics(source);
@@ -18,7 +18,7 @@ test('gauges are asked when they are scraped', async () => {
   assert.ok((await linesOf(metrics)).includes('etcd_ts_operator_clusters{phase="QuorumLost"} 0'));
 });
 
-test('passes, actions and failovers are counted by what came of them', async () => {
+test('passes, actions and failovers are counted by outcome', async () => {
   const source = { queueDepth: () => 0, phases: () => [], isLeading: () => false };
   const metrics = new OperatorMetrics(source);
   metrics.pass('act', 0.2);

@@ -33,7 +33,7 @@ export class OperatorMetrics {
     const registers = [this.#registry];
     this.#passes = new Counter({
       name: 'etcd_ts_operator_passes_total',
-      help: 'Reconcile passes, by what came of them: act, wait, continue, fail or error.',
+      help: 'Reconcile passes, by outcome: act, wait, continue, fail or error.',
       labelNames: ['outcome'],
       registers,
     });
@@ -126,7 +126,7 @@ export class OperatorMetrics {
     const registers = [this.#registry];
     new Gauge({
       name: 'etcd_ts_operator_backup_ready',
-      help: '1 while the newest backup of a cluster that is to be saved is a good one, else 0.',
+      help: '1 while the newest backup of a cluster with backups succeeded, else 0.',
       labelNames: ['namespace', 'name'],
       registers,
       collect() {

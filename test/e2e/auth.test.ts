@@ -43,7 +43,7 @@ after(async () => {
 
 const step = story(writer);
 
-step('a cluster that lets everybody in runs, under load', async () => {
+step('a cluster without authentication runs under load', async () => {
   const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' };
   await applyManifest({
     ...{ apiVersion: 'v1', kind: 'Namespace' },
@@ -55,7 +55,7 @@ step('a cluster that lets everybody in runs, under load', async () => {
   await writer.start();
 });
 
-step('authentication goes on, and no member restarts for it', async () => {
+step('authentication is enabled without a restart', async () => {
   const pods = await uidsOf();
   const literal = `--from-literal=password=${password}`;
   await kubectl('create', 'secret', 'generic', '-n', namespace, 'writer-login', literal);
@@ -70,7 +70,7 @@ step('authentication goes on, and no member restarts for it', async () => {
   assert.deepEqual(await uidsOf(), pods);
 });
 
-step('a declared user can do what its role says, and nobody else anything', async () => {
+step('a declared user has the rights of its role, and other clients are refused', async () => {
   await withClient(async (client) => {
     await assert.rejects(client.get('e2e/x'), /user name is empty/);
     await client.login('writer', password);
@@ -113,7 +113,7 @@ step(
   nodeShell.length > 0,
 );
 
-step('a role that somebody took from the user is given back', async () => {
+step('a role that was revoked by hand is granted again', async () => {
   const secret = await api.get<V1Secret>(resources.secret, { namespace, name: 'main-root' });
   const rootPassword = Buffer.from(secret?.data?.['password'] ?? '', 'base64').toString();
   await withClient(async (client) => {
@@ -129,7 +129,7 @@ step('a role that somebody took from the user is given back', async () => {
   await isReady(resources.etcdUser);
 });
 
-step('a user goes with its declaration', async () => {
+step('a user is deleted with its declaration', async () => {
   await applyManifest(manifestOf('EtcdUser', 'guest', { clusterRef: 'main' }));
   await until('the guest is there', async () => {
     const status = await statusOf(resources.etcdUser, 'guest');
@@ -138,7 +138,7 @@ step('a user goes with its declaration', async () => {
   await kubectl('delete', 'etcduser', '-n', namespace, 'guest', '--timeout=60s');
 });
 
-step('authentication goes off, and no member restarts for it', async () => {
+step('authentication is disabled without a restart', async () => {
   const pods = await uidsOf();
   await patch({ spec: { auth: { enabled: false } } });
   await authIs('Disabled');

@@ -99,7 +99,7 @@ step('a member whose log is damaged is replaced, and its volume is kept for a da
   assert.deepEqual(await complaints(), []);
 });
 
-step('all claims are deleted under a cluster that runs: every member gives way', async (t) => {
+step('every member is replaced when all claims of a running cluster are deleted', async (t) => {
   const before = new Set((await settled()).members.map(({ id }) => id));
   const beganMs = performance.now();
   const ofCluster = ['-l', `etcd-ts.dev/cluster=${cluster.name}`];

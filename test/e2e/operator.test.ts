@@ -148,7 +148,7 @@ step('once formed its founders join from then on, and none was restarted for it'
   }
 });
 
-step('what others change of its objects is put back', async () => {
+step('manual changes to its objects are reverted', async () => {
   const { namespace, name } = quickstart;
   const weaker = JSON.stringify({ spec: { minAvailable: 0 } });
   await kubectl('patch', 'pdb', '-n', namespace, name, '--type=merge', '-p', weaker);
@@ -361,7 +361,7 @@ step(
   },
 );
 
-step('uninstalled, the operator is gone and the CRD stays', async () => {
+step('uninstalling removes the operator and keeps the CRD', async () => {
   await command('helm', 'uninstall', 'etcd-operator', '-n', operatorNamespace, '--wait');
   await kubectl('get', 'crd', 'etcdclusters.etcd-ts.dev');
   await kubectl('delete', 'namespace', quickstart.namespace, operatorNamespace, '--wait=false');

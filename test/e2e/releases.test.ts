@@ -65,7 +65,7 @@ test('each forms, grows, shrinks and deletes clusters with the rights that it ha
   for (const name of both) assert.doesNotMatch(await logsOf(name), /forbidden|no right/i);
 });
 
-test('of two releases for all namespaces one says that it waits, and takes over', async () => {
+test('a second cluster-wide release reports that it waits, and later takes over', async () => {
   await upgrade(one);
   await until('the first acts', async () => (await sharedHolder()) === `${one}/${release}`);
   assert.match(await upgrade(other), new RegExp(`${one}/${release}, which acts. This one WAITS`));

@@ -81,7 +81,7 @@ step('a new cluster begins with certificates and users', async () => {
   watching = watchStatus();
 });
 
-step('a certificate without a login is its user, who may do nothing', async () => {
+step('a client without a token has only the rights of the user in its certificate', async () => {
   const [pod] = await podsOf(api, cluster);
   assert.ok(pod !== undefined);
   const client = new EtcdClient(`${pod.status?.podIP}:2379`, 20_000, await securityOf(pod));
@@ -209,7 +209,7 @@ step('the status never said that the quorum is lost', async () => {
 });
 
 step(
-  'made again over its volumes, it goes on as it was',
+  'a cluster recreated on its volumes continues unchanged',
   async () => {
     await kubectl('delete', 'etcdcluster', '-n', namespace, cluster.name);
     await applyManifest(manifestOf('EtcdCluster', cluster.name, { ...kept, ...security }));
@@ -220,7 +220,7 @@ step(
 );
 
 step(
-  'made again without its security, it says what to write, and with that it serves',
+  'a cluster recreated without TLS and users says what to add, and then serves',
   async () => {
     await kubectl('delete', 'etcdcluster', '-n', namespace, cluster.name);
     await applyManifest(manifestOf('EtcdCluster', cluster.name, kept));
@@ -237,7 +237,7 @@ step(
   !isQuick,
 );
 
-step('the namespace goes', async () => {
+step('the namespace is deleted', async () => {
   await kubectl('delete', 'namespace', namespace, '--wait=false');
 });
 

@@ -84,7 +84,7 @@ step('a store that is full stays full as long as it is only to be reported', asy
   assert.match(message, /alarm NOSPACE/);
 });
 
-step('it is given room, and writes go on', async (t) => {
+step('a full store is remedied and writes resume', async (t) => {
   const writer = await write();
   await patch({ maintenance: { nospace: 'Remediate' } });
   const { maintenance } = await statusWith(

@@ -46,7 +46,7 @@ async function withSecret(whenDeleted: 'Retain' | 'Delete') {
   return { server, look };
 }
 
-test('passwords stay with volumes that stay, and go with those that go', async () => {
+test('password Secrets follow the retention policy of the volumes', async () => {
   const { look } = await withSecret('Retain');
   assert.deepEqual(await look('Retain'), []);
   assert.deepEqual(await look('Delete'), ['uid-main']);

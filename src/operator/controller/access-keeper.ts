@@ -199,7 +199,7 @@ export class AccessKeeper {
     const drift = status.lastDrift;
     const isNews = drift !== undefined && drift.time !== declared.status?.lastDrift?.time;
     if (!(await this.#writeStatus(declared, status)) || !isNews) return;
-    const message = `etcd had it otherwise: ${drift.message}`;
+    const message = `etcd differed from the declaration: ${drift.message}`;
     await this.#options.events.record(declared, { type: 'Warning', reason: 'Drift', message });
   }
 

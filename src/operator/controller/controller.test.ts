@@ -107,7 +107,7 @@ const founded = [
   ...['main-0', 'main-1', 'main-2'].map((name) => `apply StatefulSet ${name}`),
 ];
 
-test('it sees its own writes although no watch tells of them: nothing is done twice', async () => {
+test('the controller sees its own writes without a watch event and repeats nothing', async () => {
   const bench = new Bench([manifest]);
   bench.server.isMute = true;
   await bench.pass(10_000);
@@ -115,7 +115,7 @@ test('it sees its own writes although no watch tells of them: nothing is done tw
   assert.deepEqual(bench.changes(), founded);
 });
 
-test('an action that fails ends the pass, is said once, and is tried again', async () => {
+test('a failed action ends the pass, is reported once and is retried', async () => {
   const bench = new Bench([manifest]);
   let refusals = 2;
   bench.server.refuse = (write) => {
@@ -271,7 +271,7 @@ test('where pods may not be read nothing is done, and the status says which righ
   assert.match(message, /may not list pods in namespace half/);
 });
 
-test('a manifest from before its rules says what is wrong, and other clusters go on', async () => {
+test('an invalid stored manifest is reported and blocks no other cluster', async () => {
   const odd = { ...manifest, metadata: { ...manifest.metadata, name: 'odd' }, spec: { size: 0 } };
   const bench = new Bench([odd, manifest]);
   await bench.pass(5_000);

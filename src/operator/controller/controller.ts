@@ -172,7 +172,7 @@ export class Controller {
     try {
       work();
     } catch (error) {
-      this.#options.log.error('could not look at a cluster', { cluster: key, error });
+      this.#options.log.error('could not check a cluster', { cluster: key, error });
     }
   }
 
@@ -233,7 +233,7 @@ export class Controller {
       return access;
     } catch (error) {
       const { namespace, name } = tended.cluster.metadata;
-      this.#options.log.warn('users were not told how they are', {
+      this.#options.log.warn('could not update the status of users and roles', {
         cluster: `${namespace}/${name}`,
         error,
       });

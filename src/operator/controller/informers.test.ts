@@ -147,7 +147,7 @@ test('an optional resource that may not be read holds nothing up', async () => {
   );
 });
 
-test('a store restored to an earlier revision is believed', async () => {
+test('the cache follows a store that was restored to an earlier revision', async () => {
   const list = [
     listOf(5_000, pod('a', 4_000), pod('ghost', 4_999)),
     listOf(1_002, pod('a', 1_001)),
@@ -161,7 +161,7 @@ test('a store restored to an earlier revision is believed', async () => {
   });
 });
 
-test('a server that ends every watch at once is asked ever less often', async () => {
+test('the informer backs off from a server that ends every watch at once', async () => {
   const list = Array.from({ length: 100 }, () => listOf(1));
   const watch: Event[][] = list.map(() => []);
   await informed({ list, watch }, async ({ server, clock }) => {

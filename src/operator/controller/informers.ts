@@ -170,14 +170,14 @@ export class Informer<T extends KubernetesObject> {
     const status = error instanceof KubernetesError ? error.status : 0;
     const facts = { resource: resource.plural, namespace: source.namespace, error };
     if (status === 410) {
-      this.#log.debug('the watch was too old; listing anew', facts);
+      this.#log.debug('the watch has expired; listing again', facts);
       return;
     }
     if (status !== 403 && status !== 404) {
       this.#log.warn('list or watch failed; trying again', facts);
       return;
     }
-    if (!source.isRefused) this.#log.warn('the API server does not show this', facts);
+    if (!source.isRefused) this.#log.warn('the API server refuses to list this resource', facts);
     const isNews = !source.isRefused || source.isSynced;
     source.isRefused = true;
     source.isSynced = false;

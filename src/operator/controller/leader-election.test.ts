@@ -89,7 +89,7 @@ test('the first takes the lease and keeps it, the second stands by', async () =>
   assert.equal(server.lease?.spec?.leaseTransitions, 0);
 });
 
-test('who stands by says once for whom, however often that one renews', async () => {
+test('a standby logs the holder once, however often the lease is renewed', async () => {
   const [server, clock] = [new LeaseServer(), new ManualClock()];
   const lines: unknown[] = [];
   const log: Log = { ...silentLog, info: (message, fields) => lines.push([message, fields]) };
@@ -164,7 +164,7 @@ test('a released lease is taken at once', async () => {
   assert.equal(b.election.isLeading, true);
 });
 
-test('another clock is not believed: only an unchanged lease is abandoned', async () => {
+test('only an unchanged lease counts as abandoned, whatever its timestamps say', async () => {
   const server = new LeaseServer();
   const clock = new ManualClock();
   server.lease = {
@@ -182,7 +182,7 @@ test('another clock is not believed: only an unchanged lease is abandoned', asyn
   assert.equal(b.election.isLeading, true);
 });
 
-test('a call that is never answered costs neither the wait for the lease nor the lease', async () => {
+test('an unanswered call neither blocks acquiring the lease nor loses it', async () => {
   const server = new LeaseServer();
   server.silentCalls = 1;
   const lease = { namespace: 'n', name: 'operator' };

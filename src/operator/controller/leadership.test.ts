@@ -25,7 +25,7 @@ class Leases {
   }
 }
 
-test('of two installations one acts; the other follows when the first has gone', async () => {
+test('only one of two installations acts, and the other takes over when it stops', async () => {
   const clock = new ManualClock();
   const leases = new Leases();
   const start = (namespace: string) => {

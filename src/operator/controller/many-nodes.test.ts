@@ -46,7 +46,7 @@ function answer(url: URL, response: ServerResponse): void {
   response.end(JSON.stringify({ items, metadata: { resourceVersion: '5', ...more } }));
 }
 
-test(`of ${NODES} nodes little more than the names is kept in memory`, async () => {
+test(`the cache keeps little more than the names of ${NODES} nodes`, async () => {
   setFlagsFromString('--expose-gc');
   const collect = runInNewContext('gc') as () => void;
   const server = createServer((request, response) => {

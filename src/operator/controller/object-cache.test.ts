@@ -73,7 +73,7 @@ test('a list does not undo what was written or deleted while it was made', () =>
   assert.deepEqual(versions(), ['a@30']);
 });
 
-test('a list decides about all that was known before it was asked for', () => {
+test('a list overrides everything learned before it was requested', () => {
   const { cache, versions } = cacheWith(object('a', 'u', 5_000), object('ghost', 'v', 5_001));
   cache.remove('n', 'back', 'w');
   cache.replaceAll([object('a', 'u', 1_001), object('back', 'w', 900)], '1002');

@@ -8,7 +8,7 @@ import { resources } from '../kubernetes-client/resources.ts';
 /** Five missed heartbeats count as silence, and the operator's stall lasts longer than that. */
 const etcdOptions = ['--heartbeat-interval=20', '--election-timeout=200'];
 
-test('after a standstill what members said meanwhile is read before a leader is judged', async (t) => {
+test('pending reports are read after a stall before a leader is declared dead', async (t) => {
   await using formed = await FormedCluster.start({ size: 3, etcdOptions });
   if (formed === undefined) return t.skip('port 2379 is taken');
   const { server, clock, etcd } = formed;

@@ -41,7 +41,7 @@ class Bench {
   }
 }
 
-test('a key that waits is there once, however often it is added', async () => {
+test('a waiting key is queued once, however often it is added', async () => {
   const bench = new Bench(1);
   bench.queue.add('busy');
   for (let i = 0; i < 5; i += 1) bench.queue.add('a');
@@ -83,7 +83,7 @@ test('a key comes back after the time its work asked for', async () => {
   assert.equal(bench.started.length, 2);
 });
 
-test('of several times to come back the earliest counts', async () => {
+test('the earliest of several scheduled runs wins', async () => {
   const bench = new Bench();
   bench.queue.addAfter('a', 900);
   bench.queue.addAfter('a', 300);
@@ -97,7 +97,7 @@ test('of several times to come back the earliest counts', async () => {
   assert.deepEqual(bench.started, ['a']);
 });
 
-test('a change does not wait for the time, and takes its place', async () => {
+test('a change runs at once and replaces the scheduled run', async () => {
   const bench = new Bench();
   bench.queue.addAfter('a', 900);
   bench.queue.add('a');
@@ -133,7 +133,7 @@ test('a failing key waits twice as long each time up to a bound, and afresh afte
   assert.equal(bench.started.length, 9);
 });
 
-test('closed, it starts nothing any more and waits for what runs', async () => {
+test('a closed queue starts nothing and waits for running work', async () => {
   const bench = new Bench(1);
   bench.queue.add('a');
   bench.queue.add('b');

@@ -51,7 +51,7 @@ test('an event is about the cluster and has a name of its own', async () => {
   assert.equal(new Set(bench.created.map(({ metadata }) => metadata?.name)).size, 2);
 });
 
-test('the same event again becomes a count, written now and then', async () => {
+test('a repeated event becomes a count that is written periodically', async () => {
   const bench = new Bench();
   for (let i = 0; i < 30; i += 1) {
     await bench.warn('again');
@@ -61,7 +61,7 @@ test('the same event again becomes a count, written now and then', async () => {
   assert.deepEqual(bench.counts, [2, 12, 22]);
 });
 
-test('after a while it is a new event', async () => {
+test('a repeat after a long pause is a new event', async () => {
   const bench = new Bench();
   await bench.warn('again');
   bench.clock.advance(600_000);
@@ -69,7 +69,7 @@ test('after a while it is a new event', async () => {
   assert.equal(bench.created.length, 2);
 });
 
-test('an event that cannot be written is no error, and is tried anew', async () => {
+test('a failed event write does not throw and is retried', async () => {
   const bench = new Bench();
   bench.isDown = true;
   await bench.warn('a');

@@ -113,7 +113,7 @@ test('an applied object is visible before the action counts as done', async () =
   assert.equal(service?.metadata?.uid, 'new');
 });
 
-test('what exists is applied with its UID, so it cannot come back from the dead', async () => {
+test('an existing object is applied with its UID, so a deleted one is not recreated', async () => {
   const bench = new Bench();
   const member = planOf(cluster, 'main-0', ['main-0']);
   await bench.actions.execute(cluster, { kind: 'ensure-member', member });
@@ -172,7 +172,7 @@ test('a retained volume loses its owner and gets its mark, if it is still that v
   ]);
 });
 
-test('an owner comes and goes without touching what else owns the volume', async () => {
+test('adding or removing the cluster as owner leaves other owners alone', async () => {
   const bench = new Bench();
   const other = { apiVersion: 'v1', kind: 'ConfigMap', name: 'backup', uid: 'b' };
   const claim = memberVolumeClaim(cluster, memberVolumePlan(cluster, 'main-0'));
@@ -217,7 +217,7 @@ test('a volume that an earlier cluster left becomes ours, with a note of where i
   assert.deepEqual(written.annotations, { 'etcd-ts.dev/origin': 'uid-old' });
 });
 
-test('a place that others have taken is remembered until it is free', async () => {
+test('a name conflict is remembered until the name is free', async () => {
   const bench = new Bench();
   const volume = memberVolumePlan(cluster, 'main-0');
   const action = { kind: 'ensure-volume', volume } as const;
@@ -230,7 +230,7 @@ test('a place that others have taken is remembered until it is free', async () =
   assert.deepEqual(bench.actions.strangersOf(cluster), []);
 });
 
-test('what the API server keeps otherwise than asked is written down, not asked for again', async () => {
+test('an object that the API server alters is marked and not applied again', async () => {
   const bench = new Bench();
   const object = clientService(cluster) as KubernetesObject;
   bench.answer = (written) => ({ ...written, spec: { type: 'NodePort' } });
@@ -308,7 +308,7 @@ test('a founder of the first release has its argument replaced, and nothing else
   ]);
 });
 
-test('a volume that went meanwhile needs no retaining', async () => {
+test('retaining a volume that was deleted meanwhile succeeds', async () => {
   const bench = new Bench();
   const claim = memberVolumeClaim(cluster, memberVolumePlan(cluster, 'main-0'));
   bench.written(resources.volumeClaim, { ...claim, metadata: { ...claim.metadata, uid: 'disk' } });

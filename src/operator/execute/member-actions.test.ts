@@ -59,7 +59,7 @@ test('a survivor that does not answer is not waited for when the others are enou
   assert.equal(asked.at(-1), 'c campaigns');
 });
 
-test('nobody campaigns when too few have forgotten', async () => {
+test('no member campaigns when too few have forgotten', async () => {
   for (const answer of [Outcome.NO_LONGER_SO, new Error('unreachable')]) {
     const { asked, clientOf } = survivors({ a: answer, c: Outcome.FORGOTTEN });
     const result = await executeForgetLeader(forget(['a'], 1), clientOf, silentLog);
@@ -73,7 +73,7 @@ test('an unknown member counts as one that did not forget', async () => {
   assert.deepEqual(result, { campaigned: false, answers: ['a: no address'] });
 });
 
-test('with nobody else to ask the candidate campaigns at once', async () => {
+test('the candidate campaigns at once if there is no other survivor', async () => {
   const { asked, clientOf } = survivors({ c: Outcome.FORGOTTEN });
   await executeForgetLeader(forget([], 0), clientOf, silentLog);
   assert.deepEqual(asked, ['c campaigns']);
@@ -109,14 +109,14 @@ test('members are asked in turn until one carries the change out', async () => {
   assert.deepEqual(asked, ['a', 'b']);
 });
 
-test('when nobody can, the last refusal is told', async () => {
+test('the last error is thrown if every member refuses', async () => {
   const { clientOf } = changing({ a: 'first', b: 'second' });
   await assert.rejects(executeMemberAction(add, clientOf), /second/);
   const nobody = changing({});
   await assert.rejects(executeMemberAction(add, nobody.clientOf), /no member to ask/);
 });
 
-test('a change that was made before has succeeded', async () => {
+test('a change that is already in effect counts as success', async () => {
   const { asked, clientOf } = changing({ a: 'etcdserver: Peer URLs already exists', b: undefined });
   await executeMemberAction(add, clientOf);
   assert.deepEqual(asked, ['a']);

@@ -23,19 +23,19 @@ test('the first status is written, an equal one is not', () => {
   assert.equal(isWorthWriting(status, structuredClone(status), Infinity), false);
 });
 
-test('the API server stores no undefined fields; that is no difference', () => {
+test('undefined fields do not count as a difference', () => {
   const stored = JSON.parse(JSON.stringify(status)) as EtcdClusterStatus;
   assert.equal(isWorthWriting(stored, status, Infinity), false);
 });
 
-test('figures that move with every write wait, everything else does not', () => {
+test('changed figures are written later, other changes at once', () => {
   const busier = withRevision(status, 51);
   assert.equal(isWorthWriting(status, busier, FIGURES_MS - 1), false);
   assert.equal(isWorthWriting(status, busier, FIGURES_MS), true);
   assert.equal(isWorthWriting(status, { ...busier, phase: 'Degraded' }, 0), true);
 });
 
-test('a status is written over the version it was made for, and names what is to go', async () => {
+test('a status patch names its resource version and clears removed fields', async () => {
   const calls: unknown[] = [];
   const client = {
     mergePatch: async (...args: unknown[]) => {

@@ -74,7 +74,7 @@ test('a serving cluster with authentication on is healthy, and its status says w
   assert.match(after.warnings.join(), /etcd asks for users and the operator has none/);
 });
 
-test('it is not healthy when its members are not', () => {
+test('a cluster with authentication on is unhealthy when its members are', () => {
   const lonely = { hasQuorum: false, hasLeader: false, isLeader: false };
   const lost = reconciled(
     {},
@@ -90,7 +90,7 @@ test('it is not healthy when its members are not', () => {
   assert.deepEqual([degraded.status.phase, degraded.status.ready], ['Degraded', '2/3']);
 });
 
-test('another member at an address of ours is none of ours', () => {
+test('a different member at one of our addresses counts as foreign', () => {
   const views = names.map((name) => guarded(name, name === 'main-2' ? { memberId: 0xffn } : {}));
   const { members } = reconciled({}, views).status;
   assert.match(members[2]?.reason ?? '', /member ff answers at its address/);
@@ -111,7 +111,7 @@ test('members are updated one by one, and the leader hands over by itself', () =
   assert.equal(next(outdated, updated, updated), 'main-0');
 });
 
-test('what only root may do is not tried, and a person is told how', () => {
+test('actions that need root are skipped, and the status says what to do', () => {
   const { outcome, actions } = reconciled({ size: 5 });
   assert.equal(outcome.then === 'fail' && outcome.reason, 'AuthenticationOn');
   assert.match(outcome.then === 'fail' ? outcome.message : '', /add-learner.*auth disable/);

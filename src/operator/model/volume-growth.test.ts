@@ -43,22 +43,22 @@ test('volumes grow by a step when the data comes close to what they have room fo
   assert.equal(growth(undefined, member(8, 3.5)), '8Gi');
 });
 
-test('the others follow the one that an operator made larger before it ended', () => {
+test('all volumes catch up with one that an interrupted operator expanded', () => {
   assert.equal(growth(auto, member(10, 2.9), member(8, 2.9)), '10Gi');
 });
 
-test('a growth that has not come yet is followed by none, whatever the data does', () => {
+test('no further growth is requested while an expansion is pending', () => {
   assert.equal(growth(auto, member(10, 7, { bytes: 8 * gib }), member(8, 7)), '10Gi');
 });
 
-test('no volume grows beyond the limit, and it is said when it should', () => {
+test('no volume grows beyond the limit, and reaching it is reported', () => {
   assert.equal(growth({ max: '9Gi' }, member(8, 3.5)), '9Gi');
   assert.equal(growth({ max: '9Gi' }, member(9, 4)), '9Gi at its limit');
   assert.equal(growth({ max: '1Gi' }, member(8, 1)), '8Gi');
   assert.equal(growth(auto, member(8, 60)), '100Gi');
 });
 
-test('members of the first release, which have a smaller quota, have their volumes grow by it', () => {
+test('volumes of first-release members grow according to their smaller quota', () => {
   const early = { ...member(8, 1.7), workload: {} };
   assert.equal(growth(auto, early), '10Gi');
   assert.equal(growth(auto, member(8, 1.7)), '8Gi');

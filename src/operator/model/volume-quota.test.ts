@@ -28,7 +28,7 @@ test('a member of the first release keeps its flags until its volume is made lar
   assert.equal(hasOutgrownQuota(cluster, workload, { ...volume, hasGrown: true }), true);
 });
 
-test('a quota among the options is the only one', () => {
+test('a quota in the options overrides the computed one', () => {
   const own = clusterOf({ size: 1, etcdOptions: ['--quota-backend-bytes=0'] });
   assert.equal(hasOutgrownQuota(own, given, { ...volume, bytes: 20 * gib }), false);
   assert.deepEqual(volumeQuota(own, { volume, workload, dataBytes: 0 }), { volumeBytes: 8 * gib });

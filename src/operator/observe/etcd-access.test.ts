@@ -34,7 +34,7 @@ async function ask(access: EtcdAccess, etcd: Etcd): Promise<string> {
   return etcd.asked.join(' ');
 }
 
-test('as long as nobody else changes anything, one question is enough', async () => {
+test('one query is enough while there are no outside changes', async () => {
   const [access, etcd] = [new EtcdAccess(), new Etcd()];
   assert.equal(await ask(access, etcd), 'AuthStatus UserGet Authenticate');
   assert.equal(await ask(access, etcd), 'AuthStatus');
@@ -45,7 +45,7 @@ test('as long as nobody else changes anything, one question is enough', async ()
   assert.equal(await ask(access, etcd), 'AuthStatus UserGet Authenticate', 'somebody else did');
 });
 
-test('a password that etcd does not take is another one until it is set', async () => {
+test('a rejected password counts as different until it is set', async () => {
   const [access, etcd] = [new EtcdAccess(), new Etcd()];
   etcd.password = 'stolen';
   await ask(access, etcd);
@@ -55,7 +55,7 @@ test('a password that etcd does not take is another one until it is set', async 
   assert.equal(access.stateOf('app', 'right').kind, 'current');
 });
 
-test('while everybody is let in no password is tried, and none is proven', async () => {
+test('no password is checked or proven while authentication is off', async () => {
   const [access, etcd] = [new EtcdAccess(), new Etcd()];
   etcd.isEnabled = false;
   assert.equal(await ask(access, etcd), 'AuthStatus UserGet');

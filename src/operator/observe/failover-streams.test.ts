@@ -85,7 +85,7 @@ test('a stream that breaks is a change at once, and its refused reconnect anothe
   assert.equal(changes.count, 3);
 });
 
-test('what a broken stream said last, and since when it is broken, is kept', async () => {
+test('a broken stream keeps its last report and the time of the break', async () => {
   const { streams, clock, last, state } = setUp();
   streams.setTargets([target('1')]);
   last().report(9n, 2);
@@ -136,7 +136,7 @@ test('the same instance keeps its stream', () => {
   assert.equal(opened.length, 1);
 });
 
-test('closed, it neither reconnects nor tells anybody', async () => {
+test('closed streams neither reconnect nor report changes', async () => {
   const { streams, clock, last, opened, changes } = setUp();
   streams.setTargets([target('1')]);
   last().end('reset');
@@ -164,7 +164,7 @@ test('a member is silent only while the operator runs', () => {
   assert.ok(silenceMs() < 200, 'the process was stopped: what came meanwhile is not read yet');
 });
 
-test('a member that asks for a user is heard soon after one can log in again', async () => {
+test('a stream that needs a login reconnects soon after logins work again', async () => {
   const { streams, clock, last, opened } = setUp();
   const refusal = 'INVALID_ARGUMENT: etcdserver: user name is empty';
   streams.setTargets([target('1')]);

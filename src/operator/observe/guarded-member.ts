@@ -38,7 +38,7 @@ export async function guardedReportOf(endpoint: string): Promise<GuardedReport> 
   );
   const gauge = (name: string): number => gaugeOf(metrics?.text ?? '', name);
   const serverId = /^etcd_server_id\{server_id="([0-9a-f]+)"\} 1$/m.exec(metrics?.text ?? '')?.[1];
-  if (serverId === undefined) throw new Error('its metrics do not say who it is');
+  if (serverId === undefined) throw new Error('its metrics contain no member id');
   return {
     memberId: BigInt(`0x${serverId}`),
     hasQuorum: ready?.ok === true,

@@ -176,7 +176,7 @@ test('a stream stays with a pod that has gone until the next one has an address'
   ]);
 });
 
-test('of a pod that leaves and its successor the successor is listened to', () => {
+test('the stream goes to the successor of a terminating pod', () => {
   const leaving = pod(cluster, 'main-0', { podIP: '10.0.0.1' });
   leaving.metadata = { ...leaving.metadata, deletionTimestamp: new Date(0) };
   const next = pod(cluster, 'main-0', { podIP: '10.0.0.2' });
@@ -202,7 +202,7 @@ test('a member without workload and pod is not listened to any more', () => {
   assert.deepEqual(streamTargets(cluster, objects({}), [last]), []);
 });
 
-test('a pod without the member label is nobody', () => {
+test('a pod without the member label is ignored', () => {
   const stray = pod(cluster, 'main-0', { podIP: '10.0.0.1' });
   const labels = memberLabels(cluster, 'main-0');
   delete labels[labelKeys.member];

@@ -4,7 +4,7 @@ import { CertificateWorld } from '../../../test/support/operator/certificate-wor
 import { clusterOf } from '../../../test/support/operator/operator-fixtures.ts';
 import { OperatorCertificate } from './tls-objects.ts';
 
-test('a server certificate whose Secret was deleted still opens the members to the operator', () => {
+test('the operator keeps its certificate after the Secret is deleted', () => {
   const cluster = clusterOf({ tls: {} });
   const world = new CertificateWorld(cluster);
   while (world.pass() !== '');

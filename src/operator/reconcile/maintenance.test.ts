@@ -72,7 +72,7 @@ const rows: readonly Row[] = [
     'wait: watchers are given time to read what was written last',
   ],
   [
-    'old versions go up to what every member has applied',
+    'the store is compacted to the revision that every member has applied',
     remedied(),
     {
       'main-0': withAlarm(full),
@@ -81,19 +81,19 @@ const rows: readonly Row[] = [
     'compact 44',
   ],
   [
-    'then members get a moment to remove them',
+    'members get time to finish a compaction',
     remedied({ compactedRevision: 50, compactedTime: ago(4) }),
     { 'main-0': withAlarm(full), 'main-1': full },
     'wait: removing what was before revision 50',
   ],
   [
-    'the alarm goes when there is room, although a member is away',
+    'the alarm is disarmed when there is room, even with a member down',
     remedied({ compactedRevision: 50, compactedTime: ago(4) }),
     { 'main-0': withAlarm(roomy), 'main-1': down },
     'disarm-alarm main-0',
   ],
   [
-    'but not again and again',
+    'the alarm is not disarmed repeatedly',
     remedied({ disarmedTime: ago(30) }),
     { 'main-0': withAlarm(tight), 'main-1': tight },
     'nothing',
@@ -117,7 +117,7 @@ const rows: readonly Row[] = [
     'nothing',
   ],
   [
-    'members give their free space back after it, the leader last',
+    'members are defragmented after the remedy, the leader last',
     remedied({ compactedRevision: 50, compactedTime: ago(40), disarmedTime: ago(39) }),
     { 'main-0': roomy, 'main-1': roomy },
     'defragment main-1',
@@ -135,31 +135,31 @@ const rows: readonly Row[] = [
     'nothing',
   ],
   [
-    'at the time of its schedule each member has its turn',
+    'each member is defragmented at the scheduled time',
     defragmented(nightly, 90_000, due),
     { 'main-0': tight, 'main-1': tight },
     'defragment main-1',
   ],
   [
-    'and only one turn, also for an operator that starts anew',
+    'no member is defragmented twice, even after an operator restart',
     defragmented(nightly, 30, due),
     { 'main-0': tight, 'main-1': tight },
     'nothing',
   ],
   [
-    'with both, only those with so much free space',
+    'a schedule with a threshold defragments only members above it',
     defragmented({ ...nightly, freeSpaceAbove: '200Mi' }, 90_000, due),
     { 'main-0': loose, 'main-1': tight },
     'defragment main-0',
   ],
   [
-    'never while a member is missing',
+    'defragmentation waits for a missing member',
     defragmented(nightly, 90_000, due),
     { 'main-0': tight, 'main-1': down },
     'wait: main-1: does not answer: connection refused',
   ],
   [
-    'and not while a change rolls through',
+    'defragmentation waits for a rolling change',
     defragmented(nightly, 90_000, due),
     { 'main-0': tight, 'main-1': { ...tight, workload: { templateHash: 'old' } } },
     'ensure-member main-1',
@@ -180,7 +180,7 @@ function statusAfter(cluster: EtcdCluster, members: Readonly<Record<string, Memb
   return { status: result.status, doing: doing(result) };
 }
 
-test('what is about to be done is in the status before it is done', () => {
+test('maintenance is recorded in the status before it is done', () => {
   const calm = { 'main-0': tight, 'main-1': tight };
   const first = statusAfter(defragmented(nightly, 90_000, due), calm);
   assert.equal(first.status.members[1]?.defragmentedTime, isoSeconds(startMs));

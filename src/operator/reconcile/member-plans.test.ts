@@ -7,7 +7,7 @@ import {
 } from '../../../test/support/operator/operator-fixtures.ts';
 import { volumePlan } from './member-plans.ts';
 
-test('a disk for a backup is as large as what it replaces, and takes no name from it', () => {
+test('a volume for a restore is as large as the one it replaces and has another name', () => {
   const restore = { destination: { s3: { bucket: 'backups' } }, name: 'b', replaces: 'c1' };
   const storageSpec = { volumeSizeRequest: '8Gi' };
   const { spec } = clusterOf({ restore });

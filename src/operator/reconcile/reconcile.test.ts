@@ -180,7 +180,7 @@ const rows: readonly Row[] = [
     'wait: learner main-3: knows no leader',
   ],
   [
-    'nobody is added while too few are healthy',
+    'no member is added while too few are healthy',
     clusterOf({ size: 5 }, formed),
     { 'main-0': {}, 'main-1': down, 'main-2': down },
     'wait: too many voters are unhealthy to add a member',
@@ -206,7 +206,7 @@ const rows: readonly Row[] = [
     'remove-member main-1',
   ],
   [
-    'a learner nobody wants any more is removed first',
+    'a surplus learner is removed first',
     three,
     { ...healthy3, 'main-3': learner() },
     'remove-member main-3',
@@ -236,13 +236,13 @@ const rows: readonly Row[] = [
     'wait: the process of main-3 is stopping',
   ],
   [
-    'then the volume is deleted',
+    'the volume of a stopped, removed member is deleted',
     three,
     { ...healthy3, 'main-3': { ...leftBehind, workload: false, instance: false } },
     'delete-volume main-3',
   ],
   [
-    'or kept, as the policy says',
+    'the volume of a removed member is kept if the policy says so',
     clusterOf({ size: 3, storageSpec: { retentionPolicy: { whenScaled: 'Retain' } } }, formed),
     { ...healthy3, 'main-3': { ...leftBehind, workload: false, instance: false } },
     'retain-volume main-3',
@@ -267,49 +267,49 @@ const rows: readonly Row[] = [
     'remove-member main-1',
   ],
   [
-    'a member whose claim somebody deletes gets a successor while its pod still runs',
+    'a member whose claim is deleted gets a successor while its pod still runs',
     three,
     { ...healthy3, 'main-1': { volume: { state: 'deleting' } } },
     'add-learner main-3',
   ],
   [
-    'so does the only one',
+    'a single member whose claim is deleted gets a successor too',
     clusterOf({ size: 1 }, formed),
     { 'main-0': { volume: { state: 'deleting' } } },
     'add-learner main-1',
   ],
   [
-    'and it leaves when that one votes',
+    'a member whose claim is deleted leaves once its successor votes',
     three,
     { ...healthy3, 'main-1': { volume: { state: 'deleting' } }, 'main-3': {} },
     'remove-member main-1',
   ],
   [
-    'a leader hands over before',
+    'a leader whose claim is deleted hands over first',
     three,
     { ...healthy3, 'main-0': { volume: { state: 'deleting' } }, 'main-3': {} },
     'move-leader main-0 to main-1',
   ],
   [
-    'none leaves while another member is down',
+    'a member whose claim is deleted stays while another is down',
     three,
     { 'main-0': {}, 'main-1': { volume: { state: 'deleting' } }, 'main-2': down, 'main-3': {} },
     'wait: waiting for main-2 before removing a member',
   ],
   [
-    'a lost member is not removed when the others are no quorum',
+    'a lost member is not removed unless the others form a quorum',
     three,
     { 'main-0': {}, 'main-1': lost, 'main-2': down },
     'wait: main-1 cannot be removed yet: the others are not a quorum',
   ],
   [
-    'a workload that somebody deleted comes back on its volume',
+    'a deleted workload is recreated on its volume',
     three,
     { ...healthy3, 'main-1': { workload: false, instance: false } },
     'ensure-member main-1',
   ],
   [
-    'also when the quorum went with it',
+    'a deleted workload is recreated even without a quorum',
     three,
     {
       'main-0': {},
@@ -362,14 +362,14 @@ const rows: readonly Row[] = [
     'move-leader main-0 to main-1',
   ],
   [
-    'then it is updated like any other',
+    'the former leader is updated like any other member',
     newer,
     { 'main-0': outdated, 'main-1': updated, 'main-2': updated },
     'ensure-member main-0',
     { leader: 2n },
   ],
   [
-    'a single member is updated without ceremony',
+    'a single member is updated without a handover',
     clusterOf({ size: 1, version: 'v0.2.0' }, formed),
     { 'main-0': outdated },
     'ensure-member main-0',
@@ -435,7 +435,7 @@ const rows: readonly Row[] = [
     'add-learner main-3',
   ],
   [
-    'then one of the old template goes',
+    'an outdated member in memory is removed once its successor votes',
     memory({ version: 'v0.2.0' }),
     {
       'main-0': outdated,
@@ -456,7 +456,7 @@ const rows: readonly Row[] = [
     'grow-volume main-0',
   ],
   [
-    'what a storage class refuses is told, with the way back, and tried again',
+    'a refused expansion is reported with its remedy, and retried',
     clusterOf({ size: 3, storageSpec: { volumeSizeRequest: '9Gi' } }, formed),
     withVolumes({ sizeRequest: '4Gi', refusedSize: { size: '9Gi', why: 'cannot expand' } }),
     'fail: volumes cannot grow to 9Gi (data-main-0-0 stays at 4Gi: cannot expand); set ' +
@@ -501,7 +501,7 @@ test('a workload keeps the birth and the volume of its member when its template 
   assert.equal(action.member.image, 'registry.example/etcd-ts:v0.2.0');
 });
 
-test('a joining member is told of everybody, itself included, and of state existing', () => {
+test('a joining member gets the full member list and state existing', () => {
   const cluster = clusterOf({ size: 4 }, formed);
   const joining = learner({ workload: false, instance: false, listed: { name: '' } });
   const { outcome } = run(cluster, { ...healthy3, 'main-3': joining });
@@ -525,7 +525,7 @@ test('membership changes are asked of voters that have a quorum, the leader firs
   assert.deepEqual(action.via, ['main-1', 'main-0', 'main-2']);
 });
 
-test('another image of the operator restarts no member, also not a single one', () => {
+test('a new operator image restarts no member, even in a cluster of one', () => {
   const settings = { ...podSettings, defaultImage: 'registry.example/etcd-ts:v0.9.0' };
   for (const cluster of [three, clusterOf({ size: 1 }, formed)]) {
     const members = cluster.spec.size === 1 ? { 'main-0': {} } : healthy3;
@@ -544,7 +544,7 @@ test('an even size is warned of once for each generation', () => {
   assert.equal(warned({ clusterID: 'c1', observedGeneration: 1 }), false);
 });
 
-test('what is passed over in a manifest is an event, once for each generation', () => {
+test('an ignored setting causes one event per generation', () => {
   const told = (observedGeneration: number): readonly string[] => {
     const cluster = clusterOf({}, { status: { clusterID: 'c1', observedGeneration } });
     const { actions } = run({ ...cluster, warnings: ['not an image of ours'] }, healthy3);

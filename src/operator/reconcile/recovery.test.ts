@@ -76,7 +76,7 @@ test('a lost quorum waits for a person, and the status has the command to type',
   }
 });
 
-test('told to, it stops the others, sets their volumes aside, and one goes on alone', () => {
+test('a confirmed recovery stops the others, keeps their volumes and restarts the survivor', () => {
   const five = { ...two, 'main-3': lost, 'main-4': isolated };
   const first = pass(five);
   const annotations = { [recoverAnnotation]: wordOf(first) };
@@ -106,7 +106,7 @@ test('told to, it stops the others, sets their volumes aside, and one goes on al
   assert.equal(plan.member.recovery, wordOf(first));
 });
 
-test('afterwards it says what may be missing until somebody accepts that', () => {
+test('the status reports the possible data loss until a user accepts it', () => {
   const first = pass(two);
   const annotations = { [recoverAnnotation]: wordOf(first) };
   const before = pass(two, { before: first, annotations });
@@ -135,12 +135,12 @@ test('afterwards it says what may be missing until somebody accepts that', () =>
   assert.equal(isPossible(later), 'False', 'once accepted it stays so');
 });
 
-test('a word that was left behind means nothing for a later loss', () => {
+test('an old confirmation does not apply to a later loss', () => {
   const annotations = { [recoverAnnotation]: wordOf(pass(two)) };
   assert.match(doing(pass(two, { annotations, lastIndex: 701 })), /^wait: no quorum/);
 });
 
-test('by policy it goes on by itself after the grace window, or never', () => {
+test('the policy starts a recovery after the grace window, or disables it', () => {
   const withPolicy = (policy: string) =>
     clusterOf({ size: 3, recovery: { quorumLoss: { policy, graceWindow: '2m' } } }, formed);
   const cluster = withPolicy('Automatic');
@@ -154,7 +154,7 @@ test('by policy it goes on by itself after the grace window, or never', () => {
   assert.match(messageOf(never, 'Available'), /Disabled/);
 });
 
-test('nobody restarts the last member with data when its claim has been deleted', () => {
+test('the last member with data is not restarted if its claim has been deleted', () => {
   const leaving = { ...two, 'main-1': { ...isolated, volume: { state: 'deleting' } } } as const;
   const before = pass(leaving);
   const annotations = { [recoverAnnotation]: wordOf(before) };
@@ -162,7 +162,7 @@ test('nobody restarts the last member with data when its claim has been deleted'
   assert.match(messageOf(before, 'QuorumLost'), /main-1 loses its own .*etcdctl snapshot save/);
 });
 
-test('a silent member with data holds it up, and the status says how to set it aside', () => {
+test('a silent member with data blocks recovery, and the status says how to set it aside', () => {
   const silent = {
     ...two,
     'main-3': lost,

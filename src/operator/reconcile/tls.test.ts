@@ -84,7 +84,7 @@ const rows: readonly Row[] = [
     { tls: { secrets: [], managed: [] } },
   ],
   [
-    'a running cluster goes on without it',
+    'a running cluster is unaffected by a missing Secret',
     clusterOf({ tls: { peer: { provider: 'secret', secret: { name: 'mine' } } } }, formed),
     members('plain', false),
     'nothing',
@@ -143,14 +143,14 @@ const rows: readonly Row[] = [
     noQuorum,
   ],
   [
-    'with it all are let in again, without a quorum to wait for',
+    'cut-off members get their certificates without waiting for a quorum',
     secured,
     members('plain', true),
     'ensure-member main-0',
     { ...noQuorum, tls },
   ],
   [
-    'until the last of them takes both kinds of connections',
+    'the last cut-off member is updated too',
     secured,
     members('both', true, { 'main-2': memberAt('main-2', 'plain', true) }),
     'ensure-member main-2',
@@ -171,8 +171,20 @@ const rows: readonly Row[] = [
     'ensure-member main-2',
     { tls },
   ],
-  ['then their URLs go back', plain, members('both', true), 'update-member main-0', { tls }],
-  ['then they are plain', plain, members('both', false), 'ensure-member main-2', { tls }],
+  [
+    'peer URLs return to http once all members accept both',
+    plain,
+    members('both', true),
+    'update-member main-0',
+    { tls },
+  ],
+  [
+    'members stop accepting TLS once all peer URLs are http',
+    plain,
+    members('both', false),
+    'ensure-member main-2',
+    { tls },
+  ],
 ];
 
 testRows(rows);

@@ -89,7 +89,7 @@ const rows: readonly Row[] = [
     { isConfirmed: false, leader: 0n },
   ],
   [
-    'also in a paused cluster',
+    'a changed retention policy applies to a paused cluster',
     { ...three, metadata: { ...three.metadata, annotations: paused } },
     withVolumes({ isOwned: true }),
     'own-volume main-0, own-volume main-1, own-volume main-2',
@@ -109,35 +109,35 @@ const rows: readonly Row[] = [
     { keptVolumes: [kept('main-0'), kept('main-2')] },
   ],
   [
-    'also when a backup brought it back with its old status',
+    'a cluster recreated with its old status adopts its volumes',
     three,
     {},
     'adopt-volume main-0, adopt-volume main-1',
     { keptVolumes: [kept('main-0'), kept('main-1')], isConfirmed: false, leader: 0n },
   ],
   [
-    'the rest follows when an operator ended half way',
+    'an interrupted adoption is finished',
     clusterOf({ size: 3 }),
     { 'main-0': { ...gone, listed: false, report: false, volume: { origin: 'uid-old' } } },
     'adopt-volume main-2',
     { keptVolumes: [kept('main-2')], leader: 0n },
   ],
   [
-    'then its members start where they were',
+    'members start on their adopted volumes',
     clusterOf({ size: 3 }),
     { 'main-0': { ...gone, listed: false, report: false, volume: { origin: 'uid-old' } } },
     'ensure-member main-0',
     { leader: 0n },
   ],
   [
-    'not while something of the earlier cluster uses them',
+    'volumes are not adopted while the earlier cluster uses them',
     clusterOf({ size: 1 }),
     {},
     'wait: data-main-0-0 is still used by main-0 of the cluster that left it',
     { keptVolumes: [{ ...kept('main-0'), isInUse: true }] },
   ],
   [
-    'which of two earlier clusters is meant, a person must say',
+    'a user must choose between the volumes of two earlier clusters',
     clusterOf({ size: 1 }),
     {},
     'fail: earlier clusters of this name left volumes: data-main-0-0 (uid-old); data-main-1-0 ' +
@@ -176,7 +176,7 @@ const rows: readonly Row[] = [
     'ensure-member main-2',
   ],
   [
-    'and nothing else happens before that member has restarted',
+    'nothing else happens until a reverted member has restarted',
     three,
     {
       'main-0': {},
@@ -186,7 +186,7 @@ const rows: readonly Row[] = [
     'wait: the next member waits for main-2: waits for its restart with the new template',
   ],
   [
-    "somebody else's object in the place of ours is named and left alone",
+    'a foreign object with one of our names is reported and left alone',
     clusterOf({ size: 1 }),
     {},
     'fail: Service main: exists, does not belong to this EtcdCluster and is left alone; delete it, ' +
@@ -269,14 +269,14 @@ const rows: readonly Row[] = [
     'settle-member main-1, settle-member main-2',
   ],
   [
-    'also those that an earlier operator left while the quorum was lost',
+    'founders are told to join even without a quorum',
     three,
     { 'main-0': founder, 'main-1': { ...founder, ...down }, 'main-2': { ...founder, ...down } },
     'settle-member main-0, settle-member main-1, settle-member main-2',
     { isConfirmed: false, leader: 0n },
   ],
   [
-    'and those whose pod could still found',
+    'a pod that could still found a cluster is told to join',
     three,
     { ...healthy3, 'main-1': { instance: { isFounder: true } } },
     'settle-member main-1',
@@ -313,7 +313,7 @@ const rows: readonly Row[] = [
     'retain-volume main-1, remove-member main-1',
   ],
   [
-    'an alarm that names the wrong member keeps nobody from replacing the other one',
+    'an alarm that names the wrong member does not block replacing the right one',
     three,
     {
       'main-0': compared('alone'),
@@ -326,7 +326,7 @@ const rows: readonly Row[] = [
     'move-leader main-0 to main-1',
   ],
   [
-    'and is disarmed when that one has left',
+    'a misdirected alarm is disarmed once the differing member has left',
     three,
     {
       'main-1': {
@@ -344,13 +344,13 @@ const rows: readonly Row[] = [
     'disarm-corrupt 99',
   ],
   [
-    'an alarm stays while nobody knows which store is right',
+    'an alarm stays until the correct store is known',
     three,
     { ...healthy3, 'main-1': { report: { alarms: ['CORRUPT'], errors: [corrupt(2)] } } },
     'wait: main-1: alarm CORRUPT',
   ],
   [
-    'a member that ends again and again leaves etcd, if the others are well with its template',
+    'a member that keeps crashing is removed if the others are healthy on its template',
     three,
     { ...healthy3, 'main-1': crashing('1m20s') },
     'retain-volume main-1, remove-member main-1',
@@ -386,13 +386,13 @@ const rows: readonly Row[] = [
     'wait: main-1: waiting: ContainerCreating',
   ],
   [
-    'a member that ended twice may yet recover',
+    'a member that crashed twice may still recover',
     three,
     { ...healthy3, 'main-1': crashing('20s') },
     'wait: main-1: waiting: CrashLoopBackOff: Segmentation fault',
   ],
   [
-    'a member that lacks memory would lack it anywhere',
+    'a member that runs out of memory is not replaced',
     three,
     { ...healthy3, 'main-1': crashing('5m0s', { lastEnd: 'OOMKilled (exit code 137)' }) },
     'wait: main-1: waiting: CrashLoopBackOff: OOMKilled: it needs more than ' +
@@ -411,14 +411,14 @@ const rows: readonly Row[] = [
     'remove-member main-1',
   ],
   [
-    'not at its first refusal: the file system may be mounted a moment later',
+    'one start on an empty volume is tolerated, since it may be mounted late',
     three,
     { ...healthy3, 'main-1': emptied(1) },
     'wait: main-1: waiting: CrashLoopBackOff: failed to start etcd: member 2 has already been ' +
       'bootstrapped',
   ],
   [
-    'nor when the others are no quorum without it',
+    'an emptied member stays unless the others form a quorum',
     three,
     { ...healthy3, 'main-1': emptied(9), 'main-2': down },
     'wait: main-1 cannot be removed yet: the others are not a quorum',

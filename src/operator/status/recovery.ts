@@ -91,7 +91,7 @@ function lossAdvice({ cluster, picture }: PlanInput, loss: QuorumLossStatus): st
     );
   }
   if (cluster.spec.recovery?.quorumLoss.policy === 'Disabled') {
-    return `${what}. spec.recovery.quorumLoss.policy is Disabled: nobody goes on with ${rest}`;
+    return `${what}. spec.recovery.quorumLoss.policy is Disabled: the cluster is not recovered from ${rest}`;
   }
   return `${what}. To go on with ${rest}: ${annotate(cluster, recoverAnnotation, confirmation)}`;
 }

@@ -115,7 +115,7 @@ const phases: readonly [string, MemberOptions, string][] = [
 ];
 
 for (const [what, options, expected] of phases) {
-  test(`the table tells ${what}`, () => {
+  test(`the members table shows ${what}`, () => {
     const status = statusFor(three, { 'main-0': {}, 'main-1': {}, 'main-2': options });
     const member = status.members.find(({ name }) => name === 'main-2');
     assert.equal(`${member?.phase} ${member?.role} ${member?.reason}`, expected);
@@ -145,7 +145,7 @@ test('a cluster that cannot form says which member is held up by what', () => {
   assert.match(status.members[0]?.reason ?? '', /ImagePullBackOff/);
 });
 
-test('without a quorum the reason of each member is told', () => {
+test('the status gives a reason for each member when there is no quorum', () => {
   const ended = { lastEnd: 'OOMKilled (exit code 137)', isReady: false };
   const status = statusFor(
     three,
@@ -195,7 +195,7 @@ test('a lost quorum is not available', () => {
   assert.equal(status.clusterID, 'c1');
 });
 
-test('between two leaders a quorum is not lost, unless they find none or are too few', () => {
+test('an election is not a lost quorum unless it lasts or too few members answer', () => {
   const followed = (silenceMs: number) => [streamOf('main-1', 2n, 0n, { silenceMs })];
   const leaderless = { isConfirmed: false, leader: 0n } as const;
   const dead = { ...healthy3, 'main-0': { report: false } } as const;
@@ -285,7 +285,7 @@ test('storage without warnings is healthy', () => {
   assert.match(storageOf(three, [], []), /^True NoWarnings: /);
 });
 
-test('without reports nobody knows about the storage', () => {
+test('storage health is unknown without reports', () => {
   assert.match(storageOf(three), /^Unknown NotReported: /);
 });
 
@@ -294,18 +294,18 @@ test('a warning of a member is the reason and names the member', () => {
   assert.equal(text, 'False SlowDisk: main-1: /data is on a slow disk');
 });
 
-test('several kinds of warnings are all told', () => {
+test('several kinds of warnings are all reported', () => {
   const text = storageOf(three, [slow], [slow, memory]);
   assert.match(text, /^False SeveralWarnings: main-0: .*slow.*; main-1: .*memory; main-1: .*slow/);
 });
 
-test('memory is no fault where the resource asks for it', () => {
+test('memory storage is healthy if the spec asks for it', () => {
   const inMemory = clusterOf({ size: 3, storageSpec: { medium: 'Memory' } }, formed);
   assert.match(storageOf(inMemory, [memory], [memory]), /^True /);
   assert.match(storageOf(inMemory, [memory, slow], []), /^False SlowDisk: /);
 });
 
-test('what a member says of its storage is cut', () => {
+test('long storage warnings are truncated', () => {
   const long = { name: 'slow-disk', message: 'x'.repeat(10_000) };
   assert.ok(storageOf(three, [long]).length < 600);
 });

@@ -27,13 +27,13 @@ test('a size that was refused is a fault as long as it is asked for', () => {
   assert.match(verdict({ volumeSizeRequest: '8Gi' }, { volume }), /^Unknown NotReported/);
 });
 
-test('so is a size that was taken and that the driver cannot give', () => {
+test('an accepted size that the driver cannot provide is a fault', () => {
   const volume = { sizeRequest: '9Gi', bytes: 8 * gib, resizeProblem: 'no space in the pool' };
   const expected = 'False VolumeCannotGrow: data-main-0-0: no space in the pool';
   assert.equal(verdict({ volumeSizeRequest: '9Gi' }, { volume }), expected);
 });
 
-test('a size that does not come is told, also when nobody says why', () => {
+test('a pending expansion is reported even without a reason', () => {
   const cluster = clusterOf({ size: 1 }, formed);
   const told = (bytes: number): readonly string[] => {
     const volume = { sizeRequest: '9Gi', bytes };
@@ -44,7 +44,7 @@ test('a size that does not come is told, also when nobody says why', () => {
   assert.deepEqual(told(9 * gib), []);
 });
 
-test('data that needs more than the limit is told with what helps', () => {
+test('data that outgrows the limit is reported with the remedy', () => {
   const volume = { sizeRequest: '8Gi', bytes: 8 * gib };
   const report = { dbSizeInUse: 3.5 * gib };
   const words = verdict({ autoGrow: { max: '8Gi' } }, { volume, report });

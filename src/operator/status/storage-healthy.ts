@@ -20,7 +20,7 @@ export function storageHealthy(input: PlanInput): Verdict {
     last === undefined ? [] : [{ memberName, warnings: last.storageWarnings }],
   );
   if (reports.length === 0) {
-    const message = 'no member has said anything about its storage';
+    const message = 'no member has reported on its storage';
     return { type, status: 'Unknown', reason: 'NotReported', message };
   }
   const isMeant = ({ name }: StorageWarning): boolean =>

@@ -39,7 +39,7 @@ export async function upSubject(kind: keyof typeof titles): Promise<Subject> {
   const spec = kind === 'secured' ? secured : [];
   const up = await UpCluster.start({ size, args: isPlain ? ['--no-failover'] : [], spec });
   if (kind === 'secured') {
-    await until('etcd asks who calls', () => up.status().client?.passwordFile !== undefined);
+    await until('authentication is on', () => up.status().client?.passwordFile !== undefined);
   }
   const scheme = kind === 'secured' ? 'https' : 'http';
   const endpoints = up.status().members.map(({ clientUrl }) => new URL(clientUrl).host);

@@ -21,7 +21,7 @@ export function defragment(input: PlanInput): StepOutcome {
     reason: 'Defragmenting',
     actions: [
       { kind: 'defragment', memberName: next.name, via: [next.name] },
-      event('Normal', 'Defragmented', `${free} were free and are the disk's again`),
+      event('Normal', 'Defragmented', `${free} were unused and have been released`),
     ],
   };
 }

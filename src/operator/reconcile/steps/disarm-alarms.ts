@@ -24,7 +24,7 @@ export function disarmAlarms({ picture }: PlanInput): StepOutcome {
     return { kind: 'disarm-corrupt', memberName: '', memberId, via: via(picture) };
   });
   const names = over.map((id) => id.toString(16)).join(', ');
-  const message = `disarmed the alarm CORRUPT of ${names}: that store is gone, or as the others`;
+  const message = `disarmed the alarm CORRUPT of ${names}: that store is gone or matches the others`;
   return {
     then: 'act',
     reason: 'ReplacingMember',

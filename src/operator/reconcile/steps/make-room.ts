@@ -39,7 +39,7 @@ export function makeRoom(input: PlanInput): StepOutcome {
         via: able,
       }),
     );
-    const message = `there is room again: took the alarm NOSPACE of ${names} back`;
+    const message = `there is room again: disarmed the alarm NOSPACE of ${names}`;
     const actions = [...disarm, event('Normal', 'AlarmDisarmed', message)];
     return { then: 'act', reason: 'MakingRoom', actions };
   }

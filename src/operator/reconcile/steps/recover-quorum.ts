@@ -38,7 +38,7 @@ export function recoverQuorum(input: PlanInput): StepOutcome {
     return act([{ kind: 'ensure-member', member: { ...plan, recovery: confirmation } }]);
   }
   const why = survivor.health.isHealthy ? '' : `: ${survivor.health.reason}`;
-  return wait(`${name} is to go on alone${why}`);
+  return wait(`${name} is restarting as the only member${why}`);
 }
 
 function deletionOf({ name: memberName, workload }: PictureMember): readonly Action[] {

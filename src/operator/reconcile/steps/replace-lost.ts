@@ -17,7 +17,7 @@ export function replaceLost(input: PlanInput): StepOutcome {
   const lost =
     own.find(({ isVolumeLost }) => isVolumeLost) ?? own.find((one) => isHopeless(picture, one));
   if (lost === undefined) return { then: 'continue' };
-  const why = lost.loss ?? `it ends again and again (${endOf(lost)})`;
+  const why = lost.loss ?? `it keeps crashing (${endOf(lost)})`;
   const removal = planRemoval(
     picture,
     lost,
