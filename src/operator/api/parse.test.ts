@@ -280,3 +280,21 @@ test('metadata as kubectl prints it is accepted, and an unknown key only causes 
   assert.deepEqual(warningsOf(misspelt, 'file'), ['metadata.lables is not a field: write labels']);
   assert.deepEqual(warningsOf(misspelt, 'stored'), []);
 });
+
+test('fields that the API server dropped from an applied manifest become warnings', () => {
+  const warningsOf = (applied: string): readonly string[] => {
+    const annotations = { 'kubectl.kubernetes.io/last-applied-configuration': applied };
+    const stored = {
+      apiVersion: 'etcd-ts.dev/v1alpha1',
+      kind: 'EtcdCluster',
+      metadata: { name: 'main', annotations },
+    };
+    const result = parseEtcdCluster(stored, 'stored');
+    assert.ok(result.kind === 'cluster');
+    return result.cluster.warnings;
+  };
+  assert.match(warningsOf('{"spec":{"tsl":{}}}').join(), /^dropped .*spec\.tsl is not a field/);
+  assert.match(warningsOf('{"spec":{"tls":{"client":{"certAuth":true}}}}').join(), /certAuth/);
+  assert.match(warningsOf('{"spec":{"auth":{"enable":true}}}').join(), /auth\.enable /);
+  for (const text of ['{"spec":{"tls":{}}}', '{', 'null']) assert.deepEqual(warningsOf(text), []);
+});

@@ -79,10 +79,33 @@ export function parseEtcdCluster(
     },
     spec,
     status: parseStatus(root['status']),
-    warnings: origin === 'file' ? notes : [...doubts, ...notes],
+    warnings: origin === 'file' ? notes : [...doubts, ...notes, ...prunedFields(metadata)],
   };
   return problems.length > 0 ? { kind: 'refused', problems } : { kind: 'cluster', cluster };
 }
+
+/**
+ * Finds unknown fields that the API server has dropped, in the copy of the manifest that a
+ * client-side `kubectl apply` stores. A misspelt `tls` must not go unnoticed.
+ */
+function prunedFields(metadata: Fields): readonly string[] {
+  const annotations = textMapAt(metadata['annotations'], '', []);
+  const text = annotations['kubectl.kubernetes.io/last-applied-configuration'] ?? '{}';
+  try {
+    const spec = objectAt((JSON.parse(text) as Fields)['spec'] ?? {}, 'spec', []);
+    const found = [...unknownFields({ spec })];
+    parseSpec(spec, { problems: found, doubts: found, notes: [] });
+    return found
+      .filter((finding) => finding.includes(' is not a field'))
+      .slice(0, prunedMax)
+      .map((finding) => `dropped from the applied manifest: ${finding}`);
+  } catch {
+    return []; // The annotation is not validated, so it may hold anything.
+  }
+}
+
+/** Each dropped field becomes a line in the status and an event. */
+const prunedMax = 10;
 
 function parseSpec(spec: Fields, findings: Findings): EtcdClusterSpec {
   const { problems, doubts, notes } = findings;

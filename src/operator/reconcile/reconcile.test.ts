@@ -545,14 +545,15 @@ test('an even size is warned of once for each generation', () => {
 });
 
 test('an ignored setting causes one event per generation', () => {
-  const told = (observedGeneration: number): readonly string[] => {
-    const cluster = clusterOf({}, { status: { clusterID: 'c1', observedGeneration } });
+  const told = (observedGeneration: number, warnings = ['not an image of ours']) => {
+    const cluster = clusterOf({}, { status: { clusterID: 'c1', observedGeneration, warnings } });
     const { actions } = run({ ...cluster, warnings: ['not an image of ours'] }, healthy3);
     return actions.flatMap((action) =>
       action.kind === 'emit-event' && action.reason === 'PassedOver' ? [action.message] : [],
     );
   };
   assert.deepEqual([told(0), told(1)], [['not an image of ours'], []]);
+  assert.deepEqual(told(1, []), told(0), 'a new warning needs no new generation');
 });
 
 test('a pass without anything to do changes neither status nor time of transition', () => {

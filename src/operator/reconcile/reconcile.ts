@@ -214,8 +214,10 @@ function notices({ cluster }: StepInput, outcome: StepOutcome): readonly Action[
       message: `${spec.size} members survive no more failures than ${spec.size - 1}`,
     });
   }
-  if (isNewGeneration && !metadata.isBeingDeleted) {
+  if (!metadata.isBeingDeleted) {
     for (const message of cluster.warnings) {
+      // A field that the API server drops adds a warning without a new generation.
+      if (!isNewGeneration && status.warnings.includes(message)) continue;
       found.push({ kind: 'emit-event', type: 'Warning', reason: 'PassedOver', message });
     }
   }
