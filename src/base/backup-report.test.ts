@@ -15,14 +15,14 @@ const backup = {
 };
 
 test('a report fits in a termination message, however long its error is', () => {
-  for (const piece of ['x', '"', '\u0001', '€', '🚀']) {
-    const failure = { at: 'destination', message: piece.repeat(20_000) } as const;
+  for (const character of ['x', '"', '\u0001', '€', '🚀']) {
+    const failure = { at: 'destination', message: character.repeat(20_000) } as const;
     const text = backupReportText({ backup, failure });
     assert.ok(Buffer.byteLength(text) <= 4_096);
     const read = maybeParseBackupReport(text);
     assert.deepEqual(read?.backup, backup);
     assert.equal(read.failure?.at, 'destination');
-    assert.ok(read.failure.message.startsWith(piece));
+    assert.ok(read.failure.message.startsWith(character));
   }
 });
 

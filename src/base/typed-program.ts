@@ -18,7 +18,7 @@ export function typedProgram({ argv, env }: Started, folder: string): readonly s
   const [, script = ''] = argv;
   // Sources and bundles are each in a folder beside bin/.
   const own = join(dirname(realPath(script)), '..', 'bin', name);
-  if (!existsSync(own)) return [name]; // Started in a way of its own.
+  if (!existsSync(own)) return [name]; // The layout is unknown.
   const isOwn = (path: string): boolean => realPath(path) === realPath(own);
   // npx and npm add the package's programs to the PATH only while they run.
   const folders = (env['PATH'] ?? '').split(delimiter).filter((one) => !isOfPackages(one));

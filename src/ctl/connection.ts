@@ -244,7 +244,7 @@ async function firstReached(clients: readonly Client[], deadline: Deadline): Pro
         client.waitForReady(step, resolve);
       });
       if (error === undefined) return client;
-      if (error.message.includes('closed')) break; // By us, meanwhile.
+      if (error.message.includes('closed')) break; // The client was closed meanwhile.
     }
     throw new Error('not reached');
   };

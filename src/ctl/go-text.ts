@@ -32,10 +32,10 @@ export function textOf(bytes: Uint8Array): string {
 
 export function bytesOf(text: string): Uint8Array {
   if (text.isWellFormed()) return Buffer.from(text);
-  const pieces = text.match(/[\udc80-\udcff]|[^\udc80-\udcff]+|./gsu) ?? [];
+  const fragments = text.match(/[\udc80-\udcff]|[^\udc80-\udcff]+|./gsu) ?? [];
   return Buffer.concat(
-    pieces.map((piece) =>
-      strayByte.test(piece) ? Buffer.of(piece.charCodeAt(0) - 0xdc00) : Buffer.from(piece),
+    fragments.map((fragment) =>
+      strayByte.test(fragment) ? Buffer.of(fragment.charCodeAt(0) - 0xdc00) : Buffer.from(fragment),
     ),
   );
 }

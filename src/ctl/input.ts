@@ -28,15 +28,15 @@ export const processInput: Input = {
   },
 };
 
-const pieceBytes = 64 * 1024;
+const chunkBytes = 64 * 1024;
 
 function readAll(): Uint8Array {
-  const pieces: Uint8Array[] = [];
+  const chunks: Uint8Array[] = [];
   for (;;) {
-    const piece = Buffer.allocUnsafe(pieceBytes);
-    const count = readInto(piece);
-    if (count === 0) return Buffer.concat(pieces);
-    pieces.push(piece.subarray(0, count));
+    const chunk = Buffer.allocUnsafe(chunkBytes);
+    const count = readInto(chunk);
+    if (count === 0) return Buffer.concat(chunks);
+    chunks.push(chunk.subarray(0, count));
   }
 }
 

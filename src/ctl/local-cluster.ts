@@ -109,6 +109,6 @@ function textOf(file: string): string | undefined {
   try {
     return readFileSync(file, 'utf8');
   } catch {
-    return undefined; // Then somebody is asked for it.
+    return undefined; // The user is prompted instead.
   }
 }

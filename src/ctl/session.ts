@@ -96,7 +96,7 @@ export class Session {
 
   async #readSettings(): Promise<ConnectionSettings> {
     const flags = this.#flags;
-    outputFormOf(flags.text('write-out')); // A wrong one is refused before anything is done.
+    outputFormOf(flags.text('write-out')); // Reject an unknown format before any request.
     const endpoints = await this.#endpoints();
     if (endpoints.length === 0) {
       throw new Failure(exitCodes.badConnection, 'etcdclient: no available endpoints');

@@ -63,7 +63,7 @@ function tlsOf(
     isUnchecked,
     serverName,
   };
-  secured('localhost', settings); // What is in the files is refused now, not at the first call.
+  secured('localhost', settings); // Reject invalid files now, not at the first call.
   return settings;
 }
 

@@ -53,7 +53,7 @@ class Session {
 
 function sessions(cluster: ProcessCluster) {
   return {
-    nobody: new Session(cluster),
+    anonymous: new Session(cluster),
     ann: new Session(cluster, '--user=ann:hers'),
     root: new Session(cluster, '--user=root:secret'),
     etcdctl: (...args: readonly string[]) => cluster.etcdctl(...args),
@@ -62,9 +62,9 @@ function sessions(cluster: ProcessCluster) {
 
 test('users and roles set up with etcdctl are enforced', { skip }, async (t) => {
   await withCluster(t, { size: 1, flags: [quick] }, async (cluster) => {
-    const { nobody, ann, root, etcdctl } = sessions(cluster);
+    const { anonymous, ann, root, etcdctl } = sessions(cluster);
     await enableAuth({ etcdctl });
-    assert.match(await nobody.refused('get', 'app/a'), /user name is empty/);
+    assert.match(await anonymous.refused('get', 'app/a'), /user name is empty/);
     assert.equal(await ann.ok('put', 'app/a', '1'), 'OK\n');
     assert.equal(await ann.ok('get', '--prefix', 'app/'), 'app/a\n1\n');
     assert.match(await ann.refused('get', 'other'), /permission denied/);
@@ -85,7 +85,7 @@ test('users and roles set up with etcdctl are enforced', { skip }, async (t) => 
     await root.ok('user', 'delete', 'ann');
     assert.match(await ann.refused('get', 'app/a'), /invalid user ID or password/);
     assert.equal(await root.ok('auth', 'disable'), 'Authentication Disabled\n');
-    assert.equal(await nobody.ok('get', 'app/a'), 'app/a\n1\n');
+    assert.equal(await anonymous.ok('get', 'app/a'), 'app/a\n1\n');
   });
 });
 

@@ -48,7 +48,7 @@ for (const kind of ['etcd-ts', 'etcd'] as const) {
       await withCluster(t, { kind, size: 1 }, async (cluster) => {
         const client = connect(t, cluster, () => ({ user: root }));
         await client.alarmsOf(1n);
-        assert.equal(await loginsAt(cluster), 0, 'nobody logs in while nobody is asked who calls');
+        assert.equal(await loginsAt(cluster), 0, 'no login happens while auth is off');
         await enableAuth(cluster);
         for (let i = 0; i < 20; i += 1) await client.memberList(true);
         assert.equal(await loginsAt(cluster), 1);

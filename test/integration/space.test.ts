@@ -58,7 +58,7 @@ test('a full member blocks all writes until space is freed and the alarm is disa
     await assert.rejects(fill(cluster.client(full)), noSpace);
     // All members have the same quota, so any of them, or several, may raise the alarm.
     const [id = 0n] = await alarmsAt(cluster, other);
-    assert.notEqual(id, 0n, 'who is refused finds the alarm');
+    assert.notEqual(id, 0n, 'a refused client sees the alarm');
     await assert.rejects(cluster.client(other).put('small', 'x'), noSpace);
     await Promise.all(cluster.members.map((member) => member.kill('SIGKILL')));
     for (const member of cluster.members) member.start(cluster.initialCluster(), 'new');

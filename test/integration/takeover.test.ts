@@ -69,7 +69,7 @@ async function takesOverKilled(t: TestContext, kind: ServerKind): Promise<void> 
   assert.deepEqual(await facts(world, back), before);
   await back.stop();
   await world.start(ours);
-  assert.deepEqual(await facts(world, ours), later, 'nobody wrote there');
+  assert.deepEqual(await facts(world, ours), later, 'nothing was written there');
   await ours.stop();
   await world.start(back);
   await world.etcdctl(back, 'put', 'back', 'with etcd');

@@ -178,9 +178,9 @@ test('a client without a certificate, or with another authority’s, is refused'
     const endpoint = `--endpoints=${cluster.endpoints}`;
     const inTime = '--command-timeout=2s';
     const get = ['get', 'a'];
-    const nobody = ['--insecure-transport=false', `--cacert=${made.authority.file}`];
+    const anonymous = ['--insecure-transport=false', `--cacert=${made.authority.file}`];
     const results = [
-      await cluster.run('etcdctl', [endpoint, inTime, ...nobody, ...get]),
+      await cluster.run('etcdctl', [endpoint, inTime, ...anonymous, ...get]),
       await cluster.run('etcdctl', [
         ...[endpoint, inTime, ...etcdctlTls(made.authority.file, foreign), ...get],
       ]),

@@ -138,7 +138,7 @@ test('TLS and users go on and off under load, and no write is lost', limit, asyn
     await more();
 
     up.writeManifest(3, secured);
-    await until('etcd asks who calls', () => up.status().client?.passwordFile !== undefined);
+    await until('authentication is on', () => up.status().client?.passwordFile !== undefined);
     await until('clients are told to come secured', () => up.status().client?.cacert !== undefined);
     clients = clientsNow();
     await until('all members are secured', () => stagesOf(up) === 'https');

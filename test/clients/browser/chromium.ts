@@ -93,7 +93,7 @@ export class Chromium implements AsyncDisposable {
     this.#child.stderr?.on('data', (chunk: Buffer) => {
       this.#output += chunk.toString();
     });
-    this.#commands.on('error', () => {}); // It ended, and `exit` tells.
+    this.#commands.on('error', () => {}); // The `exit` event reports this.
     this.#read(this.#child.stdio[4] as Readable);
   }
 

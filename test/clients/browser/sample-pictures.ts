@@ -86,8 +86,8 @@ export const troubled: MemberPicture = {
       tone: 'broken',
       title: 'Alarm NOSPACE of main-1',
       text:
-        'Its database has reached the quota. Delete keys that nobody needs, give the room of old ' +
-        'revisions back, and end the alarm; or allow more with --quota-backend-bytes.',
+        'Its database has reached the quota. Delete unneeded keys, compact old ' +
+        'revisions and disarm the alarm, or raise --quota-backend-bytes.',
       commands: ['etcdctl compaction 1284031', 'etcdctl alarm disarm'],
     },
   ],

@@ -158,7 +158,7 @@ export class UpCluster {
     try {
       members = this.status().members;
     } catch {
-      return; // It never came so far.
+      return; // No status file was written.
     }
     for (const { pid } of members) {
       try {
