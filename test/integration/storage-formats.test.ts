@@ -1,4 +1,4 @@
-/** Files of ours in the hands of the real etcd, and files of the real etcd in ours. */
+/** Go etcd reads the files that etcd-ts writes, and the other way round. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -126,12 +126,12 @@ async function moveToEtcdAndBack(t: TestContext, kind: 'etcd' | 'etcd-3.6'): Pro
   await member.ready();
   assert.equal(etcdctl('get', 'appended', '--print-value-only'), 'by us\n');
   await member.stop();
-  // Reads the whole log, to see what in it is newer than that version.
+  // Migration scans the whole log for anything newer than the target version.
   const target = kind === 'etcd' ? '3.6' : '3.5';
   run('etcdutl', ['migrate', `--data-dir=${member.config.dataDir}`, `--target-version=${target}`]);
 }
 
-/** What a member does for one more put, on the log that the real etcd has left behind. */
+/** Appends one put, as a member would, to the log that Go etcd wrote. */
 async function appendPut({ wal, entries, hardState }: OpenedWal): Promise<void> {
   const put = { key: utf8Bytes('appended'), value: utf8Bytes('by us') };
   const data = encodeInternalRaftRequest({ header: { ID: 77n }, put });
