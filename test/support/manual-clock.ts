@@ -5,6 +5,8 @@ type Timer = { dueMs: number; readonly everyMs: number | undefined; readonly run
 
 /** A clock that stands still until the test moves it. Timers fire in the order they are due. */
 export class ManualClock implements Clock {
+  /** Offset of the wall clock from the monotonic one, as after a step of the system time. */
+  wallSkewMs = 0;
   #nowMs: number;
   readonly #timers = new Set<Timer>();
 
@@ -13,7 +15,7 @@ export class ManualClock implements Clock {
   }
 
   wallMs(): number {
-    return this.#nowMs;
+    return this.#nowMs + this.wallSkewMs;
   }
 
   monotonicMs(): number {

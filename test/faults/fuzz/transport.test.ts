@@ -14,7 +14,8 @@ import { limits } from '../../../src/etcd/config/limits.ts';
 import { Http2GrpcServer } from '../../../src/etcd/transport/grpc/http2-grpc-server.ts';
 import { FrameType, PREFACE } from '../../../src/etcd/transport/http2/frames.ts';
 import type { Rpc, RpcKind } from '../../../src/etcd/transport/rpc.ts';
-import { Http2Peer, StillClock } from '../../support/network/http2-peer.ts';
+import { ManualClock } from '../../support/manual-clock.ts';
+import { Http2Peer } from '../../support/network/http2-peer.ts';
 import { damaged, parameters, runs } from './mutation.ts';
 
 /** More growth than this over all runs indicates a leak. */
@@ -49,7 +50,7 @@ const rpcs = Object.entries(methods).map(([path, kind]): Rpc => {
   };
 });
 
-const clock = new StillClock();
+const clock = new ManualClock();
 const server = new Http2GrpcServer({
   rpcs,
   receiveBytesMax: 2 * 1024 * 1024,

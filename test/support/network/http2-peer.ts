@@ -1,6 +1,5 @@
 /** A client that sends whatever frames it is told to, over an in-memory connection. */
 import { type Duplex, duplexPair } from 'node:stream';
-import type { Clock } from '../../../src/base/clock.ts';
 import {
   Flag,
   FRAME_HEADER_BYTES,
@@ -226,48 +225,4 @@ export function grpcMessage(message: Uint8Array, flag = 0): Buffer {
   framed.writeUInt32BE(message.length, 1);
   framed.set(message, 5);
   return framed;
-}
-
-/** A clock that stands still until it is moved. */
-export class StillClock implements Clock {
-  nowMs = 1_000_000;
-  /** By how much the wall clock was set wrong. */
-  wallSkewMs = 0;
-  readonly #timers = new Set<{ atMs: number; run: () => void }>();
-  readonly #repeated = new Set<() => void>();
-
-  wallMs(): number {
-    return this.nowMs + this.wallSkewMs;
-  }
-
-  monotonicMs(): number {
-    return this.nowMs;
-  }
-
-  after(ms: number, signal?: AbortSignal): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const timer = { atMs: this.nowMs + ms, run: resolve };
-      this.#timers.add(timer);
-      signal?.addEventListener('abort', () => {
-        this.#timers.delete(timer);
-        reject(signal.reason as Error);
-      });
-    });
-  }
-
-  every(_ms: number, run: () => void): () => void {
-    this.#repeated.add(run);
-    return () => this.#repeated.delete(run);
-  }
-
-  /** Moves the time and runs what is due; what repeats runs once. */
-  advance(ms: number): void {
-    this.nowMs += ms;
-    for (const timer of [...this.#timers]) {
-      if (timer.atMs > this.nowMs) continue;
-      this.#timers.delete(timer);
-      timer.run();
-    }
-    for (const run of [...this.#repeated]) run();
-  }
 }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { StillClock } from '../../../../test/support/network/http2-peer.ts';
+import { ManualClock } from '../../../../test/support/manual-clock.ts';
 import { yieldToLoop } from '../../../base/end-of-turn.ts';
 import { Deadlines, type Expiring } from './deadlines.ts';
 
@@ -9,11 +9,11 @@ function callDue(deadlineMs: number, fired: number[]): Expiring {
 }
 
 test('calls expire in time, earlier ones first, whatever order they came in', async () => {
-  const clock = new StillClock();
+  const clock = new ManualClock();
   const deadlines = new Deadlines(clock);
   const fired: number[] = [];
-  for (const ms of [500, 100, 300]) deadlines.add(callDue(clock.nowMs + ms, fired));
-  const start = clock.nowMs;
+  for (const ms of [500, 100, 300]) deadlines.add(callDue(clock.monotonicMs() + ms, fired));
+  const start = clock.monotonicMs();
   for (const [advance, expected] of [
     [99, []],
     [11, [100]],
@@ -30,10 +30,10 @@ test('calls expire in time, earlier ones first, whatever order they came in', as
 });
 
 test('a call that left does not expire, and one without deadline never does', async () => {
-  const clock = new StillClock();
+  const clock = new ManualClock();
   const deadlines = new Deadlines(clock);
   const fired: number[] = [];
-  const left = callDue(clock.nowMs + 50, fired);
+  const left = callDue(clock.monotonicMs() + 50, fired);
   deadlines.add(left);
   deadlines.add(callDue(Number.POSITIVE_INFINITY, fired));
   deadlines.remove(left);
@@ -44,7 +44,7 @@ test('a call that left does not expire, and one without deadline never does', as
 
 test('a clock that is set anew ends no call and lets none wait longer', async () => {
   for (const stepMs of [-3_600_000, 3_600_000]) {
-    const clock = new StillClock();
+    const clock = new ManualClock();
     const deadlines = new Deadlines(clock);
     const fired: number[] = [];
     deadlines.add(callDue(clock.monotonicMs() + 500, fired));

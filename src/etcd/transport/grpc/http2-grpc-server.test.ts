@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { gzipSync } from 'node:zlib';
-import { grpcMessage, Http2Peer, StillClock } from '../../../../test/support/network/http2-peer.ts';
+import { ManualClock } from '../../../../test/support/manual-clock.ts';
+import { grpcMessage, Http2Peer } from '../../../../test/support/network/http2-peer.ts';
 import { yieldToLoop } from '../../../base/end-of-turn.ts';
 import { silentLog } from '../../../base/log.ts';
 import { limits } from '../../config/limits.ts';
@@ -22,7 +23,7 @@ const receiveBytesMax = 100_000;
 
 type World = {
   readonly peer: Http2Peer;
-  readonly clock: StillClock;
+  readonly clock: ManualClock;
   readonly server: Http2GrpcServer;
   readonly calls: Call[];
   readonly streams: RpcStream[];
@@ -31,7 +32,7 @@ type World = {
 };
 
 async function withPeer(run: (world: World) => Promise<void>): Promise<void> {
-  const clock = new StillClock();
+  const clock = new ManualClock();
   const peer = new Http2Peer();
   const world: World = {
     peer,

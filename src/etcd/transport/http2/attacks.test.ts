@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { grpcMessage, Http2Peer, StillClock } from '../../../../test/support/network/http2-peer.ts';
+import { ManualClock } from '../../../../test/support/manual-clock.ts';
+import { grpcMessage, Http2Peer } from '../../../../test/support/network/http2-peer.ts';
 import { yieldToLoop } from '../../../base/end-of-turn.ts';
 import { silentLog } from '../../../base/log.ts';
 import { limits } from '../../config/limits.ts';
@@ -22,7 +23,7 @@ const bidiPath = '/test.Echo/Bidi';
 
 type World = {
   readonly peer: Http2Peer;
-  readonly clock: StillClock;
+  readonly clock: ManualClock;
   readonly server: Http2GrpcServer;
   /** Answers that `stuckPath` waits for. */
   readonly stuck: (() => void)[];
@@ -38,7 +39,7 @@ async function withPeer(
     readonly keepalive?: Keepalive;
   } = {},
 ): Promise<void> {
-  const clock = new StillClock();
+  const clock = new ManualClock();
   const peer = new Http2Peer();
   const stuck: (() => void)[] = [];
   const streams: RpcStream[] = [];
