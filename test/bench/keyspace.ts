@@ -85,16 +85,16 @@ export async function runWrites(
   return result;
 }
 
-/** Writes keys 0 to `keyCount` once, up to 100 in a transaction, and checks that they are there. */
+/** Writes keys `from` to `keyCount` once, up to 100 in a transaction, and checks that they are there. */
 export async function loadKeys(
   target: Target,
   keyCount: number,
-  bytes = valueBytes,
+  { bytes = valueBytes, from: first = 0 } = {},
 ): Promise<void> {
   const perTxn = Math.max(1, Math.min(putsPerTxn, Math.floor(txnBytes / bytes)));
   const shape = { connections: 4, streams: perTxn === 1 ? 1 : 4 };
-  let at = 0;
-  await runUnaryLoad([target.endpoint], txnPath, shape, Math.ceil(keyCount / perTxn), {
+  let at = first;
+  await runUnaryLoad([target.endpoint], txnPath, shape, Math.ceil((keyCount - first) / perTxn), {
     next: () => {
       const success = [];
       for (let i = 0; i < perTxn && at < keyCount; i += 1, at += 1) {

@@ -1,129 +1,88 @@
-/** Runs scenarios on etcd-ts and Go etcd in turns, so that a ratio means something on a busy machine. */
-import type { ServerKind } from '../support/processes/member-process.ts';
+/** Runs each scenario on two servers in turn, so that a ratio holds on a busy machine too. */
+import { setTimeout } from 'node:timers/promises';
+import type { Contender } from './contender.ts';
 import { loadKeys } from './keyspace.ts';
-import type { Pair } from './report.ts';
-import { type Figures, keysAt, type Scale, type Scenario, type ServerSpec } from './scenario.ts';
+import type { Pair, Side } from './report.ts';
+import { type Figures, isHuge, keysAt, type Scale, type Scenario } from './scenario.ts';
 import { Target } from './target.ts';
 
-export interface PairListener {
-  measured(scenario: Scenario, pair: Pair): void;
-  /** The scenario gave no figures on one of the servers; the others go on. */
-  failed(scenario: Scenario, kind: ServerKind, error: Error): void;
-}
+/** A scenario that hangs on one server fails after this long. */
+const scenarioMsMax = (isHuge ? 120 : 3) * 60_000;
 
-class ScenarioFailed extends Error {
-  readonly kind: ServerKind;
+export type Outcome =
+  | { readonly kind: 'measured'; readonly pair: Pair; readonly seconds: number }
+  | { readonly kind: 'failed'; readonly reason: string };
 
-  constructor(kind: ServerKind, message: string, cause: unknown) {
-    super(message, { cause });
-    this.kind = kind;
-  }
-}
-
-/** One pair of every scenario. Odd pairs begin with etcd-ts, even ones with Go etcd. */
-export async function runPair(
+/** Measures one pair of every scenario. The side that goes first alternates with `pair`. */
+export async function* runPair(
   scenarios: readonly Scenario[],
+  contenders: Readonly<Record<Side, Contender>>,
   scale: Scale,
   pair: number,
-  listener: PairListener,
-): Promise<void> {
-  const order: readonly ServerKind[] = pair % 2 === 0 ? ['etcd-ts', 'etcd'] : ['etcd', 'etcd-ts'];
-  const groups = Map.groupBy(scenarios, ({ name, server }) =>
-    server.isShared ? JSON.stringify(server) : name,
-  );
+): AsyncGenerator<readonly [Scenario, Outcome]> {
+  const order: readonly Side[] = pair % 2 === 0 ? ['ours', 'theirs'] : ['theirs', 'ours'];
+  const groups = Map.groupBy(scenarios, (scenario) => scenario.server.sharedAs ?? scenario);
   for (const group of groups.values()) {
-    const [first] = group;
-    if (first === undefined) continue;
-    if (first.server.isShared) await runShared(group, first.server, scale, order, listener);
-    else await runAlone(first, scale, order, listener);
+    const runners = new Map(order.map((side) => [side, new Runner(contenders[side], scale)]));
+    for (const scenario of group) yield [scenario, await measure(scenario, runners)];
+    for (const runner of runners.values()) await runner.close();
   }
 }
 
-/** Both servers live through all scenarios; the one that is not measured does not run. */
-async function runShared(
-  scenarios: readonly Scenario[],
-  server: ServerSpec,
-  scale: Scale,
-  order: readonly ServerKind[],
-  listener: PairListener,
-): Promise<void> {
-  const targets: Target[] = [];
-  try {
-    for (const kind of order) {
-      const target = await startLoaded(kind, server, scale);
-      targets.push(target);
-      await target.pause();
-    }
-    for (const scenario of scenarios) {
-      await report(scenario, listener, async (figures) => {
-        for (const target of targets) {
-          await target.resume();
-          try {
-            figures[target.kind] = await runOne(scenario, target, scale);
-          } finally {
-            await target.pause();
-          }
-        }
+async function measure(scenario: Scenario, runners: ReadonlyMap<Side, Runner>): Promise<Outcome> {
+  const startMs = performance.now();
+  const pair: Record<Side, Figures> = { ours: {}, theirs: {} };
+  for (const [side, runner] of runners) {
+    try {
+      const late = setTimeout(scenarioMsMax, undefined, { ref: false }).then(() => {
+        throw new Error(`no result after ${scenarioMsMax / 1000} s`);
       });
+      pair[side] = await Promise.race([runner.run(scenario), late]);
+    } catch (error) {
+      console.error(scenario.name, error, runner.logTail());
+      // Both sides restart, so that the group's next scenario finds the same data on each.
+      for (const each of runners.values()) await each.close();
+      const [cause] = String(error).split('\n');
+      return { kind: 'failed', reason: `${runner.contender.name}: ${cause}` };
     }
-  } finally {
-    await Promise.all(targets.map((target) => target.close()));
   }
+  return { kind: 'measured', pair, seconds: (performance.now() - startMs) / 1000 };
 }
 
-async function runAlone(
-  scenario: Scenario,
-  scale: Scale,
-  order: readonly ServerKind[],
-  listener: PairListener,
-): Promise<void> {
-  await report(scenario, listener, async (figures) => {
-    for (const kind of order) {
-      const target = await startLoaded(kind, scenario.server, scale);
-      try {
-        figures[kind] = await runOne(scenario, target, scale);
-      } finally {
-        await target.close();
-      }
+/** One side's server for a group of scenarios: started on demand, paused between its turns. */
+class Runner {
+  readonly contender: Contender;
+  readonly #scale: Scale;
+  #target: Target | undefined;
+  #keys = 0;
+
+  constructor(contender: Contender, scale: Scale) {
+    this.contender = contender;
+    this.#scale = scale;
+  }
+
+  async run(scenario: Scenario): Promise<Figures> {
+    const { members, isSecured, sharedAs } = scenario.server;
+    this.#target ??= await Target.start(this.contender, members, isSecured);
+    const target = this.#target;
+    await target.resume();
+    const keys = keysAt(this.#scale, scenario.server.keys);
+    if (keys > this.#keys) {
+      await loadKeys(target, keys, { from: this.#keys });
+      this.#keys = keys;
     }
-  });
-}
-
-/** `measure` fills in both servers' figures. */
-async function report(
-  scenario: Scenario,
-  listener: PairListener,
-  measure: (figures: Partial<Record<ServerKind, Figures>>) => Promise<void>,
-): Promise<void> {
-  const figures: Partial<Record<ServerKind, Figures>> = {};
-  try {
-    await measure(figures);
-  } catch (error) {
-    if (!(error instanceof ScenarioFailed)) throw error;
-    listener.failed(scenario, error.kind, error);
-    return;
+    const figures = await scenario.run(target, this.#scale);
+    await (sharedAs === undefined ? this.close() : target.pause());
+    return figures;
   }
-  listener.measured(scenario, figures as Pair);
-}
 
-async function startLoaded(kind: ServerKind, server: ServerSpec, scale: Scale): Promise<Target> {
-  const keys = keysAt(scale, server.keys).toLocaleString('en');
-  console.log(`${kind}: ${server.members} member(s), ${keys} keys`);
-  const target = await Target.start(kind, server.members, server.isSecured);
-  try {
-    if (server.keys > 0) await loadKeys(target, keysAt(scale, server.keys));
-    return target;
-  } catch (error) {
-    await target.close();
-    throw error;
+  logTail(): string {
+    return this.#target?.logTail() ?? '';
   }
-}
 
-async function runOne(scenario: Scenario, target: Target, scale: Scale): Promise<Figures> {
-  try {
-    return await scenario.run(target, scale);
-  } catch (error) {
-    const message = `${scenario.name} on ${target.kind}\n${target.logTail()}`;
-    throw new ScenarioFailed(target.kind, message, error);
+  async close(): Promise<void> {
+    await this.#target?.close();
+    this.#target = undefined;
+    this.#keys = 0;
   }
 }

@@ -13,6 +13,8 @@ export type Figures = {
   readonly anonMib?: number;
   readonly databaseMib?: number;
   readonly restartMs?: number;
+  /** Run time of a command. */
+  readonly seconds?: number;
 };
 export type FigureName = keyof Figures;
 
@@ -28,6 +30,8 @@ export type Goal = {
   readonly figure: FigureName;
   readonly min?: number;
   readonly max?: number;
+  /** The bounds apply to our figure itself instead of the ratio. */
+  readonly isAbsolute?: boolean;
 };
 
 export type ServerSpec = {
@@ -35,10 +39,10 @@ export type ServerSpec = {
   /** Keys written before anything is measured. */
   readonly keys: number;
   /**
-   * Shared by all scenarios of a pair with the same spec, in the order of the list. Otherwise the
-   * scenario has a new server for itself.
+   * Scenarios that name the same server here share it within a pair, in the order of the list;
+   * missing keys are added before each. Without a name the scenario gets a new server.
    */
-  readonly isShared: boolean;
+  readonly sharedAs?: string;
   /** An https port besides, `Target.securedEndpoint`. */
   readonly isSecured?: boolean;
 };
@@ -54,12 +58,16 @@ export type Scenario = {
   run(target: Target, scale: Scale): Promise<Figures>;
 };
 
+/** Adds the scenarios that take tens of gigabytes and most of an hour. */
+export const isHuge = process.env['BENCH_HUGE'] === '1';
+
 export const loadedKeys = 10_000;
 
-export const loaded: ServerSpec = { members: 1, keys: loadedKeys, isShared: true };
-export const threeLoaded: ServerSpec = { members: 3, keys: loadedKeys, isShared: true };
-export const securedLoaded: ServerSpec = { ...loaded, isSecured: true };
-export const fresh: ServerSpec = { members: 1, keys: 0, isShared: false };
+export const loaded: ServerSpec = { members: 1, keys: loadedKeys, sharedAs: 'one' };
+export const threeLoaded: ServerSpec = { members: 3, keys: loadedKeys, sharedAs: 'three' };
+export const securedLoaded: ServerSpec = { ...loaded, isSecured: true, sharedAs: 'secured' };
+export const fresh: ServerSpec = { members: 1, keys: 0 };
+export const grownTo = (keys: number): ServerSpec => ({ members: 1, keys, sharedAs: 'grown' });
 
 /** The number of keys that stands for `keys` at this scale. */
 export function keysAt(scale: Scale, keys: number): number {

@@ -10,35 +10,37 @@ import {
 } from '../../src/etcd/proto/generated/etcdserverpb.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
 import { CertificateAuthority } from '../support/network/certificates.ts';
-import { MemberProcess, type ServerKind } from '../support/processes/member-process.ts';
+import { MemberProcess } from '../support/processes/member-process.ts';
 import { until } from '../support/until.ts';
+import type { Contender } from './contender.ts';
 import { GrpcConnection } from './load/grpc-connection.ts';
+import { isHuge } from './scenario.ts';
 
 /** The same for both servers; everything else is left at its default. */
-const flags = ['--quota-backend-bytes=17179869184'];
+const flags = [`--quota-backend-bytes=${(isHuge ? 100 : 16) * 2 ** 30}`];
 
 const startTimeoutMs = 300_000;
 
 /** A server under measurement: one member or three, with its data in a folder of its own. */
 export class Target {
-  readonly kind: ServerKind;
+  readonly contender: Contender;
   readonly folder: string;
   readonly members: readonly MemberProcess[];
   #client: EtcdClient | undefined;
   #isPaused = false;
   readonly #securedPort: number | undefined;
 
-  static async start(kind: ServerKind, size: 1 | 3, isSecured = false): Promise<Target> {
-    const folder = mkdtempSync(join(tmpdir(), `bench-${kind}-`));
+  static async start(contender: Contender, size: 1 | 3, isSecured = false): Promise<Target> {
+    const folder = mkdtempSync(join(tmpdir(), 'bench-'));
     const securedPort = isSecured ? await freePort() : undefined;
     const members: MemberProcess[] = [];
     for (let i = 1; i <= size; i += 1) {
       const clientPort = await freePort();
       members.push(
         new MemberProcess({
-          kind,
+          kind: contender.launcher === undefined ? 'etcd' : 'etcd-ts',
           flags: [...flags, ...securedFlags(folder, clientPort, securedPort)],
-          isBuilt: true,
+          launcher: contender.launcher,
           name: `m${i}`,
           dataDir: join(folder, `m${i}`),
           logPath: join(folder, `m${i}.log`),
@@ -47,7 +49,7 @@ export class Target {
         }),
       );
     }
-    const target = new Target(kind, folder, members, securedPort);
+    const target = new Target(contender, folder, members, securedPort);
     for (const member of members) member.start(target.#initialCluster(), 'new');
     try {
       await Promise.all(members.map((member) => member.ready()));
@@ -60,13 +62,13 @@ export class Target {
   }
 
   private constructor(
-    kind: ServerKind,
+    contender: Contender,
     folder: string,
     members: readonly MemberProcess[],
     securedPort: number | undefined,
   ) {
     this.#securedPort = securedPort;
-    this.kind = kind;
+    this.contender = contender;
     this.folder = folder;
     this.members = members;
     process.on('exit', this.#removeFolder);
@@ -79,7 +81,8 @@ export class Target {
 
   /** The same member over TLS; its certificate names this address. */
   get securedEndpoint(): string {
-    if (this.#securedPort === undefined) throw new Error(`${this.kind} has no https port`);
+    if (this.#securedPort === undefined)
+      throw new Error(`${this.contender.name} has no https port`);
     return `https://127.0.0.1:${this.#securedPort}`;
   }
 

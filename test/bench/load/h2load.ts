@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { EtcdClient } from '../../support/etcd-client.ts';
@@ -8,6 +8,8 @@ import { Latencies } from './latencies.ts';
 import type { LoadResult, Shape } from './unary-load.ts';
 
 const run = promisify(execFile);
+/** Numbers the files of each run, because runs may overlap. */
+let runs = 0;
 
 export type H2loadRequest = {
   readonly path: string;
@@ -18,6 +20,8 @@ export type H2loadRequest = {
    * then the caller checks what the requests did.
    */
   readonly answerBytes?: number;
+  /** The same check for reads whose answers grow under concurrent writes. */
+  readonly answerBytesMin?: number;
 };
 
 /** Whether Debian's nghttp2-client is there; the reason when not. */
@@ -53,8 +57,9 @@ export async function runH2load(
   request: H2loadRequest,
 ): Promise<LoadResult> {
   const clients = Math.min(shape.connections, total);
-  const bodyPath = join(target.folder, 'body');
-  const logPath = join(target.folder, 'h2load.log');
+  runs += 1;
+  const bodyPath = join(target.folder, `body-${runs}`);
+  const logPath = join(target.folder, `h2load-${runs}.log`);
   writeFileSync(bodyPath, framed(request.message));
   const args = [
     ...['-n', String(total), '-c', String(clients), '-m', String(shape.streams)],
@@ -73,10 +78,14 @@ export async function runH2load(
     const each = received / total - 5;
     throw new Error(`h2load: ${each} bytes an answer instead of ${request.answerBytes}`);
   }
+  if (!(received >= total * (request.answerBytesMin ?? 0))) {
+    throw new Error(`h2load: only ${received} bytes in ${total} answers`);
+  }
   const latencies = new Latencies();
   for (const line of readFileSync(logPath, 'latin1').split('\n')) {
     if (line !== '') latencies.add(Number(line.slice(line.lastIndexOf('\t') + 1)) / 1000);
   }
+  rmSync(logPath);
   if (latencies.count !== total) throw new Error(`h2load logged ${latencies.count} of ${total}`);
   return { requests: total, seconds: finishedIn(stdout), latencies };
 }

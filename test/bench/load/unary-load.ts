@@ -12,6 +12,8 @@ export interface Requests {
   next(slot: number): Uint8Array;
   /** Throws when the answer is not the expected one. */
   check?(slot: number, bytes: Buffer, from: number, to: number): void;
+  /** Ends the load before its total is reached; open calls still finish. */
+  isOver?(): boolean;
 }
 
 export type LoadResult = {
@@ -105,6 +107,10 @@ class UnaryLoad {
         if (messages[slot - firstSlot] !== 1) throw new Error(`${path}: no message in the answer`);
         this.#latencies.add(performance.now() - (sentMs[slot - firstSlot] as number));
         this.#undone -= 1;
+        if (requests.isOver?.() === true) {
+          this.#undone -= this.#unsent;
+          this.#unsent = 0;
+        }
         if (this.#undone === 0) this.#finish();
         else start(slot);
       },

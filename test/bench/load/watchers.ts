@@ -4,6 +4,7 @@ import { GrpcConnection } from './grpc-connection.ts';
 export type WatcherConfig = {
   readonly key: Uint8Array;
   readonly rangeEnd?: Uint8Array;
+  readonly prevKv?: boolean;
   readonly startRevision?: number;
 };
 

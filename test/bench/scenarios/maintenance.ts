@@ -1,14 +1,17 @@
+import { setTimeout as pause } from 'node:timers/promises';
 import {
   decodeCompactionResponse,
   decodeDefragmentResponse,
   encodeCompactionRequest,
+  encodeRangeRequest,
 } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
-import { loadKeys, putPath, putRequests, runWrites } from '../keyspace.ts';
+import { keyAt, loadKeys, putPath, putRequests, rangePath, runWrites } from '../keyspace.ts';
 import { GrpcConnection } from '../load/grpc-connection.ts';
+import { runH2load } from '../load/h2load.ts';
 import { PacedPuts } from '../load/paced-puts.ts';
-import { crowd } from '../load/unary-load.ts';
+import { alone, crowd } from '../load/unary-load.ts';
 import type { Figures, Scale, Scenario } from '../scenario.ts';
-import { fresh } from '../scenario.ts';
+import { fresh, grownTo, keysAt } from '../scenario.ts';
 import type { Target } from '../target.ts';
 
 const keyCount = 10_000;
@@ -64,8 +67,25 @@ async function compaction(target: Target, scale: Scale): Promise<Figures> {
   });
 }
 
+/** One client reads ranges of 100 MB and another lists all keys, each from its own process. */
+async function largeReads(target: Target, scale: Scale): Promise<Figures> {
+  return await whileWriting(target, scale, async () => {
+    const endMs = performance.now() + 2_000 * scale.seconds;
+    let keysRead = 0;
+    const read = async (keys: number, keysOnly: boolean): Promise<void> => {
+      const message = encodeRangeRequest({ key: keyAt(0), rangeEnd: keyAt(keys), keysOnly });
+      const request = { path: rangePath, message, answerBytesMin: keys * (keysOnly ? 26 : 286) };
+      do {
+        await runH2load(target, target.endpoint, alone, 1, request);
+        keysRead += keys;
+      } while (performance.now() < endMs);
+    };
+    await Promise.all([read(keysAt(scale, 350_000), false), read(keysAt(scale, 1_000_000), true)]);
+    return keysRead;
+  });
+}
+
 async function defragment(target: Target, scale: Scale): Promise<Figures> {
-  await loadKeys(target, scale.isQuick ? 20_000 : 1_000_000);
   const mebibytes = target.databaseMib();
   return await whileWriting(target, scale, async () => {
     const path = '/etcdserverpb.Maintenance/Defragment';
@@ -76,7 +96,7 @@ async function defragment(target: Target, scale: Scale): Promise<Figures> {
 
 async function snapshot(target: Target, scale: Scale): Promise<Figures> {
   const wantedMib = scale.isQuick ? 16 : 1_024;
-  await loadKeys(target, wantedMib * 64, 16 * 1024);
+  await loadKeys(target, wantedMib * 64, { bytes: 16 * 1024 });
   return await whileWriting(target, scale, async () => {
     const mebibytes = await receiveSnapshot(target.endpoint);
     if (mebibytes < wantedMib) throw new Error(`a snapshot of ${mebibytes} MiB`);
@@ -101,10 +121,6 @@ async function receiveSnapshot(endpoint: string): Promise<number> {
   }
 }
 
-function pause(milliseconds: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, milliseconds));
-}
-
 export const maintenanceScenarios: readonly Scenario[] = [
   {
     name: 'compaction',
@@ -115,9 +131,20 @@ export const maintenanceScenarios: readonly Scenario[] = [
     run: compaction,
   },
   {
+    name: 'large-reads',
+    title: 'Ranges of 100 MB and lists of 1,000,000 keys while writing: keys',
+    server: grownTo(1_000_000),
+    pairsMax: 1,
+    goals: [
+      { figure: 'p50Ms', max: 1 },
+      { figure: 'worstMs', max: 0.2 },
+    ],
+    run: largeReads,
+  },
+  {
     name: 'defragment',
     title: 'Defragment of 1,000,000 keys while writing: MiB',
-    server: fresh,
+    server: grownTo(1_000_000),
     pairsMax: 1,
     run: defragment,
   },
@@ -126,6 +153,10 @@ export const maintenanceScenarios: readonly Scenario[] = [
     title: 'Snapshot of 1 GiB while writing: MiB',
     server: fresh,
     pairsMax: 1,
+    goals: [
+      { figure: 'perSecond', min: 1 },
+      { figure: 'rssMib', max: 1 },
+    ],
     run: snapshot,
   },
 ];

@@ -121,7 +121,7 @@ async function comparePuts(target: Target): Promise<Requests> {
 
 const putGoals: readonly Goal[] = [
   { figure: 'perSecond', min: 4 },
-  { figure: 'cpuMicros', max: 0.25 },
+  { figure: 'cpuMicros', max: 0.2 },
 ];
 
 export const putScenarios: readonly Scenario[] = [

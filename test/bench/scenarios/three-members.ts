@@ -26,7 +26,7 @@ async function range(target: Target, scale: Scale, role: Role): Promise<Figures>
   return await measureRange(target, endpoint, scale, crowd, { key: keyAt(4_711) });
 }
 
-const goals: readonly Goal[] = [{ figure: 'perSecond', min: 3 }];
+const goals: readonly Goal[] = [{ figure: 'perSecond', min: 4 }];
 
 export const threeMemberScenarios: readonly Scenario[] = [
   {

@@ -156,6 +156,7 @@ export const watchScenarios: readonly Scenario[] = [
     name: 'watch-catch-up',
     title: '100 streams catching up on 100,000 events: events',
     server: fresh,
+    pairsMax: 1,
     run: catchUp,
   },
 ];

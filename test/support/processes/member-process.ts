@@ -23,8 +23,8 @@ export type MemberConfig = {
   readonly runBy?: readonly [string, ...string[]] | undefined;
   /** Uses https on both ports, with the certificates given in `flags`. */
   readonly isSecured?: boolean;
-  /** Runs the prebuilt bundle in dist/, as the image does, instead of the sources. */
-  readonly isBuilt?: boolean;
+  /** The `bin/etcd-ts` of an installation; by default this checkout's, which runs the sources. */
+  readonly launcher?: string | undefined;
 };
 
 const readyWords = 'ready to serve client requests';
@@ -196,8 +196,5 @@ function commandOf(
   ];
   if (kind === 'etcd-ts-released') return [releasedProgram(), ['server', ...args]];
   if (kind !== 'etcd-ts') return [peerProgram(kind), args];
-  if (member.config.isBuilt === true) {
-    return [process.execPath, [join(repositoryRoot, 'dist/cli.js'), 'server', ...args]];
-  }
-  return [join(repositoryRoot, 'bin/etcd-ts'), ['server', ...args]];
+  return [member.config.launcher ?? join(repositoryRoot, 'bin/etcd-ts'), ['server', ...args]];
 }

@@ -1,0 +1,32 @@
+import { execFileSync } from 'node:child_process';
+import { cpSync, existsSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+
+/** One side of a pair: Go etcd or a version of etcd-ts. */
+export type Contender = {
+  readonly name: string;
+  /** The `bin/etcd-ts` to run; undefined for Go etcd. */
+  readonly launcher: string | undefined;
+};
+
+export const goEtcd: Contender = { name: 'Go etcd', launcher: undefined };
+
+/**
+ * Installs a checkout the way the image has it, as launcher and bundle without sources. The
+ * checkout's sources are only read. A version that has no bundler runs from them.
+ */
+export function install(name: string, checkout: string): Contender {
+  if (!existsSync(join(checkout, 'bin/etcd-ts'))) throw new Error(`${checkout} is not a checkout`);
+  if (!existsSync(join(checkout, 'tools/bundle.ts'))) {
+    return { name: `${name} (from sources)`, launcher: join(checkout, 'bin/etcd-ts') };
+  }
+  const root = mkdtempSync(join(tmpdir(), 'installed-'));
+  process.on('exit', () => rmSync(root, { recursive: true, force: true }));
+  for (const path of ['bin', 'package.json']) {
+    cpSync(join(checkout, path), join(root, path), { recursive: true });
+  }
+  symlinkSync(join(checkout, 'node_modules'), join(root, 'node_modules'));
+  execFileSync(process.execPath, ['tools/bundle.ts', join(root, 'dist')], { cwd: checkout });
+  return { name, launcher: join(root, 'bin/etcd-ts') };
+}
