@@ -20,11 +20,10 @@ Started as etcd or etcdctl, or with one of these as the first word, it takes the
 flags alone it is the server.
 `;
 
-/*
- * A restarted member serves sooner when its code need not be stripped and compiled again. The cache
- * is kept beside the packages and not in the shared temporary folder, where anybody could plant
- * code; where it cannot be written, as in the image, nothing is cached. It is flushed as soon as a
- * program is loaded, because a killed process writes nothing.
+/**
+ * The compile cache speeds up restarts. It lives beside the packages, because other users could
+ * plant code in the shared temporary directory. If it is not writable, as in the image, nothing is
+ * cached. It is flushed as soon as a program is loaded, because a killed process writes nothing.
  */
 enableCompileCache(join(import.meta.dirname, '../node_modules/.cache/etcd-ts'));
 
@@ -91,10 +90,10 @@ function printVersion(): number {
   return 0;
 }
 
-// Set by bin/etcd-ts. The server would take it for a setting that it does not know.
+// bin/etcd-ts sets this variable. Remove it, or the server would report an unknown setting.
 const calledAs = process.env['ETCD_TS_NAME'];
 delete process.env['ETCD_TS_NAME'];
 const { command, args } = chooseCommand(calledAs, process.argv.slice(2));
-// Not only an exit code: a connection or timer that somebody left behind must not keep a program
-// alive that has ended. What the commands print is less than a pipe holds: nothing of it is lost.
+// Exit explicitly, so that a leftover connection or timer cannot keep the process alive. No output
+// is lost, because the commands print less than a pipe holds.
 process.exit(await runCommand(command, args));

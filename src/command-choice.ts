@@ -1,10 +1,10 @@
-/** Which program is meant, and its arguments. */
+/** The selected program and its arguments. */
 export type CommandChoice = {
   readonly command: string | undefined;
   readonly args: readonly string[];
 };
 
-/** Under the names of etcd's own programs ours behaves as they do. */
+/** Maps the names of etcd's programs to our equivalent commands. */
 const namesakes: Readonly<Record<string, string>> = { etcd: 'server', etcdctl: 'ctl' };
 const ownFlags: readonly string[] = ['--help', '-h', '--version'];
 

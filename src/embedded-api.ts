@@ -1,32 +1,32 @@
 /// <reference lib="esnext.disposable" />
-/*
- * What `import … from 'etcd-ts'` gives, and its types: this file goes into the package as it
- * stands, as the declarations of embedded.js. So it has types only, and imports nothing.
+/**
+ * The public API of `import … from 'etcd-ts'`. This file is copied into the package as the
+ * declarations of embedded.js, so it contains only types and imports nothing.
  */
 
 export interface MemberOptions {
   /**
-   * Where the data is kept, written as safely as a server's. Without it the member has a temporary
-   * folder, which it never syncs and which goes with it.
+   * The data directory, written as durably as a server's. By default the member uses a temporary
+   * directory that is never synced and is removed when the member ends.
    */
   readonly dataDir?: string | undefined;
   /** The port for clients on loopback. Without it the system chooses a free one. */
   readonly port?: number | undefined;
   /** Any of etcd's flags by its name, such as `{ 'max-txn-ops': 1024 }`. */
   readonly flags?: Readonly<Record<string, string | number | boolean>> | undefined;
-  /** Is given the member's log, one line of JSON at a time. Without it there is none. */
+  /** Receives the member's log, one JSON line at a time. By default nothing is logged. */
   readonly log?: ((line: string) => void) | undefined;
 }
 
 export interface RunningMember {
-  /** Where clients reach it, such as `['http://127.0.0.1:40123']`. */
+  /** The client URLs, such as `['http://127.0.0.1:40123']`. */
   readonly endpoints: readonly string[];
   /**
-   * Resolves when the member has ended: with `undefined` after `stop()`, else with what ended it.
+   * Resolves when the member has ended: with `undefined` after `stop()`, otherwise with the error.
    * Never rejects.
    */
   readonly ended: Promise<Error | undefined>;
-  /** Ends it and everything that it started. May be called again, and after its end. */
+  /** Stops the member and everything it started. It is safe to call more than once. */
   stop(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
 }

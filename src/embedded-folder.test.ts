@@ -12,7 +12,7 @@ import { nodeDisk } from './etcd/io/node-disk.ts';
 setFlagsFromString('--expose-gc');
 const collectGarbage = runInNewContext('gc') as () => void;
 
-test('a claimed folder stays, whatever the garbage collector finds', async (t) => {
+test('a claimed folder stays claimed after garbage collection', async (t) => {
   const temporary = mkdtempSync(join(tmpdir(), 'embedded-folder-'));
   t.after(() => rmSync(temporary, { recursive: true }));
   const folder = (name: string): string => {

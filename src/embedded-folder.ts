@@ -1,4 +1,4 @@
-/** The temporary folder of a member that runs inside a program, and those that killed ones left. */
+/** Claims an embedded member's temporary folder and removes those left by killed programs. */
 import { lstat, opendir, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Disk, DiskLock } from './etcd/io/disk.ts';
@@ -6,32 +6,32 @@ import type { Disk, DiskLock } from './etcd/io/disk.ts';
 export const temporaryPrefix = 'etcd-ts-member-';
 
 const ownerFile = 'owner';
-/** A start removes so many; the next one goes on. */
+/** One start removes at most this many folders; the next start continues. */
 const LEFTOVERS_MAX = 100;
-/** A folder without an owner is of a start that was killed, or of one that has only just begun. */
+/** A folder without an owner file may belong to a start in progress until it is this old. */
 const START_MS_MAX = 3_600_000;
 
-/** What nobody refers to is collected as garbage, and gives its lock back. */
+/** Keeps the locks reachable, because garbage collection would release them. */
 const claims = new Set<DiskLock>();
 
-/** Until this thread ends, however it ends, the folder is known to be in use. */
+/** Marks the folder as in use until this thread ends, however it ends. */
 export async function claimFolder(disk: Disk, folder: string): Promise<void> {
   const unnamed = join(folder, `${ownerFile}.new`);
   claims.add(await disk.lock(unnamed));
-  // It has its name only when it is locked: whoever finds it unlocked knows that its owner is gone.
+  // Lock first, then rename: an unlocked owner file then proves that its owner is gone.
   await rename(unnamed, join(folder, ownerFile));
 }
 
 /**
- * Removes what killed programs of this user left in the system's temporary folder. A kill in the
- * middle leaves the owner's file, by which the next start goes on.
+ * Removes the temporary folders that this user's killed programs left behind. The owner file goes
+ * last, so that the next start can finish an interrupted removal.
  */
 export async function removeLeftovers(disk: Disk, temporary: string, nowMs: number): Promise<void> {
   let count = 0;
   for await (const entry of await opendir(temporary)) {
     if (!entry.isDirectory() || !entry.name.startsWith(temporaryPrefix)) continue;
     if (count === LEFTOVERS_MAX) return;
-    // One that cannot be removed is no reason to leave the rest.
+    // Continue with the other folders if one cannot be removed.
     const isGone = await removeLeftover(disk, join(temporary, entry.name), nowMs).catch(
       () => false,
     );

@@ -1,4 +1,4 @@
-/** The thread of a member that runs inside a program: what `embedded.ts` starts. */
+/** The worker thread of an embedded member, started by `embedded.ts`. */
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { dirname } from 'node:path';
@@ -14,7 +14,7 @@ import { RunningMember } from './etcd/member/running-member.ts';
 
 export type MemberOrder = {
   readonly dataDir: string;
-  /** It goes with the member, so nothing in it need outlive a power loss. */
+  /** The directory is removed with the member, so it need not survive a power loss. */
   readonly isTemporary: boolean;
   readonly port: number | undefined;
   readonly flags: Readonly<Record<string, string | number | boolean>>;
@@ -25,7 +25,7 @@ export type MemberWord =
   | { readonly kind: 'serves'; readonly endpoints: readonly string[] }
   | { readonly kind: 'log'; readonly line: string };
 
-/** Between its choice and its use a port can be taken by another program. */
+/** Another program can take a port between choosing and binding it. */
 const PORT_TRIES = 20;
 
 const order = workerData as MemberOrder;
@@ -33,12 +33,12 @@ const say = (word: MemberWord): void => parentPort?.postMessage(word);
 
 if (order.isTemporary) {
   await claimFolder(nodeDisk, order.dataDir);
-  // Beside the start, which does not need it.
+  // Clean up in the background; the start does not depend on it.
   void removeLeftovers(nodeDisk, dirname(order.dataDir), systemClock.wallMs()).catch(() => {});
 }
 const member = await startOnFreePorts();
 void member.stopped.then((ended) => {
-  // Thrown out of the thread: the program hears it as the member's failure.
+  // The host program receives this exception as the member's failure.
   throw ended.kind === 'failed'
     ? ended.error
     : new Error('the member was removed from its cluster');
@@ -69,7 +69,7 @@ function configOf(clientPort: number, peerPort: number): Config {
   const all = {
     name: 'embedded',
     'unsafe-no-fsync': order.isTemporary,
-    // Who says where to listen also says what to advertise, as with etcd.
+    // As with etcd, a caller that sets the listen URLs must also set the advertised ones.
     ...('listen-client-urls' in flags
       ? {}
       : { 'listen-client-urls': clients, 'advertise-client-urls': clients }),
@@ -83,7 +83,7 @@ function configOf(clientPort: number, peerPort: number): Config {
   // The program's own ETCD_ variables are meant for its clients.
   const command = parseServerCommand(argv, {}, (path) => decodeText(readFileSync(path)));
   if (command.kind === 'config') return command.config;
-  // The first line is the cause; behind it stands the usage of the command line.
+  // The first line is the cause; the usage text follows it.
   const cause = command.kind === 'refused' ? command.message.split('\n')[0] : undefined;
   throw new Error(cause ?? `--${command.kind} starts no member`);
 }
@@ -98,7 +98,7 @@ function freePort(): Promise<number> {
   });
 }
 
-/** Also of a port that the caller chose: trying it again costs nothing, and ends. */
+/** A port that the caller chose is retried too: retries are cheap and bounded. */
 function isPortTaken(error: unknown): boolean {
   for (let at = error; at instanceof Error; at = at.cause) {
     if ((at as NodeJS.ErrnoException).code === 'EADDRINUSE') return true;

@@ -1,4 +1,4 @@
-/** An etcd member inside a Node.js program; what it promises stands in embedded-api.ts. */
+/** An etcd member inside a Node.js program. embedded-api.ts documents the API. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,7 +7,7 @@ import type { startMember as Api } from './embedded-api.ts';
 import { temporaryPrefix } from './embedded-folder.ts';
 import type { MemberOrder, MemberWord } from './embedded-member.ts';
 
-/** A member that hangs at its end is ended all the same. */
+/** A member that hangs while stopping is terminated after this long. */
 const STOP_MS_MAX = 10_000;
 
 export const startMember: typeof Api = async (options = {}) => {
@@ -19,16 +19,16 @@ export const startMember: typeof Api = async (options = {}) => {
     flags: options.flags ?? {},
     isLogged: options.log !== undefined,
   };
-  // Beside this file, and of its kind: sources in a checkout, else compiled.
+  // The worker's file has this file's extension: .ts in a checkout, .js in the bundle.
   const kind = import.meta.url.endsWith('.ts') ? 'ts' : 'js';
   const worker = new Worker(new URL(`./embedded-member.${kind}`, import.meta.url), {
     workerData: order,
     execArgv: [],
-    // Nothing of it reaches the program's own output.
+    // Keep the worker's output out of the host program's.
     stdout: true,
     stderr: true,
   });
-  // Read by nobody, and not to pile up.
+  // Discard the output, so that it does not accumulate.
   worker.stdout.resume();
   worker.stderr.resume();
   let failure: Error | undefined;
@@ -60,7 +60,7 @@ export const startMember: typeof Api = async (options = {}) => {
   return { endpoints: started, ended, stop, [Symbol.asyncDispose]: stop };
 };
 
-/** Of members that run. One listener for all: Node warns of more than ten. */
+/** The folders of running members. They share one exit listener, as Node warns above ten. */
 const temporaryFolders = new Set<string>();
 
 function temporaryFolder(): string {
@@ -74,13 +74,13 @@ function removeTemporary(folder: string): void {
   try {
     rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
   } catch {
-    // Left to whoever cleans the system's temporary folder: no reason to end the program.
+    // Leave the folder to the system's cleanup; this is no reason to fail the program.
   }
   temporaryFolders.delete(folder);
   if (temporaryFolders.size === 0) process.off('exit', removeAllTemporary);
 }
 
-/** The program ends without having stopped its members, which still write. */
+/** Runs when the program exits without stopping its members, which may still be writing. */
 function removeAllTemporary(): void {
   for (const folder of temporaryFolders) removeTemporary(folder);
 }

@@ -1,7 +1,6 @@
-/*
- * The first file of an installed etcd-ts, whatever Node.js runs it: an old one gets a sentence
- * instead of a syntax error. Imports nothing at its head, and uses no syntax that Node.js 14 does
- * not know.
+/**
+ * The entry point of an installed etcd-ts. An old Node.js gets a clear message instead of a syntax
+ * error, so this file has no static imports and uses only syntax that Node.js 14 knows.
  */
 const leastNode = [22, 13] as const;
 
@@ -15,7 +14,7 @@ if (major < leastNode[0] || (major === leastNode[0] && minor < leastNode[1])) {
   await import('./cli.ts');
 }
 
-/** What older versions call an experiment (SQLite) is none in ours; it is no news for a log. */
+/** Hides older versions' warnings about features (SQLite) that are stable in Node.js 26. */
 function silenceExperiments(): void {
   const emit = process.emitWarning.bind(process) as (...args: readonly unknown[]) => void;
   process.emitWarning = (...args: readonly unknown[]): void => {

@@ -1,10 +1,10 @@
-/** The etcd whose API is served: clients decide by it which features they may use. */
+/** The etcd version whose API is served. Clients use it to decide which features are available. */
 export const servedEtcdVersion = '3.7.0';
 
-/** Ours; equal to package.json's version, which a test checks. */
+/** The version of etcd-ts; a test checks that it equals package.json's. */
 export const etcdTsVersion = '0.1.0';
 
-/** What `etcd --version` prints: test frameworks read the first line. Ours comes after etcd's four. */
+/** The output of `--version`: etcd's four lines, then ours. Test frameworks parse the first. */
 export function versionText(platform: string, arch: string, nodeVersion: string): string {
   const goArch = arch === 'x64' ? 'amd64' : arch;
   return [

@@ -21,7 +21,7 @@ import { readIfThere } from './storage/storage-facts.ts';
 
 /** Set by supervisors that give the process a pipe as its standard input and hold the other end. */
 const stopWithStdinVariable = 'ETCDTS_STOP_WITH_STDIN';
-/** A member that failed may be unable to close what failed. */
+/** Timeout for stopping after a failure; the failed component may never close. */
 const FAILED_STOP_MS = 5_000;
 
 /** `etcd-ts server`: flags, signals and exit codes; nothing else. Returns the exit code. */
@@ -82,7 +82,7 @@ async function serve(config: Config, log: Log): Promise<number> {
   );
   const start = await Promise.race([starting, signal]);
   if (start.kind === 'signal') {
-    // Nobody was served yet, and a start can be cut off anywhere: the next one repeats it.
+    // No client was served yet, and a start is safe to interrupt: the next one repeats it.
     log.info('received signal while starting; ending', { signal: start.name });
     return 0;
   }
@@ -106,13 +106,13 @@ async function serve(config: Config, log: Log): Promise<number> {
     case 'failed':
       log.error('the member has to stop', { error: ended.error });
       await stopInTime(member, log);
-      // Once more, as the last line, behind what its parts said about their end.
+      // Repeat the cause, so that it is the last line after the shutdown's own messages.
       log.error('the member has ended after a failure', { error: ended.error });
       return 1;
   }
 }
 
-/** What failed may make stopping fail too, or never end. */
+/** Stops a failed member, whose shutdown may itself fail or hang. */
 async function stopInTime(member: RunningMember, log: Log): Promise<void> {
   const late = systemClock.after(FAILED_STOP_MS).then(() => 'took too long');
   const stopped = member.stop('at-once').catch((error: unknown) => error);
@@ -120,7 +120,7 @@ async function stopInTime(member: RunningMember, log: Log): Promise<void> {
   if (error !== undefined) log.error('the member could not stop cleanly', { error });
 }
 
-/** Exceptions that nobody expects are broken invariants: going on could lose data. */
+/** Treats an uncaught exception as a broken invariant: continuing could lose data. */
 function endOnBrokenInvariant(log: Log): void {
   process.on('uncaughtException', (error, origin) => {
     log.error('the member has to end at once', { error, origin, stack: error.stack });
@@ -129,9 +129,9 @@ function endOnBrokenInvariant(log: Log): void {
 }
 
 /**
- * The first signal stops the member, and so does the end of the standard input when whoever started
- * it says so by STOP_WITH_STDIN: the kernel closes that pipe when a supervisor dies. Another signal
- * ends the process at once, also where it is process 1 and signals have no default effect.
+ * Resolves on the first signal. With ETCDTS_STOP_WITH_STDIN it also resolves when standard input
+ * ends, which happens when the supervisor dies. A second signal exits at once, even in process 1,
+ * where signals have no default effect.
  */
 function nextSignal(log: Log): Promise<{ kind: 'signal'; name: string }> {
   return new Promise((resolve) => {
@@ -164,8 +164,8 @@ function openLog({ log: settings }: Config): Log {
 }
 
 /**
- * What etcd says of a command line that it does not take. The cause is also the last line, behind
- * any help: `systemctl status` and `kubectl logs --tail` show no more.
+ * Reports an invalid command line as etcd does. The cause is repeated after any help text, because
+ * `systemctl status` and `kubectl logs --tail` show only the last lines.
  */
 function refuse(exitCode: 1 | 2, message: string): 1 | 2 {
   const [cause = '', ...help] = message.split('\n');

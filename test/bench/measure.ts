@@ -2,13 +2,13 @@ import type { LoadResult, Shape } from './load/unary-load.ts';
 import type { Figures, Scale } from './scenario.ts';
 import type { Target } from './target.ts';
 
-/** Runs `n` requests and tells how it went. */
+/** Runs `n` requests and returns their timings. */
 export type Load = (n: number) => Promise<LoadResult>;
 
 /**
- * Warms up (compiled code, open files, a filled page cache) with ever more requests, learns from
- * that how many fill the time, and measures so many. The warm-up takes half the time for each
- * member: young processes share the processors with the compiler of their hot code.
+ * Warms up with growing batches, estimates how many requests fill the time, and measures that many.
+ * The warm-up lasts half the time per member, because new processes share the CPUs with their JIT
+ * compilers.
  */
 export async function measureLoad(
   target: Target,
@@ -16,7 +16,7 @@ export async function measureLoad(
   shape: Shape,
   load: Load,
 ): Promise<Figures> {
-  // Every slot makes a few calls at least, or the figures would be those of a start.
+  // Every slot makes several calls, or the figures would measure only the ramp-up.
   const least = 5 * shape.connections * shape.streams;
   let count = least;
   let warm = await load(count);

@@ -1,7 +1,6 @@
 /**
- * README's short table and docs/throughput.svg, both from the figures that stand in
- * docs/benchmarks.md. `make bench` writes them with those; `node test/bench/overview.ts` from what
- * is there.
+ * Derives README's short table and docs/throughput.svg from the figures in docs/benchmarks.md.
+ * `make bench` runs this after measuring; `node test/bench/overview.ts` uses the existing figures.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -131,7 +130,7 @@ ${lines.join('\n')}
 `;
 }
 
-/** `report`: what stands in docs/benchmarks.md. */
+/** `report` is the text of docs/benchmarks.md. */
 export function writeOverview(report: string): void {
   const rows = overviewRows(report);
   writeFileSync(join(repositoryRoot, 'docs/throughput.svg'), drawOverview(rows));

@@ -43,7 +43,7 @@ export type ServerSpec = {
    * missing keys are added before each. Without a name the scenario gets a new server.
    */
   readonly sharedAs?: string;
-  /** An https port besides, `Target.securedEndpoint`. */
+  /** Adds an https port, `Target.securedEndpoint`. */
   readonly isSecured?: boolean;
 };
 
@@ -52,7 +52,7 @@ export type Scenario = {
   readonly name: string;
   readonly title: string;
   readonly server: ServerSpec;
-  /** Pairs at most, for a scenario that takes minutes. */
+  /** The maximum number of pairs, for a long scenario. */
   readonly pairsMax?: number;
   readonly goals?: readonly Goal[];
   run(target: Target, scale: Scale): Promise<Figures>;

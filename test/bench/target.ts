@@ -74,7 +74,7 @@ export class Target {
     process.on('exit', this.#removeFolder);
   }
 
-  /** Of the first member: for one member the only one. */
+  /** The first member's client address. */
   get endpoint(): string {
     return this.#member(0).endpoint;
   }
@@ -92,13 +92,13 @@ export class Target {
     return this.#client;
   }
 
-  /** The newest that any member has applied: at least that of every answer given. */
+  /** The newest revision that any member has applied, which covers every response so far. */
   async revision(): Promise<number> {
     const statuses = await Promise.all(this.members.map((member) => statusOf(member)));
     return Math.max(...statuses.map((status) => status.header?.revision ?? 0));
   }
 
-  /** The member that all say leads, and another one (the same when it is alone). */
+  /** Returns the agreed leader and a follower (the leader itself in a cluster of one). */
   async leader(): Promise<{ leader: string; follower: string }> {
     return await until('all members name one leader', async () => {
       const leaders = new Set<bigint>();
@@ -157,7 +157,7 @@ export class Target {
     return ticks / 100;
   }
 
-  /** Of all members together. Anonymous memory is what no file backs: it cannot be dropped. */
+  /** Memory of all members together. The kernel cannot drop anonymous memory: no file backs it. */
   memoryMib(field: 'VmRSS' | 'RssAnon'): number {
     let kib = 0;
     for (const { pid } of this.members) {
@@ -205,7 +205,7 @@ async function statusOf(member: MemberProcess): Promise<StatusResponse> {
   }
 }
 
-/** One linearizable Range on a connection of its own; false when nobody listens yet. */
+/** Sends one linearizable Range on a new connection. Returns false if the port is not open yet. */
 async function firstAnswer(endpoint: string): Promise<boolean> {
   let answered: () => void = () => {};
   const answer = new Promise<void>((resolve) => (answered = resolve));
@@ -255,7 +255,7 @@ async function freePort(): Promise<number> {
   throw new Error(`no free port from ${portFirst} to ${portFirst + portCount - 1}`);
 }
 
-/** A second client URL, https: what loads and checks the store stays on the plain one. */
+/** Adds an https client URL. Loading and checking the store still use the plain one. */
 function securedFlags(
   folder: string,
   clientPort: number,

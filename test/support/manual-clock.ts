@@ -22,7 +22,7 @@ export class ManualClock implements Clock {
     return this.#nowMs;
   }
 
-  /** Waits that are under way. */
+  /** The number of pending timers. */
   get timerCount(): number {
     return this.#timers.size;
   }
@@ -45,7 +45,7 @@ export class ManualClock implements Clock {
     return () => this.#timers.delete(timer);
   }
 
-  /** The process is stopped: time passes, and no timer fires before the next `advance`. */
+  /** Simulates a stopped process: time passes, but no timer fires before the next `advance`. */
   standStill(ms: number): void {
     this.#nowMs += ms;
   }

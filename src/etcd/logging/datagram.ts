@@ -1,6 +1,6 @@
-/*
- * Datagrams to a Unix socket: Node has none of its own, so this asks the C library. What is not as
- * expected here is an answer of `false`, never an error: the caller has another way.
+/**
+ * Sends datagrams to a Unix socket through the C library, because Node has no API for it. Every
+ * failure returns `false` instead of throwing: the caller has a fallback.
  */
 import type * as Ffi from 'node:ffi';
 import { endianness } from 'node:os';
@@ -9,13 +9,13 @@ import { endianness } from 'node:os';
 const AF_UNIX = 1;
 const SOCK_DGRAM = 0x2;
 const SOCK_CLOEXEC = 0x80000;
-/** A full receiver must not hold up the event loop, one that is gone must not send a signal. */
+/** A full receiver must not block the event loop, and a closed one must not raise a signal. */
 const MSG_DONTWAIT_NOSIGNAL = 0x4040;
 const ADDRESS_BYTES_MAX = 108;
 
 /**
- * Sends `text` from this very process to a path or an abstract address (`@name`). False where this
- * Node.js cannot call the C library (before 26) and where the system refuses.
+ * Sends `text` from this process to a path or an abstract address (`@name`). Returns false if
+ * Node.js cannot call the C library (before 26) or the system call fails.
  */
 export function sendDatagram(to: string, text: string): boolean {
   const address = socketAddress(to);

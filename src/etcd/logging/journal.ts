@@ -24,9 +24,8 @@ const priorities: Readonly<Record<string, number>> = {
 };
 
 /**
- * systemd's journal, by way of systemd's own program: Node has no datagram sockets of the kind that
- * the journal reads. Lines go to the fallback once that program has ended, and while it takes none:
- * what waits for it is held in memory.
+ * Writes to the journal through systemd's own program, because Node lacks Unix datagram sockets.
+ * Lines go to the fallback after that program has ended, and while its backlog in memory is full.
  */
 export function openJournal(journal: Journal, fallback: LogDestination): LogDestination {
   try {
@@ -36,7 +35,7 @@ export function openJournal(journal: Journal, fallback: LogDestination): LogDest
     throw new Error(`can't find journal (${reason})`, { cause });
   }
   const [program, ...args] = journal.command;
-  // Of its own group, so that an interrupt typed at a terminal does not end it before the server.
+  // Use a separate process group, so that Ctrl-C does not end the reader before the server.
   const reader = spawn(program, args, { stdio: ['pipe', 'ignore', 'ignore'], detached: true });
   let isOpen = true;
   const ended = (): void => {

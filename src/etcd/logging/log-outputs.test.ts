@@ -84,7 +84,7 @@ test('the journal gets each line with its priority in front', async (t) => {
   );
 });
 
-test('a journal that takes nothing keeps a bounded part of the lines from the fallback', (t) => {
+test('a stalled journal buffers a bounded number of lines; the rest go to the fallback', (t) => {
   const dir = directory(t);
   const journal: Journal = { socketPath: dir, command: ['sleep', '1'] };
   const fallback: string[] = [];
@@ -94,7 +94,7 @@ test('a journal that takes nothing keeps a bounded part of the lines from the fa
   assert.ok(fallback.length > 80, `${fallback.length} of 100 lines went to the fallback`);
 });
 
-test('a pipe whose reader stands still costs lines, which it is told of; never the caller', (t) => {
+test('a stalled pipe drops lines and reports how many, without blocking the caller', (t) => {
   const pipe = join(directory(t), 'pipe');
   execFileSync('mkfifo', [pipe]);
   const clock = new ManualClock();
@@ -106,13 +106,13 @@ test('a pipe whose reader stands still costs lines, which it is told of; never t
   const reader = openSync(pipe, constants.O_RDONLY | constants.O_NONBLOCK);
   t.after(() => closeSync(reader));
   let read = '';
-  const piece = Buffer.alloc(100_000);
+  const chunk = Buffer.alloc(100_000);
   while (told.length === 0) {
-    read += piece.toString('utf8', 0, readSync(reader, piece));
+    read += chunk.toString('utf8', 0, readSync(reader, chunk));
     clock.advance(limits.logRetryMs);
   }
   log.write('after\n');
-  read += piece.toString('utf8', 0, readSync(reader, piece));
+  read += chunk.toString('utf8', 0, readSync(reader, chunk));
   const kept = lines.slice(0, lines.length - (told[0] ?? 0));
   assert.ok(kept.length > 900, `${kept.length} lines are kept`);
   assert.equal(read, `${kept.join('')}after\n`);

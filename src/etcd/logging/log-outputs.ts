@@ -7,16 +7,16 @@ import { PatientOutput } from './patient-output.ts';
 import { RotatingFile } from './rotating-file.ts';
 
 export type LogOutputs = LogDestination & {
-  /** Called when a reader that stood still takes lines again, with the number that it missed. */
+  /** Called with the number of dropped lines when a stalled reader resumes. */
   onLost: (lines: number) => void;
-  /** For the end of the process: what waits for a reader is written while that one reads. */
+  /** Flushes buffered lines at exit, for as long as the reader makes progress. */
   finish(): void;
 };
 
 /**
- * Opens what `--log-outputs` names. Lines reach the system before `write` returns, since the ones
- * before a crash are the ones that matter; only those that a reader does not take wait in memory.
- * Throws in etcd's words when an output cannot be opened.
+ * Opens the destinations of `--log-outputs`. Writes are synchronous, because the lines before a
+ * crash matter most; only lines that a reader does not accept are buffered. Throws in etcd's words
+ * if an output cannot be opened.
  */
 export function openLogOutputs(
   settings: LogSettings,
@@ -74,7 +74,7 @@ function openToWrite(path: string): number {
   try {
     return openSync(path, O_WRONLY | O_APPEND | O_CREAT | O_NONBLOCK | O_NOCTTY, 0o666);
   } catch (error) {
-    // A pipe that nothing reads yet: as its reader too we can fill it until there is another.
+    // A pipe without a reader: opening it for reading too lets us fill it until one arrives.
     const isPipe = (error as NodeJS.ErrnoException).code === 'ENXIO' && statSync(path).isFIFO();
     if (!isPipe) throw error;
     return openSync(path, O_RDWR | O_NONBLOCK);
@@ -82,10 +82,9 @@ function openToWrite(path: string): number {
 }
 
 /**
- * The same output by a descriptor that does not block. Opened anew, because others who write there,
- * such as the shell that started us, would not expect theirs to change; what cannot be opened (a
- * socket, another user's pipe) is changed all the same, as Node does whenever it is asked for the
- * stream.
+ * Returns a non-blocking descriptor for the same output. The output is reopened, because other
+ * writers, such as the parent shell, expect theirs to keep blocking. If it cannot be reopened (a
+ * socket, another user's pipe), the shared descriptor is changed, as Node does for its own streams.
  */
 function withoutBlocking(fd: 1 | 2): number {
   if (fstatSync(fd).isFile()) return fd;
@@ -106,7 +105,7 @@ function openFile(fd: number): LogDestination {
       try {
         for (let from = 0; from < bytes.length; ) from += writeSync(fd, bytes, from);
       } catch {
-        // There is nowhere to tell it.
+        // There is nowhere to report this failure.
       }
     },
   };

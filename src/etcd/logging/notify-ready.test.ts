@@ -18,12 +18,12 @@ async function told(socket: string | undefined, ...command: [string, ...string[]
 const asked = ['info', 'notifying init daemon'];
 const failed = 'failed to notify systemd for readiness';
 
-test('a service manager that waits for it is told, in etcd’s words', async () => {
+test('a waiting service manager is notified, with etcd’s log lines', async () => {
   const lines = await told('/run/notify', 'true');
   assert.deepEqual(lines, [asked, ['info', 'successfully notified init daemon']]);
 });
 
-test('nobody is told where nobody waits', async () => {
+test('no notification is sent without a service manager', async () => {
   assert.deepEqual(await told(undefined, 'false'), []);
   assert.deepEqual(await told('', 'false'), []);
 });

@@ -6,9 +6,9 @@ import { sendDatagram } from './datagram.ts';
 const systemdNotify = ['systemd-notify', '--ready'] as const;
 
 /**
- * Tells the service manager that the member serves, when there is one that waits for it
- * (`NOTIFY_SOCKET`). Nobody waits for the outcome: who could not tell serves all the same. By
- * default systemd listens to the main process of a unit only, so this process says it if it can.
+ * Tells the service manager, if `NOTIFY_SOCKET` names one, that the member is ready. A failure does
+ * not affect serving. By default systemd accepts notifications only from a unit's main process, so
+ * this process sends it if it can.
  */
 export async function notifyReady(
   socket: string | undefined,
@@ -28,12 +28,12 @@ export async function notifyReady(
   else log.error('failed to notify systemd for readiness', { error: failure });
 }
 
-/** Without root the word comes from a process that systemd does not listen to by default. */
+/** Without root, the notification comes from a child process, which systemd ignores by default. */
 function noteFor(user: number | undefined): { readonly note?: string } {
   return user === 0 ? {} : { note: 'systemd hears it only in a unit with NotifyAccess=all' };
 }
 
-/** What the program says when it fails. */
+/** Runs the program and resolves with its error text if it fails. */
 function run(program: string, args: readonly string[]): Promise<string | undefined> {
   return new Promise((resolve, reject) => {
     const child = spawn(program, args, { stdio: ['ignore', 'ignore', 'pipe'] });

@@ -4,10 +4,10 @@ import type { LogDestination } from '../../base/log.ts';
 import { limits } from '../config/limits.ts';
 
 /**
- * Lines to a pipe, a terminal or a socket whose reader may stand still. The descriptor does not
- * block. What it does not take waits in memory, up to a bound; beyond that lines are lost and
- * counted, and told of once all that waited is through. Nothing here ever waits for the reader,
- * except `finish`: the last lines of a process say why it ended.
+ * Writes lines without blocking to a pipe, terminal or socket whose reader may stall. Unwritten
+ * lines are buffered up to a limit; further lines are dropped, and their count is reported once the
+ * buffer drains. Only `finish` waits for the reader, because a process's last lines say why it
+ * ended.
  */
 export class PatientOutput implements LogDestination {
   readonly #fd: number;
@@ -37,7 +37,7 @@ export class PatientOutput implements LogDestination {
     this.#stopRetrying ??= this.#clock.every(limits.logRetryMs, () => this.#retry());
   }
 
-  /** Waits while the reader takes something, and a moment longer. */
+  /** Blocks until the buffer is empty or the reader stops making progress. */
   finish(): void {
     let idleMs = 0;
     while (this.#waiting.length > 0 && idleMs < limits.logLastWordsMs) {
@@ -59,7 +59,7 @@ export class PatientOutput implements LogDestination {
     if (lost > 0) this.#lostLines(lost);
   }
 
-  /** As much as the reader has room for. A reader that is gone takes everything. */
+  /** Writes as much as the reader accepts. If the reader is gone, the lines are discarded. */
   #writeWaiting(): void {
     for (let first = this.#waiting[0]; first !== undefined; first = this.#waiting[0]) {
       const written = writeNow(this.#fd, first);

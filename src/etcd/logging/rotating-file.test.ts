@@ -30,7 +30,7 @@ function fixture(t: TestContext, changed: Partial<LogRotation> = {}) {
   return { file, clock, path, names: () => readdirSync(join(dir, 'logs')).sort() };
 }
 
-test('a file is set aside, under its time in UTC, before a line would make it too large', (t) => {
+test('a file is rotated, with a UTC timestamp, before a line would make it too large', (t) => {
   const { file, names, path } = fixture(t);
   file.write(half);
   assert.deepEqual(names(), ['etcd.log']);
@@ -40,7 +40,7 @@ test('a file is set aside, under its time in UTC, before a line would make it to
   assert.equal(statSync(path).mode & 0o777, 0o600);
 });
 
-test('what a file already holds counts', (t) => {
+test('existing content counts towards the size limit', (t) => {
   const { path } = fixture(t);
   writeFileSync(path, half);
   const again = new RotatingFile(path, rotation, new ManualClock(startMs));
@@ -49,14 +49,14 @@ test('what a file already holds counts', (t) => {
   assert.equal(readFileSync(path, 'utf8'), half);
 });
 
-test('a disk that is full loses lines and stops nobody', () => {
+test('a full disk loses lines but does not throw', () => {
   const file = new RotatingFile('/dev/full', rotation, new ManualClock(startMs));
   file.write(half);
   file.write(half);
   file.close();
 });
 
-test('only so many old files stay, the newest', async (t) => {
+test('only the configured number of newest backups is kept', async (t) => {
   const { file, clock, names } = fixture(t, { backupsMax: 2 });
   for (let count = 0; count < 5; count++) {
     file.write(half);
@@ -70,7 +70,7 @@ test('only so many old files stay, the newest', async (t) => {
   ]);
 });
 
-test('old files go after so many days', async (t) => {
+test('backups are removed after the configured number of days', async (t) => {
   const { file, clock, names } = fixture(t, { daysMax: 1 });
   file.write(half);
   file.write(half);
@@ -80,7 +80,7 @@ test('old files go after so many days', async (t) => {
   assert.deepEqual(names(), ['etcd-2026-11-27T15-51-27.240.log', 'etcd.log']);
 });
 
-test('old files are packed, and files of others are left alone', async (t) => {
+test('backups are compressed, and unrelated files are left alone', async (t) => {
   const { file, names, path } = fixture(t, { compresses: true, backupsMax: 5 });
   writeFileSync(join(path, '..', 'etcd-notes.log'), 'mine');
   file.write(half);

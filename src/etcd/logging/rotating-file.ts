@@ -22,12 +22,12 @@ const msPerDay = 24 * 3_600_000;
 const newFileMode = 0o600;
 
 /**
- * A log file that is set aside before it exceeds its size, under the names that etcd gives:
+ * A log file that is rotated before it exceeds its size limit, with etcd's file names:
  *
  *   etcd.log → etcd-2026-11-26T14-51-27.240.log → etcd-2026-11-26T14-51-27.240.log.gz
  *
- * Lines are written synchronously: the ones before a crash are the ones that matter. Clearing up
- * happens beside that, one pass at a time, and what fails there is tried again at the next turn.
+ * Writes are synchronous, because the lines before a crash matter most. Cleanup runs in the
+ * background, one pass at a time, and the next pass retries what failed.
  */
 export class RotatingFile {
   readonly #path: string;
@@ -57,7 +57,7 @@ export class RotatingFile {
     try {
       this.#bytes += writeSync(this.#fd, bytes);
     } catch {
-      // Whoever has something to log can do nothing about it.
+      // The caller could do nothing about this failure.
     }
   }
 
@@ -103,7 +103,7 @@ function backupPath(path: string, wallMs: number, rotation: LogRotation): string
   return `${stem}-${timestamp(wallMs, rotation.usesLocalTime)}${extension}`;
 }
 
-/** `2026-11-26T14-51-27.240`: sorts by time, and is a file name everywhere. */
+/** Formats as `2026-11-26T14-51-27.240`, which sorts by time and is valid in any file name. */
 function timestamp(wallMs: number, isLocal: boolean): string {
   const offsetMs = isLocal ? new Date(wallMs).getTimezoneOffset() * 60_000 : 0;
   return new Date(wallMs - offsetMs).toISOString().slice(0, -1).replaceAll(':', '-');
@@ -145,7 +145,7 @@ function backupsOf(path: string): readonly Backup[] {
   return backups.sort((a, b) => (a.stamp > b.stamp ? -1 : a.stamp < b.stamp ? 1 : 0));
 }
 
-/** The original goes last: what a crash leaves behind is compressed again. */
+/** Removes the original last, so that an interrupted compression is repeated. */
 async function compress(path: string): Promise<void> {
   const packed = `${path}.gz`;
   const { mode } = statSync(path);

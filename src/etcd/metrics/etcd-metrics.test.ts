@@ -68,7 +68,7 @@ function rounded(bound: number): string {
   return bound.toPrecision(9);
 }
 
-test('methods that nobody called are there with zeros, so that rates can be divided', async () => {
+test('methods that were never called report zeros, so that rates can be divided', async () => {
   const metrics = new EtcdMetrics();
   const meter = metrics.rpcs.get('/etcdserverpb.KV/Range');
   meter?.begin();
@@ -89,7 +89,7 @@ test('methods that nobody called are there with zeros, so that rates can be divi
   }
 });
 
-test('two members in one process count apart', async () => {
+test('two members in one process have separate counters', async () => {
   const [one, other] = [new EtcdMetrics(), new EtcdMetrics()];
   one.server.hasLeader.set(1);
   assert.deepEqual(seriesOf(await one.text(), 'etcd_server_has_leader'), [

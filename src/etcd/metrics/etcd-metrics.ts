@@ -27,7 +27,7 @@ export class EtcdMetrics {
   #exposition: Promise<Exposition> | undefined;
   readonly #samplers: (() => void)[] = [];
 
-  /** `isExtensive`: how long calls took, too, for every method. */
+  /** `isExtensive` adds a latency histogram for every method. */
   constructor({ isExtensive = false }: { readonly isExtensive?: boolean } = {}) {
     const make = this.#make;
     this.server = serverMetrics(make);
@@ -40,7 +40,7 @@ export class EtcdMetrics {
     this.#samplers.push(sample);
   }
 
-  /** `sample` sets gauges to what they are now; it runs before every scrape and must not throw. */
+  /** `sample` updates gauges. It runs before every scrape and must not throw. */
   beforeScrape(sample: () => void): void {
     this.#samplers.push(sample);
   }
@@ -80,7 +80,7 @@ export class EtcdMetrics {
   }
 }
 
-/** What Go's library says of itself. */
+/** The metrics that Go's Prometheus handler reports about itself. */
 function scrapeMetrics(make: Instruments) {
   const name = 'promhttp_metric_handler_requests';
   const scrapes = make.counter(`${name}_total`, 'Scrapes by their HTTP status.', ['code']);
@@ -88,7 +88,7 @@ function scrapeMetrics(make: Instruments) {
   return { scrapes, inFlight: make.gauge(`${name}_in_flight`, 'Scrapes being answered.') };
 }
 
-/** With the first scrape: the library takes longer to load than much of a member's start. */
+/** Loads the library at the first scrape, because loading it would slow down every start. */
 async function loadExposition(make: Instruments): Promise<Exposition> {
   const { Exposition } = await import('./exposition.ts');
   return new Exposition(make.families);

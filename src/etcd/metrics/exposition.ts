@@ -2,15 +2,15 @@ import { collectDefaultMetrics, type Metric, Registry } from 'prom-client';
 import type { Family } from './instruments.ts';
 
 /**
- * Prometheus' text: our instruments, and what prom-client collects of every process (processor
- * time, memory, descriptors, the event loop). prom-client writes it all.
+ * Renders our instruments and prom-client's process metrics (CPU time, memory, descriptors, event
+ * loop) in Prometheus' text format.
  */
 export class Exposition {
   readonly #registry = new Registry();
 
   constructor(families: readonly Family[]) {
     for (const family of families) {
-      // What the registry asks of a metric: its head, and its values when the text is written.
+      // The registry needs only a metric's description and a way to get its values.
       const metric = {
         name: family.name,
         get: async () => {

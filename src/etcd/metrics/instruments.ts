@@ -1,7 +1,7 @@
 /** The labels of one series; those that are left out are not written. */
 export type Labels<L extends string> = Readonly<Partial<Record<L, string | number>>>;
 
-/** One line of a family: a value under its labels, by another name for a histogram's parts. */
+/** One line of a family: a value and its labels. A histogram's lines have their own names. */
 export type Sample = {
   readonly metricName: string;
   readonly labels: Readonly<Record<string, string | number>>;
@@ -17,9 +17,9 @@ export type Family = {
 };
 
 /**
- * Makes instruments: plain sums that cost a few instructions where things happen. What they hold is
- * written out by prom-client, which is loaded for it only when somebody asks (exposition.ts). A
- * member has its own, so several fit into one process.
+ * Creates instruments: plain sums that cost a few instructions to update. prom-client renders them
+ * and is loaded only for a scrape (exposition.ts). Each member has its own set, so several can
+ * share a process.
  */
 export class Instruments {
   readonly families: Family[] = [];
@@ -55,14 +55,16 @@ export class Instruments {
   }
 }
 
-/** The series of one name, by their labels. One without label names is there from the start. */
+/**
+ * The series of one metric, keyed by labels. A metric without labels has its series from the start.
+ */
 abstract class SeriesTable<L extends string, S> implements Family {
   readonly name: string;
   readonly help: string;
   readonly type: Family['type'];
   readonly #labelNames: readonly L[];
   readonly #series = new Map<string, { readonly labels: Sample['labels']; readonly series: S }>();
-  /** The one without labels, which the busiest instruments have. */
+  /** The series without labels: a fast path for the busiest instruments. */
   #plain: S | undefined;
 
   constructor(name: string, help: string, type: Family['type'], labelNames: readonly L[]) {
@@ -90,7 +92,7 @@ abstract class SeriesTable<L extends string, S> implements Family {
     let key = '';
     for (const name of this.#labelNames) {
       const value = labels[name];
-      // As JSON no value can be taken for the end of another.
+      // JSON quoting keeps the key unambiguous.
       if (value !== undefined) key += `${name}=${JSON.stringify(String(value))}`;
     }
     return this.#find(key, labels as Sample['labels']);
@@ -140,7 +142,7 @@ export class Gauge<L extends string> extends Amounts<L> {
   }
 }
 
-/** Of one histogram and one set of labels. */
+/** The buckets of one histogram for one set of labels. */
 export class Distribution {
   readonly #bounds: readonly number[];
   readonly counts: number[];
@@ -177,7 +179,7 @@ export class Histogram<L extends string> extends SeriesTable<L, Distribution> {
     else this.at(labels).observe(value);
   }
 
-  /** For who observes with every request: found once. It is written from now on. */
+  /** Returns a series for a hot path to keep. It appears in scrapes from now on. */
   series(labels: Labels<L>): Distribution {
     return this.at(labels);
   }
@@ -204,7 +206,7 @@ export class Histogram<L extends string> extends SeriesTable<L, Distribution> {
   }
 }
 
-/** A label is compared as text: bounds look as Go prints them, from a million on as `1.048576e+06`. */
+/** Formats a bound as Go does (`1.048576e+06` from a million up), since labels compare as text. */
 function goFloat(value: number): string {
   const [digits = '', exponent = ''] = value.toExponential().split('e');
   const power = Number(exponent);

@@ -92,7 +92,7 @@ type TransferEvent =
   | { readonly kind: 'succeeded'; readonly seconds: number }
   | { readonly kind: 'failed' };
 
-/** What the peer transport reports, counted for one member. Fits peer/transport.ts' PeerMetrics. */
+/** Counts one member's peer traffic. Implements PeerMetrics of peer/transport.ts. */
 export class PeerMeter {
   readonly #metrics: NetworkMetrics;
   readonly #local: string;

@@ -8,10 +8,10 @@ const grpcTypes = {
   'bidi-stream': 'bidi_stream',
 } as const;
 
-/** The usual ones of Prometheus' clients. */
+/** The default buckets of Prometheus' client libraries. */
 const handlingBuckets = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 
-/** Counts of one method. Plain numbers, because every request passes; read out at a scrape. */
+/** The counters of one method: plain numbers, updated by every request and read at a scrape. */
 export class MethodMeter {
   started = 0;
   received = 0;
@@ -19,7 +19,7 @@ export class MethodMeter {
   sent = 0;
   sentBytes = 0;
   readonly handled: number[] = codeNames.map(() => 0);
-  /** With `--metrics=extensive` alone. */
+  /** Present only with `--metrics=extensive`. */
   readonly #handlingSeconds: Distribution | undefined;
 
   constructor(handlingSeconds?: Distribution) {
@@ -35,7 +35,7 @@ export class MethodMeter {
     this.receivedBytes += bytes;
   }
 
-  /** It turned out that there was no request in it, which is no call. */
+  /** Undoes the count of a call that turned out to have no valid request. */
   takeBack(): void {
     this.started--;
     this.received--;
@@ -53,7 +53,7 @@ export class MethodMeter {
   }
 }
 
-/** All methods by path, also those nobody called yet: alert rules divide by these counters. */
+/** All methods by path, including those never called: alert rules divide by these counters. */
 export type RpcMeters = ReadonlyMap<string, MethodMeter>;
 
 /** The grpc_server_… and client traffic counters; `sample` is called before each scrape. */

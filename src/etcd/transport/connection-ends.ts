@@ -7,7 +7,7 @@ export type ConnectionEnds = {
   readonly remote: string | undefined;
 };
 
-/** Undefined where it is no socket or is gone. */
+/** The addresses are undefined if the stream is not a socket or is closed. */
 export function connectionEnds(socket: Duplex): ConnectionEnds {
   if (!(socket instanceof Socket)) return { local: undefined, remote: undefined };
   const { localAddress, localPort, remoteAddress, remotePort } = socket;
@@ -20,7 +20,7 @@ function joined(given: string | undefined, port: number | undefined): string | u
   return address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`;
 }
 
-/** IPv4 connections to an IPv6 socket are named by mapped addresses. */
+/** Unwraps the mapped address that an IPv4 client has on an IPv6 socket. */
 export function plainAddress(address: string): string {
   return address.replace(/^::ffff:(?=\d+\.)/, '');
 }

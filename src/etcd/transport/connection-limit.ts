@@ -3,9 +3,9 @@ import type { Log } from '../../base/log.ts';
 import { limits } from '../config/limits.ts';
 
 /**
- * Connections that clients may have open on all ports together. Each takes a file descriptor, and
- * the log, the store and the other members need theirs at every moment. Who comes beyond the limit
- * is cut off at once: its library then tries again, or another member.
+ * Limits client connections across all ports, so that file descriptors always remain for the log,
+ * the store and peers. A connection over the limit is closed at once; client libraries then retry
+ * or choose another member.
  */
 export class ConnectionLimit {
   readonly #max: number;
@@ -21,7 +21,7 @@ export class ConnectionLimit {
     this.#log = log;
   }
 
-  /** Whether there is room; who got it calls `leave`. Probes find some where clients do not. */
+  /** Takes a slot if one is free; the caller must then call `leave`. Probes have extra slots. */
   enter(who: 'client' | 'probe'): boolean {
     const spare = who === 'probe' ? limits.probeConnectionsSpare : 0;
     if (this.#open >= this.#max + spare) {
@@ -50,8 +50,8 @@ export class ConnectionLimit {
 }
 
 /**
- * As etcd counts: what the limit leaves besides the files and connections of the member itself.
- * Throws in etcd's words when that is nothing.
+ * Returns the descriptor limit minus the member's own reserve, as etcd computes it. Throws in
+ * etcd's words if nothing is left.
  */
 export function clientConnectionsMax(descriptorsMax: number | undefined): number {
   if (descriptorsMax === undefined) return Number.POSITIVE_INFINITY;

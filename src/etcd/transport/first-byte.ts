@@ -6,8 +6,8 @@ import { limits } from '../config/limits.ts';
 export const tlsHandshake = 0x16;
 
 /**
- * For a port that speaks plain and TLS: hands a connection to the one that its first byte asks for,
- * as if nobody had looked. One that says nothing is closed in time.
+ * Routes a connection to the plain or the TLS handler by its first byte, without consuming that
+ * byte. A silent connection times out.
  */
 export function handOverByFirstByte(
   socket: Socket,

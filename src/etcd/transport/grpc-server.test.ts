@@ -157,7 +157,7 @@ for (const Served of [GrpcJsServer, Http2GrpcServer]) {
     });
   });
 
-  test(`${Served.name}: a method that nobody serves is Unimplemented`, async () => {
+  test(`${Served.name}: an unknown method is Unimplemented`, async () => {
     await withServer([], async ({ client }) => {
       await assert.rejects(unary(client, Buffer.alloc(0)), { code: status.UNIMPLEMENTED });
     });
@@ -252,7 +252,7 @@ for (const Served of [GrpcJsServer, Http2GrpcServer]) {
     });
   });
 
-  test(`${Served.name}: a handler that throws ends its stream and hears of it through the signal`, async () => {
+  test(`${Served.name}: a handler that throws ends its stream and aborts its signal`, async () => {
     const { promise, resolve } = Promise.withResolvers<unknown>();
     const rpc: Rpc = {
       kind: 'bidi-stream',

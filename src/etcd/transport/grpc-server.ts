@@ -1,16 +1,15 @@
 import type { Socket } from 'node:net';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
-import type { StreamReader } from './http2/application.ts';
 import type { RequestFields } from './http2/request-fields.ts';
-import type { Http2Stream } from './http2/stream.ts';
+import type { Http2Stream, StreamReader } from './http2/stream.ts';
 import type { Rpc } from './rpc.ts';
 
-/** How connections without a word are told from dead ones. Milliseconds. */
+/** Settings that distinguish idle connections from dead ones, in milliseconds. */
 export type Keepalive = {
-  /** Between two pings of a client that has streams; a client that asks more often is cut. */
+  /** Minimum interval between pings of a client with streams; a faster one is disconnected. */
   readonly clientPingMsMin: number;
-  /** The silence after which the server asks, and its patience for the answer. */
+  /** Idle time before the server pings; `timeoutMs` is how long it waits for the reply. */
   readonly intervalMs: number;
   readonly timeoutMs: number;
 };
@@ -25,7 +24,7 @@ export type GrpcServerOptions = {
   readonly log: Log;
 };
 
-/** Takes a request that is no gRPC. */
+/** Handles a request that is not gRPC. */
 export type ServeOther = (stream: Http2Stream, request: RequestFields) => StreamReader;
 
 export type AcceptOptions = {
@@ -34,11 +33,11 @@ export type AcceptOptions = {
   readonly certificateSubject?: string | undefined;
 };
 
-/** Serves an RPC table as gRPC on connections that somebody else accepted. */
+/** Serves an RPC table as gRPC on already accepted connections. */
 export interface GrpcServer {
   /**
-   * Takes over a connection whose first bytes are the HTTP/2 preface. Without `others` what is no
-   * gRPC is refused, as Go's gRPC server does.
+   * Takes over a connection that starts with the HTTP/2 preface. Without `others`, non-gRPC
+   * requests are refused, as in Go's gRPC server.
    */
   accept(socket: Socket, options?: AcceptOptions): void;
   /**

@@ -14,12 +14,12 @@ export type ListenAddress =
   | { readonly kind: 'unix'; readonly path: string };
 
 /**
- * Resolves when the server listens; rejects in etcd's words when it cannot. A file where a socket
- * is to be is replaced: a server that was killed leaves its own behind. A server that is closed
- * removes its file.
+ * Resolves when the server listens, or rejects in etcd's words. An existing file at a socket's path
+ * is replaced, because a killed server leaves its socket behind. Closing the server removes the
+ * file.
  *
- * As in etcd, `0.0.0.0` is every address of the machine, those of IPv6 as well: a pod whose only
- * address is one of IPv6 could not be reached otherwise.
+ * As in etcd, `0.0.0.0` includes the IPv6 addresses; otherwise an IPv6-only pod would be
+ * unreachable.
  */
 export async function listenOn(server: Server, address: ListenAddress): Promise<void> {
   if (address.kind === 'unix') {
@@ -52,7 +52,7 @@ async function bind(server: Server, address: ListenAddress, options: ListenOptio
     server.once('error', failed);
     server.listen(options, () => {
       server.off('error', failed);
-      // A connection that cannot be accepted, as without file descriptors, is an error here too.
+      // A failed accept, for example for lack of descriptors, also emits `error`.
       server.on('error', () => {});
       resolve();
     });
@@ -76,7 +76,7 @@ async function removeStale(path: string): Promise<void> {
   }
 }
 
-/** libuv says EACCES of a socket's folder that is missing. */
+/** libuv reports EACCES when a socket's directory is missing. */
 function bindCode({ code = '' }: NodeJS.ErrnoException, address: ListenAddress): string {
   if (code !== 'EACCES' || address.kind !== 'unix') return code;
   return existsSync(dirname(address.path)) ? code : 'ENOENT';

@@ -7,10 +7,10 @@ import { PortMux } from './port-mux.ts';
 
 const preface = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n';
 
-/** Sends the pieces one by one and says which side got the connection and what it read. */
-async function sendPieces(pieces: readonly string[]): Promise<{ side: string; read: string }> {
+/** Sends the chunks one by one and says which side got the connection and what it read. */
+async function sendChunks(chunks: readonly string[]): Promise<{ side: string; read: string }> {
   const { promise, resolve } = Promise.withResolvers<{ side: string; read: string }>();
-  const wanted = pieces.join('').length;
+  const wanted = chunks.join('').length;
   const collect = (side: string) => (socket: Socket) => {
     let read = '';
     socket.on('data', (chunk: Buffer) => {
@@ -28,8 +28,8 @@ async function sendPieces(pieces: readonly string[]): Promise<{ side: string; re
   const client = connect({ port: mux.port, host: '127.0.0.1', noDelay: true });
   client.on('error', () => {});
   await once(client, 'connect');
-  for (const piece of pieces) {
-    await new Promise((sent) => client.write(piece, sent));
+  for (const chunk of chunks) {
+    await new Promise((sent) => client.write(chunk, sent));
     await turns(1);
   }
   const result = await promise;
@@ -46,11 +46,11 @@ function closed(socket: Socket): Promise<void> {
 
 test('the HTTP/2 preface goes to gRPC with nothing missing', async () => {
   const sent = `${preface}frames`;
-  assert.deepEqual(await sendPieces([sent]), { side: 'http2', read: sent });
+  assert.deepEqual(await sendChunks([sent]), { side: 'http2', read: sent });
 });
 
 test('a preface that comes byte by byte is still recognised', async () => {
-  assert.deepEqual(await sendPieces([...preface.split(''), 'rest']), {
+  assert.deepEqual(await sendChunks([...preface.split(''), 'rest']), {
     side: 'http2',
     read: `${preface}rest`,
   });
@@ -64,8 +64,8 @@ test('HTTP/1 goes to the HTTP server, also when it begins like the preface', asy
     'PROPFIND /\r\n',
     '\0\0',
   ]) {
-    const pieces = request === 'P' ? ['P', 'OST /'] : [request];
-    assert.deepEqual(await sendPieces(pieces), { side: 'http1', read: pieces.join('') });
+    const chunks = request === 'P' ? ['P', 'OST /'] : [request];
+    assert.deepEqual(await sendChunks(chunks), { side: 'http1', read: chunks.join('') });
   }
 });
 

@@ -11,7 +11,7 @@ import { TlsAcceptor } from './tls/tls-acceptor.ts';
  * One port or socket for gRPC and HTTP/1, as etcd's client URL has it. The first bytes decide:
  *
  *   "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"  → http2      anything else → http1
- *   0x16, where both http and https URLs name the port → TLS; where only http ones do, a goodbye
+ *   0x16, where both http and https URLs name the port → TLS; where only http ones do, closed
  *
  * The bytes looked at are put back, so each side sees a connection from its first byte. Inside TLS
  * the negotiated protocol (ALPN) decides.
@@ -20,13 +20,13 @@ import { TlsAcceptor } from './tls/tls-acceptor.ts';
 const http2Preface = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n', 'latin1');
 
 export type PortMuxSides = {
-  /** Left out where only HTTP/1 is served: inside TLS nothing else is offered then. */
+  /** Omitted on HTTP/1-only ports; TLS then does not offer HTTP/2. */
   readonly http2?: (socket: Socket) => void;
-  /** May take its time: the connection's bytes wait until it has resolved. */
+  /** May be asynchronous: the connection stays paused until it resolves. */
   readonly http1: (socket: Socket) => Promise<void> | void;
 };
 
-/** Who may connect, by number; `leave` is called when the connection is closed. */
+/** Limits the number of connections; `leave` is called when one closes. */
 export type PortRoom = { enter(): boolean; leave(): void };
 
 const endless: PortRoom = { enter: () => true, leave: () => {} };
@@ -82,7 +82,7 @@ export class PortMux {
     this.#server.close();
   }
 
-  /** Cuts what is still open. Resolves when the port is free. */
+  /** Destroys the remaining connections and resolves when the port is free. */
   async close(): Promise<void> {
     const closed = new Promise<void>((resolve) => {
       this.#server.close(() => resolve());
@@ -98,7 +98,7 @@ export class PortMux {
       this.#open.delete(socket);
       this.#room.leave();
     });
-    // A reset before or after the decision is the peer's business and must never reach the process.
+    // A reset by the peer, before or after routing, must not become an uncaught error.
     socket.on('error', () => socket.destroy());
     if (this.#tls !== undefined && this.#security.kind === 'tls') return this.#tls.accept(socket);
     const decided = new AbortController();
@@ -116,7 +116,7 @@ export class PortMux {
       const bytes = seen.length === 0 ? chunk : Buffer.concat([...seen, chunk]);
       if (bytes[0] === tlsHandshake) {
         decided();
-        // An answer of HTTP/1 would be taken for a broken record; etcd hangs up as well.
+        // The client would read an HTTP/1 response as a broken TLS record; etcd hangs up too.
         if (this.#tls === undefined) return void socket.destroy();
         socket.unshift(bytes);
         return this.#tls.accept(socket);

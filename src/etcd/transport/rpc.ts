@@ -1,8 +1,8 @@
 import { concatBytes } from '../../base/bytes.ts';
 
 /**
- * What every way in serves: methods by path, bytes in and bytes out. The gRPC server and the JSON
- * gateway both call these, so a method is written once and knows neither.
+ * A method, identified by its path, that takes and returns bytes. The gRPC server and the JSON
+ * gateway both call it, so it is written once and depends on neither.
  */
 export type Rpc = UnaryRpc | StreamRpc;
 
@@ -11,8 +11,8 @@ export type UnaryRpc = {
   /** `/etcdserverpb.KV/Range` */
   readonly path: string;
   /**
-   * Answers with the encoded response, or throws what `statusOf` understands. Undefined: the reply
-   * was told already, or will be.
+   * Returns the encoded response, or undefined if it responds through the reply, now or later.
+   * Errors go through `statusOf`.
    */
   handle(
     request: Uint8Array,
@@ -21,22 +21,22 @@ export type UnaryRpc = {
   ): Promise<Uint8Array> | Uint8Array | undefined;
 };
 
-/** Left free at the beginning of a reply's head: whoever sends it writes its framing there. */
+/** Bytes reserved at the start of a reply's head for the transport's framing. */
 export const REPLY_ROOM_BYTES = 5;
 
-/** Where a unary answer goes that is not handed back: told exactly once, by one of the two. */
+/** Receives a unary response that is not returned. Exactly one of its methods is called, once. */
 export interface Reply {
   /**
-   * The encoded response: what stands in `head` from `REPLY_ROOM_BYTES` to `headEnd`, then `body`.
-   * `head` may be used again afterwards; `body` must not change any more.
+   * Sends `head` from `REPLY_ROOM_BYTES` to `headEnd`, then `body`. `head` may be a scratch buffer;
+   * `body` must not change afterwards.
    */
   answer(head: Uint8Array, headEnd: number, body: Uint8Array): void;
-  /** The same with a body in pieces, which leave from where they are: long ones are not copied. */
-  answerInPieces(head: Uint8Array, headEnd: number, pieces: readonly Uint8Array[]): void;
+  /** Like `answer`, with the body in chunks. Long chunks are sent without copying. */
+  answerInPieces(head: Uint8Array, headEnd: number, chunks: readonly Uint8Array[]): void;
   fail(error: unknown): void;
 }
 
-/** For who wants the whole answer as one promise. */
+/** Calls a unary method and resolves with its whole response. */
 export async function callUnary(
   rpc: UnaryRpc,
   request: Uint8Array,
@@ -46,7 +46,7 @@ export async function callUnary(
   return parts.length === 1 ? (parts[0] as Uint8Array) : concatBytes(parts);
 }
 
-/** The same in the parts in which it is answered, which together are the response. */
+/** Like `callUnary`, but does not concatenate the response's parts. */
 export function callInParts(
   rpc: UnaryRpc,
   request: Uint8Array,
@@ -57,8 +57,8 @@ export function callInParts(
       answer: (head, headEnd, body) => {
         resolve([concatBytes([head.subarray(REPLY_ROOM_BYTES, headEnd), body])]);
       },
-      answerInPieces: (head, headEnd, pieces) => {
-        resolve([head.slice(REPLY_ROOM_BYTES, headEnd), ...pieces]);
+      answerInPieces: (head, headEnd, chunks) => {
+        resolve([head.slice(REPLY_ROOM_BYTES, headEnd), ...chunks]);
       },
       fail: reject,
     });
@@ -80,7 +80,7 @@ export interface Cancelable {
   cancel(): void;
 }
 
-/** What is known of a caller. */
+/** The context of one call. */
 export interface Call {
   /** The first value under this lower-case name. */
   metadata(name: string): string | undefined;
@@ -91,13 +91,13 @@ export interface Call {
    * end. The reason is an error that `statusOf` understands.
    */
   readonly signal: AbortSignal;
-  /** What is under way for the caller: canceled when the signal is aborted or would be. */
+  /** The work in progress for this call. It is cancelled on abort, even if `signal` is unused. */
   underWay?: Cancelable | undefined;
-  /** Came in as JSON: identity from a TLS certificate must then be ignored. */
+  /** The call came through the JSON gateway, so a TLS certificate's identity must be ignored. */
   readonly viaGateway: boolean;
   /** The CommonName of the client's verified certificate, when the port asks for certificates. */
   readonly certificateSubject?: string | undefined;
-  /** Made by a method of this member for its own caller. */
+  /** Another method of this member made the call on behalf of its own caller. */
   readonly isInner?: boolean;
   /** `address:port` of both ends, for log lines and traces. */
   readonly remoteAddress?: string | undefined;
@@ -113,11 +113,12 @@ export interface RpcStream {
   onMessage: (message: Uint8Array) => void;
   /** The caller will send no more. */
   onHalfClose: () => void;
-  /** False: the caller reads slowly; wait for `drained` before writing much more. */
+  /** Returns false if the client reads slowly; wait for `drained` before writing much more. */
   write(message: Uint8Array): boolean;
   /**
-   * As `write`, of one message in two parts: the first `headBytes` of `head`, which may be used
-   * again at once, and `rest`, which must not change any more and may belong to many messages.
+   * Like `write`, for one message in two parts: the first `headBytes` of `head`, which may be a
+   * scratch buffer, and `rest`, which must not change afterwards and may be shared between
+   * messages.
    */
   writeParts(head: Uint8Array, headBytes: number, rest: Uint8Array): boolean;
   /** Resolves when there is room again, or when the stream is over. */
@@ -125,7 +126,7 @@ export interface RpcStream {
   /** Stops the delivery of messages until `resume`; the caller is slowed down. */
   pause(): void;
   resume(): void;
-  /** Everything was answered: status OK once all writes are out. */
+  /** Ends the stream with status OK once all writes are sent. */
   end(): void;
   fail(error: unknown): void;
 }

@@ -13,9 +13,8 @@ export const callDeadlineExceeded = new StatusError(
 );
 
 /**
- * What a caller is told about an error. Anything unforeseen is Unknown with its own text, as Go's
- * gRPC does. A broken invariant is not an answer: it is thrown where nobody catches it, so that the
- * member stops.
+ * Converts an error to a status. As in gRPC-Go, an unexpected error becomes Unknown with its own
+ * text. A broken invariant is rethrown as an uncaught exception, so that the member stops.
  */
 export function statusOf(error: unknown): Status {
   if (error instanceof EtcdError || error instanceof StatusError) {
@@ -36,8 +35,8 @@ export function statusOf(error: unknown): Status {
 }
 
 /**
- * Unforeseen: worth a line in the log, because the code does not say what to do. Refusals of etcd's
- * without a code are not: there may be thousands a second.
+ * Whether an error is unexpected and should be logged. etcd's own refusals without a code are
+ * expected: there may be thousands a second.
  */
 export function isUnforeseen({ code, message }: Status): boolean {
   return code === Code.unknown && !message.startsWith('etcdserver: ');

@@ -9,10 +9,10 @@
 import { connect, type Socket } from 'node:net';
 import { HpackDecoder } from '../../../src/etcd/transport/http2/hpack-decoder.ts';
 
-/** What happens to one call; `bytes[from, to)` is one message, valid only during the call. */
+/** Receives the events of calls. `bytes[from, to)` is one message, valid only in the callback. */
 export interface CallSink {
   message(streamId: number, bytes: Buffer, from: number, to: number): void;
-  /** The trailers have come and say 0. Any other status fails the connection. */
+  /** The call ended with status 0. Any other status fails the connection. */
   done(streamId: number): void;
 }
 
@@ -22,16 +22,16 @@ const refillBytes = 256 * 1024 * 1024;
 const frameBytesMax = 16_384;
 const noBytes = Buffer.alloc(0);
 const outBytes = 16 * 1024;
-/** What a socket has for us, one at a time: it is read before the next one is asked. */
-const arrivals = Buffer.allocUnsafeSlow(256 * 1024);
+/** The read buffer of all sockets; each read is consumed before the next one starts. */
+const readScratch = Buffer.allocUnsafeSlow(256 * 1024);
 
-/** A message that arrived in part: whole length with the five-byte prefix, and what is there. */
+/** A partly received message: a buffer for all of it, prefix included, and the bytes filled. */
 type Partial = { bytes: Buffer; have: number };
 
 export class GrpcConnection {
   /** Resolves when the server's settings are there. */
   readonly opened: Promise<void>;
-  /** Rejects with the first thing that was not as it should be; never resolves. */
+  /** Rejects with the first error; never resolves. */
   readonly failed: Promise<never>;
   readonly #socket: Socket;
   readonly #sink: CallSink;
@@ -65,16 +65,16 @@ export class GrpcConnection {
     this.#sink = sink;
     this.opened = new Promise((resolve) => (this.#open = resolve));
     this.failed = new Promise((_, reject) => (this.#fail = reject));
-    this.failed.catch(() => {}); // Whoever runs the load races with it.
+    this.failed.catch(() => {}); // The load observes it through Promise.race.
     const callback = (length: number): boolean => {
       try {
-        this.#read(arrivals, length);
+        this.#read(readScratch, length);
       } catch (error) {
         this.#broken(error as Error);
       }
       return true;
     };
-    const onread = { buffer: arrivals, callback };
+    const onread = { buffer: readScratch, callback };
     this.#socket = connect({ host, port: Number(port), noDelay: true, onread });
     this.#socket.on('error', (error) => this.#broken(error));
     this.#socket.on('close', () => this.#broken(new Error(`${endpoint} closed the connection`)));
@@ -293,7 +293,7 @@ export class GrpcConnection {
   }
 }
 
-/** Without the checks of Buffer's methods, which every frame would pay for. */
+/** Avoids the bounds checks of Buffer's methods, which every frame would pay for. */
 function uint24(bytes: Buffer, at: number): number {
   const high = ((bytes[at] as number) << 16) | ((bytes[at + 1] as number) << 8);
   return high | (bytes[at + 2] as number);
@@ -326,7 +326,7 @@ function writeUint32(into: Buffer, at: number, value: number): void {
   into[at + 3] = value;
 }
 
-/** A few bytes are copied faster here than there. */
+/** Copies short messages with a loop, which is faster than `set`. */
 function copyStart(message: Uint8Array, length: number, into: Buffer, at: number): void {
   if (length > 32) into.set(length < message.length ? message.subarray(0, length) : message, at);
   else for (let i = 0; i < length; i += 1) into[at + i] = message[i] as number;

@@ -24,7 +24,7 @@ export type H2loadRequest = {
   readonly answerBytesMin?: number;
 };
 
-/** Whether Debian's nghttp2-client is there; the reason when not. */
+/** Returns advice if h2load is missing, otherwise false. */
 export async function missingH2load(): Promise<string | false> {
   try {
     await run('h2load', ['--version']);
@@ -48,7 +48,7 @@ export async function answerBytes(
   }
 }
 
-/** `total` times the same request. Throws unless every answer is there and has the right length. */
+/** Sends one request `total` times. Throws unless every response arrives with the right length. */
 export async function runH2load(
   target: Target,
   endpoint: string,

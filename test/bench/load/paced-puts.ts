@@ -31,7 +31,7 @@ export class PacedPuts {
     this.#requests = requests;
     for (let i = 0; i < connectionCount; i += 1) this.#connections.push(this.#connect(endpoint));
     this.failed = Promise.race(this.#connections.map((connection) => connection.failed));
-    this.failed.catch(() => {}); // Whoever runs the load races with it.
+    this.failed.catch(() => {}); // The load observes it through Promise.race.
     this.#timer = setInterval(() => this.#tick(), everyMs);
   }
 

@@ -84,7 +84,7 @@ class UnaryLoad {
   #connect(endpoint: string, path: string, firstSlot: number): GrpcConnection {
     const { streams } = this.#shape;
     const requests = this.#requests;
-    /** Of each open stream: its slot, and when it was sent. */
+    /** Maps each open stream to its slot. */
     const slots = new Map<number, number>();
     const sentMs = new Float64Array(streams);
     const messages = new Uint8Array(streams);

@@ -37,7 +37,7 @@ export class Watchers {
     return this.#events;
   }
 
-  /** Resolves when so many watchers say that they are created. */
+  /** Resolves when `count` watchers have been confirmed. */
   created(count: number): Promise<void> {
     return this.#reached('created', count);
   }

@@ -89,8 +89,7 @@ function withPrevious(): Requests {
 }
 
 /**
- * Each slot has keys of its own and compares their version, which it knows because nobody else
- * writes them: so every compare must hold, and the answer must say so.
+ * Each slot is the only writer of its keys and so knows their versions. Every compare must succeed.
  */
 async function comparePuts(target: Target): Promise<Requests> {
   const versions = await versionsOf(target, loadedKeys);

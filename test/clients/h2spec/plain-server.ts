@@ -1,10 +1,10 @@
 /** The server for h2spec: our HTTP/2 stack, answering every request with a short body. */
 import { createServer, type Server, type Socket } from 'node:net';
 import { systemClock } from '../../../src/base/clock.ts';
-import type { Http2Application } from '../../../src/etcd/transport/http2/application.ts';
 import { Http2Connection } from '../../../src/etcd/transport/http2/connection.ts';
 import type { HeaderList } from '../../../src/etcd/transport/http2/hpack-encoder.ts';
 import { OutputBlocks } from '../../../src/etcd/transport/http2/output.ts';
+import type { Http2Application } from '../../../src/etcd/transport/http2/stream.ts';
 
 /** h2spec tests this limit by opening one stream too many. */
 const concurrentStreamsMax = 100;

@@ -4,8 +4,8 @@ import { once } from 'node:events';
 export type SrvTarget = { readonly host: string; readonly port: number };
 
 /**
- * Answers questions for SRV records over UDP on loopback, and says of their targets that they are
- * there too. It knows no other names.
+ * Answers SRV queries over UDP on loopback and resolves their targets to loopback. It knows no
+ * other names.
  */
 export class DnsServer implements AsyncDisposable {
   readonly #socket: Socket;
@@ -64,7 +64,7 @@ function loopbackRecord(): Buffer {
   return record(typeA, Buffer.of(127, 0, 0, 1));
 }
 
-/** Its name is a pointer to the question's; it lasts a minute. */
+/** Builds a record whose name points to the question's, with a TTL of one minute. */
 function record(type: number, content: Buffer): Buffer {
   const head = Buffer.alloc(12);
   head.writeUInt16BE(0xc000 | headerBytes, 0);

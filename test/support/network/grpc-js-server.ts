@@ -35,7 +35,7 @@ type WritableCall = ServerWritableStream<Bytes, Bytes> | ServerDuplexStream<Byte
 type StreamOwner = {
   /** The stream is over, however it ended. */
   readonly over: () => void;
-  /** A handler threw: whoever waits for this call must hear of it. */
+  /** Reports an exception from a handler to the code that waits for this call. */
   readonly broken: (error: unknown) => void;
   readonly answerTo: (error: unknown) => { code: number; details: string };
 };
@@ -87,7 +87,7 @@ export class GrpcJsServer implements GrpcServer {
 
   async stop(graceMs: number): Promise<void> {
     this.#stopping = true;
-    // Says goodbye on every connection. Its own cut comes after ours below, as a last resort.
+    // Sends GOAWAY on every connection. The library's timeout is a last resort after ours below.
     this.#injector.drain(graceMs + lastResortMs);
     for (const call of this.#calls) call.stop();
     await this.#waitUntilIdle(graceMs);
@@ -136,8 +136,8 @@ export class GrpcJsServer implements GrpcServer {
         const result = rpc.handle(request, call, {
           answer: (head, headEnd, body) =>
             answer(Buffer.concat([head.subarray(REPLY_ROOM_BYTES, headEnd), body])),
-          answerInPieces: (head, headEnd, pieces) =>
-            answer(Buffer.concat([head.subarray(REPLY_ROOM_BYTES, headEnd), ...pieces])),
+          answerInPieces: (head, headEnd, chunks) =>
+            answer(Buffer.concat([head.subarray(REPLY_ROOM_BYTES, headEnd), ...chunks])),
           fail: refuse,
         });
         if (result instanceof Uint8Array) answer(result);
@@ -224,14 +224,14 @@ export class GrpcJsServer implements GrpcServer {
 
 class OpenCall implements Call {
   readonly viaGateway = false;
-  /** What stopping the server means for this call; unary calls are left to finish. */
+  /** Called when the server stops; unary calls are left to finish. */
   onStop: () => void = () => {};
   /** Set once answered: grpc-js reports a cancellation after every normal end, too. */
   isOver = false;
   underWay: Cancelable | undefined;
   readonly #grpc: AnyServerCall;
   readonly #clock: Clock;
-  // Made when first asked for: most calls are answered without anybody waiting on the signal.
+  // Created lazily, because most calls never use their signal.
   #controller: AbortController | undefined;
   #aborted: unknown;
 

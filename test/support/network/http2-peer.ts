@@ -21,7 +21,7 @@ export type ReceivedFrame = {
 };
 
 export class Http2Peer {
-  /** What the server accepts. */
+  /** The end of the connection to pass to the server. */
   readonly serverSide: Duplex;
   readonly frames: ReceivedFrame[] = [];
   isClosed = false;
@@ -105,7 +105,7 @@ export class Http2Peer {
     return this.frame(type, 0, streamId, payload);
   }
 
-  /** Of a frame that has not arrived whole. */
+  /** The bytes received of an incomplete frame. */
   get unparsedBytes(): number {
     return this.#unparsed.length;
   }
@@ -127,7 +127,7 @@ export class Http2Peer {
     this.serverSide.destroy();
   }
 
-  /** Resolves when what was received satisfies this; rejects when the connection closed without. */
+  /** Resolves when the condition holds; rejects if the connection closes first. */
   async until(isSo: () => boolean): Promise<void> {
     while (!isSo()) {
       if (this.isClosed) throw new Error('the connection was closed');
@@ -139,7 +139,7 @@ export class Http2Peer {
     while (!this.isClosed) await new Promise<void>((resolve) => this.#waiting.add(resolve));
   }
 
-  /** Code and words of the last GOAWAY. */
+  /** The code and debug text of the last GOAWAY. */
   async goAway(): Promise<{
     readonly code: number;
     readonly words: string;
@@ -205,7 +205,7 @@ export class Http2Peer {
   #received(frame: ReceivedFrame): void {
     this.frames.push(frame);
     if (frame.type !== FrameType.headers) return;
-    // In the order of arrival, for the dynamic table's sake.
+    // Decode in order of arrival, to keep the dynamic table in sync.
     const fields = this.#decoder.decode(frame.payload, 0, frame.payload.length) ?? [];
     const block: Record<string, string> = {};
     for (let i = 0; i < fields.length; i += 2) block[fields[i] as string] = fields[i + 1] as string;

@@ -15,7 +15,7 @@ export type ReceivedSpan = {
   readonly resource: Readonly<Record<string, string | number | boolean>>;
 };
 
-/** As much of opentelemetry.proto as is looked at. */
+/** The subset of opentelemetry.proto that the tests inspect. */
 const root = protobuf.parse(`
   syntax = "proto3";
   message Request { repeated ResourceSpans resource_spans = 1; }

@@ -27,15 +27,15 @@ export type PeerMember = {
 };
 
 /**
- * A member that is nothing but a transport: it writes down what it is told. `handlers` replaces
- * what a test wants to decide itself.
+ * Starts a member that consists only of a transport and records what it receives. `handlers`
+ * overrides the default handlers.
  */
 export async function startPeerMember(
   id: bigint,
   handlers: Partial<PeerHandlers> = {},
   port = 0,
   clusterId = 7n,
-  /** How it listens besides its address, and how it dials. */
+  /** TLS settings for listening and dialing. */
   security: Omit<PeerListener, 'address'> & { readonly dialer?: PeerDialer } = {},
 ): Promise<PeerMember> {
   const refuse = async (): Promise<never> => Promise.reject(new Error('not in this test'));

@@ -1,6 +1,6 @@
 /**
- * A network between members that can be cut: every member advertises its proxy's port as peer URL,
- * and a proxy tells by the first request on a connection who dialled.
+ * A network between members that can be partitioned. Every member advertises its proxy's port as
+ * its peer URL, and the proxy identifies the dialing member from a connection's first request.
  */
 import { connect, createServer, type Server, type Socket } from 'node:net';
 
@@ -9,10 +9,10 @@ export type ProxiedPort = { readonly advertised: number; readonly real: number }
 
 type Connection = {
   readonly to: number;
-  /** The id of the member that dialled, in hex; undefined until a request of it tells. */
+  /** The dialing member's id in hex; undefined until its first request. */
   from: string | undefined;
   readonly sockets: readonly [Socket, Socket];
-  /** What came while the connection was cut, per socket: a network delivers it when it heals. */
+  /** Bytes received during the partition, per socket; they are delivered when it heals. */
   readonly held: [Buffer[], Buffer[]];
 };
 
@@ -21,7 +21,7 @@ const senderHeader = /^x-server-from: *([0-9a-f]+)\r$/im;
 export class PeerNetwork {
   readonly #servers: Server[] = [];
   readonly #connections = new Set<Connection>();
-  /** Member id in hex → real port: learned from whoever the test says is who. */
+  /** Maps a member id in hex to its real port, as registered with `knows`. */
   readonly #portOfMember = new Map<string, number>();
   readonly #isolated = new Set<number>();
 
@@ -34,7 +34,7 @@ export class PeerNetwork {
     });
   }
 
-  /** The id that a member puts into its requests. */
+  /** Registers the id that a member sends in its requests. */
   knows(memberId: bigint, { real }: ProxiedPort): void {
     this.#portOfMember.set(memberId.toString(16), real);
   }
@@ -90,7 +90,7 @@ export class PeerNetwork {
   }
 
   #isCut({ from, to }: Connection): boolean {
-    // The id may have been learned before anybody said whose it is.
+    // The id may have been seen before the test registered it.
     const dialler = this.#portOfMember.get(from ?? '');
     return this.#isolated.has(to) || (dialler !== undefined && this.#isolated.has(dialler));
   }

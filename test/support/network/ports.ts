@@ -7,15 +7,14 @@ const blockPorts = 100;
 const blockCount = 100;
 
 /**
- * The first port of the block that this process took for itself; it is listened on as long as the
- * process lives. Between a port's choice and its use others would find it free as well: processes
- * that test side by side must not choose from the same ones.
+ * The first port of this process's block, kept bound as a lock for the life of the process.
+ * Parallel test processes need separate blocks, because a chosen port looks free until it is used.
  */
 let block = -1;
 let used = 0;
 let taking: Promise<void> | undefined;
 
-/** A loopback port that nobody listens on; never the same twice in one process. */
+/** Returns a free loopback port, never the same one twice in a process. */
 export async function freePort(): Promise<number> {
   return await freePorts(1);
 }
@@ -28,7 +27,7 @@ export async function freePorts(length: number): Promise<number> {
       await taking;
       continue;
     }
-    // Claimed before anything is waited for: others ask meanwhile.
+    // Claim the ports before the first await, because calls may overlap.
     const start = block + used;
     used += length;
     let free = 0;

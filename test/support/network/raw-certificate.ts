@@ -1,4 +1,4 @@
-/** Certificates whose names are built byte by byte; their signature is worth nothing. */
+/** Certificates whose names are built byte by byte. Their signatures are not valid. */
 import { X509Certificate } from 'node:crypto';
 import { contextTag, der, derObjectId, derTag, readDer } from '../../../src/base/x509/der.ts';
 import { issueCertificate } from '../../../src/base/x509/issue-certificate.ts';

@@ -3,15 +3,17 @@ import { credentials } from '@grpc/grpc-js';
 import { EtcdClient } from '../etcd-client.ts';
 import type { UpClientFiles } from '../processes/up-cluster.ts';
 
-/** What etcd answers to a caller whom it does not know, or not any more; it has written nothing. */
+/** etcd's errors for a missing or expired identity. Such a request has written nothing. */
 const unknownCaller = /user name is empty|invalid auth token|permission denied|auth store/;
 
-/** A client of a member under `etcd-ts up`, which logs in as root when it is asked who it is. */
+/**
+ * A client for a member under `etcd-ts up` that logs in as root when authentication is required.
+ */
 export class SecuredClient extends EtcdClient {
   readonly #files: () => UpClientFiles | undefined;
   #login: Promise<unknown> | undefined;
 
-  /** `files` is asked again at each login: authentication may come later than the client. */
+  /** `files` is called at each login, because authentication may be enabled later. */
   constructor(url: string, timeoutMs: number, files: () => UpClientFiles | undefined) {
     const { cacert, cert, key } = files() ?? {};
     const read = (path = ''): Buffer | null => (path === '' ? null : readFileSync(path));
@@ -34,7 +36,7 @@ export class SecuredClient extends EtcdClient {
       const passwordFile = this.#files()?.passwordFile;
       const isUnknown = unknownCaller.test(String(error)) && !path.endsWith('/Authenticate');
       if (!isUnknown || passwordFile === undefined) throw error;
-      // One login for all who wait: each costs the member a slow hash.
+      // Concurrent calls share one login, because each login costs the member a slow hash.
       this.#login ??= this.login('root', readFileSync(passwordFile, 'utf8')).finally(() => {
         this.#login = undefined;
       });

@@ -29,7 +29,7 @@ test('calls expire in time, earlier ones first, whatever order they came in', as
   }
 });
 
-test('a call that left does not expire, and one without deadline never does', async () => {
+test('a removed call does not expire, and one without deadline never does', async () => {
   const clock = new ManualClock();
   const deadlines = new Deadlines(clock);
   const fired: number[] = [];
@@ -42,7 +42,7 @@ test('a call that left does not expire, and one without deadline never does', as
   assert.deepEqual(fired, []);
 });
 
-test('a clock that is set anew ends no call and lets none wait longer', async () => {
+test('a step of the wall clock does not move deadlines', async () => {
   for (const stepMs of [-3_600_000, 3_600_000]) {
     const clock = new ManualClock();
     const deadlines = new Deadlines(clock);

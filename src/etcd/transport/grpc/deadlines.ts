@@ -1,17 +1,17 @@
 import type { Clock } from '../../../base/clock.ts';
 
-/** Deadlines within one slot fire together, the earliest of them late by no more than this. */
+/** Deadlines within one slot fire together, at most this late. */
 const SLOT_MS = 10;
 
 export interface Expiring {
-  /** Monotonic milliseconds, which no setting of the clock moves; Infinity: never. */
+  /** Monotonic milliseconds, or Infinity for no deadline. */
   readonly deadlineMs: number;
   expired(): void;
 }
 
 /**
- * The deadlines of waiting calls. Most calls end long before theirs, so entering and leaving must
- * cost little: calls are kept by slots of time, and one timer waits for the earliest slot.
+ * Tracks the deadlines of waiting calls. Most calls finish early, so adding and removing must be
+ * cheap: calls are grouped into time slots, and one timer waits for the earliest slot.
  */
 export class Deadlines {
   readonly #clock: Clock;

@@ -8,7 +8,9 @@ import type { Status } from '../status.ts';
 
 const contentType = ['content-type', 'application/grpc'] as const;
 
-/** They are on every good answer: a byte or two each, once a connection has seen them. */
+/**
+ * The headers of every successful response. After first use, HPACK needs a byte or two for each.
+ */
 export const answerHead: HeaderList = {
   fields: [':status', '200', ...contentType],
   isCommon: true,

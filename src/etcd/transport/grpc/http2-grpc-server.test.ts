@@ -12,7 +12,7 @@ import { type Call, REPLY_ROOM_BYTES, type Reply, type Rpc, type RpcStream } fro
 import { callCanceled } from '../status.ts';
 import { Http2GrpcServer } from './http2-grpc-server.ts';
 
-/* What the contract suite cannot see through a client library: the frames themselves. */
+/** Tests of individual frames, which the contract suite cannot see through a client library. */
 
 const echoPath = '/test.Echo/Echo';
 const waitPath = '/test.Echo/Wait';
@@ -112,7 +112,7 @@ test('answers of one turn leave with one write', async () => {
   });
 });
 
-test('an answer in two pieces is one message, also when windows are too small for it', async () => {
+test('an answer in two chunks is one message, also when windows are too small for it', async () => {
   await withPeer(async ({ peer, replies }) => {
     peer.settings([[4, 60]]);
     const head = new Uint8Array(REPLY_ROOM_BYTES + 30).fill(1);
@@ -133,19 +133,19 @@ test('an answer in two pieces is one message, also when windows are too small fo
   });
 });
 
-test('an answer in many pieces is one message in full frames, through whatever windows', async () => {
+test('an answer in many chunks is one message in full frames, through whatever windows', async () => {
   for (const windows of [1_000, 65_535, 1_000_000]) {
     await withPeer(async ({ peer, replies }) => {
       peer.settings([[4, windows]]);
       if (windows > 65_535) peer.number(FrameType.windowUpdate, 0, 2_000_000);
       const head = new Uint8Array(REPLY_ROOM_BYTES + 20).fill(1);
-      const pieces = [10, 40_000, 0, 3, 70_000, 2_047, 2_048, 16_384, 1].map((bytes, at) =>
+      const chunks = [10, 40_000, 0, 3, 70_000, 2_047, 2_048, 16_384, 1].map((bytes, at) =>
         new Uint8Array(bytes).fill(at + 2),
       );
-      const whole = grpcMessage(Buffer.concat([Buffer.alloc(20, 1), ...pieces]));
+      const whole = grpcMessage(Buffer.concat([Buffer.alloc(20, 1), ...chunks]));
       peer.headers(1, replyPath).message(1, Buffer.from('x'));
       while (replies.length === 0) await yieldToLoop();
-      replies.pop()?.answerInPieces(head, head.length, pieces);
+      replies.pop()?.answerInPieces(head, head.length, chunks);
       head.fill(9);
       const answer = peer.answer(1);
       for (let sent = 0; sent < whole.length; sent += 900) {
@@ -163,7 +163,7 @@ test('an answer in many pieces is one message in full frames, through whatever w
   }
 });
 
-test('of a long answer each turn of the event loop sends a part, though all of it is taken', async () => {
+test('a long answer is spread over event-loop turns even if the socket accepts it all', async () => {
   await withPeer(async ({ peer, replies }) => {
     peer.settings([[4, 0x7fffffff]]).number(FrameType.windowUpdate, 0, 0x7fff0000);
     const answerBytes = 8 * limits.http2SocketUnsentBytesMax;
@@ -175,9 +175,9 @@ test('of a long answer each turn of the event loop sends a part, though all of i
       sent += chunk.length;
       return write(chunk);
     }) as typeof peer.serverSide.write;
-    const piece = new Uint8Array(1_000_000);
-    const pieces = Array.from({ length: answerBytes / piece.length }, () => piece);
-    replies.pop()?.answerInPieces(new Uint8Array(REPLY_ROOM_BYTES), REPLY_ROOM_BYTES, pieces);
+    const chunk = new Uint8Array(1_000_000);
+    const chunks = Array.from({ length: answerBytes / chunk.length }, () => chunk);
+    replies.pop()?.answerInPieces(new Uint8Array(REPLY_ROOM_BYTES), REPLY_ROOM_BYTES, chunks);
     const answer = peer.answer(1);
     let most = 0;
     for (let isOver = false; !isOver; ) {
@@ -241,7 +241,7 @@ test('a refusal before the request is complete tells the client to stop sending'
     assert.equal(blocks.length, 1);
     assert.equal(blocks[0]?.['grpc-status'], '8');
     assert.equal(await peer.reset(1), ErrorCode.noError);
-    // What was on its way is no mistake of the client.
+    // Frames that were already in flight are not a client error.
     peer.frame(FrameType.data, 0, 1, announced).frame(FrameType.data, Flag.endStream, 1);
     peer.headers(3, echoPath).message(3, Buffer.from('x'));
     await peer.answer(3);
@@ -299,7 +299,7 @@ test('unary and server-stream methods take exactly one request', async () => {
   });
 });
 
-test('a deadline that passes here is answered here', async () => {
+test('the server answers a call whose deadline passes', async () => {
   await withPeer(async ({ peer, clock, calls }) => {
     peer.headers(1, waitPath, ['grpc-timeout', '50m']).message(1, Buffer.from('x'));
     peer.headers(3, bidiPath, ['grpc-timeout', '50m']);
@@ -365,7 +365,7 @@ test('a paused stream stops its sender at the window, and resuming opens it agai
   });
 });
 
-test('stopping says goodbye twice: first to what is on its way, then for good', async () => {
+test('stopping sends two GOAWAYs: one that admits in-flight streams, then the final one', async () => {
   await withPeer(async ({ peer, server, finish }) => {
     peer.headers(1, waitPath).message(1, Buffer.from('x'));
     while (finish.length < 1) await yieldToLoop();

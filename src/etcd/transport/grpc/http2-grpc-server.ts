@@ -11,10 +11,9 @@ import type {
   Keepalive,
   ServeOther,
 } from '../grpc-server.ts';
-import type { Http2Application, StreamReader } from '../http2/application.ts';
 import { Http2Connection } from '../http2/connection.ts';
 import { OutputBlocks } from '../http2/output.ts';
-import type { Http2Stream } from '../http2/stream.ts';
+import type { Http2Application, Http2Stream, StreamReader } from '../http2/stream.ts';
 import type { Rpc } from '../rpc.ts';
 import { isUnforeseen, type Status, statusOf } from '../status.ts';
 import { Deadlines } from './deadlines.ts';
@@ -23,7 +22,7 @@ import { type RequestHead, RequestHeads } from './request-head.ts';
 import { StreamExchange } from './stream-exchange.ts';
 import { UnaryExchange } from './unary-exchange.ts';
 
-/** How long a connection may take to close once everything was said. */
+/** How long a connection may take to close after its last frame. */
 const lastResortMs = 1_000;
 
 const usualKeepalive: Keepalive = {
@@ -46,12 +45,12 @@ export class Http2GrpcServer implements GrpcServer, Http2Application<RequestHead
   readonly #deadlines: Deadlines;
   readonly #blocks = new OutputBlocks();
   readonly #connections = new Set<Connection>();
-  /** Calls that wait: those that are answered at once never come here. */
+  /** Pending calls. A call that is answered synchronously is never added. */
   readonly #calls = new Chain<WaitingCall>();
   #flushing: Connection[] = [];
   #stopSupervising: (() => void) | undefined;
   #isStopping = false;
-  /** Asked whenever something ended while the server stops. */
+  /** Called whenever a call or connection ends during shutdown. */
   #quieter: (() => void) | undefined;
 
   constructor(options: GrpcServerOptions) {
@@ -83,7 +82,7 @@ export class Http2GrpcServer implements GrpcServer, Http2Application<RequestHead
     if (this.#isStopping) connection.drain();
   }
 
-  /** Often enough for the shortest of what it looks after. */
+  /** The supervision interval, short enough for the shortest timeout. */
   get #superviseMs(): number {
     const { intervalMs, timeoutMs } = this.#keepalive;
     const share = Math.min(intervalMs, timeoutMs) / 4;
@@ -124,7 +123,7 @@ export class Http2GrpcServer implements GrpcServer, Http2Application<RequestHead
     return exchange;
   }
 
-  /** The same on a connection with a named client, or where what is no gRPC is welcome too. */
+  /** The application for a connection that has a client certificate or also serves plain HTTP. */
   #servingMore(owner: CallOwner, others: ServeOther | undefined): Http2Application<RequestHead> {
     return {
       head: (request) => this.head(request),
@@ -160,7 +159,7 @@ export class Http2GrpcServer implements GrpcServer, Http2Application<RequestHead
     return status;
   }
 
-  // ---- turns, time and ends
+  // ---- flushing, timeouts and shutdown
 
   /** Answers that become ready in one turn leave together, with one write per connection. */
   #flushLater(connection: Connection): void {
@@ -208,10 +207,10 @@ export class Http2GrpcServer implements GrpcServer, Http2Application<RequestHead
   }
 }
 
-/** What a refused request still sends is dropped. */
+/** Discards the body of a refused request. */
 const deaf: StreamReader = { data: () => {}, roomAgain: () => {}, aborted: () => {} };
 
-/** The server as the calls of one connection see it whose client has shown a certificate. */
+/** Adds a client certificate's subject to the server, for the calls of one connection. */
 class OwnerOfNamed implements CallOwner {
   readonly clock: Clock;
   readonly receiveBytesMax: number;

@@ -9,7 +9,7 @@ import { type MessageEncoding, MessageReader } from './message-reader.ts';
 const bytesMax = 10_000;
 
 function readAll(
-  pieces: readonly Buffer[],
+  chunks: readonly Buffer[],
   encoding: MessageEncoding = 'identity',
 ): { messages: Uint8Array[]; held: number; heldMost: number; reader: MessageReader } {
   let held = 0;
@@ -24,8 +24,8 @@ function readAll(
     },
   });
   const messages: Uint8Array[] = [];
-  for (const piece of pieces) {
-    reader.read(piece, 0, piece.length, (message) => messages.push(message));
+  for (const chunk of chunks) {
+    reader.read(chunk, 0, chunk.length, (message) => messages.push(message));
   }
   return { messages, held, heldMost, reader };
 }
@@ -35,14 +35,14 @@ test('messages come out as they went in, however they are cut, and nothing stays
   fc.assert(
     fc.property(someMessages, fc.array(fc.nat(200)), (sent, cuts) => {
       const bytes = Buffer.concat(sent.map((message) => grpcMessage(message)));
-      const pieces: Buffer[] = [];
+      const chunks: Buffer[] = [];
       let at = 0;
       for (const length of cuts) {
-        pieces.push(bytes.subarray(at, at + length));
+        chunks.push(bytes.subarray(at, at + length));
         at += length;
       }
-      pieces.push(bytes.subarray(at));
-      const { messages, held, reader } = readAll(pieces);
+      chunks.push(bytes.subarray(at));
+      const { messages, held, reader } = readAll(chunks);
       assert.deepEqual(
         messages.map((message) => Array.from(message)),
         sent.map((message) => Array.from(message)),
@@ -53,10 +53,10 @@ test('messages come out as they went in, however they are cut, and nothing stays
   );
 });
 
-test('a whole message is a view, and no Buffer whose slices would share memory', () => {
-  const piece = grpcMessage(Buffer.from('abc'));
-  const [message] = readAll([piece]).messages;
-  assert.equal(message?.buffer, piece.buffer);
+test('a whole message is a plain view, not a Buffer, whose slices would share memory', () => {
+  const chunk = grpcMessage(Buffer.from('abc'));
+  const [message] = readAll([chunk]).messages;
+  assert.equal(message?.buffer, chunk.buffer);
   assert.equal(Buffer.isBuffer(message), false);
 });
 
@@ -76,7 +76,7 @@ test('gzip is unpacked, and a bomb is refused before it is unpacked', () => {
   });
 });
 
-test('what no client of etcd sends is refused in the words of gRPC', () => {
+test('unsupported message formats are refused in the words of gRPC', () => {
   const cases: readonly (readonly [Buffer, string])[] = [
     [Buffer.from([2, 0, 0, 0, 0]), 'grpc: received unexpected payload format 2'],
     [Buffer.from([1, 0, 0, 0, 0]), 'grpc: compressed flag set with identity or empty encoding'],

@@ -4,7 +4,7 @@ import { Code, StatusError } from '../../errors.ts';
 import { messageTooLarge } from '../status.ts';
 
 /*
- * The body of a call is a row of messages:
+ * The body of a call is a sequence of messages:
  *
  *   compressed (1 byte: 0 or 1) │ length (4 bytes, big-endian) │ message
  */
@@ -17,13 +17,13 @@ export type MessageEncoding = 'identity' | 'gzip';
 export type MessageReaderOptions = {
   readonly bytesMax: number;
   readonly encoding: MessageEncoding;
-  /** Counts bytes that are held; false: too many. */
+  /** Accounts for buffered bytes; returns false if there are too many. */
   readonly retain: (bytes: number) => boolean;
 };
 
 /**
- * Puts messages together. One that lies in one piece is a view of it; else its bytes are gathered
- * in a buffer that grows with what has arrived, never with what was announced.
+ * Reassembles messages. A message within one chunk is a view of that chunk. Other messages are
+ * collected in a buffer that grows with the bytes received, never with the announced length.
  */
 export class MessageReader {
   readonly #options: MessageReaderOptions;
@@ -38,12 +38,12 @@ export class MessageReader {
     this.#options = options;
   }
 
-  /** A message was announced and is not complete. Less than an announcement is none, as in Go. */
+  /** Whether a message is incomplete. As in Go, a partial prefix does not count as a message. */
   get isWithinMessage(): boolean {
     return this.#prefixBytes === MESSAGE_PREFIX_BYTES;
   }
 
-  /** Delivers the messages that are complete with these bytes; throws what ends the call. */
+  /** Delivers the messages that these bytes complete. An error thrown here ends the call. */
   read(bytes: Buffer, start: number, end: number, deliver: (message: Uint8Array) => void): void {
     let at = start;
     for (;;) {
@@ -74,7 +74,7 @@ export class MessageReader {
     }
   }
 
-  /** Gives up what was gathered. */
+  /** Discards the partial message. */
   drop(): void {
     this.#options.retain(-this.#gathered.length);
     this.#gathered = nothing;
@@ -112,7 +112,7 @@ export class MessageReader {
     this.#have = needed;
   }
 
-  /** A message may unpack to no more than it could be without compression. */
+  /** The size limit also applies to the decompressed message. */
   #decoded(message: Uint8Array): Uint8Array {
     if (!this.#isCompressed) return message;
     const { bytesMax } = this.#options;
@@ -130,13 +130,13 @@ export class MessageReader {
   }
 }
 
-/** The bytes before an uncompressed message; valid until the next call. */
+/** Returns the prefix of an uncompressed message in a scratch buffer. */
 export function messagePrefix(length: number): Uint8Array {
-  writeMessagePrefix(prefix, length);
-  return prefix;
+  writeMessagePrefix(prefixScratch, length);
+  return prefixScratch;
 }
 
-/** The same at the beginning of `into`. */
+/** Writes that prefix at the start of `into`. */
 export function writeMessagePrefix(into: Uint8Array, length: number): void {
   into[0] = 0;
   into[1] = length >>> 24;
@@ -146,24 +146,45 @@ export function writeMessagePrefix(into: Uint8Array, length: number): void {
 }
 
 /**
- * The bytes before an uncompressed message and its first `headBytes`; `restBytes` of it follow.
- * Valid until the next call.
+ * Returns, in a scratch buffer, the prefix of an uncompressed message and its first `headBytes`.
+ * Another `restBytes` follow.
  */
 export function messageStart(head: Uint8Array, headBytes: number, restBytes: number): Uint8Array {
   const length = headBytes + restBytes;
   if (headBytes === 0) return messagePrefix(length);
   const bytes = MESSAGE_PREFIX_BYTES + headBytes;
-  if (bytes > start.length) start = new Uint8Array(2 * bytes);
-  writeMessagePrefix(start, length);
-  for (let i = 0; i < headBytes; i++) start[MESSAGE_PREFIX_BYTES + i] = head[i] as number;
-  return start;
+  if (bytes > startScratch.length) startScratch = new Uint8Array(2 * bytes);
+  writeMessagePrefix(startScratch, length);
+  for (let i = 0; i < headBytes; i++) startScratch[MESSAGE_PREFIX_BYTES + i] = head[i] as number;
+  return startScratch;
 }
 
-const prefix = new Uint8Array(MESSAGE_PREFIX_BYTES);
-let start = new Uint8Array(128);
+const prefixScratch = new Uint8Array(MESSAGE_PREFIX_BYTES);
+let startScratch = new Uint8Array(128);
 const nothing = new Uint8Array(0);
 
 export function tooMuchHeld(): StatusError {
   const words = 'grpc: too many bytes of unfinished requests on one connection';
   return new StatusError(Code.resourceExhausted, words);
+}
+
+/** gRPC-Go's error for a method that takes one request and received no message. */
+export function noRequest(): StatusError {
+  const words = 'cardinality violation: received no request message from non-client-streaming RPC';
+  return new StatusError(Code.internal, words);
+}
+
+/** gRPC-Go reads a unary request through another code path, which sets no status code. */
+export function noUnaryRequest(): StatusError {
+  return new StatusError(Code.unknown, 'EOF');
+}
+
+export function cutUnaryRequest(): StatusError {
+  return new StatusError(Code.unknown, 'unexpected EOF');
+}
+
+export function manyRequests(): StatusError {
+  const words =
+    'cardinality violation: received multiple request messages for non-client-streaming RPC';
+  return new StatusError(Code.internal, words);
 }

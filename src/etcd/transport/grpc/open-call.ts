@@ -7,11 +7,11 @@ import { type RequestHead, valueOf } from './request-head.ts';
 
 export type CallHead = RequestHead & { readonly kind: 'call' };
 
-/** What a call may wait for, and thus what must be able to reach it. */
+/** A pending call, which deadlines and shutdown must be able to end. */
 export interface WaitingCall extends Expiring, Link<WaitingCall> {
   /** The server takes no new calls: streams end, unary calls go on. */
   stop(): void;
-  /** The server's patience is over. */
+  /** Ends the call because the shutdown's grace period is over. */
   cut(): void;
 }
 
@@ -20,11 +20,11 @@ export interface CallOwner {
   readonly clock: Clock;
   readonly receiveBytesMax: number;
   readonly isStopping: boolean;
-  /** The CommonName that the connection's client has shown, when that may stand for a user. */
+  /** The CommonName of the client's certificate, if it may identify a user. */
   readonly certificateSubject: string | undefined;
   enter(call: WaitingCall): void;
   leave(call: WaitingCall): void;
-  /** What the caller is told; logs what nobody foresaw. */
+  /** Converts an error to the caller's status and logs it if it is unexpected. */
   answerTo(error: unknown, rpc: Rpc): Status;
 }
 
@@ -36,7 +36,7 @@ export class OpenCall implements Call {
   next: WaitingCall | undefined;
   previous: WaitingCall | undefined;
   readonly #owner: CallOwner;
-  // Made when first asked for: most calls are answered without anybody waiting on the signal.
+  // Created lazily, because most calls never use their signal.
   #controller: AbortController | undefined;
   #aborted: unknown;
 
@@ -61,7 +61,7 @@ export class OpenCall implements Call {
     return this.#owner.certificateSubject;
   }
 
-  /** Of calls that know their connection. */
+  /** Overridden by calls that know their connection. */
   get remoteAddress(): string | undefined {
     return undefined;
   }
@@ -78,7 +78,7 @@ export class OpenCall implements Call {
     return isAscii(value) ? value : Buffer.from(value, 'latin1').toString();
   }
 
-  /** The caller is gone, by its own will or because it waited long enough. */
+  /** Aborts the call after the client cancelled it or its deadline passed. */
   cancel(): void {
     // A timer may fire a millisecond early.
     const isLate = this.#owner.clock.monotonicMs() + 1 >= this.deadlineMs;

@@ -2,8 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Rpc } from '../rpc.ts';
 import { percentEncoded } from './header-lists.ts';
-import { RequestHeads } from './request-head.ts';
-import { parseTimeout } from './timeout.ts';
+import { parseTimeout, RequestHeads } from './request-head.ts';
 
 const range: Rpc = { kind: 'unary', path: '/etcdserverpb.KV/Range', handle: (request) => request };
 const heads = new RequestHeads([range]);

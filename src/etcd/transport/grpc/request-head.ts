@@ -6,7 +6,6 @@ import type { Rpc } from '../rpc.ts';
 import type { Status } from '../status.ts';
 import { trailersOnly } from './header-lists.ts';
 import type { MessageEncoding } from './message-reader.ts';
-import { parseTimeout } from './timeout.ts';
 
 /** What a request's header block asks for; shared by all requests that repeat the block. */
 export type RequestHead =
@@ -14,15 +13,15 @@ export type RequestHead =
       readonly kind: 'call';
       readonly rpc: Rpc;
       readonly fields: HeaderFields;
-      /** From its arrival; Infinity: no deadline. */
+      /** Counted from the request's arrival; Infinity means no deadline. */
       readonly timeoutMs: number;
       readonly encoding: MessageEncoding;
     }
   | { readonly kind: 'refused'; readonly answer: HeaderList }
-  /** No gRPC; `answer` where nothing else is served. */
+  /** A non-gRPC request. `answer` is the refusal to send if only gRPC is served. */
   | { readonly kind: 'other'; readonly request: RequestFields; readonly answer: HeaderList };
 
-/** Reads requests as Go's gRPC server does, in its order and its words. */
+/** Validates request headers like Go's gRPC server, in the same order and with the same errors. */
 export class RequestHeads {
   readonly #rpcs: ReadonlyMap<string, Rpc>;
   readonly #services: ReadonlySet<string>;
@@ -97,4 +96,30 @@ function refused(code: number, message: string, httpStatus = 200): RequestHead {
 
 function status(code: number, message: string): Status {
   return { code, message };
+}
+
+/*
+ * grpc-timeout = one to eight digits │ unit: H M S m(illi) u(micro) n(ano)
+ */
+
+const unitMs: Readonly<Record<string, number>> = {
+  H: 3_600_000,
+  M: 60_000,
+  S: 1_000,
+  m: 1,
+  u: 1e-3,
+  n: 1e-6,
+};
+
+/** Returns milliseconds, or gRPC-Go's error text. */
+export function parseTimeout(text: string): number | { readonly wrong: string } {
+  if (text.length < 2) return { wrong: `transport: timeout string is too short: "${text}"` };
+  if (text.length > 9) return { wrong: `transport: timeout string is too long: "${text}"` };
+  const unit = unitMs[text.charAt(text.length - 1)];
+  if (unit === undefined) return { wrong: `transport: timeout unit is not recognized: "${text}"` };
+  const digits = text.slice(0, -1);
+  if (!/^\d+$/.test(digits)) {
+    return { wrong: `strconv.ParseUint: parsing "${digits}": invalid syntax` };
+  }
+  return Number(digits) * unit;
 }

@@ -1,12 +1,16 @@
 import { limits } from '../../config/limits.ts';
 import { Code, EtcdError, StatusError } from '../../errors.ts';
-import type { StreamReader } from '../http2/application.ts';
-import type { Http2Stream } from '../http2/stream.ts';
+import type { Http2Stream, StreamReader } from '../http2/stream.ts';
 import type { RpcStream, StreamRpc } from '../rpc.ts';
 import { callDeadlineExceeded, type Status } from '../status.ts';
-import { manyRequests, noRequest } from './cardinality.ts';
 import { answerHead, trailers, trailersOnly } from './header-lists.ts';
-import { MESSAGE_PREFIX_BYTES, MessageReader, messageStart } from './message-reader.ts';
+import {
+  MESSAGE_PREFIX_BYTES,
+  MessageReader,
+  manyRequests,
+  messageStart,
+  noRequest,
+} from './message-reader.ts';
 import { type CallHead, type CallOwner, OpenCall, type WaitingCall } from './open-call.ts';
 
 const ok: Status = { code: 0, message: '' };
@@ -40,13 +44,13 @@ export class StreamExchange implements StreamReader, RpcStream, WaitingCall {
   readonly #owner: CallOwner;
   readonly #call: OpenCall;
   readonly #reader: MessageReader;
-  /** Arrived and not delivered: the call is paused, or its one request is not complete. */
+  /** Messages held back because the call is paused or its single request has not ended. */
   #undelivered: Uint8Array[] = [];
   #messages = 0;
   #isHalfClosed = false;
   #isPaused = false;
   #isDelivering = false;
-  /** Bytes received for undelivered messages: the peer gets its window back when they are. */
+  /** Bytes of undelivered messages; they return to the peer's window on delivery. */
   #owedBytes = 0;
   #isOver = false;
   #waiting: (() => void)[] = [];
@@ -151,7 +155,7 @@ export class StreamExchange implements StreamReader, RpcStream, WaitingCall {
     if (!this.#isOver) this.#endWith(this.#owner.answerTo(error, this.#rpc));
   }
 
-  /** Copies what has to wait: a view would keep everything that arrived with it. */
+  /** Copies a message that has to wait, because a view would retain the whole chunk. */
   readonly #arrived = (message: Uint8Array): void => {
     if (this.#isOver) return;
     if (this.#rpc.kind === 'bidi-stream' && !this.#isPaused && this.#undelivered.length === 0) {

@@ -1,14 +1,15 @@
 import { sizeOf } from '../../../base/bytes.ts';
 import { EtcdError } from '../../errors.ts';
-import type { StreamReader } from '../http2/application.ts';
-import type { Http2Stream } from '../http2/stream.ts';
+import type { Http2Stream, StreamReader } from '../http2/stream.ts';
 import { REPLY_ROOM_BYTES, type Reply, type UnaryRpc } from '../rpc.ts';
 import { callDeadlineExceeded, messageTooLarge } from '../status.ts';
-import { cutUnaryRequest, manyRequests, noUnaryRequest } from './cardinality.ts';
 import { answerHead, okTrailers, trailersOnly } from './header-lists.ts';
 import {
+  cutUnaryRequest,
   MESSAGE_PREFIX_BYTES,
   MessageReader,
+  manyRequests,
+  noUnaryRequest,
   tooMuchHeld,
   writeMessagePrefix,
 } from './message-reader.ts';
@@ -28,7 +29,7 @@ export class UnaryExchange extends OpenCall implements StreamReader, WaitingCall
   readonly #rpc: UnaryRpc;
   #reader: MessageReader | undefined;
   #request: Uint8Array | undefined;
-  /** Bytes of a request that is complete while the end of its stream is still to come. */
+  /** Size of a complete request that is waiting for END_STREAM. */
   #keptBytes = 0;
   #isOver = false;
   #isWaiting = false;
@@ -86,13 +87,13 @@ export class UnaryExchange extends OpenCall implements StreamReader, WaitingCall
     if (this.#settled()) this.#answer(head, headEnd, body);
   }
 
-  answerInPieces(head: Uint8Array, headEnd: number, pieces: readonly Uint8Array[]): void {
+  answerInPieces(head: Uint8Array, headEnd: number, chunks: readonly Uint8Array[]): void {
     if (!this.#settled()) return;
     this.#finish();
-    writeMessagePrefix(head, headEnd - REPLY_ROOM_BYTES + sizeOf(pieces));
+    writeMessagePrefix(head, headEnd - REPLY_ROOM_BYTES + sizeOf(chunks));
     const stream = this.#stream;
     stream.sendHeaders(answerHead, false);
-    stream.sendDataInPieces([head.slice(0, headEnd), ...pieces]);
+    stream.sendDataInChunks([head.slice(0, headEnd), ...chunks]);
     stream.sendTrailers(okTrailers);
   }
 
@@ -121,7 +122,9 @@ export class UnaryExchange extends OpenCall implements StreamReader, WaitingCall
     if (isLast) this.#serve(this.#request as Uint8Array);
   }
 
-  /** Counted, or whole requests without an end would pile up; a view would keep all around it. */
+  /**
+   * Keeps a request until END_STREAM: counted against the limit, and without retaining its chunk.
+   */
   #keep(message: Uint8Array, arrived: Buffer): Uint8Array {
     if (!this.#stream.retain(message.length)) throw tooMuchHeld();
     this.#keptBytes = message.length;
@@ -142,13 +145,13 @@ export class UnaryExchange extends OpenCall implements StreamReader, WaitingCall
     } catch (error) {
       return this.#refuse(error);
     }
-    // Told already.
+    // The handler has already replied.
     if (this.#isOver) return;
-    if (result instanceof Uint8Array) return this.#answer(bareHead, REPLY_ROOM_BYTES, result);
+    if (result instanceof Uint8Array) return this.#answer(headScratch, REPLY_ROOM_BYTES, result);
     this.#isWaiting = true;
     this.#owner.enter(this);
     result?.then(
-      (answer) => this.answer(bareHead, REPLY_ROOM_BYTES, answer),
+      (answer) => this.answer(headScratch, REPLY_ROOM_BYTES, answer),
       (error: unknown) => this.fail(error),
     );
   }
@@ -166,7 +169,7 @@ export class UnaryExchange extends OpenCall implements StreamReader, WaitingCall
     this.#stream.sendHeaders(trailersOnly(status), true);
   }
 
-  /** False: nobody waits for the outcome any more. */
+  /** Returns false if the caller no longer waits for the result. */
   #settled(): boolean {
     if (this.#isWaiting) {
       this.#isWaiting = false;
@@ -186,8 +189,8 @@ export class UnaryExchange extends OpenCall implements StreamReader, WaitingCall
   }
 }
 
-/** Of answers that come in one piece. */
-const bareHead = new Uint8Array(REPLY_ROOM_BYTES);
+/** The head of a response that the handler returns as one buffer. */
+const headScratch = new Uint8Array(REPLY_ROOM_BYTES);
 
 /** The usual case: all of the body in one frame, not compressed. */
 function isOneMessage(bytes: Buffer, start: number, end: number): boolean {

@@ -11,9 +11,9 @@ import type { Rpc, RpcStream } from '../rpc.ts';
 import { ErrorCode } from './errors.ts';
 import { Flag, FrameType, PREFACE } from './frames.ts';
 
-/*
- * What a client could do to us at little cost to itself, and the bound that each of it meets. The
- * clock stands still, so that buckets never fill up again.
+/**
+ * Attacks that are cheap for a client, and the limit that stops each. The clock does not advance,
+ * so token buckets never refill.
  */
 
 const echoPath = '/test.Echo/Echo';
@@ -79,7 +79,7 @@ async function assertCalmed(peer: Http2Peer, words: RegExp): Promise<void> {
   await peer.closed();
 }
 
-test('rapid reset: opening and resetting streams without end ends the connection', async () => {
+test('rapid reset: endlessly opening and resetting streams ends the connection', async () => {
   await withPeer(async ({ peer, stuck }) => {
     for (let i = 0; i <= limits.http2Resets.burst; i++) {
       peer.headers(2 * i + 1, stuckPath).message(2 * i + 1, Buffer.from('x'));
@@ -131,12 +131,12 @@ test('streams above the announced number are refused, and the others go on', asy
   );
 });
 
-test('a header block that never ends is cut off, in large pieces or in empty ones', async () => {
-  for (const piece of [Buffer.alloc(16_384), Buffer.alloc(0)]) {
+test('a header block that never ends is cut off, in large chunks or in empty ones', async () => {
+  for (const chunk of [Buffer.alloc(16_384), Buffer.alloc(0)]) {
     await withPeer(async ({ peer }) => {
-      peer.frame(FrameType.headers, 0, 1, piece);
+      peer.frame(FrameType.headers, 0, 1, chunk);
       for (let i = 0; i <= limits.http2ContinuationFramesMax; i++) {
-        peer.frame(FrameType.continuation, 0, 1, piece);
+        peer.frame(FrameType.continuation, 0, 1, chunk);
       }
       await assertCalmed(peer, /header block/);
     });
@@ -155,7 +155,7 @@ test('a header list that is small on the wire and huge in memory is refused', as
   });
 });
 
-test('empty DATA frames without end end the connection', async () => {
+test('a flood of empty DATA frames ends the connection', async () => {
   await withPeer(async ({ peer }) => {
     peer.headers(1, bidiPath);
     for (let i = 0; i <= limits.http2EmptyFrames.burst; i++) peer.frame(FrameType.data, 0, 1);
@@ -174,7 +174,7 @@ test('DATA frames that are nothing but padding count as empty', async () => {
   });
 });
 
-test('SETTINGS without end end the connection', async () => {
+test('a flood of SETTINGS ends the connection', async () => {
   await withPeer(async ({ peer }) => {
     for (let i = 0; i <= limits.http2Settings.burst; i++) peer.settings([[4, 65_535]]);
     await assertCalmed(peer, /SETTINGS/);
@@ -241,7 +241,7 @@ test('windows that overflow end their stream, or the connection', async () => {
   });
 });
 
-test('answers that nobody reads are bounded: the stream that asks for more is reset', async () => {
+test('unread answers are bounded: the stream that asks for more is reset', async () => {
   await withPeer(async ({ peer, streams }) => {
     peer
       .settings([[4, 0]])
@@ -326,7 +326,7 @@ test('whole requests that lack only the end of their streams are bounded', async
     }
     const { blocks } = await peer.answer(refused()?.streamId as number);
     assert.equal(blocks[0]?.['grpc-status'], '8');
-    // Who goes away leaves room for others.
+    // Closed streams make room for others.
     for (let gone = 1; gone < id; gone += 2) {
       peer.number(FrameType.rstStream, gone, ErrorCode.cancel);
     }
@@ -348,7 +348,7 @@ test('a connection without SETTINGS is cut when its time is up', async () => {
   );
 });
 
-test('a silent connection is pinged after two hours and cut when nobody answers', async () => {
+test('a silent connection is pinged after two hours and closed if it does not reply', async () => {
   await withPeer(async ({ peer, clock }) => {
     await peer.until(() => peer.all(FrameType.settings).length >= 2);
     clock.advance(limits.grpcKeepaliveMs);
@@ -442,11 +442,11 @@ test('a frame that arrives byte by byte is understood', async () => {
       const recorder = new Http2Peer();
       const sent: Buffer[] = [];
       recorder.serverSide.on('data', (chunk: Buffer) => sent.push(chunk));
-      recorder.greet().headers(1, echoPath).message(1, Buffer.from('in pieces'));
+      recorder.greet().headers(1, echoPath).message(1, Buffer.from('in chunks'));
       await yieldToLoop();
       recorder.destroy();
       for (const byte of Buffer.concat(sent)) peer.send(Buffer.from([byte]));
-      assert.equal((await peer.answer(1)).body.toString('latin1', 5), 'in pieces');
+      assert.equal((await peer.answer(1)).body.toString('latin1', 5), 'in chunks');
     },
     { greets: false },
   );

@@ -3,20 +3,19 @@ import type { Clock } from '../../../base/clock.ts';
 import { limits } from '../../config/limits.ts';
 import { connectionEnds } from '../connection-ends.ts';
 import type { Keepalive } from '../grpc-server.ts';
-import type { Http2Application } from './application.ts';
 import { ConnectionError, ErrorCode } from './errors.ts';
 import { FrameReader } from './frame-reader.ts';
 import { Flag, WINDOW_DEFAULT } from './frames.ts';
 import { Output, type OutputBlocks } from './output.ts';
-import { PingPolicy } from './ping-policy.ts';
 import { Receiver } from './receiver.ts';
 import { settingsFrame } from './settings.ts';
+import type { Http2Application } from './stream.ts';
 import { StreamTable } from './stream-table.ts';
 
 /*
- *   open ──drain()──→ draining (GOAWAY; new streams until the peer has heard of it) ──no streams──┐
+ *   open ──drain()──→ draining (GOAWAY; new streams until the peer has received it) ──no streams──┐
  *    └── error: GOAWAY with its code; close(): GOAWAY ───────────────────────────→ closing ←──────┘
- *   closing: nothing is read; our last words leave; cut when the peer closes or lingers too long
+ *   closing: nothing is read; final frames are sent; ends when the peer closes or lingers too long
  *   lost: the socket is gone
  */
 type State = 'open' | 'draining' | 'closing' | 'lost';
@@ -27,7 +26,7 @@ export type ConnectionOptions<Head> = {
   readonly keepalive: Keepalive;
   readonly clock: Clock;
   readonly blocks: OutputBlocks;
-  /** Called when something was written outside of a reading turn: `flush` is due. */
+  /** Schedules a `flush` for output that was written outside the handling of a read. */
   readonly flushLater: (connection: Http2Connection<Head>) => void;
   /** The last open stream was closed while the connection is draining. */
   readonly becameIdle: () => void;
@@ -37,10 +36,10 @@ export type ConnectionOptions<Head> = {
 const drainPing = Buffer.from('draining', 'latin1');
 const keepalivePing = Buffer.from('anybody?', 'latin1');
 const STREAM_ID_MAX = 0x7fffffff;
-/** Data stops at half of it, so only headers and acknowledgements can come here. */
+/** Data frames stop at half this size, so only headers and acknowledgements can reach it. */
 const PAUSE_BYTES = 2 * limits.http2SocketUnsentBytesMax;
 
-/** One client's connection over an accepted socket: its turns, its states, its time. */
+/** One client connection on an accepted socket: its reads and writes, states and timeouts. */
 export class Http2Connection<Head> {
   readonly #options: ConnectionOptions<Head>;
   readonly #socket: Duplex;
@@ -55,7 +54,7 @@ export class Http2Connection<Head> {
   #isFlushDue = false;
   #lastReadMs: number;
   #keepalivePingMs: number | undefined;
-  /** Since when unread answers are more than a few. */
+  /** When the backlog of unread responses became large. */
   #stalledSinceMs: number | undefined;
   #answersSeen = 0;
   #closingMs = 0;
@@ -95,7 +94,7 @@ export class Http2Connection<Head> {
     return this.#streams.size;
   }
 
-  /** Lets open streams finish, and those that are on their way; then the connection closes. */
+  /** Lets open and in-flight streams finish, then closes the connection. */
   drain(): void {
     if (this.#state !== 'open') return;
     this.#state = 'draining';
@@ -104,17 +103,17 @@ export class Http2Connection<Head> {
     this.#written();
   }
 
-  /** Aborts open streams. What was written still leaves. */
+  /** Aborts open streams. Output that was already written is still sent. */
   close(): void {
     this.#goAway(ErrorCode.noError, '');
   }
 
-  /** Cuts the connection. */
+  /** Drops the connection at once. */
   destroy(): void {
     this.#lost();
   }
 
-  /** Called every few seconds: what only time can tell. */
+  /** Checks the timeouts; called every few seconds. */
   supervise(nowMs: number): void {
     this.#streams.nowMs = nowMs;
     if (this.#state === 'lost') return;
@@ -126,15 +125,15 @@ export class Http2Connection<Head> {
     if (!this.#receiver.hasSettings && silentMs >= limits.http2HandshakeMs) return this.#lost();
     this.#keepAlive(nowMs, silentMs);
     this.#watchForStall(nowMs);
-    // Of what TLS takes, it says so only later, and there is no `drain` when it was little.
+    // A TLS socket completes writes later and emits no `drain` after a small one.
     this.#output.reclaim();
   }
 
-  /** One write of what the turn has gathered. */
+  /** Sends this turn's output in one write. */
   flush(): void {
     this.#isFlushDue = false;
     this.#output.flush();
-    // A peer that sends and does not read: its answers must not pile up in the socket.
+    // Stop reading from a peer that does not read, or its responses would pile up.
     if (this.#output.unsentBytes > PAUSE_BYTES) this.#socket.pause();
   }
 
@@ -185,8 +184,8 @@ export class Http2Connection<Head> {
     const { sender } = this.#streams;
     if (sender.queuedBytes > 0) {
       sender.pump();
-      // A kernel that takes everything at once calls for more within the same turn: it would go on
-      // until the whole of a long answer is sent.
+      // Flush later. If the kernel accepts everything at once, flushing here would send the whole
+      // of a long response within one turn.
       this.#written();
     }
     if (this.#output.unsentBytes <= PAUSE_BYTES) this.#socket.resume();
@@ -199,7 +198,9 @@ export class Http2Connection<Head> {
     throw new ConnectionError(ErrorCode.enhanceYourCalm, 'too_many_pings');
   }
 
-  /** The answer proves that the peer has read our GOAWAY: what it opened before is here. */
+  /**
+   * The reply proves that the peer has read our GOAWAY, so all its earlier streams have arrived.
+   */
   #pingAnswered(payload: Buffer): void {
     if (this.#state !== 'draining' || this.#isDrainAnnounced || !payload.equals(drainPing)) return;
     this.#isDrainAnnounced = true;
@@ -226,7 +227,7 @@ export class Http2Connection<Head> {
     }
   }
 
-  /** A few bytes may wait for ever, as a watcher's do; memory full of answers may not. */
+  /** A small backlog, such as a watcher's, may wait forever; a large one times out. */
   #watchForStall(nowMs: number): void {
     const waitingBytes = this.#output.unsentBytes + this.#streams.sender.queuedBytes;
     const progress = this.#streams.sender.answers;
@@ -252,7 +253,7 @@ export class Http2Connection<Head> {
     this.#closingMs = this.#streams.nowMs;
     this.#output.flush();
     this.#socket.end();
-    // What still arrives is dropped, so that our last words are not lost in a reset.
+    // Discard further input: unread bytes would cause a reset that loses our final frames.
     this.#socket.resume();
   }
 
@@ -262,5 +263,36 @@ export class Http2Connection<Head> {
     this.#streams.abortAll();
     this.#socket.destroy();
     this.#options.lost(this);
+  }
+}
+
+/**
+ * Limits a client's pings as etcd does: one per configured interval while it has streams, otherwise
+ * one every two hours. A ping after we sent headers or data is always allowed. The third violation
+ * ends the connection.
+ */
+class PingPolicy {
+  readonly #apartMsMin: number;
+  #lastMs = Number.NEGATIVE_INFINITY;
+  #strikes = 0;
+  #answersSeen = 0;
+
+  /** `apartMsMin` is the minimum interval between pings while streams are open. */
+  constructor(apartMsMin: number) {
+    this.#apartMsMin = apartMsMin;
+  }
+
+  /** Returns false after too many pings. `answers` counts the HEADERS and DATA frames sent. */
+  accept(nowMs: number, hasStreams: boolean, answers: number): boolean {
+    const sinceLastMs = nowMs - this.#lastMs;
+    this.#lastMs = nowMs;
+    if (answers !== this.#answersSeen) {
+      this.#answersSeen = answers;
+      this.#strikes = 0;
+      return true;
+    }
+    const apartMs = hasStreams ? this.#apartMsMin : limits.grpcIdlePingMsMin;
+    if (sinceLastMs < apartMs) this.#strikes++;
+    return this.#strikes <= limits.grpcPingStrikesMax;
   }
 }

@@ -15,8 +15,9 @@ export const ErrorCode = {
 export type ErrorCode = (typeof ErrorCode)[keyof typeof ErrorCode];
 
 /**
- * The peer broke the protocol, or a bound, in a way that leaves the connection unusable: it is
- * ended with a GOAWAY that carries the code and these words. Thrown only while frames are read.
+ * The peer violated the protocol or a limit in a way that makes the connection unusable. The
+ * connection ends with a GOAWAY that carries this code and message. Thrown only while reading
+ * frames.
  */
 export class ConnectionError extends Error {
   override readonly name = 'ConnectionError';

@@ -3,7 +3,7 @@ import { FRAME_HEADER_BYTES, FRAME_PAYLOAD_MAX, PREFACE, readUint31 } from './fr
 
 /** Gets each frame once, in order; the payload is `bytes[start, end)`, a view of what arrived. */
 export interface FrameSink {
-  /** False: no further frame is wanted. */
+  /** Returns false to stop reading frames. */
   frame(
     type: number,
     flags: number,
@@ -15,13 +15,13 @@ export interface FrameSink {
 }
 
 /**
- * Cuts what arrives into frames. A frame that lies in one chunk is not copied; one that is split
- * over chunks is gathered in a buffer of its own size, so a peer that sends single bytes makes us
- * hold one frame and copy each byte once.
+ * Splits incoming bytes into frames. A frame within one chunk is not copied. A frame that spans
+ * chunks is collected in a buffer of its size, so even a peer that sends single bytes costs one
+ * frame of memory and one copy per byte.
  */
 export class FrameReader {
   #prefaceAt = 0;
-  // A frame of which a part has arrived: first its header, then header and payload.
+  // A partly received frame: sized for the header first, then for header and payload.
   #partial: Buffer | undefined;
   #have = 0;
 

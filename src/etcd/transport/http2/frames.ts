@@ -29,7 +29,7 @@ export const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n', 'latin1')
 export const WINDOW_MAX = 0x7fffffff;
 export const WINDOW_DEFAULT = 65_535;
 
-/** Writes the nine bytes before a payload and returns the offset behind them. */
+/** Writes the nine-byte frame header and returns the offset after it. */
 export function writeFrameHeader(
   into: Uint8Array,
   at: number,
@@ -62,7 +62,7 @@ export function readUint32(bytes: Uint8Array, at: number): number {
   return readUint31(bytes, at) + ((bytes[at] as number) >>> 7) * 0x80000000;
 }
 
-/** Without the reserved bit. */
+/** Ignores the reserved bit. */
 export function readUint31(bytes: Uint8Array, at: number): number {
   return (
     (((bytes[at] as number) & 0x7f) << 24) |

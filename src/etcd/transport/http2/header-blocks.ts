@@ -3,7 +3,7 @@ import { ConnectionError, ErrorCode } from './errors.ts';
 import { type HeaderFields, HpackDecoder } from './hpack-decoder.ts';
 import { parseRequestFields, type RequestFields } from './request-fields.ts';
 
-/** What a request's header block says; `head` is what the application made of it. */
+/** A decoded request header block; `head` is the application's interpretation of it. */
 export type RequestBlock<Head> =
   | { readonly kind: 'request'; readonly contentLength: number | undefined; readonly head: Head }
   | { readonly kind: 'malformed' };
@@ -15,9 +15,9 @@ const CACHED_BYTES_MAX = 256;
 const CACHED_BLOCKS_MAX = 8;
 
 /**
- * Decodes one connection's header blocks. A client that repeats a request sends the same few
- * indexes again: as long as the dynamic table stays the same, the same bytes mean the same request,
- * and neither decoding nor the application's reading of it is repeated.
+ * Decodes and caches one connection's header blocks. A repeated request consists of the same few
+ * indexes. While the dynamic table is unchanged, equal bytes mean an equal request, so it is
+ * decoded and interpreted only once.
  */
 export class HeaderBlocks<Head> {
   readonly #decoder = new HpackDecoder(limits.http2HeaderListBytesMax);
@@ -51,7 +51,9 @@ export class HeaderBlocks<Head> {
     return block;
   }
 
-  /** The fields, for the table's sake; undefined when they are too many. */
+  /**
+   * Decodes any other block, which keeps the table in sync. Returns undefined if it is too large.
+   */
   other(bytes: Buffer, start: number, end: number): HeaderFields | undefined {
     return this.#decoder.decode(bytes, start, end);
   }
@@ -67,7 +69,7 @@ export class HeaderBlocks<Head> {
   }
 }
 
-/** A block that goes on in CONTINUATION frames. Its end cannot be waited for without bounds. */
+/** Collects a header block from CONTINUATION frames, within limits. */
 export class BlockFragments {
   readonly streamId: number;
   readonly endsStream: boolean;
@@ -79,7 +81,7 @@ export class BlockFragments {
     this.endsStream = endsStream;
   }
 
-  /** Copies: a view would keep all that arrived with it. */
+  /** Copies the fragment, because a view would retain the whole chunk. */
   add(bytes: Buffer, start: number, end: number): void {
     this.#sizeBytes += end - start;
     const isTooMuch =

@@ -3,18 +3,18 @@ import { fieldBytes, HpackTable, headerTableBytesDefault } from './hpack-table.t
 import { decodeHuffman } from './huffman.ts';
 
 /*
- * A header block is a row of fields (RFC 7541, section 6); `n+` is an integer whose first part has
+ * A header block is a list of fields (RFC 7541, section 6); `n+` is an integer whose first part has
  * n bits and which goes on in bytes of seven bits, low ones first, when those are all ones:
  *
  *   1 index 7+                                  a field of the tables
  *   01 name index 6+ │ value                    a field, which joins the dynamic table
  *   001 size 5+                                 the dynamic table's new size; only at the beginning
- *   0000 name index 4+ │ value                  a field (0001: one that nobody should index)
+ *   0000 name index 4+ │ value                  a field (0001: never to be indexed)
  *
  *   value = H length 7+ │ bytes (Huffman code when H); name index 0: the name comes first, likewise
  */
 
-/** Names and values in turns, one character per byte. */
+/** Alternating names and values, one character per byte. */
 export type HeaderFields = readonly string[];
 
 const noBytes = Buffer.alloc(0);
@@ -34,8 +34,8 @@ export class HpackDecoder {
   }
 
   /**
-   * Undefined when the fields are more than the list may hold: then the table is still right and
-   * the next block can be read. A block that is no HPACK breaks the connection.
+   * Returns undefined if the fields exceed the list's size limit; the table stays in sync and the
+   * next block can be read. Invalid HPACK is a connection error.
    */
   decode(bytes: Buffer, start: number, end: number): HeaderFields | undefined {
     this.#bytes = bytes;
@@ -85,7 +85,7 @@ export class HpackDecoder {
     let value = (this.#bytes[this.#at++] as number) & mask;
     if (value < mask) return value;
     for (let shift = 0; ; shift += 7) {
-      // 28 bits are far beyond every index, size and length that could be right.
+      // No valid index, size or length needs more than 28 bits.
       if (this.#at >= this.#end || shift > 21) throw broken('an unfinished or overlong integer');
       const byte = this.#bytes[this.#at++] as number;
       value += (byte & 0x7f) << shift;

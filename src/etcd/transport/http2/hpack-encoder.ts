@@ -27,8 +27,8 @@ export class HpackEncoder {
   }
 
   /**
-   * The peer's bound. Ours never grows beyond the default; a smaller one empties the table first,
-   * so that several changes between two blocks need one announcement.
+   * Applies the peer's table size limit. Our table never exceeds the default. A smaller limit
+   * empties it first, so that several changes between two blocks need only one announcement.
    */
   limitTable(sizeBytesMax: number): void {
     const wanted = Math.min(sizeBytesMax, headerTableBytesDefault);
@@ -44,7 +44,7 @@ export class HpackEncoder {
     if (cached !== undefined && cached.generation === this.#table.generation) return cached.bytes;
     const before = this.#table.generation;
     const bytes = this.#write(list);
-    // A block that changed the table would change it again.
+    // A block that changed the table is not cached: sending it again would repeat the change.
     if (this.#table.generation !== before) return bytes;
     const entry = { list, generation: before, bytes: bytes.slice() };
     if (cached === undefined) this.#cache.push(entry);
@@ -96,7 +96,7 @@ export class HpackEncoder {
 
   #string(text: string): void {
     const packed = huffmanLength(text);
-    // Huffman also when it only ties, as the RFC's examples do.
+    // Huffman coding wins a tie, as in the RFC's examples.
     if (this.#huffman === 'shorter' && packed <= text.length && packed > 0) {
       this.#integer(0x80, 7, packed);
       this.#room(packed);

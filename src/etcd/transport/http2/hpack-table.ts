@@ -15,9 +15,9 @@ const FIRST_DYNAMIC = staticFields.length + 1;
 const staticIndexes = indexStatic();
 
 export class HpackTable {
-  /** Grows with every change: what was derived from the table is valid for one generation. */
+  /** Incremented on every change. Data derived from the table is valid for one generation. */
   generation = 0;
-  // Oldest first; fields before `#first` have left.
+  // Oldest first; fields before `#first` are evicted.
   #names: string[] = [];
   #values: string[] = [];
   #first = 0;
@@ -59,7 +59,7 @@ export class HpackTable {
     this.#evictTo(sizeBytesMax);
   }
 
-  /** The index of this very field, or minus the index of one with this name, or 0. */
+  /** Returns the index of an exact match, the negated index of a name match, or 0. */
   find(name: string, value: string): number {
     const inStatic = staticIndexes.get(name);
     let named = inStatic?.any ?? 0;
@@ -86,7 +86,7 @@ export class HpackTable {
       this.#names[slot] = '';
       this.#values[slot] = '';
     }
-    // Now and then, so that a field costs no more than one move.
+    // Compact only occasionally, so that each field is moved once on average.
     if (this.#first > 64 && this.#first * 2 > this.#names.length) {
       this.#names = this.#names.slice(this.#first);
       this.#values = this.#values.slice(this.#first);
@@ -95,7 +95,7 @@ export class HpackTable {
   }
 }
 
-/** What a field counts towards a table and a header list (RFC 7541, section 4.1). */
+/** A field's size for the limits of tables and header lists (RFC 7541, section 4.1). */
 export function fieldBytes(name: string, value: string): number {
   return name.length + value.length + FIELD_OVERHEAD_BYTES;
 }

@@ -122,7 +122,7 @@ test('the single fields of C.2 are decoded, indexed or not', () => {
   }
 });
 
-test('blocks that are no HPACK break the connection', () => {
+test('invalid HPACK blocks break the connection', () => {
   const cases = {
     'index 0': '80',
     'an index beyond the tables': 'be',

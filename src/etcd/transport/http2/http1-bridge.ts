@@ -3,20 +3,19 @@ import { type Duplex, duplexPair } from 'node:stream';
 import { type Clock, systemClock } from '../../../base/clock.ts';
 import { request as httpRequest } from '../../../base/node-http.ts';
 import { limits } from '../../config/limits.ts';
-import type { StreamReader } from './application.ts';
 import { ErrorCode } from './errors.ts';
 import type { RequestFields } from './request-fields.ts';
-import type { Http2Stream } from './stream.ts';
+import type { Http2Stream, StreamReader } from './stream.ts';
 
 /*
  * A client that negotiated HTTP/2 inside TLS may ask for `/health` or the gateway, too. Its request
- * is told to our own HTTP/1 server over a pair of connected streams, one pair for each request:
+ * is sent to our own HTTP/1 server over a pair of connected streams, one pair for each request:
  *
  *   stream ─fields, body─→ HTTP/1 client ═ pair ═ HTTP/1 server
  *   stream ←─status, body─ HTTP/1 client ═ pair ═ HTTP/1 server
  */
 
-/** They speak of one HTTP/1 connection and have no place in HTTP/2 (RFC 9113, section 8.2.2). */
+/** Fields that describe an HTTP/1 connection; HTTP/2 forbids them (RFC 9113, section 8.2.2). */
 const connectionFields = new Set(['connection', 'keep-alive', 'transfer-encoding', 'upgrade']);
 const noPrefix = new Uint8Array(0);
 const noTrailers = { fields: [], isCommon: false };
@@ -37,9 +36,9 @@ class BridgedRequest implements StreamReader {
   readonly #clock: Clock;
   readonly #requestEnded = new AbortController();
   #answer: IncomingMessage | undefined;
-  /** All of the answer is here; what the request still brings is dropped. */
+  /** The response is complete; the rest of the request is discarded. */
   #isAnswered = false;
-  /** Of the request, handed on and not taken yet. */
+  /** Request bytes that were forwarded but not consumed yet. */
   #heldBytes = 0;
 
   constructor(
@@ -66,7 +65,7 @@ class BridgedRequest implements StreamReader {
   data(bytes: Buffer, start: number, end: number, isLast: boolean): void {
     const length = end - start;
     if (this.#isAnswered) this.#stream.giveBack(length);
-    // A copy: the connection's buffer is larger, and the pair may hold what it is given.
+    // Copy the bytes: the pair may keep them, and a view would retain the whole chunk.
     else if (length > 0) {
       const copy = Uint8Array.prototype.slice.call(bytes, start, end);
       this.#heldBytes += length;
@@ -105,13 +104,13 @@ class BridgedRequest implements StreamReader {
   }
 
   /**
-   * An answer may be complete before its request is, as a refusal is. The end of the stream would
-   * then stop the client by a reset, which some take for a broken answer: it waits for the rest.
+   * Ends the stream once the request is complete too. A response such as a refusal can finish
+   * first. Ending then would reset the stream, which some clients treat as a broken response.
    */
   #end(): void {
     this.#isAnswered = true;
     this.#request.destroy();
-    // Nothing else would tell of them.
+    // No callback will return the window for these bytes.
     this.#stream.giveBack(this.#heldBytes);
     const end = (): void => this.#stream.sendTrailers(noTrailers);
     this.#clock.after(limits.lateBodyMs, this.#requestEnded.signal).then(end, end);

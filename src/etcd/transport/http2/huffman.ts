@@ -26,7 +26,7 @@ const FAILS = 1 << 18;
 const NODE_MASK = 0x1ff;
 const { steps, mayEnd } = buildSteps();
 
-/** The text, one character per byte; undefined when the bytes are no such code. */
+/** Returns the text, one character per byte, or undefined if the encoding is invalid. */
 export function decodeHuffman(bytes: Uint8Array, start: number, end: number): string | undefined {
   const wanted = Math.ceil(((end - start) * 8) / 5);
   if (scratch.length < wanted) scratch = Buffer.allocUnsafe(wanted);
@@ -52,7 +52,7 @@ export function huffmanLength(text: string): number {
   return (bits + 7) >> 3;
 }
 
-/** Writes `text` at `at` and returns the offset behind it. */
+/** Writes `text` at `at` and returns the offset after it. */
 export function encodeHuffman(text: string, into: Uint8Array, at: number): number {
   let pending = 0;
   let pendingBits = 0;

@@ -7,7 +7,7 @@ import { seededRandom } from '../../../base/random.ts';
 import { limits } from '../../config/limits.ts';
 import { Output, OutputBlocks } from './output.ts';
 
-/** A kernel that copies what it is given only when it takes it. */
+/** A socket that copies written bytes only when the test lets it accept them. */
 class SlowSocket extends Duplex {
   readonly taken: Buffer[] = [];
   #given: Uint8Array[] = [];
@@ -42,7 +42,7 @@ class SlowSocket extends Duplex {
   }
 }
 
-/** Blocks that know how many were made. */
+/** A pool that counts the blocks it allocates. */
 class CountedBlocks extends OutputBlocks {
   readonly made = new Set<Buffer>();
 
@@ -53,7 +53,7 @@ class CountedBlocks extends OutputBlocks {
   }
 }
 
-test('whatever sockets are slow, each gets its bytes, from blocks that all of them share', async () => {
+test('sockets that share a block pool each get their own bytes, however slow they are', async () => {
   const seed = testSeed();
   console.log(`output seed ${seed}`);
   const random = seededRandom(seed);
@@ -87,7 +87,7 @@ test('whatever sockets are slow, each gets its bytes, from blocks that all of th
   }
 });
 
-test('what a slow socket held is used again once it was taken', async () => {
+test('the blocks of a slow socket are reused once they are sent', async () => {
   const blocks = new CountedBlocks();
   const socket = new SlowSocket();
   const output = new Output(socket, blocks);
@@ -103,7 +103,7 @@ test('what a slow socket held is used again once it was taken', async () => {
   assert.ok(blocks.made.size <= 12, `${blocks.made.size} blocks`);
 });
 
-test('little by little fills one block, however long the socket takes', () => {
+test('small writes share one block, however long the socket takes', () => {
   const blocks = new CountedBlocks();
   const output = new Output(new SlowSocket(), blocks);
   for (let i = 0; i < 100; i++) {
@@ -113,7 +113,7 @@ test('little by little fills one block, however long the socket takes', () => {
   assert.equal(blocks.made.size, 1);
 });
 
-test('a block whose last bytes a socket took later, without a word, is free when it is asked for', () => {
+test('reclaim frees a block that the socket finished sending without a drain event', () => {
   const blocks = new OutputBlocks();
   const socket = new SlowSocket();
   const output = new Output(socket, blocks);
@@ -128,7 +128,7 @@ test('a block whose last bytes a socket took later, without a word, is free when
   assert.deepEqual([blocks.freeCount, drains], [1, 0]);
 });
 
-test('a socket that is over gets nothing, and its bytes count no more', () => {
+test('a closed socket gets no writes, and its bytes are no longer counted', () => {
   const socket = new SlowSocket();
   const output = new Output(socket, new OutputBlocks());
   output.append(Buffer.alloc(100));
@@ -138,7 +138,7 @@ test('a socket that is over gets nothing, and its bytes count no more', () => {
   assert.deepEqual(socket.taken, []);
 });
 
-test('blocks that were needed at once are kept while they are needed, then but for a few let go', () => {
+test('the pool keeps blocks while they are in use, then shrinks to a small reserve', () => {
   const { max, kept } = limits.http2FreeBlocks;
   const blocks = new OutputBlocks();
   const useAtOnce = (count: number): void => {

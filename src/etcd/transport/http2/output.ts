@@ -2,9 +2,8 @@ import type { Duplex } from 'node:stream';
 import { limits } from '../../config/limits.ts';
 
 /*
- * What one turn of the event loop sends on a connection is laid end to end in blocks and leaves
- * with one write. Long content is not copied into them: it goes out from where it is, between parts
- * of blocks.
+ * A connection's output of one event-loop turn is collected in blocks and sent in one write. Long
+ * content is not copied: it is referenced between parts of blocks.
  *
  *   block │ part of a block │ content │ part │ content │ … part being filled … room
  */
@@ -12,10 +11,10 @@ import { limits } from '../../config/limits.ts';
 const BLOCK_BYTES = 64 * 1024;
 const noBlock = Buffer.alloc(0);
 
-/** Blocks that the kernel has taken are used again, by any connection of the server. */
+/** A pool of output blocks, shared by all connections of the server. */
 export class OutputBlocks {
   readonly #free: Buffer[] = [];
-  /** So many of them were free all the time since the last `trim`. */
+  /** The number of blocks that have stayed free since the last `trim`. */
   #spare = 0;
 
   get freeCount(): number {
@@ -34,7 +33,7 @@ export class OutputBlocks {
     if (this.#free.length < limits.http2FreeBlocks.max) this.#free.push(block);
   }
 
-  /** Lets go of what nobody needed since the last call, but for a few. */
+  /** Releases the blocks that were unused since the last call, except for a small reserve. */
   trim(spare = this.#spare): void {
     const surplus = this.#free.length - limits.http2FreeBlocks.kept;
     this.#free.splice(0, Math.max(0, Math.min(spare, surplus)));
@@ -42,23 +41,23 @@ export class OutputBlocks {
   }
 }
 
-/** A block without room, and where it ends among all bytes of the connection. */
+/** A full block and its end offset in the connection's output. */
 type FullBlock = { readonly block: Buffer; readonly end: number };
 
 export class Output {
-  /** The block being filled and where: writers call `room` and then move `at` on themselves. */
+  /** The current block and write position. Writers call `room`, then advance `at` themselves. */
   block: Buffer = noBlock;
   at = 0;
   readonly #socket: Duplex;
   readonly #blocks: OutputBlocks;
   /** Where in `block` the part being filled starts. */
   #from = 0;
-  /** What is in front of that part. */
+  /** The finished parts before the current one. */
   #parts: Uint8Array[] = [];
   #partsBytes = 0;
   /** Oldest first. */
   #full: FullBlock[] = [];
-  /** What the socket was given so far. */
+  /** Total bytes written to the socket. */
   #writtenBytes = 0;
 
   constructor(socket: Duplex, blocks: OutputBlocks) {
@@ -71,7 +70,7 @@ export class Output {
     return this.#partsBytes + this.at - this.#from + this.#socket.writableLength;
   }
 
-  /** Afterwards `block` has this many bytes free at `at`. */
+  /** Ensures that `block` has this many bytes free at `at`. */
   room(bytes: number): void {
     if (this.at + bytes <= this.block.length) return;
     this.#closePart();
@@ -94,7 +93,7 @@ export class Output {
     this.#partsBytes += bytes.length;
   }
 
-  /** One write of everything. */
+  /** Sends everything in one write. */
   flush(): void {
     const { block, at } = this;
     const from = this.#from;
@@ -117,8 +116,8 @@ export class Output {
   }
 
   /**
-   * A block goes back when the kernel holds a copy of its bytes. Of a socket that is slow it may be
-   * filled further meanwhile; what a socket held that is over nobody uses again.
+   * Returns blocks to the pool once the kernel has copied their bytes. The current block of a slow
+   * socket may be filled further meanwhile. Blocks held by a closed socket are never reused.
    */
   reclaim(): void {
     if (!this.#socket.writable) return;

@@ -3,25 +3,25 @@ import { ConnectionError, ErrorCode } from './errors.ts';
 import type { FrameSink } from './frame-reader.ts';
 import { Flag, FrameType, readUint31 } from './frames.ts';
 import { BlockFragments, HeaderBlocks } from './header-blocks.ts';
-import { ReceiveWindow } from './receive-window.ts';
 import { areRegularFields, type RequestFields } from './request-fields.ts';
 import { applySettings } from './settings.ts';
 import type { Http2Stream } from './stream.ts';
+import { ReceiveWindow } from './stream.ts';
 import type { StreamTable } from './stream-table.ts';
 import { TokenBucket } from './token-bucket.ts';
 
-export type ReceiverParts<Head> = {
+type ReceiverParts<Head> = {
   readonly streams: StreamTable<Head>;
   readonly headOf: (request: RequestFields | undefined) => Head;
   readonly pinged: (payload: Buffer) => void;
   readonly pingAnswered: (payload: Buffer) => void;
-  /** False: no further frames are wanted. */
+  /** Returns false to stop reading frames. */
   readonly isReading: () => boolean;
 };
 
 /**
- * The receiving side of a connection: checks each frame against the protocol and its bounds and
- * hands it to its stream. Throws a ConnectionError for what only the end of the connection answers.
+ * The receiving side of a connection: validates each frame against the protocol and the limits, and
+ * passes it to its stream. Throws a ConnectionError if the connection must end.
  */
 export class Receiver<Head> implements FrameSink {
   readonly #parts: ReceiverParts<Head>;
@@ -39,7 +39,7 @@ export class Receiver<Head> implements FrameSink {
     this.#blocks = new HeaderBlocks(parts.headOf);
   }
 
-  /** The peer has introduced itself. */
+  /** Whether the peer's first SETTINGS frame has arrived. */
   get hasSettings(): boolean {
     return this.#hasSettings;
   }
@@ -56,7 +56,7 @@ export class Receiver<Head> implements FrameSink {
       this.#continuation(type, flags, streamId, bytes, start, end);
     } else if (!this.#hasSettings) {
       if (type !== FrameType.settings || (flags & Flag.ack) !== 0) {
-        throw protocolError('the first frame is no SETTINGS');
+        throw protocolError('the first frame is not SETTINGS');
       }
       this.#settingsFrame(flags, streamId, bytes, start, end);
       this.#hasSettings = true;
@@ -126,7 +126,7 @@ export class Receiver<Head> implements FrameSink {
       if (!stream.receiveWindow.receive(length)) {
         return this.#streams.fail(streamId, ErrorCode.flowControlError);
       }
-      // Padding, and frames that are nothing else, are work without content.
+      // Padding is returned to the window at once. A frame without content only causes work.
       stream.giveBack(length - (to - from));
       if (from === to && !this.#emptyFrames.take(this.#streams.nowMs)) {
         throw calm('too many frames without content');
@@ -195,7 +195,7 @@ export class Receiver<Head> implements FrameSink {
   }
 
   #checkHeadersAllowed(streamId: number): void {
-    if ((streamId & 1) === 0) throw protocolError('HEADERS on a stream of ours');
+    if ((streamId & 1) === 0) throw protocolError('HEADERS on a server-initiated stream');
     if (streamId > this.#streams.lastId) return;
     const stream = this.#streams.get(streamId);
     if (stream !== undefined && !stream.isRemoteEnded) return;
@@ -217,7 +217,7 @@ export class Receiver<Head> implements FrameSink {
     if (streamId <= this.#streams.lastId) {
       return this.#trailers(streamId, endsStream, bytes, start, end);
     }
-    // Also of a stream that is refused: the dynamic table belongs to the connection.
+    // Decode even for a refused stream: the dynamic table belongs to the connection.
     const block = this.#blocks.request(bytes, start, end);
     const stream = this.#streams.open(streamId, endsStream, block);
     if (endsStream && stream !== undefined) this.#body(stream, noBody, 0, 0, true);
@@ -300,7 +300,7 @@ export class Receiver<Head> implements FrameSink {
 
 const noBody = Buffer.alloc(0);
 
-/** Bytes of padding at the end; the byte that says so is the first. */
+/** Returns the length of the trailing padding, which the payload's first byte states. */
 function paddingOf(bytes: Buffer, start: number, end: number): number {
   const padBytes = start < end ? (bytes[start] as number) : 256;
   if (padBytes >= end - start) throw protocolError('padding as long as its frame');

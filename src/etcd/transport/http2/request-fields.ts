@@ -1,6 +1,6 @@
 import type { HeaderFields } from './hpack-decoder.ts';
 
-/** A well-formed request's header list, taken apart once. */
+/** The parsed header list of a well-formed request. */
 export type RequestFields = {
   readonly method: string;
   readonly path: string;
@@ -11,7 +11,7 @@ export type RequestFields = {
   readonly fields: HeaderFields;
 };
 
-/** Undefined: malformed (RFC 9113, section 8.2 and 8.3), which is an error of its stream. */
+/** Returns undefined for a malformed list, a stream error (RFC 9113, sections 8.2 and 8.3). */
 export function parseRequestFields(list: HeaderFields): RequestFields | undefined {
   const pseudo = new Map<string, string>();
   let at = 0;
@@ -32,7 +32,7 @@ export function parseRequestFields(list: HeaderFields): RequestFields | undefine
   return { method, path, authority: pseudo.get(':authority'), contentLength, fields };
 }
 
-/** Also what trailers must be. */
+/** Trailers must pass this check too. */
 export function areRegularFields(fields: HeaderFields): boolean {
   for (let i = 0; i < fields.length; i += 2) {
     const name = fields[i] as string;
@@ -46,7 +46,7 @@ export function areRegularFields(fields: HeaderFields): boolean {
 
 const requestPseudoNames = new Set([':method', ':scheme', ':path', ':authority']);
 
-/** They speak of one HTTP/1 connection (RFC 9113, section 8.2.2). */
+/** Fields that describe an HTTP/1 connection; HTTP/2 forbids them (RFC 9113, section 8.2.2). */
 const connectionFields = new Set([
   'connection',
   'keep-alive',
@@ -61,7 +61,7 @@ function isPseudo(name: string): boolean {
 
 const nameCharacters = tableOf("!#$%&'*+-.^_`|~0123456789abcdefghijklmnopqrstuvwxyz");
 
-/** A token without capital letters; so no pseudo-header field either. */
+/** A name is a lower-case token, which rules out pseudo-header fields. */
 function isFieldName(name: string): boolean {
   for (let i = 0; i < name.length; i++) {
     if (nameCharacters[name.charCodeAt(i)] !== 1) return false;

@@ -18,9 +18,9 @@ import type { Http2Stream, SendQueue } from './stream.ts';
 /** Called when a stream's END_STREAM is on its way. */
 export type LocalEnd = (stream: Http2Stream) => void;
 
-/** Fewer bytes are copied faster than they are written as a part of their own. */
+/** Below this size, copying is faster than writing a separate part. */
 const COPIED_BYTES_MAX = 4_096;
-/** So few bytes are copied faster one by one. */
+/** Up to this size, a byte loop is faster than `set`. */
 const BYTEWISE_MAX = 48;
 
 const emptyPayload = new Uint8Array(0);
@@ -37,7 +37,7 @@ export class Sender {
   readonly #ready = new Set<Http2Stream>();
   #window = WINDOW_DEFAULT;
   #initialWindow = WINDOW_DEFAULT;
-  /** Frames of answers so far, for who wants to know whether there were any since. */
+  /** Counts response frames, so that the ping policy can see whether any were sent. */
   answers = 0;
   #queuedBytes = 0;
   #isPumping = false;
@@ -70,19 +70,19 @@ export class Sender {
     if (endsStream) this.#onLocalEnd(stream);
   }
 
-  /** False: too much waits already; nothing was queued. */
+  /** Returns false, and queues nothing, if the backlog is too large. */
   data(stream: Http2Stream, prefix: Uint8Array, prefixBytes: number, bytes: Uint8Array): boolean {
     const length = prefixBytes + bytes.length;
     if (!this.#fits(stream, length)) {
-      return this.dataInPieces(stream, [prefix.slice(0, prefixBytes), bytes]);
+      return this.dataInChunks(stream, [prefix.slice(0, prefixBytes), bytes]);
     }
     this.#wholeFrame(stream, length, prefix, prefixBytes, bytes);
     return true;
   }
 
-  /** As `data`, of bytes that wait where they are. */
-  dataInPieces(stream: Http2Stream, pieces: readonly Uint8Array[]): boolean {
-    const length = sizeOf(pieces);
+  /** Like `data`, but queues the chunks without copying them. */
+  dataInChunks(stream: Http2Stream, chunks: readonly Uint8Array[]): boolean {
+    const length = sizeOf(chunks);
     if (length === 0) return true;
     if (
       this.#queuedBytes > limits.http2UnsentBytesMax ||
@@ -98,7 +98,7 @@ export class Sender {
       trailers: undefined,
       isAwaited: false,
     };
-    for (const piece of pieces) if (piece.length > 0) stream.queue.chunks.push(piece);
+    for (const chunk of chunks) if (chunk.length > 0) stream.queue.chunks.push(chunk);
     stream.queue.sizeBytes += length;
     this.#queuedBytes += length;
     this.#noteReady(stream);
@@ -107,8 +107,8 @@ export class Sender {
   }
 
   /**
-   * A whole answer: `body` is the first `startBytes` of `start`, then `rest`. False: windows or
-   * socket have no room for it as it is; nothing was sent.
+   * Sends a complete response whose body is the first `startBytes` of `start`, then `rest`. Returns
+   * false, and sends nothing, if the windows or the socket have no room for it.
    */
   answer(
     stream: Http2Stream,
@@ -131,7 +131,7 @@ export class Sender {
     else stream.queue.trailers = list;
   }
 
-  /** The stream is closed: what it did not send is dropped. */
+  /** Drops the unsent data of a closed stream. */
   forget(stream: Http2Stream): void {
     if (stream.queue === undefined) return;
     this.#queuedBytes -= stream.queue.sizeBytes;
@@ -172,8 +172,8 @@ export class Sender {
   }
 
   /**
-   * The peer's INITIAL_WINDOW_SIZE also moves the windows of open streams, even below zero. What
-   * may be sent now is left to `pump`: the acknowledgement goes first.
+   * Applies the peer's INITIAL_WINDOW_SIZE, which also shifts the windows of open streams, even
+   * below zero. Sending is left to `pump`, because the acknowledgement must go first.
    */
   setInitialWindow(value: number, streams: Iterable<Http2Stream>): void {
     const change = value - this.#initialWindow;
@@ -195,7 +195,7 @@ export class Sender {
     this.pump();
   }
 
-  /** False: the window would be larger than allowed, an error of the stream. */
+  /** Returns false if the window overflows, which is a stream error. */
   growStreamWindow(stream: Http2Stream, increment: number): boolean {
     stream.sendWindow += increment;
     if (stream.sendWindow > WINDOW_MAX) return false;
@@ -204,7 +204,7 @@ export class Sender {
     return true;
   }
 
-  /** Sends what waits, as far as windows and socket allow. */
+  /** Sends queued data as far as the windows and the socket allow. */
   pump(): void {
     if (this.#isPumping) return;
     this.#isPumping = true;
@@ -255,7 +255,7 @@ export class Sender {
     if (stream.queue !== undefined && stream.sendWindow > 0) this.#ready.add(stream);
   }
 
-  /** One frame, then it is the next stream's turn. */
+  /** Sends one frame and moves the stream to the back of the line. */
   #sendSome(stream: Http2Stream, queue: SendQueue): void {
     const length = Math.min(
       queue.sizeBytes,
@@ -299,7 +299,7 @@ export class Sender {
       queue.offset = 0;
       queue.chunksSent++;
     }
-    // Now and then, so that a long-lived queue gives its sent chunks back.
+    // Drop sent chunks occasionally, so that a long-lived queue does not retain them.
     if (queue.chunksSent >= 64) {
       queue.chunks.splice(0, queue.chunksSent);
       queue.chunksSent = 0;
@@ -341,7 +341,7 @@ export class Sender {
   }
 }
 
-/** As a Buffer: a stream would make one of anything else. */
+/** Returns a Buffer, because a socket would wrap any other view in one. */
 function viewOf(bytes: Uint8Array, start: number, length: number): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset + start, length);
 }

@@ -34,7 +34,7 @@ export type OwnSettings = {
   readonly headerListBytesMax: number;
 };
 
-/** What the peer's settings change for us; the rest of them is only checked. */
+/** Receives the peer's settings that affect us; the others are only validated. */
 export interface SettingsReceiver {
   headerTableBytes(value: number): void;
   initialWindow(value: number): void;

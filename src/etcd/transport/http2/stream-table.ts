@@ -1,23 +1,22 @@
 import { SlotTable } from '../../../base/slot-table.ts';
 import { limits } from '../../config/limits.ts';
 import type { ConnectionEnds } from '../connection-ends.ts';
-import type { Http2Application } from './application.ts';
-import { ClosedStreams } from './closed-streams.ts';
 import { ConnectionError, ErrorCode } from './errors.ts';
 import type { RequestBlock } from './header-blocks.ts';
 import type { HeaderList } from './hpack-encoder.ts';
 import type { Output } from './output.ts';
 import { Sender } from './sender.ts';
+import type { Http2Application } from './stream.ts';
 import { Http2Stream, type StreamOwner } from './stream.ts';
 import { TokenBucket } from './token-bucket.ts';
 
 const STREAM_ID_MAX = 0x7fffffff;
 
-export type StreamTableParts<Head> = {
+type StreamTableParts<Head> = {
   readonly application: Http2Application<Head>;
   readonly output: Output;
   readonly concurrentStreamsMax: number;
-  /** Something was laid out: it must be flushed. */
+  /** Reports new output that needs a flush. */
   readonly written: () => void;
   readonly closed: () => void;
   readonly ends: () => ConnectionEnds;
@@ -33,9 +32,9 @@ export class StreamTable<Head> implements StreamOwner {
   readonly #closed = new ClosedStreams();
   readonly #resets = new TokenBucket(limits.http2Resets);
   #lastId = 0;
-  /** Streams above are ignored: the peer was told. */
+  /** Streams with higher identifiers are ignored, as our GOAWAY announced. */
   #lastIdServed = STREAM_ID_MAX;
-  /** Work that goes on for streams that were aborted. */
+  /** The number of handlers still running for aborted streams. */
   #orphans = 0;
   #retainedBytes = 0;
 
@@ -69,12 +68,12 @@ export class StreamTable<Head> implements StreamOwner {
     return this.#closed.has(id);
   }
 
-  /** Its frames may still arrive and mean nothing. */
+  /** Whether late frames on this stream are discarded. */
   isIgnored(id: number): boolean {
     return id > this.#lastIdServed || this.#closed.isByUs(id);
   }
 
-  /** A request; undefined when it is refused. */
+  /** Opens a stream for a request; returns undefined if it is refused. */
   open(id: number, isRemoteEnded: boolean, block: RequestBlock<Head>): Http2Stream | undefined {
     this.#lastId = id;
     if (id > this.#lastIdServed) return undefined;
@@ -94,7 +93,10 @@ export class StreamTable<Head> implements StreamOwner {
     return stream;
   }
 
-  /** A stream error. Counted like the peer's resets: provoking ours is the same attack. */
+  /**
+   * Resets a stream after an error. This counts as a peer's reset: provoking ours is the same
+   * attack.
+   */
   fail(id: number, code: ErrorCode): void {
     this.#countReset();
     this.sender.resetStream(id, code);
@@ -103,7 +105,9 @@ export class StreamTable<Head> implements StreamOwner {
     else this.#abort(stream, code, true);
   }
 
-  /** Resetting what was not answered costs the peer nothing and us the work. */
+  /**
+   * Resets of unanswered streams are rate-limited: they are free for the peer and waste our work.
+   */
   peerReset(id: number): void {
     const stream = this.#open.get(id);
     if (stream === undefined) return;
@@ -131,8 +135,8 @@ export class StreamTable<Head> implements StreamOwner {
     this.#parts.written();
   }
 
-  sendDataInPieces(stream: Http2Stream, pieces: readonly Uint8Array[]): void {
-    if (!this.sender.dataInPieces(stream, pieces)) this.#tooMuchUnsent(stream);
+  sendDataInChunks(stream: Http2Stream, chunks: readonly Uint8Array[]): void {
+    if (!this.sender.dataInChunks(stream, chunks)) this.#tooMuchUnsent(stream);
     this.#parts.written();
   }
 
@@ -178,13 +182,13 @@ export class StreamTable<Head> implements StreamOwner {
     this.#orphans += delta;
   }
 
-  /** The peer takes nothing of what it asks for. */
+  /** Handles a peer that does not read the responses it asks for. */
   #tooMuchUnsent(stream: Http2Stream): void {
     this.sender.resetStream(stream.id, ErrorCode.enhanceYourCalm);
     this.#abort(stream, ErrorCode.enhanceYourCalm, true);
   }
 
-  /** Our END_STREAM is sent. A peer that still sends is told that it need not (section 8.1). */
+  /** Runs after our END_STREAM. A peer that is still sending is told to stop (section 8.1). */
   #localEnded(stream: Http2Stream): void {
     if (!stream.isRemoteEnded) this.sender.resetStream(stream.id, ErrorCode.noError);
     this.#remove(stream, !stream.isRemoteEnded);
@@ -208,5 +212,32 @@ export class StreamTable<Head> implements StreamOwner {
   #countReset(): void {
     if (this.#resets.take(this.nowMs)) return;
     throw new ConnectionError(ErrorCode.enhanceYourCalm, 'too many streams are reset');
+  }
+}
+
+const REMEMBERED = 256;
+
+/**
+ * Recently closed streams and which side closed them. A late frame is harmless on a stream that we
+ * ended and an error on one that the peer ended. A skipped identifier was never open.
+ */
+class ClosedStreams {
+  readonly #ids = new Int32Array(REMEMBERED);
+  readonly #byUs = new Uint8Array(REMEMBERED);
+  #next = 0;
+
+  add(id: number, isByUs: boolean): void {
+    this.#ids[this.#next] = id;
+    this.#byUs[this.#next] = isByUs ? 1 : 0;
+    this.#next = (this.#next + 1) % REMEMBERED;
+  }
+
+  has(id: number): boolean {
+    return this.#ids.includes(id);
+  }
+
+  isByUs(id: number): boolean {
+    const slot = this.#ids.lastIndexOf(id);
+    return slot >= 0 && this.#byUs[slot] === 1;
   }
 }

@@ -1,8 +1,7 @@
 import type { ConnectionEnds } from '../connection-ends.ts';
-import type { StreamReader } from './application.ts';
 import type { ErrorCode } from './errors.ts';
 import type { HeaderList } from './hpack-encoder.ts';
-import type { ReceiveWindow } from './receive-window.ts';
+import type { RequestFields } from './request-fields.ts';
 
 /*
  *            HEADERS                     END_STREAM received          our END_STREAM sent
@@ -17,7 +16,7 @@ import type { ReceiveWindow } from './receive-window.ts';
 export interface StreamOwner {
   sendHeaders(stream: Http2Stream, list: HeaderList, endsStream: boolean): void;
   sendData(stream: Http2Stream, prefix: Uint8Array, prefixBytes: number, bytes: Uint8Array): void;
-  sendDataInPieces(stream: Http2Stream, pieces: readonly Uint8Array[]): void;
+  sendDataInChunks(stream: Http2Stream, chunks: readonly Uint8Array[]): void;
   sendTrailers(stream: Http2Stream, list: HeaderList): void;
   sendAnswer(
     stream: Http2Stream,
@@ -34,15 +33,15 @@ export interface StreamOwner {
   readonly ends: ConnectionEnds;
 }
 
-/** Unsent bytes, oldest first, and the trailers behind them. */
+/** Unsent bytes, oldest first, and the trailers that follow them. */
 export type SendQueue = {
   readonly chunks: Uint8Array[];
-  /** Chunks and bytes of the next one that were sent. */
+  /** The number of chunks fully sent; `offset` is the position in the next one. */
   chunksSent: number;
   offset: number;
   sizeBytes: number;
   trailers: HeaderList | undefined;
-  /** Somebody was told that there is no room. */
+  /** A writer is waiting for room. */
   isAwaited: boolean;
 };
 
@@ -57,7 +56,7 @@ export class Http2Stream {
   hasAnswered = false;
   sendWindow: number;
   queue: SendQueue | undefined;
-  /** Made when a first DATA frame does not end the stream. */
+  /** Created only if the first DATA frame does not end the stream. */
   receiveWindow: ReceiveWindow | undefined;
   /** Body bytes still to come, when the request announced how many. */
   bodyBytesLeft: number | undefined;
@@ -74,19 +73,19 @@ export class Http2Stream {
   }
 
   /**
-   * The first `prefixBytes` of the prefix are copied at once (it may be used again), `bytes` only
-   * when windows allow: they must not change any more.
+   * Copies the first `prefixBytes` of `prefix` at once, so it may be a scratch buffer. `bytes` may
+   * be queued and must not change afterwards.
    */
   sendData(prefix: Uint8Array, prefixBytes: number, bytes: Uint8Array): void {
     if (!this.isLocalEnded) this.#owner.sendData(this, prefix, prefixBytes, bytes);
   }
 
-  /** Pieces of long data, none of which may change any more. */
-  sendDataInPieces(pieces: readonly Uint8Array[]): void {
-    if (!this.isLocalEnded) this.#owner.sendDataInPieces(this, pieces);
+  /** Sends chunks without copying them; they must not change afterwards. */
+  sendDataInChunks(chunks: readonly Uint8Array[]): void {
+    if (!this.isLocalEnded) this.#owner.sendDataInChunks(this, chunks);
   }
 
-  /** Ends the answer, behind all data. */
+  /** Ends the response after all queued data. */
   sendTrailers(list: HeaderList): void {
     if (!this.isLocalEnded) this.#owner.sendTrailers(this, list);
   }
@@ -109,7 +108,7 @@ export class Http2Stream {
     this.sendTrailers(end);
   }
 
-  /** Ends the stream at once, in both directions; its reader hears nothing any more. */
+  /** Ends the stream at once in both directions. Its reader gets no further calls. */
   reset(code: ErrorCode): void {
     if (!this.isClosed) this.#owner.reset(this, code);
   }
@@ -122,27 +121,27 @@ export class Http2Stream {
     return this.queue?.sizeBytes ?? 0;
   }
 
-  /** Makes the reader hear of `roomAgain` once. */
+  /** Requests one `roomAgain` call to the reader. */
   awaitRoom(): void {
     if (this.queue !== undefined) this.queue.isAwaited = true;
   }
 
-  /** The peer may send as many bytes more. */
+  /** Returns this many bytes to the peer's window. */
   giveBack(bytes: number): void {
     if (!this.isClosed && !this.isRemoteEnded) this.#owner.giveBack(this, bytes);
   }
 
   /**
-   * Counts bytes of requests that are held (or, negative, no longer) against the connection's
-   * bound. False: too much is held, nothing was counted.
+   * Counts buffered request bytes against the connection's limit; a negative number releases them.
+   * Returns false, and counts nothing, if the limit would be exceeded.
    */
   retain(bytes: number): boolean {
     return this.#owner.retain(bytes);
   }
 
   /**
-   * Work that goes on for a stream that was aborted counts as a stream, so that opening and
-   * resetting streams does not pile it up.
+   * Counts a handler that outlives its aborted stream as an open stream, so that opening and
+   * resetting streams cannot pile up work.
    */
   workGoesOn(): void {
     this.#owner.work(1);
@@ -154,3 +153,58 @@ export class Http2Stream {
 }
 
 const nobody: StreamReader = { data: () => {}, roomAgain: () => {}, aborted: () => {} };
+
+/** The request handler of an HTTP/2 connection. */
+export interface Http2Application<Head> {
+  /**
+   * Interprets a request's fields (undefined if they are too large). It must depend on nothing
+   * else, because all requests with the same header block share the result.
+   */
+  head(request: RequestFields | undefined): Head;
+  /** Starts a request, which may be answered at once. Its body goes to the returned reader. */
+  open(stream: Http2Stream, head: Head): StreamReader;
+}
+
+/** The receiving side of one stream. Nothing is called after `aborted`. */
+export interface StreamReader {
+  /**
+   * Delivers `bytes[start, end)` of the body, in order and possibly empty; `isLast` is true exactly
+   * once. The bytes never change, so a view may be kept, but it retains the whole 64 KiB chunk.
+   */
+  data(bytes: Buffer, start: number, end: number, isLast: boolean): void;
+  /** The queue of unsent bytes is short again after `hasRoom` was false. */
+  roomAgain(): void;
+  /** The stream ended before it was answered: the peer reset it, or the connection was lost. */
+  aborted(code: ErrorCode): void;
+}
+
+/**
+ * The flow-control window of a connection or stream. Consumed bytes are returned to the peer in
+ * batches of half the window.
+ */
+export class ReceiveWindow {
+  readonly #sizeBytes: number;
+  #leftBytes: number;
+  #usedBytes = 0;
+
+  constructor(sizeBytes: number) {
+    this.#sizeBytes = sizeBytes;
+    this.#leftBytes = sizeBytes;
+  }
+
+  /** Returns false if the peer exceeded the window. */
+  receive(bytes: number): boolean {
+    this.#leftBytes -= bytes;
+    return this.#leftBytes >= 0;
+  }
+
+  /** The increment to announce now, or 0. */
+  giveBack(bytes: number): number {
+    this.#usedBytes += bytes;
+    if (this.#usedBytes * 2 < this.#sizeBytes) return 0;
+    const increment = this.#usedBytes;
+    this.#usedBytes = 0;
+    this.#leftBytes += increment;
+    return increment;
+  }
+}

@@ -1,6 +1,6 @@
 /**
- * Lets `burst` events pass at once and `perSecond` in the long run. For what costs a peer little
- * and us more: a connection that runs out of tokens is ended.
+ * Allows `burst` events at once and `perSecond` on average. It limits frames that cost us more than
+ * the peer: a connection that runs out of tokens is closed.
  */
 export class TokenBucket {
   readonly #burst: number;
@@ -14,7 +14,7 @@ export class TokenBucket {
     this.#tokens = burst;
   }
 
-  /** False: too many. Time is the monotonic one. */
+  /** Returns false if no token is left. `nowMs` is monotonic. */
   take(nowMs: number): boolean {
     const earned = ((nowMs - this.#filledMs) * this.#perSecond) / 1_000;
     this.#tokens = Math.min(this.#burst, this.#tokens + earned);

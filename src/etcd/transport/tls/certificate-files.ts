@@ -5,16 +5,16 @@ import type { Log } from '../../../base/log.ts';
 import { nodeTls } from '../../../base/node-http.ts';
 import type { TlsSettings } from '../../config/tls-settings.ts';
 
-/** What Go agrees keys by, the ones first that a quantum computer could not open. */
+/** Go's key exchange groups, the post-quantum ones first. */
 const keyExchanges = 'X25519MLKEM768:SecP256r1MLKEM768:SecP384r1MLKEM1024:X25519:P-256:P-384:P-521';
 
-/** Which certificate is shown: the server's, or to other servers, which may want another. */
+/** Selects the certificate: a member may present a different one when it dials other servers. */
 export type ShownTo = 'clients' | 'servers';
 
 /**
- * Certificate, key and authorities as they are on disk now. Like etcd's, they are looked at for
- * every handshake, so a renewed certificate needs no restart; unlike etcd's, the authorities are
- * too, and files that are broken for a moment (half a renewal) leave the last good ones in use.
+ * The certificate, key and authorities currently on disk. As in etcd, the files are checked at
+ * every handshake, so a renewed certificate needs no restart. Unlike in etcd, authorities are
+ * reloaded too, and the last good files stay in use while a renewal is half written.
  */
 export class CertificateFiles {
   readonly #settings: TlsSettings;
@@ -41,7 +41,7 @@ export class CertificateFiles {
     return this.#options;
   }
 
-  /** Whether anything is new since the last call. */
+  /** Reloads changed files and returns whether there were any. */
   refresh(): boolean {
     const stamp = this.#currentStamp();
     if (stamp === this.#stamp) return false;
@@ -91,7 +91,7 @@ export class CertificateFiles {
     return options;
   }
 
-  /** Changes whenever one of the files does, also by a link that points elsewhere. */
+  /** The stamp changes whenever a file does, including when a symlink is redirected. */
   #currentStamp(): string {
     const { trustedCaFile } = this.#settings;
     const files = [this.#certFile, this.#keyFile, trustedCaFile].filter((path) => path !== '');

@@ -2,9 +2,9 @@ import { isIP } from 'node:net';
 import { contextTag, type DerValue, derObjectId, derTag, readDer } from '../../../base/x509/der.ts';
 import { ipBytes, ipText } from '../../../base/x509/ip-bytes.ts';
 
-/** Whom a certificate is for, as Go's library reads it; etcd's rules rest on that reading. */
+/** A certificate's names as Go's library parses them, which etcd's rules depend on. */
 export type CertificateNames = {
-  /** The last one of the subject, as directories write `CN=Users, CN=John`; empty without one. */
+  /** The subject's last CN (directories write `CN=Users, CN=John`), or empty. */
   readonly commonName: string;
   readonly dnsNames: readonly string[];
   /** Four bytes or sixteen. */
@@ -30,8 +30,8 @@ const ipAddress = contextTag(7, false);
 const subjectPosition = 4;
 
 /**
- * From the certificate's bytes, never from a text made of them, in which a name can look like two.
- * Throws when the subject has a value that Go cannot read either: etcd refuses such a certificate.
+ * Parses the names from DER, because in a text rendering one name can look like two. Throws if the
+ * subject has a value that Go cannot parse either; etcd refuses such a certificate.
  */
 export function readCertificateNames(certificate: Buffer): CertificateNames {
   const [whole] = readDer(certificate);
@@ -129,7 +129,7 @@ const label = '[a-z0-9_][a-z0-9_-]*';
 const hostName = new RegExp(`^${label}(\\.${label})*\\.?$`);
 const namePattern = new RegExp(`^(\\*\\.)?${label}(\\.${label})*$`);
 
-/** A star is a whole first label and nothing else. */
+/** A wildcard is valid only as the entire first label. */
 function matches(pattern: string, name: string): boolean {
   if (!pattern.startsWith('*.')) return pattern === name;
   const dot = name.indexOf('.');

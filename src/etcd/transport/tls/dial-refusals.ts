@@ -1,8 +1,8 @@
 import type { TLSSocket } from 'node:tls';
-import { reasonOf } from './reason.ts';
 import type { RefusalLog } from './refusal-log.ts';
+import { reasonOf } from './refusal-log.ts';
 
-/** Without a connection there was no TLS; that a member is away is told elsewhere. */
+/** Failures in these system calls precede TLS; an unreachable member is logged elsewhere. */
 const beforeTls: ReadonlySet<string | undefined> = new Set(['connect', 'getaddrinfo']);
 
 const hungUp =
@@ -10,8 +10,8 @@ const hungUp =
   'this member, which its log then says';
 
 /**
- * Tells why a TLS connection that was dialed came to nothing. A server that wants another
- * certificate lets the handshake end and then hangs up: only its own log has the reason.
+ * Logs why an outgoing TLS connection failed. A server that rejects our certificate completes the
+ * handshake and then hangs up, so only its own log has the reason.
  */
 export function tellRefusedDial(socket: TLSSocket, to: string, refusals: RefusalLog): void {
   let isSecured = false;

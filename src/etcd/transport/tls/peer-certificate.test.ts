@@ -17,7 +17,7 @@ const forHost: RawAltName = { choice: 2, value: Buffer.from('a.example') };
 const open = configOf([]).security.peers;
 const closed = configOf(['--peer-cert-allowed-cn=member']).security.peers;
 
-test('a member that is dialed has to be the one that was meant', () => {
+test('the certificate of a dialed member must match its host', () => {
   const reasonOf = (host: string, shown: Buffer, settings = open) =>
     serverProblem(host, shown, settings)?.message;
   assert.equal(reasonOf('a.example', certificate('x', forHost)), undefined);
@@ -29,7 +29,7 @@ test('a member that is dialed has to be the one that was meant', () => {
   assert.match(reasonOf('a.example', Buffer.of(1)) ?? '', /malformed/);
 });
 
-test('a member that is dialed has a name that is let in', () => {
+test('a dialed member must have an allowed name', () => {
   assert.equal(serverProblem('a.example', certificate('member', forHost), closed), undefined);
   assert.equal(
     serverProblem('a.example', certificate('other', forHost), closed)?.message,

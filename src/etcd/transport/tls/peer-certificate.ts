@@ -14,9 +14,9 @@ import {
 import { revokedSerials } from './revocation-list.ts';
 
 /**
- * What is asked of a certificate besides a trusted signature, which the handshake has checked: its
- * name, that it is not revoked and, between members, that it belongs to the address it comes from.
- * The reason for a refusal in etcd's words, or undefined.
+ * Checks what the handshake has not: the certificate's name, its revocation and, between members,
+ * that it matches the remote address. Returns the reason for a refusal in etcd's words, or
+ * undefined.
  */
 export async function certificateProblem(
   socket: TLSSocket,
@@ -33,7 +33,7 @@ export async function certificateProblem(
   return settings.crlFile === '' ? undefined : await revocationProblem(shown, settings.crlFile);
 }
 
-/** Without a list every certificate that an authority signed will do. */
+/** Without an allow list, any certificate signed by a trusted authority is accepted. */
 function isAllowed(names: CertificateNames | undefined, settings: TlsSettings): boolean {
   const { allowedCommonNames, allowedHostnames } = settings;
   if (allowedCommonNames.length > 0) {
@@ -44,8 +44,8 @@ function isAllowed(names: CertificateNames | undefined, settings: TlsSettings): 
 }
 
 /**
- * Whom a client's certificate names, for ports that ask for one: a user of that name, when auth is
- * on. Empty when it names nobody.
+ * Returns the CommonName of the client's certificate, which is the user name when auth is on. It is
+ * empty if the certificate has no CommonName.
  */
 export function certificateSubject(socket: TLSSocket): string | undefined {
   const shown = socket.getPeerX509Certificate();
@@ -53,8 +53,8 @@ export function certificateSubject(socket: TLSSocket): string | undefined {
 }
 
 /**
- * What is asked of a member that was dialed: its certificate is for the host of its URL, and has
- * one of the names that this member lets in. Never throws.
+ * Checks a dialed member's certificate: it must match the URL's host and have one of the allowed
+ * names. Never throws.
  */
 export function serverProblem(
   host: string,
@@ -73,7 +73,7 @@ export function serverProblem(
   }
 }
 
-/** Members go on to reach each other by certificates that name their host in the subject alone. */
+/** Members still accept each other's certificates that name the host only in the subject. */
 function isNamedAlone({ dnsNames, commonName }: CertificateNames, host: string): boolean {
   if (dnsNames.length > 0 || isIP(host) !== 0) return false;
   return isCertificateFor({ dnsNames: [commonName], addresses: [], commonName }, host);
@@ -105,7 +105,7 @@ function notFor({ dnsNames, addresses }: CertificateNames, host: string): string
     : `${start} certificate is not valid for any names, but wanted to match ${host}`;
 }
 
-/** By the address's name first, then by the names' addresses; only the former fits a wildcard. */
+/** Tries a reverse lookup first, then forward lookups. Only the former can match a wildcard. */
 async function namesResolveTo(names: readonly string[], address: string): Promise<boolean> {
   const found = await reverse(address).catch(() => []);
   const fits = (host: string): boolean =>

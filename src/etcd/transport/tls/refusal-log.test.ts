@@ -5,7 +5,7 @@ import { type LogFields, silentLog } from '../../../base/log.ts';
 import { limits } from '../../config/limits.ts';
 import { RefusalLog } from './refusal-log.ts';
 
-test('a refusal that repeats is told once in a while, another one at once', () => {
+test('a repeated refusal is logged periodically, a new one at once', () => {
   const lines: LogFields[] = [];
   const clock = new ManualClock();
   const log = {
@@ -27,7 +27,7 @@ test('a refusal that repeats is told once in a while, another one at once', () =
   ]);
 });
 
-test('what is remembered of refusals has a bound', () => {
+test('the number of remembered refusals is bounded', () => {
   let lines = 0;
   const log = { ...silentLog, warn: () => void (lines += 1) };
   const refusals = new RefusalLog(log, new ManualClock());

@@ -2,17 +2,17 @@ import { type Clock, systemClock } from '../../../base/clock.ts';
 import type { Log, LogFields } from '../../../base/log.ts';
 import { limits } from '../../config/limits.ts';
 
-/** When it was told last, and how often it happened since. */
+/** When a refusal was last logged, and how often it has occurred since. */
 type Told = { readonly atMs: number; untold: number };
 
 /**
- * Lines about connections that were refused. Clients try again and again: what repeats is told once
- * in a while, with how often it happened in between.
+ * Logs refused connections. Clients keep retrying, so a repeated refusal is logged only
+ * periodically, with a count.
  */
 export class RefusalLog {
   readonly #log: Log;
   readonly #clock: Clock;
-  /** By sentence, address and reason; oldest first. */
+  /** Keyed by message, address and reason; oldest first. */
   readonly #told = new Map<string, Told>();
 
   constructor(log: Log, clock: Clock = systemClock) {
@@ -20,7 +20,7 @@ export class RefusalLog {
     this.#clock = clock;
   }
 
-  /** `address` is the other end without its port, which is another one each time. */
+  /** `address` is the remote address without the port, which differs on every attempt. */
   tell(message: string, address: string, reason: string, fields: LogFields): void {
     const key = `${message} ${address} ${reason}`;
     const nowMs = this.#clock.monotonicMs();
@@ -38,4 +38,22 @@ export class RefusalLog {
       this.#told.delete(oldest);
     }
   }
+}
+
+/** Explanations of OpenSSL's errors for administrators. */
+const hints: ReadonlyMap<string, string> = new Map([
+  ['http request', 'the client speaks plain HTTP, and this port TLS'],
+  ['tlsv1 alert unknown ca', 'the other side does not trust the certificate of this one'],
+  ['wrong version number', 'the other side does not speak TLS'],
+  ['packet length too long', 'the other side does not speak TLS'],
+]);
+
+/** Why a handshake failed, without OpenSSL's numbers and file names. */
+export function reasonOf(error: unknown): string {
+  if (!(error instanceof Error)) return String(error);
+  const { code, reason } = error as { readonly code?: unknown; readonly reason?: unknown };
+  if (code === 'ECONNRESET') return 'the client hung up during the handshake';
+  if (typeof reason !== 'string') return error.message;
+  const hint = hints.get(reason);
+  return hint === undefined ? `tls: ${reason}` : `tls: ${reason}: ${hint}`;
 }

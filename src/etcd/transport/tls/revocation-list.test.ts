@@ -28,7 +28,7 @@ test('a list that revokes nothing is empty', () => {
   assert.deepEqual([...revokedSerials(none)], []);
 });
 
-test('what is no list is refused', () => {
+test('a malformed list is refused', () => {
   assert.throws(() => revokedSerials(Buffer.from('hello')), /malformed/);
   assert.throws(() => revokedSerials(one.subarray(0, 100)), /malformed/);
   assert.throws(() => revokedSerials(Buffer.alloc(0)), /malformed/);

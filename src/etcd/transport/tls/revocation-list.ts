@@ -10,8 +10,8 @@ import { type DerValue, derTag, readDer } from '../../../base/x509/der.ts';
  */
 
 /**
- * Serial numbers, upper case hex as Node prints them, of a DER or PEM list. Like etcd's, the check
- * trusts whoever can write the file: the list's signature is not looked at.
+ * Returns the serial numbers of a DER or PEM list in upper-case hex, as Node prints them. As in
+ * etcd, the file is trusted and its signature is not verified.
  */
 export function revokedSerials(file: Buffer): ReadonlySet<string> {
   const [list] = readDer(derOf(file));
@@ -31,7 +31,7 @@ export function revokedSerials(file: Buffer): ReadonlySet<string> {
   );
 }
 
-/** Without the zero that only says that the number is not negative. */
+/** Omits the leading zero byte that DER adds to keep a number positive. */
 function formatSerial(bytes: Buffer): string {
   const hex = bytes.toString('hex').toUpperCase();
   return hex.replace(/^(00)+(?=..)/, '');

@@ -1,3 +1,4 @@
+import type { X509Certificate } from 'node:crypto';
 import { constants } from 'node:crypto';
 import type { Socket } from 'node:net';
 import type { Server, TLSSocket } from 'node:tls';
@@ -8,24 +9,22 @@ import type { TlsSettings } from '../../config/tls-settings.ts';
 import { plainAddress } from '../connection-ends.ts';
 import { CertificateFiles } from './certificate-files.ts';
 import { certificateProblem } from './peer-certificate.ts';
-import { reasonOf } from './reason.ts';
-import { RefusalLog } from './refusal-log.ts';
-import { verificationProblem } from './verification.ts';
+import { RefusalLog, reasonOf } from './refusal-log.ts';
 
 export type TlsAcceptorOptions = {
   readonly settings: TlsSettings;
   /** In the order of the server's preference. */
   readonly protocols: readonly ('h2' | 'http/1.1')[];
-  /** `client` or `peer`: whose connections these are, for the log. */
+  /** The kind of port, for log lines. */
   readonly endpoint: 'client' | 'peer';
   readonly log: Log;
-  /** The connection as its user sees it; `alpnProtocol` says what it will speak. */
+  /** Receives the secured connection; `alpnProtocol` is the negotiated protocol. */
   readonly secured: (socket: TLSSocket) => void;
 };
 
 /**
- * The server's side of TLS on connections that somebody else accepted. A handshake that fails or
- * takes too long ends its connection and is a line in the log, nothing else.
+ * Runs the server side of TLS on already accepted connections. A handshake that fails or times out
+ * is logged and closes only its own connection.
  */
 export class TlsAcceptor {
   readonly #options: TlsAcceptorOptions;
@@ -45,10 +44,10 @@ export class TlsAcceptor {
       ...this.#files.options,
       ALPNProtocols: [...protocols],
       requestCert: this.#asksForCertificate,
-      // `#check` refuses it instead, while the connection can still say whose it is and why.
+      // `#check` rejects instead, while the remote address and the reason are still available.
       rejectUnauthorized: false,
       handshakeTimeout: limits.tlsHandshakeTimeoutMs,
-      // A resumed session would skip what is asked of certificates now.
+      // A resumed session would skip the current certificate checks.
       secureOptions: constants.SSL_OP_NO_TICKET,
       noDelay: true,
     });
@@ -65,7 +64,7 @@ export class TlsAcceptor {
         secureOptions: constants.SSL_OP_NO_TICKET,
       });
     }
-    // Asked for once, it is known for good: a client that hangs up has no address any more.
+    // Reading the address caches it; it is unavailable once the client has hung up.
     void socket.remoteAddress;
     this.#server.emit('connection', socket);
   }
@@ -92,7 +91,37 @@ export class TlsAcceptor {
   }
 }
 
-/** The connection that was accepted; Node hands out the one around it alone, without its address. */
+/** Returns the accepted socket. Node passes only the TLS wrapper, which has lost the address. */
 function underlying(socket: TLSSocket): Socket {
   return (socket as { readonly _parent?: Socket })._parent ?? socket;
+}
+
+const failed = 'tls: failed to verify certificate: x509:';
+
+const reasons: ReadonlyMap<string, string> = new Map([
+  ...[
+    'UNABLE_TO_GET_ISSUER_CERT',
+    'UNABLE_TO_GET_ISSUER_CERT_LOCALLY',
+    'UNABLE_TO_VERIFY_LEAF_SIGNATURE',
+    'SELF_SIGNED_CERT_IN_CHAIN',
+    'DEPTH_ZERO_SELF_SIGNED_CERT',
+  ].map((code) => [code, 'certificate signed by unknown authority'] as const),
+  [
+    'INVALID_PURPOSE',
+    'certificate specifies an incompatible key usage: its extended key usage lacks clientAuth',
+  ],
+]);
+
+/** Explains in the words of Go's library why a client's certificate failed verification. */
+function verificationProblem(socket: TLSSocket): string {
+  const shown = socket.getPeerX509Certificate();
+  if (shown === undefined) return "tls: client didn't provide a certificate";
+  const code = String(socket.authorizationError);
+  return `${failed} ${reasons.get(code) ?? timeProblem(code, shown) ?? code}`;
+}
+
+function timeProblem(code: string, { validFrom, validTo }: X509Certificate): string | undefined {
+  const start = 'certificate has expired or is not yet valid: it is valid';
+  if (code === 'CERT_HAS_EXPIRED') return `${start} until ${validTo}`;
+  return code === 'CERT_NOT_YET_VALID' ? `${start} from ${validFrom}` : undefined;
 }
