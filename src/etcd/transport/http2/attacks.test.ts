@@ -267,7 +267,7 @@ test('hoarded answers end the connection after a while; a watcher that sleeps st
         .message(1, Buffer.from('go'));
       await peer.until(() => peer.all(FrameType.settings).length >= 3);
       streams[0]?.write(new Uint8Array(bytes));
-      for (const ms of [1, 1, limits.http2StalledMs]) clock.advance(ms);
+      clock.advance(2 * limits.http2SuperviseMs + limits.http2StalledMs);
       if (isEnded) await assertCalmed(peer, /not read/);
       else assert.equal(peer.isClosed, false);
     });
