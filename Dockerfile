@@ -1,4 +1,4 @@
-# One image for both programs: `etcd-ts server …` and `etcd-ts operator …`. It also starts by what was
+# One image for both programs: `etcd-ts server …` and `etcd-ts operator …`. It also accepts commands
 # written for etcd's own image: `etcd …`, `/usr/local/bin/etcd …`, flags alone, `etcdctl …`.
 #
 #   docker build .                                   builds here, on a Node.js 26 image
@@ -28,7 +28,7 @@ FROM ${APP} AS app
 FROM ${BASE}
 COPY --from=app /image/app /app
 COPY --from=app /image/links /usr/local/bin
-# Where people put the data of etcd's image and of Bitnami's: a named volume takes over the owner.
+# The usual data directories of etcd's and Bitnami's images. A named volume inherits their owner.
 COPY --from=app --chown=65532:65532 /image/data /var/lib/etcd
 COPY --from=app --chown=65532:65532 /image/data /etcd-data
 COPY --from=app --chown=65532:65532 /image/data /bitnami/etcd

@@ -27,7 +27,7 @@ const operatorPure = 'api resources model certificates users status reconcile fa
 const outer = rules('src', '', {
   base: ['', 'node:crypto pino'],
   'base/x509': ['', 'node:crypto node:net'],
-  'base/container-limits.ts base/progress-output.ts': ['base', 'node:*'],
+  'base/c-library.ts base/container-limits.ts base/progress-output.ts': ['base', 'node:*'],
   'base/node-http.ts base/process-identity.ts base/typed-program.ts': ['', 'node:*'],
   'version.ts command-choice.ts embedded-api.ts etcd/errors.ts etcd/config/limits.ts': [''],
   'start.ts': ['cli.ts'],

@@ -16,6 +16,7 @@ import { flagUsage } from './config/usage.ts';
 import { openLogOutputs } from './logging/log-outputs.ts';
 import { notifyReady } from './logging/notify-ready.ts';
 import { readBitnamiHabits, withOwnerAdvice } from './member/container-habits.ts';
+import { collectUnderPressure, NodeMemory, releaseWhenIdle } from './member/process-memory.ts';
 import { RunningMember } from './member/running-member.ts';
 import { readIfThere } from './storage/storage-facts.ts';
 
@@ -75,6 +76,9 @@ async function serve(config: Config, log: Log): Promise<number> {
     pid: process.pid,
   });
   endOnBrokenInvariant(log);
+  const memory = new NodeMemory();
+  releaseWhenIdle(memory, systemClock);
+  collectUnderPressure(memory, systemClock, process.constrainedMemory());
   const signal = nextSignal(log);
   const starting = RunningMember.start(config, log).then(
     (member) => ({ kind: 'started' as const, member }),

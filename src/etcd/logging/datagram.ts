@@ -4,6 +4,7 @@
  */
 import type * as Ffi from 'node:ffi';
 import { endianness } from 'node:os';
+import { withCLibrary } from '../../base/c-library.ts';
 
 // Linux's numbers.
 const AF_UNIX = 1;
@@ -19,17 +20,11 @@ const ADDRESS_BYTES_MAX = 108;
  */
 export function sendDatagram(to: string, text: string): boolean {
   const address = socketAddress(to);
-  if (address === undefined || process.platform !== 'linux') return false;
-  try {
-    return withoutWarnings(() => send(address, Buffer.from(text)));
-  } catch {
-    return false;
-  }
+  if (address === undefined) return false;
+  return withCLibrary((ffi) => send(ffi, address, Buffer.from(text))) ?? false;
 }
 
-function send(address: Buffer, message: Buffer): boolean {
-  const ffi = process.getBuiltinModule('node:ffi') as typeof Ffi | undefined;
-  if (ffi === undefined) return false;
+function send(ffi: typeof Ffi, address: Buffer, message: Buffer): boolean {
   const { functions, lib } = ffi.dlopen(null, {
     socket: { arguments: ['int32', 'int32', 'int32'], return: 'int32' },
     sendto: {
@@ -58,15 +53,4 @@ function socketAddress(to: string): Buffer | undefined {
   if (path.length > ADDRESS_BYTES_MAX) return undefined;
   const family = endianness() === 'LE' ? [AF_UNIX, 0] : [0, AF_UNIX];
   return Buffer.concat([Buffer.from(family), path]);
-}
-
-/** Node warns on the standard error that calling the C library is an experiment of its own. */
-function withoutWarnings<T>(run: () => T): T {
-  const emit = process.emitWarning.bind(process);
-  process.emitWarning = () => {};
-  try {
-    return run();
-  } finally {
-    process.emitWarning = emit;
-  }
 }

@@ -104,7 +104,8 @@ async function snapshot(target: Target, scale: Scale): Promise<Figures> {
   });
 }
 
-async function receiveSnapshot(endpoint: string): Promise<number> {
+/** Streams a snapshot and returns its size in MiB. */
+export async function receiveSnapshot(endpoint: string): Promise<number> {
   let bytes = 0;
   let finish: () => void = () => {};
   const finished = new Promise<void>((resolve) => (finish = resolve));

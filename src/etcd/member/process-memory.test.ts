@@ -1,0 +1,61 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { ManualClock } from '../../../test/support/manual-clock.ts';
+import { collectUnderPressure, type ProcessMemory, releaseWhenIdle } from './process-memory.ts';
+
+const MIB = 1024 * 1024;
+
+function fakeProcess() {
+  const now = { anonymous: 200, heap: 20, buffers: 10, activeMs: 0 };
+  const calls: string[] = [];
+  const memory: ProcessMemory = {
+    anonymousBytes: () => now.anonymous * MIB,
+    heapBytes: () => now.heap * MIB,
+    bufferBytes: () => now.buffers * MIB,
+    activeMs: () => now.activeMs,
+    collect: (mode) => void calls.push(mode),
+    trim: () => void calls.push('trim'),
+  };
+  const clock = new ManualClock();
+  const callsWithin = (seconds: number): string[] => {
+    clock.advance(seconds * 1_000);
+    return calls.splice(0);
+  };
+  return { now, memory, clock, callsWithin };
+}
+
+test('memory is released once after a load, and never during it', () => {
+  const { now, memory, clock, callsWithin } = fakeProcess();
+  releaseWhenIdle(memory, clock);
+  const stopLoad = clock.every(1_000, () => (now.activeMs += 100));
+  assert.deepEqual(callsWithin(60), []);
+  stopLoad();
+  assert.deepEqual(callsWithin(60), ['shrink', 'trim']);
+  now.anonymous += 10;
+  assert.deepEqual(callsWithin(60), []);
+  now.anonymous += 20;
+  assert.deepEqual(callsWithin(60), ['shrink', 'trim']);
+});
+
+test('an idle member does not pause to collect a large heap', () => {
+  const { now, memory, clock, callsWithin } = fakeProcess();
+  now.heap = 150;
+  releaseWhenIdle(memory, clock);
+  assert.deepEqual(callsWithin(60), ['trim']);
+});
+
+test('growing buffers force one collection, only in a small container that is half full', () => {
+  for (const [limit, anonymous, expected] of [
+    [256, 200, ['plain', 'trim']],
+    [256, 100, []],
+    [512, 500, []],
+    [0, 500, []],
+  ] as const) {
+    const { now, memory, clock, callsWithin } = fakeProcess();
+    now.anonymous = anonymous;
+    collectUnderPressure(memory, clock, limit * MIB);
+    assert.deepEqual(callsWithin(1), []);
+    now.buffers += 50;
+    assert.deepEqual(callsWithin(1), expected);
+  }
+});

@@ -1,0 +1,127 @@
+/**
+ * Returns unused memory to the system. V8 collects garbage only while the program allocates, and
+ * ignores a container's limit for buffers; the C library keeps what V8 frees. bin/etcd-ts has the
+ * settings that must be in place before Node starts.
+ */
+import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import { withCLibrary } from '../../base/c-library.ts';
+import type { Clock } from '../../base/clock.ts';
+import { readIfThere } from '../storage/storage-facts.ts';
+
+const MIB = 1024 * 1024;
+/** A member is idle after this many seconds in which its event loop worked less than `IDLE_MS`. */
+const IDLE_SECONDS = 5;
+const IDLE_MS = 30;
+/** Less growth since the last release is not worth a pause. */
+const RELEASED_BYTES_MIN = 24 * MIB;
+/** A forced collection blocks the event loop in proportion to the heap; V8 handles larger heaps. */
+const COLLECTED_HEAP_BYTES_MAX = 64 * MIB;
+/** V8 lets 64 MiB and more of dead buffers accumulate, which smaller containers cannot afford. */
+const SMALL_CONTAINER_BYTES = 512 * MIB;
+const PRESSURE_CHECK_MS = 20;
+
+export interface ProcessMemory {
+  /** Resident memory that no file backs, which the kernel cannot reclaim. */
+  anonymousBytes(): number;
+  heapBytes(): number;
+  /** Buffers outside the heap, dead ones included. */
+  bufferBytes(): number;
+  /** The total time that the event loop has worked. */
+  activeMs(): number;
+  /** Runs a full collection; `shrink` also gives up the heap's spare pages. */
+  collect(mode: 'plain' | 'shrink'): void;
+  /** Makes the C library return its free pages. */
+  trim(): void;
+}
+
+/** Releases memory once after each load that made the process grow. */
+export function releaseWhenIdle(memory: ProcessMemory, clock: Clock): void {
+  let activeMs = memory.activeMs();
+  let idleSeconds = 0;
+  let floorBytes = 0;
+  let isTrimDue = false;
+  clock.every(1_000, () => {
+    const before = activeMs;
+    activeMs = memory.activeMs();
+    idleSeconds = activeMs - before < IDLE_MS ? idleSeconds + 1 : 0;
+    if (isTrimDue) {
+      isTrimDue = false;
+      memory.trim();
+      floorBytes = memory.anonymousBytes();
+    }
+    if (idleSeconds < IDLE_SECONDS) return;
+    idleSeconds = 0;
+    const bytes = memory.anonymousBytes();
+    floorBytes = Math.min(floorBytes, bytes);
+    if (bytes - floorBytes < RELEASED_BYTES_MIN) return;
+    if (memory.heapBytes() <= COLLECTED_HEAP_BYTES_MAX) memory.collect('shrink');
+    // V8 frees buffers on another thread, so the trim waits for the next tick.
+    isTrimDue = true;
+  });
+}
+
+/**
+ * In a small container that is more than half full, collects whenever buffers have grown by a
+ * sixteenth of the limit. `limitBytes` is 0 or huge if there is no limit.
+ */
+export function collectUnderPressure(
+  memory: ProcessMemory,
+  clock: Clock,
+  limitBytes: number,
+): void {
+  if (limitBytes === 0 || limitBytes >= SMALL_CONTAINER_BYTES) return;
+  let floorBytes = Infinity;
+  clock.every(PRESSURE_CHECK_MS, () => {
+    const bytes = memory.bufferBytes();
+    floorBytes = Math.min(floorBytes, bytes);
+    if (bytes - floorBytes < limitBytes / 16 || memory.anonymousBytes() < limitBytes / 2) return;
+    memory.collect('plain');
+    memory.trim();
+    floorBytes = memory.bufferBytes();
+  });
+}
+
+/** The real process. The collector and the C library are bound at first use, to keep starts fast. */
+export class NodeMemory implements ProcessMemory {
+  #gc: NodeJS.GCFunction | undefined;
+  #trim: ((keptBytes: bigint) => unknown) | undefined;
+
+  anonymousBytes(): number {
+    const kib = /^RssAnon:\s+(\d+)/m.exec(readIfThere('/proc/self/status') ?? '')?.[1];
+    return Number(kib ?? 0) * 1024;
+  }
+
+  heapBytes(): number {
+    return getHeapStatistics().used_heap_size;
+  }
+
+  bufferBytes(): number {
+    return getHeapStatistics().external_memory;
+  }
+
+  activeMs(): number {
+    return performance.eventLoopUtilization().active;
+  }
+
+  collect(mode: 'plain' | 'shrink'): void {
+    if (this.#gc === undefined) {
+      // While this flag is set, V8 rejects all cached code; so it is set only for this moment.
+      setFlagsFromString('--expose-gc');
+      this.#gc = runInNewContext('gc') as NodeJS.GCFunction;
+      setFlagsFromString('--no-expose-gc');
+    }
+    if (mode === 'plain') this.#gc();
+    else this.#gc({ type: 'major', execution: 'sync', flavor: 'last-resort' });
+  }
+
+  /** Does nothing without glibc or before Node.js 26. */
+  trim(): void {
+    this.#trim ??=
+      withCLibrary(({ dlopen }) => {
+        const library = dlopen(null, { malloc_trim: { arguments: ['uint64'], return: 'int32' } });
+        return (keptBytes: bigint) => library.functions.malloc_trim(keptBytes);
+      }) ?? (() => {});
+    this.#trim(0n);
+  }
+}

@@ -1,0 +1,175 @@
+/**
+ * Installed members under memory limits that the kernel enforces, each in its own control group.
+ * SOAK_SECONDS=86400 runs the small cluster for a day.
+ */
+import assert from 'node:assert/strict';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmdirSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { basename, join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import {
+  decodeCompactionResponse,
+  decodeDeleteRangeResponse,
+  decodeTxnResponse,
+  encodeCompactionRequest,
+  encodeDeleteRangeRequest,
+  encodeTxnRequest,
+} from '../../src/etcd/proto/generated/etcdserverpb.ts';
+import { type Contender, install } from '../bench/contender.ts';
+import { keyAt, putPath, putRequests, txnPath, valueAt } from '../bench/keyspace.ts';
+import { runUnaryLoad } from '../bench/load/unary-load.ts';
+import { Watchers } from '../bench/load/watchers.ts';
+import { median } from '../bench/report.ts';
+import { receiveSnapshot } from '../bench/scenarios/maintenance.ts';
+import { EtcdClient } from '../support/etcd-client.ts';
+import { freePort } from '../support/network/ports.ts';
+import { MemberProcess } from '../support/processes/member-process.ts';
+import { repositoryRoot } from '../support/processes/peers.ts';
+import { until } from '../support/until.ts';
+
+const soakMs = 1_000 * Number(process.env['SOAK_SECONDS'] ?? 0);
+const [groups, limitFile] = existsSync('/sys/fs/cgroup/cgroup.controllers')
+  ? ['/sys/fs/cgroup', 'memory.max']
+  : ['/sys/fs/cgroup/memory', 'memory.limit_in_bytes'];
+const skip = canLimitMemory() ? false : 'needs the right to create memory control groups';
+let installed: Contender | undefined;
+
+function canLimitMemory(): boolean {
+  try {
+    const group = mkdtempSync(join(groups, 'memory-limit-'));
+    const hasLimit = existsSync(join(group, limitFile));
+    rmdirSync(group);
+    return hasLimit;
+  } catch {
+    return false;
+  }
+}
+
+async function startLimited(t: TestContext, size: number, limitMib: number) {
+  installed ??= install('etcd-ts', repositoryRoot);
+  const folder = mkdtempSync(join(tmpdir(), 'memory-limit-'));
+  const members: MemberProcess[] = [];
+  for (let i = 1; i <= size; i += 1) {
+    const group = join(groups, `${basename(folder)}-${i}`);
+    mkdirSync(group);
+    writeFileSync(join(group, limitFile), String(limitMib * 1024 * 1024));
+    const member = new MemberProcess({
+      kind: 'etcd-ts',
+      launcher: installed.launcher,
+      name: `m${i}`,
+      dataDir: join(folder, `m${i}`),
+      logPath: join(folder, `m${i}.log`),
+      clientPort: await freePort(),
+      peerPort: await freePort(),
+      // A slow machine must cause neither an election nor a request timeout.
+      flags: ['--election-timeout=5000'],
+      runBy: ['sh', '-c', `echo $$ >${group}/cgroup.procs && exec "$0" "$@"`],
+    });
+    members.push(member);
+    t.after(async () => {
+      if (!member.isRunning) t.diagnostic(`${await member.exited()}\n${member.logTail(5)}`);
+      await member.kill('SIGKILL');
+      await until('the control group is removed', () => {
+        rmdirSync(group);
+        return true;
+      });
+    });
+  }
+  t.after(() => rmSync(folder, { recursive: true, force: true }));
+  const cluster = members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(',');
+  for (const member of members) member.start(cluster, 'new');
+  await Promise.all(members.map((member) => member.ready()));
+  const first = members[0] as MemberProcess;
+  const client = new EtcdClient(first.endpoint);
+  t.after(() => client.close());
+  return { members, first, client };
+}
+
+function anonymousMib({ pid }: MemberProcess): number {
+  const status = readFileSync(`/proc/${pid}/status`, 'utf8');
+  return Math.round(Number(/^RssAnon:\s+(\d+)/m.exec(status)?.[1]) / 1024);
+}
+
+async function fetchOk(member: MemberProcess, path: string, init?: RequestInit): Promise<void> {
+  const response = await fetch(`${member.clientUrl}${path}`, init);
+  assert.equal(response.status, 200, await response.text());
+}
+
+test('a member limited to 256 MiB takes requests of the largest size', { skip }, async (t) => {
+  const { first, client } = await startLimited(t, 1, 256);
+  const note = (step: string): void => t.diagnostic(`${anonymousMib(first)} MiB after ${step}`);
+  const value = Buffer.from(valueAt(0, 1_570_000));
+  const body = JSON.stringify({ key: btoa('json'), value: value.toString('base64') });
+  for (let i = 0; i < 4; i += 1) await fetchOk(first, '/v3/kv/put', { method: 'POST', body });
+  const [writers, keys] = [8, 176];
+  const write = async (writer: number): Promise<void> => {
+    for (let i = writer; i < keys; i += writers) {
+      await client.put(Buffer.from(keyAt(i)).toString(), value.toString());
+    }
+  };
+  await Promise.all(Array.from({ length: writers }, (_, writer) => write(writer)));
+  note('writing more than the limit');
+  const success = Array.from({ length: 128 }, (_, i) => ({
+    requestPut: { key: keyAt(keys + i), value: valueAt(i, 12_200) },
+  }));
+  assert.ok(
+    (await client.call(txnPath, encodeTxnRequest({ success }), decodeTxnResponse)).succeeded,
+  );
+  const some = { key: keyAt(0), rangeEnd: keyAt(16) };
+  const { kvs } = await client.range(some);
+  assert.equal(kvs.filter((kv) => value.equals(kv.value)).length, 16);
+  note('a range');
+  const all = { key: keyAt(0), rangeEnd: keyAt(keys), startRevision: 1 };
+  const watchers = new Watchers(first.endpoint, [[[all]]]);
+  await watchers.delivered(keys).finally(() => watchers.close());
+  note('a watch of the whole history');
+  assert.ok((await receiveSnapshot(first.endpoint)) > 256);
+  note('a snapshot');
+  const deletion = encodeDeleteRangeRequest({ ...some, rangeEnd: keyAt(8), prevKv: true });
+  const { prevKvs } = await client.call(
+    '/etcdserverpb.KV/DeleteRange',
+    deletion,
+    decodeDeleteRangeResponse,
+  );
+  assert.equal(prevKvs.length, 8);
+  note('a deletion');
+});
+
+test('three members limited to 128 MiB each serve with flat memory', { skip }, async (t) => {
+  const { members, first, client } = await startLimited(t, 3, 128);
+  const keys = 1_000;
+  const all = { key: keyAt(0), rangeEnd: keyAt(keys) };
+  const watchers = new Watchers(first.endpoint, [[[{ ...all, prevKv: true }]]]);
+  t.after(() => watchers.close());
+  await watchers.created(1);
+  const endpoints = members.map(({ endpoint }) => endpoint);
+  const puts = putRequests(keys, { value: valueAt(0, 2_000) });
+  const samples: number[] = [];
+  const endMs = performance.now() + soakMs;
+  for (let round = 1; round <= 30 || performance.now() < endMs; round += 1) {
+    await runUnaryLoad(endpoints, putPath, { connections: 3, streams: 20 }, keys, puts);
+    await watchers.delivered(round * keys);
+    const { kvs, header } = await client.range(all);
+    assert.equal(kvs.filter(({ version }) => version === round).length, keys);
+    const compaction = encodeCompactionRequest({
+      revision: header?.revision ?? 0,
+      physical: round % 10 === 0,
+    });
+    await client.call('/etcdserverpb.KV/Compact', compaction, decodeCompactionResponse);
+    await Promise.all(members.map((member) => fetchOk(member, '/metrics')));
+    samples.push(Math.max(...members.map(anonymousMib)));
+  }
+  // The first third is the warm-up, in which caches fill.
+  const third = Math.floor(samples.length / 3);
+  const [middle, last] = [median(samples.slice(third, -third)), median(samples.slice(-third))];
+  t.diagnostic(`MiB in the last rounds: ${samples.slice(-30).join(' ')}`);
+  assert.ok(last < middle + 16, `memory grew from ${middle} to ${last} MiB`);
+});
