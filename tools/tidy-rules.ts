@@ -19,6 +19,8 @@ export type ImportRule = {
 type Row = readonly [may: string, packages?: string, types?: string];
 
 const state = 'mvcc lease auth alarm membership';
+const stored = `apply ${state} backend wal snap io`;
+const seen = 'api consensus state watch';
 const timing = 'timing/timing.ts';
 const crc = '@node-rs/crc32';
 const kubernetes = '@kubernetes/client-node';
@@ -50,7 +52,9 @@ const clients = rules('src', 'base version.ts etcd/proto etcd/errors.ts', {
 });
 
 const server = rules('src/etcd', '../base ../version.ts proto errors.ts config/limits.ts', {
-  '.': ['', '*'],
+  'main.ts member': ['.', '*'],
+  'bootstrap db state': [`bootstrap db state ${stored} config raft peer metrics`, '*'],
+  'leader storage page': ['config io membership mvcc', 'node:*', `${seen} metrics`],
   config: ['', 'node:* yaml', 'transport/listen.ts'],
   io: ['', 'node:*'],
   'wal backend': ['io', `node:* ${crc}`],
