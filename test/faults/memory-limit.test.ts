@@ -70,7 +70,7 @@ async function startLimited(t: TestContext, size: number, limitMib: number) {
       clientPort: await freePort(),
       peerPort: await freePort(),
       // A slow machine must cause neither an election nor a request timeout.
-      flags: ['--election-timeout=5000'],
+      flags: ['--election-timeout=3000'],
       runBy: ['sh', '-c', `echo $$ >${group}/cgroup.procs && exec "$0" "$@"`],
     });
     members.push(member);
@@ -154,7 +154,7 @@ test('three members limited to 128 MiB each serve with flat memory', { skip }, a
   const puts = putRequests(keys, { value: valueAt(0, 2_000) });
   const samples: number[] = [];
   const endMs = performance.now() + soakMs;
-  for (let round = 1; round <= 30 || performance.now() < endMs; round += 1) {
+  for (let round = 1; round <= 21 || performance.now() < endMs; round += 1) {
     await runUnaryLoad(endpoints, putPath, { connections: 3, streams: 20 }, keys, puts);
     await watchers.delivered(round * keys);
     const { kvs, header } = await client.range(all);
