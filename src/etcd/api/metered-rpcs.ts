@@ -97,10 +97,10 @@ class MeteredReply implements Reply, TimedCall {
     this.#reply.answer(head, headEnd, body);
   }
 
-  answerInPieces(head: Uint8Array, headEnd: number, pieces: readonly Uint8Array[]): void {
-    const isSlow = this.#ended(0, headEnd - REPLY_ROOM_BYTES + sizeOf(pieces));
-    if (isSlow) this.#slow([head.subarray(REPLY_ROOM_BYTES, headEnd), ...pieces]);
-    this.#reply.answerInPieces(head, headEnd, pieces);
+  answerInChunks(head: Uint8Array, headEnd: number, chunks: readonly Uint8Array[]): void {
+    const isSlow = this.#ended(0, headEnd - REPLY_ROOM_BYTES + sizeOf(chunks));
+    if (isSlow) this.#slow([head.subarray(REPLY_ROOM_BYTES, headEnd), ...chunks]);
+    this.#reply.answerInChunks(head, headEnd, chunks);
   }
 
   fail(error: unknown): void {

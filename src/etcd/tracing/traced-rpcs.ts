@@ -117,9 +117,9 @@ class TracedReply implements Reply {
     this.#reply.answer(head, headEnd, body);
   }
 
-  answerInPieces(head: Uint8Array, headEnd: number, pieces: readonly Uint8Array[]): void {
+  answerInChunks(head: Uint8Array, headEnd: number, chunks: readonly Uint8Array[]): void {
     this.ended(undefined);
-    this.#reply.answerInPieces(head, headEnd, pieces);
+    this.#reply.answerInChunks(head, headEnd, chunks);
   }
 
   fail(error: unknown): void {

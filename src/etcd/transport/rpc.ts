@@ -32,7 +32,7 @@ export interface Reply {
    */
   answer(head: Uint8Array, headEnd: number, body: Uint8Array): void;
   /** Like `answer`, with the body in chunks. Long chunks are sent without copying. */
-  answerInPieces(head: Uint8Array, headEnd: number, chunks: readonly Uint8Array[]): void;
+  answerInChunks(head: Uint8Array, headEnd: number, chunks: readonly Uint8Array[]): void;
   fail(error: unknown): void;
 }
 
@@ -57,7 +57,7 @@ export function callInParts(
       answer: (head, headEnd, body) => {
         resolve([concatBytes([head.subarray(REPLY_ROOM_BYTES, headEnd), body])]);
       },
-      answerInPieces: (head, headEnd, chunks) => {
+      answerInChunks: (head, headEnd, chunks) => {
         resolve([head.slice(REPLY_ROOM_BYTES, headEnd), ...chunks]);
       },
       fail: reject,

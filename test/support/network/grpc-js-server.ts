@@ -136,7 +136,7 @@ export class GrpcJsServer implements GrpcServer {
         const result = rpc.handle(request, call, {
           answer: (head, headEnd, body) =>
             answer(Buffer.concat([head.subarray(REPLY_ROOM_BYTES, headEnd), body])),
-          answerInPieces: (head, headEnd, chunks) =>
+          answerInChunks: (head, headEnd, chunks) =>
             answer(Buffer.concat([head.subarray(REPLY_ROOM_BYTES, headEnd), ...chunks])),
           fail: refuse,
         });

@@ -61,7 +61,7 @@ export class RangeCaller implements Caller<RangeResult> {
       const bytes = headEnd - REPLY_ROOM_BYTES + bodyBytes;
       const bytesMax = limits.answerBytesMax;
       if (bytes > bytesMax) return this.failed(answerTooLarge(bytes, bytesMax));
-      return this.#reply.answerInPieces(header.scratch, headEnd, rangeBody(result));
+      return this.#reply.answerInChunks(header.scratch, headEnd, rangeBody(result));
     }
     const end = writeRangeBody(header.scratch, headEnd, result);
     this.#reply.answer(header.scratch, end, emptyBytes);

@@ -93,7 +93,7 @@ export class AnswerCaller implements Caller<TxnAnswer> {
     if (bytes > limits.answerBytesMax)
       return this.failed(answerTooLarge(bytes, limits.answerBytesMax));
     if (rest === undefined) this.#reply.answer(scratch, headEnd, body);
-    else this.#reply.answerInPieces(scratch, headEnd, [body, ...rest]);
+    else this.#reply.answerInChunks(scratch, headEnd, [body, ...rest]);
   }
 
   failed(error: unknown): void {

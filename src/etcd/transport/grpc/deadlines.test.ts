@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ManualClock } from '../../../../test/support/manual-clock.ts';
-import { yieldToLoop } from '../../../base/end-of-turn.ts';
+import { ManualClock, turns } from '../../../../test/support/manual-clock.ts';
 import { Deadlines, type Expiring } from './deadlines.ts';
 
 function callDue(deadlineMs: number, fired: number[]): Expiring {
@@ -21,7 +20,7 @@ test('calls expire in time, earlier ones first, whatever order they came in', as
     [500, [100, 300, 500]],
   ] as const) {
     clock.advance(advance);
-    await yieldToLoop();
+    await turns(1);
     assert.deepEqual(
       fired.map((ms) => ms - start),
       expected,
@@ -38,7 +37,7 @@ test('a removed call does not expire, and one without deadline never does', asyn
   deadlines.add(callDue(Number.POSITIVE_INFINITY, fired));
   deadlines.remove(left);
   clock.advance(1_000_000);
-  await yieldToLoop();
+  await turns(1);
   assert.deepEqual(fired, []);
 });
 
@@ -51,10 +50,10 @@ test('a step of the wall clock does not move deadlines', async () => {
     clock.wallSkewMs = stepMs;
     deadlines.add(callDue(clock.monotonicMs() + 100, fired));
     clock.advance(110);
-    await yieldToLoop();
+    await turns(1);
     assert.equal(fired.length, 1);
     clock.advance(400);
-    await yieldToLoop();
+    await turns(1);
     assert.equal(fired.length, 2);
   }
 });

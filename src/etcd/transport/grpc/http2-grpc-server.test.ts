@@ -1,9 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { gzipSync } from 'node:zlib';
-import { ManualClock } from '../../../../test/support/manual-clock.ts';
+import { ManualClock, turns } from '../../../../test/support/manual-clock.ts';
 import { grpcMessage, Http2Peer } from '../../../../test/support/network/http2-peer.ts';
-import { yieldToLoop } from '../../../base/end-of-turn.ts';
 import { silentLog } from '../../../base/log.ts';
 import { limits } from '../../config/limits.ts';
 import { ErrorCode } from '../http2/errors.ts';
@@ -104,7 +103,7 @@ test('answers of one turn leave with one write', async () => {
       return write(chunk);
     }) as typeof peer.serverSide.write;
     for (const id of [1, 3, 5]) peer.headers(id, waitPath).message(id, Buffer.from('x'));
-    while (finish.length < 3) await yieldToLoop();
+    while (finish.length < 3) await turns(1);
     writes = 0;
     for (const each of finish) each();
     await Promise.all([1, 3, 5].map((id) => peer.answer(id)));
@@ -121,7 +120,7 @@ test('an answer in two chunks is one message, also when windows are too small fo
       [3, 100],
     ] as const) {
       peer.headers(id, replyPath).message(id, Buffer.from('x'));
-      while (replies.length === 0) await yieldToLoop();
+      while (replies.length === 0) await turns(1);
       replies.pop()?.answer(head, REPLY_ROOM_BYTES + 20, new Uint8Array(bodyBytes).fill(2));
       head.fill(1);
       peer.number(FrameType.windowUpdate, id, 100);
@@ -144,14 +143,14 @@ test('an answer in many chunks is one message in full frames, through whatever w
       );
       const whole = grpcMessage(Buffer.concat([Buffer.alloc(20, 1), ...chunks]));
       peer.headers(1, replyPath).message(1, Buffer.from('x'));
-      while (replies.length === 0) await yieldToLoop();
-      replies.pop()?.answerInPieces(head, head.length, chunks);
+      while (replies.length === 0) await turns(1);
+      replies.pop()?.answerInChunks(head, head.length, chunks);
       head.fill(9);
       const answer = peer.answer(1);
       for (let sent = 0; sent < whole.length; sent += 900) {
         if (windows > 65_535) break;
         peer.number(FrameType.windowUpdate, 1, 900).number(FrameType.windowUpdate, 0, 900);
-        await yieldToLoop();
+        await turns(1);
       }
       const { blocks, body } = await answer;
       assert.equal(blocks.at(-1)?.['grpc-status'], '0');
@@ -168,7 +167,7 @@ test('a long answer is spread over event-loop turns even if the socket accepts i
     peer.settings([[4, 0x7fffffff]]).number(FrameType.windowUpdate, 0, 0x7fff0000);
     const answerBytes = 8 * limits.http2SocketUnsentBytesMax;
     peer.headers(1, replyPath).message(1, Buffer.from('x'));
-    while (replies.length === 0) await yieldToLoop();
+    while (replies.length === 0) await turns(1);
     let sent = 0;
     const write = peer.serverSide.write.bind(peer.serverSide);
     peer.serverSide.write = ((chunk: Buffer) => {
@@ -177,12 +176,12 @@ test('a long answer is spread over event-loop turns even if the socket accepts i
     }) as typeof peer.serverSide.write;
     const chunk = new Uint8Array(1_000_000);
     const chunks = Array.from({ length: answerBytes / chunk.length }, () => chunk);
-    replies.pop()?.answerInPieces(new Uint8Array(REPLY_ROOM_BYTES), REPLY_ROOM_BYTES, chunks);
+    replies.pop()?.answerInChunks(new Uint8Array(REPLY_ROOM_BYTES), REPLY_ROOM_BYTES, chunks);
     const answer = peer.answer(1);
     let most = 0;
     for (let isOver = false; !isOver; ) {
       sent = 0;
-      await yieldToLoop();
+      await turns(1);
       most = Math.max(most, sent);
       isOver = peer.all(FrameType.headers).length > 1;
     }
@@ -195,7 +194,7 @@ test('a caller that goes away cancels what is under way, and its outcome is drop
   await withPeer(async ({ peer, clock, calls, replies }) => {
     peer.headers(1, replyPath).message(1, Buffer.from('x'));
     peer.headers(3, replyPath, ['grpc-timeout', '50m']).message(3, Buffer.from('x'));
-    while (replies.length < 2) await yieldToLoop();
+    while (replies.length < 2) await turns(1);
     const canceled: number[] = [];
     for (const [at, call] of calls.entries()) {
       const cancel = () => {
@@ -205,7 +204,7 @@ test('a caller that goes away cancels what is under way, and its outcome is drop
       call.underWay = { cancel };
     }
     peer.number(FrameType.rstStream, 1, ErrorCode.cancel);
-    while (canceled.length === 0) await yieldToLoop();
+    while (canceled.length === 0) await turns(1);
     clock.advance(70);
     const { blocks } = await peer.answer(3);
     assert.equal(blocks.at(-1)?.['grpc-status'], '4');
@@ -303,7 +302,7 @@ test('the server answers a call whose deadline passes', async () => {
   await withPeer(async ({ peer, clock, calls }) => {
     peer.headers(1, waitPath, ['grpc-timeout', '50m']).message(1, Buffer.from('x'));
     peer.headers(3, bidiPath, ['grpc-timeout', '50m']);
-    while (calls.length < 2) await yieldToLoop();
+    while (calls.length < 2) await turns(1);
     clock.advance(70);
     for (const id of [1, 3]) {
       const { blocks } = await peer.answer(id);
@@ -333,7 +332,7 @@ test('large answers wait for windows, frame by frame', async () => {
       .settings([[4, 20_000]])
       .headers(1, bidiPath)
       .message(1, Buffer.from('go'), false);
-    while (streams.length < 1) await yieldToLoop();
+    while (streams.length < 1) await turns(1);
     streams[0]?.write(new Uint8Array(40_000));
     const sent = () => peer.all(FrameType.data).map(({ payload }) => payload.length);
     await peer.until(() => sent().length >= 3);
@@ -347,15 +346,14 @@ test('large answers wait for windows, frame by frame', async () => {
 test('a paused stream stops its sender at the window, and resuming opens it again', async () => {
   await withPeer(async ({ peer, streams }) => {
     peer.headers(1, bidiPath);
-    while (streams.length < 1) await yieldToLoop();
+    while (streams.length < 1) await turns(1);
     const received: number[] = [];
     const stream = streams[0] as RpcStream;
     stream.onMessage = (message) => void received.push(message.length);
     stream.pause();
     const message = Buffer.alloc(16_000);
     for (let i = 0; i < 60; i++) peer.message(1, message, false);
-    await yieldToLoop();
-    await yieldToLoop();
+    await turns(2);
     const grants = () =>
       peer.all(FrameType.windowUpdate).filter(({ streamId }) => streamId === 1).length;
     assert.deepEqual([received.length, grants()], [0, 0]);
@@ -368,7 +366,7 @@ test('a paused stream stops its sender at the window, and resuming opens it agai
 test('stopping sends two GOAWAYs: one that admits in-flight streams, then the final one', async () => {
   await withPeer(async ({ peer, server, finish }) => {
     peer.headers(1, waitPath).message(1, Buffer.from('x'));
-    while (finish.length < 1) await yieldToLoop();
+    while (finish.length < 1) await turns(1);
     const stopped = server.stop(60_000);
     await peer.until(() => peer.all(FrameType.ping).length === 1);
     assert.equal((await peer.goAway()).lastId, 0x7fffffff);

@@ -87,7 +87,7 @@ export class UnaryExchange extends OpenCall implements StreamReader, WaitingCall
     if (this.#settled()) this.#answer(head, headEnd, body);
   }
 
-  answerInPieces(head: Uint8Array, headEnd: number, chunks: readonly Uint8Array[]): void {
+  answerInChunks(head: Uint8Array, headEnd: number, chunks: readonly Uint8Array[]): void {
     if (!this.#settled()) return;
     this.#finish();
     writeMessagePrefix(head, headEnd - REPLY_ROOM_BYTES + sizeOf(chunks));

@@ -1,8 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ManualClock } from '../../../../test/support/manual-clock.ts';
+import { ManualClock, turns } from '../../../../test/support/manual-clock.ts';
 import { grpcMessage, Http2Peer } from '../../../../test/support/network/http2-peer.ts';
-import { yieldToLoop } from '../../../base/end-of-turn.ts';
 import { silentLog } from '../../../base/log.ts';
 import { limits } from '../../config/limits.ts';
 import { Http2GrpcServer } from '../grpc/http2-grpc-server.ts';
@@ -100,7 +99,7 @@ test('work that goes on for reset streams counts as open streams', async () => {
       peer.headers(5, echoPath).message(5, Buffer.from('x'));
       assert.equal(await peer.reset(5), ErrorCode.refusedStream);
       for (const finish of stuck) finish();
-      await yieldToLoop();
+      await turns(1);
       peer.headers(7, echoPath).message(7, Buffer.from('x'));
       const { blocks } = await peer.answer(7);
       assert.equal(blocks.at(-1)?.['grpc-status'], '0');
@@ -222,7 +221,7 @@ test('more DATA than a window allows ends its stream, or the connection', async 
   await withPeer(async ({ peer, streams }) => {
     peer.headers(1, bidiPath);
     await peer.until(() => peer.frames.length > 0);
-    await yieldToLoop();
+    await turns(1);
     streams[0]?.pause();
     const full = Buffer.alloc(16_384);
     for (let sent = 0; sent <= limits.http2StreamWindowBytes; sent += full.length) {
@@ -280,7 +279,7 @@ test('a peer that sends and does not read is not read either', async () => {
     peer.stopReading();
     const request = Buffer.alloc(10_000);
     for (let i = 0; i < 1_000; i++) peer.headers(2 * i + 1, echoPath).message(2 * i + 1, request);
-    for (let turn = 0; turn < 50; turn++) await yieldToLoop();
+    await turns(50);
     const { writableLength } = peer.serverSide;
     assert.ok(writableLength < 3 * limits.http2SocketUnsentBytesMax, `${writableLength} bytes`);
     peer.readOn();
@@ -298,7 +297,7 @@ test('unfinished requests held for one connection are bounded', async () => {
       peer.headers(id, echoPath).frame(FrameType.data, 0, id, announced);
       for (let i = 0; i < 60; i++) peer.frame(FrameType.data, 0, id, rest);
       sent += 61 * 16_384;
-      await yieldToLoop();
+      await turns(1);
     }
     const refused = () => peer.all(FrameType.headers);
     await peer.until(() => refused().length > 0);
@@ -316,7 +315,7 @@ test('whole requests that lack only the end of their streams are bounded', async
       for (let at = 0; at < whole.length; at += 16_384) {
         peer.frame(FrameType.data, 0, id, whole.subarray(at, at + 16_384));
       }
-      await yieldToLoop();
+      await turns(1);
     };
     let id = 1;
     const refused = () => peer.all(FrameType.headers)[0];
@@ -354,7 +353,7 @@ test('a silent connection is pinged after two hours and closed if it does not re
     clock.advance(limits.grpcKeepaliveMs);
     await peer.until(() => peer.all(FrameType.ping).length === 1);
     peer.frame(FrameType.ping, Flag.ack, 0, peer.all(FrameType.ping)[0]?.payload);
-    await yieldToLoop();
+    await turns(1);
     clock.advance(limits.grpcKeepaliveTimeoutMs);
     assert.equal(peer.isClosed, false);
     clock.advance(limits.grpcKeepaliveMs);
@@ -443,7 +442,7 @@ test('a frame that arrives byte by byte is understood', async () => {
       const sent: Buffer[] = [];
       recorder.serverSide.on('data', (chunk: Buffer) => sent.push(chunk));
       recorder.greet().headers(1, echoPath).message(1, Buffer.from('in chunks'));
-      await yieldToLoop();
+      await turns(1);
       recorder.destroy();
       for (const byte of Buffer.concat(sent)) peer.send(Buffer.from([byte]));
       assert.equal((await peer.answer(1)).body.toString('latin1', 5), 'in chunks');
