@@ -50,7 +50,7 @@ test('a second process on one data directory ends with a clear message', async (
   });
 });
 
-test('state without its log is refused, and nothing is founded anew over it', async (t) => {
+test('state without its log is refused, and no new cluster is created over it', async (t) => {
   await withCluster(t, { size: 1 }, async (cluster) => {
     const member = cluster.member(0);
     await putMany(cluster, member, 'k', 5);
@@ -66,7 +66,7 @@ test('state without its log is refused, and nothing is founded anew over it', as
   });
 });
 
-test('a log that is whole brings lost or older state back', async (t) => {
+test('a complete log rebuilds a lost or outdated state', async (t) => {
   await withCluster(t, { size: 1, flags: ['--snapshot-count=10'] }, async (cluster) => {
     const member = cluster.member(0);
     await putMany(cluster, member, 'a', 30);
@@ -92,7 +92,7 @@ test('a log that is whole brings lost or older state back', async (t) => {
   });
 });
 
-test('lost state whose beginning is no longer in the log is refused with words that help', async (t) => {
+test('lost state whose beginning is no longer in the log is refused with a helpful message', async (t) => {
   const flags = ['--snapshot-count=20', '--snapshot-catchup-entries=5'];
   await withCluster(t, { size: 3, flags }, async (cluster) => {
     const leader = await cluster.leader();
@@ -114,7 +114,7 @@ test('lost state whose beginning is no longer in the log is refused with words t
   });
 });
 
-test('a member with an older log than its state goes on behind the state', async (t) => {
+test('a member with an older log than its state continues after the state', async (t) => {
   await withCluster(t, { size: 3, flags: ['--snapshot-count=20'] }, async (cluster) => {
     const member = cluster.members.find((m) => m !== cluster.member(0)) as MemberProcess;
     await putMany(cluster, member, 'a', 30);

@@ -132,7 +132,7 @@ for (const failure of failures) {
   });
 
   // Informational only: Go etcd trusts the page cache, and some rounds corrupt its files.
-  test(`Go etcd beside it: a disk that ${failure.name}`, { skip: skipGo }, async (t) => {
+  test(`Go etcd for comparison: a disk that ${failure.name}`, { skip: skipGo }, async (t) => {
     const end = await failUnderLoad(t, 'etcd', failure).then(
       () => 'lost nothing',
       (error: Error) => error.message.split('\n', 1)[0],

@@ -56,7 +56,7 @@ class GapWriter {
   }
 }
 
-test('leadership handed around under load loses nothing, and clients see only etcd errors', async (t) => {
+test('transferring leadership under load loses nothing, and clients see only etcd errors', async (t) => {
   const random = faultRandom(t);
   await withCluster(t, { size: 3 }, async (cluster) => {
     const load = new RegisterLoad({ random, clientsPerMember: 2 }).start(t, cluster.members);

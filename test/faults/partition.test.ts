@@ -131,7 +131,7 @@ async function assertCanaryIsFound(load: RegisterLoad, lagging: Node): Promise<v
   assert.notEqual(linearizabilityComplaints(canary).length, 0, 'stale reads went unnoticed');
 }
 
-test('a follower cut off disturbs nobody when it comes back', async (t) => {
+test('a partitioned follower does not disrupt the cluster when it returns', async (t) => {
   faultRandom(t);
   // The timeout is long enough that a slow machine alone causes no election.
   await withNetwork(t, ['--election-timeout=4000'], async (nodes, network) => {

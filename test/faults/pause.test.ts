@@ -75,7 +75,7 @@ test('a lease kept alive at the new leader survives the old one waking up (etcd 
   });
 });
 
-test('an operator that stands still calls no healthy leader dead', async () => {
+test('a paused operator does not declare a healthy leader dead', async () => {
   const up = await UpCluster.start({ size: 3 });
   try {
     for (let round = 0; round < 5 * faultRounds; round += 1) {

@@ -29,7 +29,7 @@ test('clients cannot take the file descriptors that a member needs', async (t) =
       socket.on('close', () => (closed += 1));
       sockets.push(socket);
     }
-    await until('who came too late is cut off', () => closed >= asked - 50);
+    await until('connections over the limit are closed', () => closed >= asked - 50);
     assert.equal(closed, asked - (descriptors - 150 - 1));
     await client.put('a', '2');
     // These calls open new files: a copy of the store, and a snapshot.
@@ -41,7 +41,7 @@ test('clients cannot take the file descriptors that a member needs', async (t) =
   });
 });
 
-test('a member whose log stands still serves, and the lines come when they are read', async (t) => {
+test('a member serves while its log output is blocked, and the lines arrive later', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'full-pipe-'));
   t.after(() => rmSync(folder, { recursive: true }));
   const pipe = join(folder, 'pipe');
@@ -61,9 +61,9 @@ test('a member whose log stands still serves, and the lines come when they are r
   await withCluster(t, { size: 1, runBy, flags }, async (cluster) => {
     await cluster.client(cluster.member(0)).put('a', '1');
     let read = '';
-    const piece = Buffer.alloc(65_536);
+    const chunk = Buffer.alloc(65_536);
     await until('the lines are there', () => {
-      read += piece.toString('utf8', 0, readSync(end, piece));
+      read += chunk.toString('utf8', 0, readSync(end, chunk));
       return read.includes('starting an etcd server') && read.includes('ready to serve');
     });
     assert.equal(await cluster.member(0).stop(), 'code 0');

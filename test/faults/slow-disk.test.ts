@@ -84,7 +84,7 @@ function moveLog(member: MemberProcess): HangingDisk {
   return disk;
 }
 
-test('a leader whose log hangs for three election timeouts keeps leading, reading and every promise', {
+test('a leader whose log hangs for three election timeouts keeps leading and reading, and loses nothing', {
   skip,
 }, async (t) => {
   const random = faultRandom(t);
@@ -106,7 +106,7 @@ test('a leader whose log hangs for three election timeouts keeps leading, readin
         while (performance.now() < thawAtMs) {
           assert.equal(await client.get('before', true), 'the disk hangs');
           const status = await client.status();
-          assert.equal(status.raftTerm, raftTerm, 'nobody else has to lead');
+          assert.equal(status.raftTerm, raftTerm, 'no election takes place');
           assert.equal(status.leader, id);
           await sleep(50);
         }
@@ -158,7 +158,7 @@ test('a lease kept alive elsewhere survives a deposed leader whose log hangs (et
           // The former leader leads again, with any state left from its first term.
           await cluster.lead(stalled);
           await holdFor(expiryMs);
-          await until('nobody keeps the lease alive, and it goes', async () =>
+          await until('the lease expires without renewals', async () =>
             (await cluster.client(successor).get(key)) === undefined ? true : undefined,
           );
         });

@@ -120,7 +120,7 @@ test('a sender killed while it sends a snapshot is replaced by the next leader',
       const isSender = (member: MemberProcess, i: number): boolean =>
         countIn(member, sending) > (counts[i] ?? 0);
       // Any member may lead by now, and the follower may catch up from the log instead.
-      await until('somebody sends a snapshot, or none is needed', async () => {
+      await until('a snapshot is sent, or the log suffices', async () => {
         return cluster.members.some(isSender) || hasCaughtUp(cluster, follower);
       });
       await sleep(random.below(60));

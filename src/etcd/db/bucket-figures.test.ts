@@ -27,7 +27,7 @@ function randomRequest(random: Random, revision: number): InternalRaftRequestIni
   }
 }
 
-test('the figures of the buckets are what a member says of them', async (t) => {
+test('figures computed from the buckets match those of a running member', async (t) => {
   const seed = randomInt(2 ** 31);
   t.diagnostic(`seed ${seed}`);
   const random = seededRandom(seed);

@@ -84,7 +84,7 @@ class KeysCheck {
       for (const [key, record] of table) {
         this.#progress.advance(1);
         if (before !== undefined && compareBytes(before, key) >= 0) {
-          this.#damage('index', key, 'index-order', 'it does not sort behind the key before it');
+          this.#damage('index', key, 'index-order', 'it does not sort after the previous key');
         }
         before = key;
         if (isTombstoneRecord(record)) deletedKeys += 1;
@@ -106,7 +106,12 @@ class KeysCheck {
     }
     if (!equalBytes(record.fields.key, key)) {
       const other = printable(record.fields.key);
-      return this.#damage('index', key, 'index-history', `revision ${at} is of the key ${other}`);
+      return this.#damage(
+        'index',
+        key,
+        'index-history',
+        `revision ${at} belongs to the key ${other}`,
+      );
     }
     const { fields } = record;
     const isSame =
@@ -116,7 +121,7 @@ class KeysCheck {
           fields.version === version &&
           fields.lease === lease));
     if (!isSame) {
-      const message = `it tells otherwise of revision ${at} than the history`;
+      const message = `it disagrees with the history about revision ${at}`;
       this.#damage('index', key, 'index-history', message);
     }
     for (const tree of decodeTrees(bytes)) {
@@ -221,7 +226,7 @@ class KeysCheck {
     const at = `${older.main}.${older.sub}`;
     if (record === undefined) bad('history-chain', `its older version ${at} is missing`);
     else if (!equalBytes(record.fields.key, key)) {
-      bad('history-chain', `its older version ${at} is of ${printable(record.fields.key)}`);
+      bad('history-chain', `its older version ${at} belongs to ${printable(record.fields.key)}`);
     }
   }
 
@@ -325,15 +330,15 @@ export function parseHistoryRecord(bytes: Uint8Array, main: number): HistoryReco
     const { value, modRevision, createRevision } = fields;
     const hasMore = value.length > 0 || modRevision !== 0 || createRevision !== 0;
     return hasMore || keyOf(message).length === 0
-      ? 'a deletion that is more than a key'
+      ? 'a deletion with fields other than its key'
       : { tombstone, fields, previous, previousIsTombstone, jump };
   }
   if (fields.key.length > 0 && fields.modRevision !== main) {
-    return `it says that it is of revision ${fields.modRevision}`;
+    return `it claims revision ${fields.modRevision}`;
   }
   const { createRevision, version } = fields;
   if (fields.key.length > 0 && !(createRevision > 0 && createRevision <= main && version > 0)) {
-    return `created at ${createRevision}, version ${version}: that cannot be`;
+    return `created at ${createRevision}, version ${version}: an impossible combination`;
   }
   return { tombstone, fields, previous, previousIsTombstone, jump };
 }
@@ -352,7 +357,7 @@ function* longKeys(
     }
     for (const { rest, record } of listed(prefix, value, damaged)) {
       if (rest.length === 0)
-        damaged(prefix, 'index-order', 'a key without more bytes is among them');
+        damaged(prefix, 'index-order', 'one of its long keys has an empty suffix');
       else yield [concatBytes([prefix, rest]), record];
     }
   }

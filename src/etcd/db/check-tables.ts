@@ -35,7 +35,7 @@ export function checkTables(
   }
   for (const name of reads.tables) {
     if ((buckets as readonly string[]).includes(name)) continue;
-    findings.waste('table', { table: name }, 'a table that nobody knows');
+    findings.waste('table', { table: name }, 'an unknown table');
   }
   const marks = checkMarks(reads, findings);
   const keys = checkKeys(reads, Math.max(marks.scheduled, marks.finished), findings, progress);
@@ -112,7 +112,7 @@ function checkLeases(reads: LmdbReads, findings: Findings): void {
     const lease = decodeLease(value);
     const id = Buffer.from(key);
     if (id.length !== 8 || id.readBigInt64BE() !== lease.ID) {
-      throw new Error(`it stands under the id ${id.toString('hex')}, not its own`);
+      throw new Error(`it is stored under the id ${id.toString('hex')}, not its own`);
     }
     if (lease.TTL <= 0) throw new Error(`it is granted for ${lease.TTL} s`);
   });
@@ -159,7 +159,7 @@ function checkMembers(reads: LmdbReads, findings: Findings): readonly string[] {
     const { voters, learners } = parseConfStateJson(utf8Text(value));
     const stranger = [...voters, ...learners].find((id) => !members.includes(formatId(id)));
     if (stranger !== undefined && members.length > 0) {
-      throw new Error(`it has ${formatId(stranger)}, which is no member`);
+      throw new Error(`it has ${formatId(stranger)}, which is not a member`);
     }
   });
   return members;
@@ -168,7 +168,7 @@ function checkMembers(reads: LmdbReads, findings: Findings): readonly string[] {
 function checkFormat(reads: LmdbReads, findings: Findings): void {
   const value = reads.get('local', Buffer.from('format'));
   const place = { table: 'local', key: '"format"' };
-  if (value === undefined) findings.damage('record', place, 'the format is not there');
+  if (value === undefined) findings.damage('record', place, 'the format version is missing');
   else if (utf8Text(value) !== '1') {
     findings.damage('record', place, `the format is ${printable(value)}, not "1"`);
   }

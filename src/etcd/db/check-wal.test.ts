@@ -42,7 +42,7 @@ async function check(disk: MemoryDisk): Promise<{ findings: Findings; wal: WalFi
   return { findings, wal: await checkWal(dir, disk, findings) };
 }
 
-test('a whole log has its entries, its marker and nothing to say', async () => {
+test('an intact log reports its entries, its marker and no findings', async () => {
   const { disk, segments } = await newLog();
   const { findings, wal } = await check(disk);
   assert.deepEqual(findings.described, []);
@@ -77,10 +77,10 @@ test('a missing segment is damage', async () => {
   const { disk, segments } = await newLog();
   await disk.remove(segments[1] as string);
   const { findings } = await check(disk);
-  assert.match(findings.first?.message ?? '', /the segment behind .* is missing/);
+  assert.match(findings.first?.message ?? '', /the segment after .* is missing/);
 });
 
-test('a torn end is for the next start to cut off', async () => {
+test('a torn tail is left for the next start to truncate', async () => {
   const { disk, segments } = await newLog();
   const path = segments.at(-1) as string;
   const bytes = Buffer.from(disk.contents(path));

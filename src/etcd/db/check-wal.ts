@@ -31,7 +31,7 @@ export async function checkWal(dir: string, disk: Disk, findings: Findings): Pro
     const before = segments[i - 1];
     const file = `${dir}/${segment.name}`;
     if (before !== undefined && before.seq + 1 !== segment.seq) {
-      findings.damage('wal', { file }, `the segment behind ${before.name} is missing`);
+      findings.damage('wal', { file }, `the segment after ${before.name} is missing`);
       log.interrupted();
       crc = 0;
     }
@@ -190,10 +190,10 @@ export function checkAppliedAgainstWal(
   if (!reachesBack || wal.markerIndex > Math.max(appliedIndex, wal.lastIndex)) {
     const log = `the log has entries ${wal.firstIndex} to ${wal.lastIndex}`;
     const message = `the state ends at index ${appliedIndex}, ${log}, and a snapshot at ${wal.markerIndex}`;
-    findings.damage('state-log', place, `${message}: what is in between is lost here`);
+    findings.damage('state-log', place, `${message}: this member has lost the entries in between`);
   } else if (wal.lastIndex < appliedIndex) {
     const message = `the state is at index ${appliedIndex}, the log ends at ${wal.lastIndex}`;
-    findings.waste('log-behind', place, `${message}; the next start goes on from the state`);
+    findings.waste('log-behind', place, `${message}; the next start continues from the state`);
   }
   if (members.length > 0 && wal.memberId !== '' && !members.includes(wal.memberId)) {
     const message = `the log is of member ${wal.memberId}, which the state does not have`;

@@ -47,7 +47,7 @@ function withPage(number: number, change: (page: Buffer, file: Buffer) => void):
   return dir;
 }
 
-test('a store that nothing happened to is whole', async () => {
+test('an undamaged store has no findings', async () => {
   const report = await checkDir(sample, '');
   assert.deepEqual(report.findings.described, [], `seed ${seed}`);
   assert.ok((report.tables?.keys ?? 0) > 100);
@@ -115,7 +115,7 @@ test('the first bad page is named with its table', async () => {
   assert.match(report.findings.first?.message ?? '', /its header says page 0/);
 });
 
-test('a damaged newest state points to the one before when that is whole', async () => {
+test('a damaged newest state points to the previous one if that is intact', async () => {
   const file = new LmdbFile(data(sample));
   const number = file.metas[0]?.tables.page ?? 0;
   file.close();
@@ -264,7 +264,7 @@ const contradictions: readonly [string, string, (txn: WriteTxn) => void][] = [
       ),
   ],
   [
-    'an applied index that is none',
+    'an invalid applied index',
     'applied-index',
     (txn) => txn.put('meta', Buffer.from('consistent_index'), Buffer.alloc(3)),
   ],
@@ -301,7 +301,7 @@ for (const [what, kind, change] of contradictions) {
 
 const none = new Uint8Array(0);
 
-test('lists of long keys that cannot be read are told one by one, and hide nothing', async () => {
+test('unreadable lists of long keys are reported individually and hide no other keys', async () => {
   const dir = copyOfSample();
   const change = async (by: (txn: WriteTxn) => void): Promise<CheckReport['findings']> => {
     const backend = await openState(dir);

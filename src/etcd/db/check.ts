@@ -132,7 +132,7 @@ async function checkSnapFiles(dir: string, findings: Findings): Promise<void> {
       if ('reason' in parsed) findings.damage('snapshot', { file }, parsed.reason);
     } else if (name.endsWith('.snap.db')) checkSnapDatabase(file, findings);
     else if (name.endsWith('.part') || name.endsWith('.broken')) {
-      findings.waste('left-over', { file }, 'left over; nobody reads it');
+      findings.waste('left-over', { file }, 'left over and unused');
     }
   }
 }

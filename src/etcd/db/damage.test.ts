@@ -46,7 +46,7 @@ function damaged(bytes: Buffer, random: Random): Buffer {
   return copy;
 }
 
-test('a cut snapshot is refused by name, wherever it is cut', async (t) => {
+test('a snapshot truncated anywhere is refused with its file name', async (t) => {
   const dir = folder(t);
   const path = join(dir, 'cut.db');
   const random = freshRandom(t);

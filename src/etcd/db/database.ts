@@ -61,7 +61,7 @@ export async function placeOf(path: string): Promise<DataPlace> {
   const database = join(path, 'member', 'snap', 'db');
   if (await nodeDisk.exists(database)) return { kind: 'etcd', dataDir: path, database };
   const why = 'it has neither member/state nor member/snap/db';
-  throw new DbRefusal(`${path} is no data directory: ${why}${await nearbyDataDir(path)}`);
+  throw new DbRefusal(`${path} is not a data directory: ${why}${await nearbyDataDir(path)}`);
 }
 
 /** Explains why a Go etcd's database may be incomplete; undefined if it is complete. */

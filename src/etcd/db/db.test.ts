@@ -24,7 +24,7 @@ test('commands and arguments are refused in etcdutl’s words, with its exit cod
     [['bogus'], 1, 'Error: unknown command "bogus" for "etcd-ts db"'],
     [['surgery'], 1, 'Error: unknown command "" for "etcd-ts db surgery"'],
     [['surgery', 'bogus'], 1, 'Error: unknown command "bogus" for "etcd-ts db surgery"'],
-    [['export', 'a', '.'], 1, 'Error: "." is no name for a file\n'],
+    [['export', 'a', '.'], 1, 'Error: "." is not a file name\n'],
     [['restore', '.', '--data-dir=x'], 1, 'Error: read .: is a directory\n'],
     [['status'], 128, 'Error: status requires exactly one argument\n'],
     [['status', 'a', 'b'], 128, 'Error: status requires exactly one argument\n'],
@@ -42,7 +42,7 @@ test('commands and arguments are refused in etcdutl’s words, with its exit cod
   }
 });
 
-test('help is no error', async () => {
+test('asking for help is not an error', async () => {
   for (const argv of [['--help'], ['status', '-h'], ['surgery', '--help'], ['surgery', 'help']]) {
     const { code, out, err } = await db(...argv);
     assert.deepEqual([code, err], [0, '']);
@@ -50,7 +50,7 @@ test('help is no error', async () => {
   }
 });
 
-test('a file that is no database is refused by name', async (t) => {
+test('a file that is not a database is refused by name', async (t) => {
   const dir = mkdtempSync(join(tmpdir(), 'db-'));
   t.after(() => rmSync(dir, { recursive: true }));
   const path = join(dir, 'text');
@@ -60,7 +60,7 @@ test('a file that is no database is refused by name', async (t) => {
   assert.match(err, /^Error: .*text: bbolt: no valid meta page: this is not a bbolt file\n$/);
 });
 
-test('what is no data directory of etcd-ts is called what it is, with the command for it', async (t) => {
+test('a wrong kind of path is identified, and the right command is suggested', async (t) => {
   const dir = mkdtempSync(join(tmpdir(), 'db-'));
   t.after(() => rmSync(dir, { recursive: true }));
   const database = join(dir, 'member', 'snap', 'db');

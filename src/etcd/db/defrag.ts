@@ -19,7 +19,7 @@ export const defragCommand: DbCommand = {
   run: async (call) => {
     const place = await placeOf(operand(call, 0));
     if (place.kind !== 'member') {
-      throw new DbRefusal(`${operand(call, 0)} is no data directory of etcd-ts`);
+      throw new DbRefusal(`${operand(call, 0)} is not a data directory of etcd-ts`);
     }
     const lock = await lockMember(place.dataDir, nodeDisk);
     try {

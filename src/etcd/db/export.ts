@@ -61,6 +61,6 @@ function* countedChunks(chunks: Iterable<Uint8Array>, progress: Progress): Itera
 async function refuseFolder(path: string): Promise<void> {
   const found = await stat(path).catch(() => undefined);
   if (path === '' || found?.isDirectory() === true) {
-    throw new DbRefusal(`${JSON.stringify(path)} is no name for a file`);
+    throw new DbRefusal(`${JSON.stringify(path)} is not a file name`);
   }
 }

@@ -14,7 +14,7 @@ function file(t: TestContext, bytes: string): string {
   return path;
 }
 
-test('a file that nobody locks is free, and looking changes nothing of it', (t) => {
+test('an unlocked file is reported as free, and the check does not change it', (t) => {
   const path = file(t, 'some bytes that are no database'.repeat(1000));
   const before = readFileSync(path);
   const { mtimeMs } = statSync(path);

@@ -22,7 +22,7 @@ function numberIn(file: BboltFile, name: string): number {
     const bytes = Buffer.from(value.buffer, value.byteOffset, value.length);
     const number = bytes.length === 8 ? Number(bytes.readBigUInt64BE()) : Number.NaN;
     if (!Number.isSafeInteger(number)) {
-      throw new Error(`bucket meta, ${name}: ${bytes.toString('hex')} is no index of a log`);
+      throw new Error(`bucket meta, ${name}: ${bytes.toString('hex')} is not a log index`);
     }
     return number;
   }

@@ -21,7 +21,7 @@ function databaseOf(buckets: Readonly<Record<string, number>>): BboltFile {
   return new BboltFile(byteSourceOf(Buffer.concat([...streamBbolt(source, planBbolt(source))])));
 }
 
-test('what is done ends at what was promised, for trees of every height', () => {
+test('progress ends at the announced total, for trees of every height', () => {
   for (const buckets of [
     {},
     { key: 0 },

@@ -80,8 +80,8 @@ function chooseMember({ path, memberId, clusterId }: SnapshotSource, members: re
   if (only === undefined) throw new DbRefusal(`${path} names no members: restore it`);
   if (members.length > 1 && (memberId === undefined || clusterId === undefined)) {
     throw new DbRefusal(
-      `${path} is of a cluster with ${members.length} members, ${list}: ` +
-        '--member-id and --cluster-id say who goes on',
+      `${path} is from a cluster with ${members.length} members, ${list}: ` +
+        '--member-id and --cluster-id select the one to import',
     );
   }
   const member = members.find(({ id }) => id === (memberId ?? only.id));

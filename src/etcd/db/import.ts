@@ -26,10 +26,10 @@ const flags: readonly DbFlag[] = [
     defaultText: String(electionTimeoutMsDefault),
     summary: "the member's --election-timeout, which decides how short a lease may be",
   },
-  textFlag('member-id', 'of a snapshot with several members: which one goes on (hexadecimal)'),
+  textFlag('member-id', 'the member to import from a snapshot with several (hexadecimal)'),
   textFlag(
     'cluster-id',
-    'of a snapshot: its cluster (hexadecimal; default: as one member founded it)',
+    'the snapshot’s cluster (hexadecimal; default: derived from its only member)',
   ),
   skipHashCheckFlag,
 ];
@@ -38,7 +38,7 @@ const flags: readonly DbFlag[] = [
 export const importCommand: DbCommand = {
   name: 'import',
   operands: 'SOURCE',
-  summary: "a data directory from a stopped Go etcd's one, or from a snapshot; members stay",
+  summary: 'a data directory from a stopped Go etcd or from a snapshot, with the same members',
   operandCount: 1,
   flags,
   run: async (call) => {

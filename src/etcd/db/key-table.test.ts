@@ -5,7 +5,7 @@ import { utf8Bytes } from '../../base/bytes.ts';
 import { seededRandom } from '../../base/random.ts';
 import { KeyTable } from './key-table.ts';
 
-test('it knows what a map knows', (t) => {
+test('the key table agrees with a Map', (t) => {
   const seed = randomInt(2 ** 31);
   t.diagnostic(`seed ${seed}`);
   const random = seededRandom(seed);

@@ -3,7 +3,7 @@ import { equalBytes } from '../../base/bytes.ts';
 import type { Revision } from '../mvcc/revision.ts';
 
 /*
- * Every key that a history mentions with its newest revision so far, outside the JavaScript heap:
+ * Maps every key in a history to its newest revision so far, outside the JavaScript heap:
  * about 40 bytes and the key itself each, where a map of strings would take five times that.
  *
  *   chunks   the keys' bytes one after the other

@@ -50,7 +50,7 @@ function places(entries: Iterable<readonly [Uint8Array, Uint8Array]>): readonly 
   });
 }
 
-test('a snapshot and later changes are the history of any revision', () => {
+test('a snapshot and later changes reproduce the history at any revision', () => {
   const whole = snapshotOf(all, 6);
   assert.deepEqual(places(whole), ['2.0', '3.0', '3.1', '4.0t', '5.0', '6.0', '6.1t']);
   for (const saved of [3, 4, 5, 6]) {
@@ -70,7 +70,7 @@ test('a snapshot alone can end earlier', () => {
   assert.deepEqual(places(withLaterHistory(snapshotOf(all, 6), history)), ['2.0', '3.0', '3.1']);
 });
 
-test('what the snapshot has compacted is not brought back', () => {
+test('records that the snapshot has compacted are not restored', () => {
   const snapshot = snapshotOf(all, 5).filter(([key]) => {
     return !['2.0', '4.0t'].includes(places([[key, key]])[0] ?? '');
   });
@@ -111,7 +111,7 @@ test('changes of another history are refused, however little they differ', () =>
   }
 });
 
-test('of a first revision that is partial only the same keys are compared', () => {
+test('a partial first revision is compared only on common keys', () => {
   const snapshot = snapshotOf(all, 4);
   const some = [change(3, 'c'), ...all.slice(3)];
   const partial = { savedRevision: 4, isFirstPartial: true };

@@ -250,7 +250,7 @@ class StructureCheck {
   }
 
   #strayEntry(place: Place): void {
-    this.#findings.damage('stray-entry', place, 'an entry that is no table');
+    this.#findings.damage('stray-entry', place, 'an entry that is not a table');
   }
 
   readonly #noTable: VisitEntry = (page, node, place) => {

@@ -10,7 +10,7 @@ import { nodeDisk } from '../io/node-disk.ts';
 import { Membership } from '../membership/membership.ts';
 import { importEtcd } from './import-etcd.ts';
 
-test('members count as the log of etcd 3.5 has them, whatever its database says', async (t) => {
+test('the members in the log of etcd 3.5 override those in its database', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'mend-members-'));
   const dataDir = join(folder, 'theirs');
   await makeEtcdDataDir({ dataDir, keys: 1, hasWrongMembers: true });

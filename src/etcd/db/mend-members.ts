@@ -23,7 +23,7 @@ type Role = 'voter' | 'learner';
 const confChangeEntry = 1;
 const beginning: WalSnapshot = { index: 0, term: 0, confState: undefined };
 
-export type MendParts = {
+type LogSource = {
   readonly dataDir: string;
   readonly walDir: string;
   readonly log: Log;
@@ -35,10 +35,10 @@ export type MendParts = {
  * tools left removed members in the v3 store. 3.5 reads the v2 store and is unaffected, but
  * trusting the v3 store would leave voters out of the quorum.
  */
-export async function mendMembers(parts: MendParts, backend: LmdbBackend): Promise<void> {
-  const roles = await rolesAt(parts, readApplied(backend.latest).index);
+export async function mendMembers(source: LogSource, backend: LmdbBackend): Promise<void> {
+  const roles = await rolesAt(source, readApplied(backend.latest).index);
   if (roles === undefined) {
-    parts.log.warn('the log of etcd does not say who votes: its database is believed');
+    source.log.warn('the log of etcd does not list the voters: using those in its database');
     return;
   }
   for (const member of Membership.load(backend.latest).members()) {
@@ -46,13 +46,13 @@ export async function mendMembers(parts: MendParts, backend: LmdbBackend): Promi
     const key = utf8Bytes(idHex(member.id));
     const fields = { 'member-id': formatId(member.id), name: member.name };
     if (role === undefined) {
-      parts.log.warn('etcd 3.5 left a removed member in its database; it is left out', fields);
+      source.log.warn('etcd 3.5 left a removed member in its database; it is left out', fields);
       backend.write((txn) => {
         txn.delete('members', key);
         txn.put('members_removed', key, utf8Bytes('removed'));
       });
     } else if (member.isLearner !== (role === 'learner')) {
-      parts.log.warn('etcd 3.5 did not note in its database what a member is', { ...fields, role });
+      source.log.warn('etcd 3.5 stored the wrong role for a member', { ...fields, role });
       const mended = { ...member, isLearner: role === 'learner' };
       backend.write((txn) => txn.put('members', key, utf8Bytes(memberJson(mended))));
     }
@@ -61,15 +61,15 @@ export async function mendMembers(parts: MendParts, backend: LmdbBackend): Promi
 
 /** The roles in raft's configuration when this entry of the log had been applied. */
 async function rolesAt(
-  parts: MendParts,
+  source: LogSource,
   index: number,
 ): Promise<ReadonlyMap<bigint, Role> | undefined> {
-  const { walDir } = parts;
+  const { walDir } = source;
   const markers = await Wal.readSnapshots(walDir, index, nodeDisk);
   const marker = markers.findLast((found) => found.index <= index) ?? beginning;
   const roles = new Map<bigint, Role>();
   if (marker.index > 0) {
-    const confState = await confStateOf(parts, marker);
+    const confState = await confStateOf(source, marker);
     if (confState === undefined) return undefined;
     for (const id of confState.voters) roles.set(id, 'voter');
     for (const id of confState.learners) roles.set(id, 'learner');
@@ -81,7 +81,7 @@ async function rolesAt(
 
 /** Markers of etcd 3.4 have no configuration, so it is read from their snapshot file. */
 async function confStateOf(
-  { dataDir }: MendParts,
+  { dataDir }: LogSource,
   { index, term, confState }: WalSnapshot,
 ): Promise<ConfState | undefined> {
   if (confState !== undefined && confState.voters.length > 0) return confState;

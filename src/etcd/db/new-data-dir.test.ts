@@ -39,7 +39,7 @@ for (const [where, walDir] of [
   ['elsewhere', '/data/log'],
   ['beside its own folder', '/data/m/log'],
 ] as const) {
-  test(`a directory with its log ${where} is whole or not there after a power cut`, async () => {
+  test(`a directory with its log ${where} is complete or absent after a power cut`, async () => {
     const counting = new CrashingDisk(await newDisk(), Infinity, seededRandom(0));
     await fill(counting, walDir);
     for (let crashAt = 1; crashAt <= counting.operations; crashAt += 1) {
@@ -66,7 +66,7 @@ test('a member does not start beside an unfinished directory', async () => {
   await assert.rejects(start, /member\.tmp is what an unfinished restore or import left/);
 });
 
-test('what is there is refused and kept', async () => {
+test('existing contents are refused and left untouched', async () => {
   const disk = await newDisk();
   await disk.makeDir('/data/m/member');
   const message = { message: 'data-dir "/data/m" not empty or could not be read: it has "member"' };

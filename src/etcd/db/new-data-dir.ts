@@ -15,13 +15,13 @@ import { DbRefusal } from './command.ts';
 const madeWalName = 'made-wal-dir';
 
 /**
- * A data directory in the making. Everything is filled and synced in `member.tmp`, which becomes
+ * A data directory under construction. Everything is filled and synced in `member.tmp`, which becomes
  * `member` in the end:
  *
  *   begin ─► member.tmp/{lock, state/…, wal/} ─► (a log elsewhere: its folder) ─► member
  *
- * A kill before the last step leaves `member.tmp`, which no member takes for data (a start refuses
- * it) and which the next attempt empties, together with a log elsewhere that it had made.
+ * A kill before the last step leaves `member.tmp`, on which a member refuses to start. The next
+ * attempt empties it, and removes any external log folder that the killed one had created.
  */
 export class NewDataDir {
   readonly #disk: Disk;

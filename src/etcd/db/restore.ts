@@ -51,13 +51,13 @@ const flags: readonly DbFlag[] = [
     name: 'mark-compacted',
     kind: 'bool',
     defaultText: 'false',
-    summary: 'everything up to the bumped revision counts as compacted: watches begin anew',
+    summary: 'everything up to the bumped revision counts as compacted, so watches restart',
   },
   {
     name: 'initial-memory-map-size',
     kind: 'count',
     defaultText: '0',
-    summary: 'taken for the sake of scripts, without effect',
+    summary: 'accepted for compatibility and ignored',
   },
 ];
 
@@ -87,7 +87,7 @@ export async function restoreSnapshot(call: DbCall, history?: LaterHistory): Pro
     if (hasFormerIds) {
       call.log.warn(
         'the ids are those of the former cluster: with an --initial-cluster-token of its own ' +
-          'nobody of that one can join this one',
+          'this cluster would reject the former members',
       );
     }
     call.printResult(memberResult(wanted.dataDir, { ...identity, revision }));

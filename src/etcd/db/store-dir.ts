@@ -56,7 +56,7 @@ export async function openStoreDir(path: string, walDir: string): Promise<StoreD
       );
     }
     const why = `it has no member/state${await nearbyDataDir(path)}`;
-    throw new DbRefusal(`${path} is no data directory of etcd-ts: ${why}`);
+    throw new DbRefusal(`${path} is not a data directory of etcd-ts: ${why}`);
   }
   const lock = await maybeLock(path);
   try {

@@ -91,7 +91,7 @@ function damagedAt(numbers: readonly number[]): string {
   return dir;
 }
 
-test('nothing is changed in place, and nothing that is there is written over', async () => {
+test('surgery never changes its input or overwrites existing output', async () => {
   const withoutOutput = await surgery('rebuild-derived', sample);
   assert.equal(withoutOutput.code, 1);
   assert.match(withoutOutput.err, /--output is needed/);
@@ -104,7 +104,7 @@ test('nothing is changed in place, and nothing that is there is written over', a
   assert.ok(lstatSync(link).isSymbolicLink());
 });
 
-test('rebuild-derived of a whole store loses nothing', async () => {
+test('rebuild-derived on an intact store loses nothing', async () => {
   const output = newDir();
   const { code, out, err } = await surgery('rebuild-derived', sample, '--output', output);
   assert.deepEqual([code, err], [0, ''], `seed ${seed}`);
@@ -116,7 +116,7 @@ test('rebuild-derived of a whole store loses nothing', async () => {
   );
 });
 
-test('every derived table can be lost and comes back', async () => {
+test('every derived table can be lost and rebuilt', async () => {
   for (const table of ['index', 'index_long', 'graves', 'lease_keys']) {
     const cleared = newDir();
     const first = await surgery('clear-table', sample, table, '--output', cleared);
@@ -129,7 +129,7 @@ test('every derived table can be lost and comes back', async () => {
   }
 });
 
-test('a damaged page of the index costs nothing', async () => {
+test('a damaged page of the index loses no data', async () => {
   const dir = damagedAt([rootOf(sample, 'index')]);
   assert.equal((await checkDir(dir, '')).findings.isDamaged, true);
   const output = newDir();
@@ -138,7 +138,7 @@ test('a damaged page of the index costs nothing', async () => {
   assert.deepEqual(contents(output), contents(sample));
 });
 
-test('what cannot be read is refused by name, unless it is to be left out', async () => {
+test('unreadable data is named and refused, unless skipping it is requested', async () => {
   const dir = damagedAt([rootOf(sample, 'history')]);
   const output = newDir();
   const refused = await surgery('rebuild-derived', dir, '--output', output);
@@ -150,7 +150,7 @@ test('what cannot be read is refused by name, unless it is to be left out', asyn
   assert.match(out, /entries lost: \d+ of history/);
 });
 
-test('of a damaged history all other versions remain, and the tables fit them', async () => {
+test('a damaged history keeps all other versions, with consistent tables', async () => {
   const random = seededRandom(seed);
   const pages = pagesWithHeader(sample);
   for (let round = 0; round < rounds(4); round++) {
@@ -190,7 +190,7 @@ test('of a damaged history all other versions remain, and the tables fit them', 
   }
 });
 
-test('without the table of tables only the state before helps', async () => {
+test('without the table of tables only the previous state can be recovered', async () => {
   const file = new LmdbFile(data(sample));
   const number = file.metas[0]?.tables.page ?? 0;
   file.close();
@@ -210,7 +210,7 @@ function leavesBelow(file: LmdbFile, number: number): number[] {
   return elements.flatMap((i) => leavesBelow(file, childAt(page, nodeAt(page, i))));
 }
 
-test('clear-page leaves out one page and says between which keys', async () => {
+test('clear-page leaves out one page and reports its key range', async () => {
   const file = new LmdbFile(data(sample));
   const [meta] = file.metas;
   assert.ok(meta);
@@ -228,7 +228,7 @@ test('clear-page leaves out one page and says between which keys', async () => {
   assert.ok(meta.freeList.page !== undefined);
   const none = newDir();
   const { err } = await surgery('clear-page', sample, `${meta.freeList.page}`, '--output', none);
-  assert.match(err, /has nothing of a table that would be cleared/);
+  assert.match(err, /holds no table data to clear/);
   assert.ok(!existsSync(none));
 });
 
@@ -276,22 +276,22 @@ test('revert-meta goes back to the checkpoint', async () => {
   assert.deepEqual(contents(output), contents(sample));
 });
 
-test('wrong arguments are refused in words', async () => {
+test('wrong arguments are refused with a message', async () => {
   const rows: readonly [string[], RegExp][] = [
     [['clear-table', sample, 'keys', '--output', 'x'], /TABLE is one of meta, lease/],
     [['clear-page', sample, 'one', '--output', 'x'], /PAGE is a whole number, not "one"/],
-    [['clear-page', sample, '1', '--output', 'x'], /page 1 is none of the store's, 2 to \d+/],
-    [['clear-page', sample, '9999999', '--output', 'x'], /page 9999999 is none of the store's/],
+    [['clear-page', sample, '1', '--output', 'x'], /page 1 is outside the store's pages, 2 to \d+/],
+    [['clear-page', sample, '9999999', '--output', 'x'], /page 9999999 is outside the store's pages/],
     [
       ['clear-page', sample, '5', '--from', '9', '--to', '3', '--output', 'x'],
-      /--from 9 is behind --to 3/,
+      /--from 9 is greater than --to 3/,
     ],
     [
       ['revert-meta', sample, '--to', 'now', '--output', 'x'],
       /--to is one of previous, checkpoint/,
     ],
     [['rebuild-derived', sample, '--meta', 'x', '--output', 'x'], /--meta is one of auto, file/],
-    [['rebuild-derived', root, '--output', 'x'], /is no data directory of etcd-ts/],
+    [['rebuild-derived', root, '--output', 'x'], /is not a data directory of etcd-ts/],
   ];
   for (const [argv, words] of rows) {
     const { code, err } = await surgery(...argv);
@@ -301,7 +301,7 @@ test('wrong arguments are refused in words', async () => {
   }
 });
 
-test('the state of a member that runs is refused as its data directory is', async () => {
+test('a running member’s state folder is refused, like its data directory', async () => {
   const dir = newDir();
   const state = join(dir, 'member', 'state', '0');
   cpSync(sample, state, { recursive: true });

@@ -51,7 +51,7 @@ const skipFlag: DbFlag = {
 const revertMeta: DbCommand = {
   name: 'surgery revert-meta',
   operands: 'DIR',
-  summary: 'a copy at the state before, or at the last checkpoint',
+  summary: 'a copy at the previous transaction, or at the last checkpoint',
   operandCount: 1,
   flags: [
     outputFlag,
@@ -113,7 +113,7 @@ const clearPage: DbCommand = {
 const rebuildDerived: DbCommand = {
   name: 'surgery rebuild-derived',
   operands: 'DIR',
-  summary: 'a copy with everything that follows from the history made anew',
+  summary: 'a copy with all derived tables rebuilt from the history',
   operandCount: 1,
   flags: [outputFlag, walDirFlag, metaFlag, skipFlag],
   run: async (call) => {
@@ -133,7 +133,7 @@ function elementsOf(call: DbCall): Cut['elements'] {
   if (from === '' && to === '') return undefined;
   const last = to === '' ? Number.MAX_SAFE_INTEGER : wholeNumber('--to', to);
   const first = from === '' ? 0 : wholeNumber('--from', from);
-  if (first > last) throw new DbRefusal(`--from ${first} is behind --to ${last}`);
+  if (first > last) throw new DbRefusal(`--from ${first} is greater than --to ${last}`);
   return { from: first, to: last };
 }
 
@@ -149,7 +149,7 @@ async function salvageInto(call: DbCall, plan: SalvagePlan): Promise<void> {
     if (meta === undefined) throw new DbRefusal('no meta page can be read');
     const { cut } = plan;
     if (cut !== undefined && !(cut.page >= 2 && cut.page <= meta.lastPage)) {
-      throw new DbRefusal(`page ${cut.page} is none of the store's, 2 to ${meta.lastPage}`);
+      throw new DbRefusal(`page ${cut.page} is outside the store's pages, 2 to ${meta.lastPage}`);
     }
     const options = { dir: state, disk: nodeDisk, log: silentLog };
     const backend = await LmdbBackend.open(options);
@@ -161,7 +161,7 @@ async function salvageInto(call: DbCall, plan: SalvagePlan): Promise<void> {
     }
     const [first] = salvaged.losses;
     if (cut !== undefined && first === undefined && isEmpty(salvaged.lostEntries)) {
-      throw new DbRefusal(`page ${cut.page} has nothing of a table that would be cleared`);
+      throw new DbRefusal(`page ${cut.page} holds no table data to clear`);
     }
     if (salvaged.unreadable === 0 || skips) return salvaged;
     const where = first === undefined ? '' : ` (table ${first.table}, page ${first.page})`;

@@ -8,7 +8,7 @@ import { copyFile } from './copy-file.ts';
 import { readWholeFile } from './disk.ts';
 import { nodeDisk } from './node-disk.ts';
 
-test('what the disk never got of a file is in its copy, also after a remount', async () => {
+test('a copy includes bytes that were only in the page cache, even after a remount', async () => {
   const disk = new MemoryDisk();
   const bytes = Buffer.alloc(2_500_000, 7);
   disk.place('/log', new Uint8Array(bytes.length));
@@ -23,7 +23,7 @@ test('what the disk never got of a file is in its copy, also after a remount', a
   assert.notDeepEqual(Buffer.from(await readWholeFile(disk, '/log')), bytes);
 });
 
-test('a copy replaces what was there, whatever the sizes', async (t) => {
+test('a copy replaces an existing file, whatever the sizes', async (t) => {
   const dir = mkdtempSync(join(tmpdir(), 'copy-file-'));
   t.after(() => rmSync(dir, { recursive: true }));
   for (const size of [0, 1, 1024 * 1024, 3_000_001]) {

@@ -21,7 +21,7 @@ function folder(t: TestContext): string {
   return dir;
 }
 
-test('a folder that cannot be made is an error: below a file, or where the system takes none', async (t) => {
+test('a folder that cannot be made is an error: below a file, or where the system forbids it', async (t) => {
   const dir = folder(t);
   writeFileSync(join(dir, 'file'), '');
   await assert.rejects(nodeDisk.makeDir(join(dir, 'file')), { code: 'EEXIST' });
@@ -55,7 +55,7 @@ for (const { name, make } of disks) {
     assert.equal(await disk.exists(`${dir}/a/b`), false);
   });
 
-  test(`${name} disk: a durable write lies among the others and survives a rename`, async (t) => {
+  test(`${name} disk: a durable write mixes with plain writes and survives a rename`, async (t) => {
     const { disk, dir } = make(t);
     await disk.makeDir(`${dir}/a`);
     const file = await disk.open(`${dir}/a/f`, 'create');

@@ -58,7 +58,7 @@ async function makeDirs(path: string): Promise<void> {
     await makeDirs(parent);
     if (await isMade(path)) return;
   }
-  throw new Error(`cannot make the folder ${path}: its parent does not take it`);
+  throw new Error(`cannot make the folder ${path}: its parent does not allow it`);
 }
 
 /** False when a parent is missing. */

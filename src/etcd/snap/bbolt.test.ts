@@ -92,12 +92,12 @@ test('the trailer of a saved snapshot is the SHA-256 of the database', () => {
   assert.equal(goldenFile.subarray(golden.totalSize).toString('hex'), found);
 });
 
-test('what was read from an etcd file and written again is read the same', () => {
+test('an etcd file keeps its contents when it is rewritten', () => {
   const contents = read(goldenDb);
   assert.deepEqual(plain(read(write(contents))), plain(contents));
 });
 
-test('any buckets come back whole', () => {
+test('arbitrary buckets survive a round trip', () => {
   const sizes = fc.oneof(fc.nat(60), fc.nat(5000), fc.constantFrom(0, 1, 4064, 4063, 70_000));
   const bucket = fc.array(fc.tuple(fc.uint8Array({ minLength: 1, maxLength: 40 }), sizes), {
     maxLength: 120,
@@ -196,7 +196,7 @@ test('a file that is cut anywhere is refused', () => {
   }
 });
 
-test('a damaged page is named, or its damage does not show, but reading always ends', () => {
+test('reading a damaged file always terminates, and any error names the page', () => {
   const items = Array.from({ length: 400 }, (_, i) => [key(i), Buffer.alloc(30, i)] as const);
   const bytes = write({ key: items, lease: [[key(1), key(2)]] });
   let refused = 0;

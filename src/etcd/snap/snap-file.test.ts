@@ -37,7 +37,7 @@ async function newest(disk: MemoryDisk): Promise<number | undefined> {
   return (await readNewestSnapFile('/snap', disk, silentLog))?.metadata?.index;
 }
 
-test('a file written by etcd is read, and written again it has the same name and meaning', () => {
+test('a file written by etcd keeps its name and contents when it is rewritten', () => {
   const parsed = parseSnapFileBytes(goldenBytes);
   assert.ok('snapshot' in parsed);
   const { metadata } = parsed.snapshot;

@@ -26,7 +26,7 @@ async function newDisk(): Promise<MemoryDisk> {
   return disk;
 }
 
-test('a written snapshot is found right, also after a power cut', async () => {
+test('a written snapshot passes its hash check, even after a power cut', async () => {
   const disk = await newDisk();
   assert.equal(await writeChunks(disk, '/d/a.db', withTrailer(database)), 12_288 + 32);
   disk.crash();
@@ -52,7 +52,7 @@ test('any changed byte is found', async () => {
   }
 });
 
-test('a bare database is told from a snapshot by its size', async () => {
+test('a bare database is distinguished from a snapshot by its size', async () => {
   const disk = await newDisk();
   await writeChunks(disk, '/d/db', database);
   assert.deepEqual(await checkTrailer(disk, '/d/db'), {
@@ -71,7 +71,7 @@ test('chunks that end in an error leave no file of that name', async () => {
   assert.equal(await disk.exists('/d/a.db'), false);
 });
 
-test('what stands in the way is neither written through nor left behind', async (t) => {
+test('an existing temporary file is neither written through nor left behind', async (t) => {
   const dir = mkdtempSync(join(tmpdir(), 'snapshot-file-'));
   t.after(() => rmSync(dir, { recursive: true }));
   const victim = join(dir, 'victim');

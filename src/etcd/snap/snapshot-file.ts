@@ -10,7 +10,7 @@ import type { Disk } from '../io/disk.ts';
  *
  *     | bbolt file, a multiple of 4096 bytes | SHA-256 of it, 32 bytes |
  *
- * A file whose size is 32 more than a multiple of 512 has the trailer; a bare database has not.
+ * A file whose size is 32 more than a multiple of 512 has the trailer; a bare database does not.
  */
 export const TRAILER_BYTES = 32;
 const SECTOR_BYTES = 512;

@@ -86,7 +86,7 @@ async function transfer(from: LiveState, to: DataDir): Promise<number> {
   return database.position.index;
 }
 
-test('what was applied is there after a restart, with its position', async (t) => {
+test('applied entries and the position survive a restart', async (t) => {
   const { open } = newPlace(t);
   const state = await open();
   addMember(state, 1n);
@@ -131,7 +131,7 @@ test('the cluster’s first revision outlives a received state', async (t) => {
   await Promise.all([follower.close(), leader.close()]);
 });
 
-test('who keeps a store is told of its successor before it is closed', async (t) => {
+test('a store’s holder is notified of its replacement before the store is closed', async (t) => {
   const leader = await newPlace(t).open();
   addMember(leader, 1n);
   put(leader, 'a', 'of the leader');
@@ -151,7 +151,7 @@ test('who keeps a store is told of its successor before it is closed', async (t)
   await Promise.all([follower.close(), leader.close()]);
 });
 
-test('an import that was cut off leaves the old state, and goes at the next start', async (t) => {
+test('an interrupted import leaves the old state, and is removed at the next start', async (t) => {
   const place = newPlace(t);
   const state = await place.open();
   put(state, 'a', '1');
@@ -184,7 +184,7 @@ test('a database that is being read shows one moment while writes go on', async 
   await Promise.all([copy.close(), state.close()]);
 });
 
-test('who reads a state that is replaced is told so and disturbs nobody', async (t) => {
+test('a snapshot of a replaced state fails without affecting the new state', async (t) => {
   const leader = await newPlace(t).open();
   addMember(leader, 1n);
   put(leader, 'a', 'new');

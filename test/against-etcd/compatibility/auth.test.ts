@@ -25,7 +25,9 @@ const skip = missingPeers('etcd');
 const flags = ['--bcrypt-cost=4'];
 const auth = '/etcdserverpb.Auth';
 
-test('what needs root, a user or nobody is the same for every call', { skip }, async () => {
+test('every call needs the same rights as in etcd: root, any user, or no login', {
+  skip,
+}, async () => {
   await withTwins(async (twins) => {
     const run = new Run(twins);
     await run.enable();

@@ -43,7 +43,7 @@ const dnsNames = [
   '.',
 ];
 const addresses = ['0a000001', `fd${'0'.repeat(29)}1`, `${'0'.repeat(20)}ffff0a000001`, '0a0000'];
-const pieces = [
+const fragments = [
   'root',
   'a',
   ',',
@@ -74,7 +74,7 @@ const types = [
 
 const hasGo = spawnSync('go', ['version']).status === 0;
 
-test('random certificates name to us whom they name to etcd', {
+test('random certificates yield the same names as in etcd', {
   skip: hasGo ? false : 'needs Go',
 }, () => {
   const seed = testSeed();
@@ -110,7 +110,7 @@ function ours(raw: Buffer) {
 
 function attribute(random: Random): RawAttribute {
   const tag = oneOf(random, tags);
-  const text = list(random, 4, () => oneOf(random, pieces)).join('');
+  const text = list(random, 4, () => oneOf(random, fragments)).join('');
   const isWide = tag === 0x1e && random.below(8) > 0;
   const value = isWide
     ? Buffer.from(text, 'utf16le').swap16()

@@ -69,7 +69,7 @@ const targets = [
 ];
 const nonsense = ['', 'x', '3', '3.', '3.6-rc', 'v3.6', ' 3.6', '3.6.0.0', '3.x', '3.6.0-a..b'];
 
-test('which targets are taken, and how others are refused', { skip }, async () => {
+test('downgrade targets are accepted and refused alike', { skip }, async () => {
   await withTwins(async (twins) => {
     for (const way of ['grpc', 'json'] as const) {
       for (const version of [...targets, ...nonsense]) {

@@ -21,7 +21,9 @@ function folderOf(t: TestContext): string {
   return folder;
 }
 
-test('both take and refuse the same, with the same code and words', { skip }, async (t) => {
+test('both accept and reject the same flags, with the same exit code and message', {
+  skip,
+}, async (t) => {
   const left = rows.values();
   const compare = async (folder: string): Promise<unknown[]> => {
     const differences: unknown[] = [];
@@ -36,7 +38,7 @@ test('both take and refuse the same, with the same code and words', { skip }, as
   assert.deepEqual((await Promise.all(folders.map(compare))).flat(), []);
 });
 
-test('what is no YAML is refused by both, each with its own reason', { skip }, async (t) => {
+test('invalid YAML is refused by both, each with its own reason', { skip }, async (t) => {
   const folder = folderOf(t);
   for (const text of brokenFiles) {
     const line: CommandLine = { argv: [], file: text };

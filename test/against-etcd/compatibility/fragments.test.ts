@@ -47,7 +47,7 @@ function fragmentsOf(
   return { created: created.promise, all };
 }
 
-test('a delete of many large keys comes in the same fragments, or in one piece', {
+test('a delete of many large keys comes in the same fragments, or in one response', {
   skip,
 }, async () => {
   await withTwins(

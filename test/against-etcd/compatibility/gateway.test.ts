@@ -133,7 +133,7 @@ test('every method answers an empty request alike', { skip }, async () => {
   });
 });
 
-test('other methods, bodies that are none and paths that are none', { skip }, async () => {
+test('wrong methods, invalid bodies and unknown paths are answered alike', { skip }, async () => {
   await withPair(async (pair) => {
     const path = '/v3/kv/range';
     for (const method of ['GET', 'PUT', 'DELETE', 'HEAD', 'OPTIONS']) {
@@ -221,7 +221,7 @@ test('a list of megabytes is the same list', { skip }, async () => {
   });
 });
 
-test('a token comes in whichever header etcd takes it from', { skip }, async () => {
+test('a token is accepted in the same headers as in etcd', { skip }, async () => {
   await withPair(async (pair) => {
     for (const name of ['root', 'u']) {
       await pair.post('/v3/auth/user/add', { name, password: name });
@@ -286,7 +286,7 @@ function askSecured(at: Secured, path: string, version: 'http/1.1' | 'h2'): Prom
   });
 }
 
-test('with auth on, a certificate that names somebody is refused at the gateway', {
+test('with auth on, a certificate with a common name is refused at the gateway', {
   skip,
 }, async () => {
   const folder = mkdtempSync(join(tmpdir(), 'gateway-'));

@@ -70,7 +70,7 @@ test('origins and hosts that are not on the list get what etcd gives them', {
   }, flags);
 });
 
-test('a path that is not clean is sent to the clean one', { skip }, async () => {
+test('a non-canonical path is redirected to the canonical one', { skip }, async () => {
   const paths = [
     ...[
       '//v3/kv/range',

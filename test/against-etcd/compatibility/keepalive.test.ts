@@ -47,7 +47,7 @@ async function framesToSilence(port: number): Promise<number[]> {
   return types;
 }
 
-test('a client without streams that pings and pings is told after the same number', {
+test('a client without streams is disconnected after the same number of pings', {
   skip,
 }, async (t) => {
   const seen: unknown[] = [];

@@ -58,7 +58,7 @@ function anyList(random: Random, current: number): RangeRequestInit {
   };
 }
 
-test(`long lists are answered alike, read or remembered (SEED=${seed})`, { skip }, async () => {
+test(`long lists are answered alike, cached or not (SEED=${seed})`, { skip }, async () => {
   await withTwins(async (twins) => {
     const random = seededRandom(seed);
     for (let i = 0; i < keyCount; i += 1) await put(twins, i, random.below(1_000));

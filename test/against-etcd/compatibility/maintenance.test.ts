@@ -90,7 +90,7 @@ for (const [name, alarm] of [
   });
 }
 
-test('alarms are listed, raised and lowered alike', { skip }, async () => {
+test('alarms are listed, raised and disarmed alike', { skip }, async () => {
   await withTwins(async (twins) => {
     const path = `${maintenance}/Alarm`;
     for (const action of [activate, get, deactivate, get]) {

@@ -103,7 +103,7 @@ async function sameCounts(calls: (url: string) => Promise<void>): Promise<void> 
   });
 }
 
-test('streams in both directions that break off are canceled, and no failures', {
+test('interrupted bidirectional streams count as canceled, not as failed', {
   skip,
 }, async () => {
   const created = encodeWatchRequest({ createRequest: { key: b('k') } });
@@ -126,7 +126,7 @@ test('a stream that ends counts as one that receives nothing more', { skip }, as
   });
 });
 
-test('streams of answers say why they ended', { skip }, async () => {
+test('server streams are counted with their final status', { skip }, async () => {
   const refusals: readonly Case[] = [
     ['no message', (stream) => stream.end()],
     ['no protobuf', (stream) => stream.end(framed(Buffer.of(0xff)))],
@@ -141,7 +141,7 @@ test('streams of answers say why they ended', { skip }, async () => {
   });
 });
 
-test('unary calls that are none are not counted', { skip }, async () => {
+test('malformed unary calls are not counted', { skip }, async () => {
   const [noProtobuf, ...others] = broken.filter(([what]) => what !== 'cut off');
   const ended =
     (act: Act): Act =>
@@ -179,7 +179,7 @@ const ranges: readonly RangeRequestInit[] = [
   {},
 ];
 
-test('the pieces of a RangeStream are reads of the store and no requests', { skip }, async () => {
+test('the pages of a RangeStream count as store reads, not as requests', { skip }, async () => {
   await sameCounts(async (url) => {
     for (const range of ranges) {
       const send: Case = ['range', (stream) => stream.end(framed(encodeRangeRequest(range)))];

@@ -72,7 +72,7 @@ test('the same requests count the same', { skip }, async () => {
   });
 });
 
-test('ours feeds what the alert rules of etcd look at', { skip }, async () => {
+test('etcd-ts exports the metrics that etcd’s alert rules use', { skip }, async () => {
   await withTwins(async ({ ours }) => {
     const now = await samples(ours);
     for (const name of [

@@ -51,7 +51,7 @@ const requests: readonly RangeRequestInit[] = [
   { sortOrder: 2, minModRevision: 3 },
 ];
 
-test('pieces, counts and refusals are those of etcd', { skip }, async () => {
+test('pages, counts and errors match etcd’s', { skip }, async () => {
   await withTwins(async (twins) => {
     for (let i = 0; i < 500; i += 1) {
       const put = { key: b(`k${i}`), value: new Uint8Array(i % 50 === 0 ? 60_000 : 100) };

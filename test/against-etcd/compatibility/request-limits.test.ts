@@ -57,7 +57,9 @@ async function addLearner(twin: Twin, port: number): Promise<Answer> {
   return 'ok' in answer ? { ok: 'added' } : answer;
 }
 
-test('--max-learners bounds learners, also those that are there at a start', { skip }, async () => {
+test('--max-learners bounds learners, including those that exist at startup', {
+  skip,
+}, async () => {
   await withTwins(
     async (twins) => {
       const both = [twins.etcd, twins.ours];

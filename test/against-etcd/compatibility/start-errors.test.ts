@@ -72,7 +72,7 @@ for (const [scheme, ...flags] of rows) {
   });
 }
 
-test('a file and a standard stream get the same lines, for people', { skip }, async (t) => {
+test('a file and a standard stream get the same human-readable lines', { skip }, async (t) => {
   for (const kind of kinds) {
     const folder = folderOf(t);
     writeFileSync(join(folder, 'log'), 'before\n');

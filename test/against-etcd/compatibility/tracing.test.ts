@@ -171,7 +171,7 @@ test('without sampling only what the client samples is traced', { skip }, async 
   }
 });
 
-test('a member whose collector is not there serves and stops as ever', { skip }, async () => {
+test('a member whose collector is unreachable serves and stops normally', { skip }, async () => {
   const traced = await Traced.start('etcd-ts', 1_000_000);
   traced.receiver.close();
   await traced.ask('KV/Put', { key: b('a') });

@@ -86,7 +86,7 @@ for (const flags of refusedFlags) {
   });
 }
 
-test('what is deprecated is taken with the same warning', { skip }, async () => {
+test('deprecated flags are accepted with the same warning', { skip }, async () => {
   for (const flag of [
     '--v2-deprecation=write-only',
     '--v2-deprecation=write-only-skip-check',

@@ -73,7 +73,7 @@ const wrongCount: Tamper = {
   },
 };
 
-test('a wrong count of deleted keys is found by the programs as they come', { skip }, async () => {
+test('a wrong count of deleted keys is found by the generated programs', { skip }, async () => {
   const budget = { tries: 0, milliseconds: 0 };
   const campaign = new Campaign({ ...base, budget, tamper: wrongCount });
   await campaign.run();
@@ -87,7 +87,7 @@ test('a wrong count of deleted keys shrinks to a put and a delete', { skip }, as
   assert.equal(program.length <= 3, true, toText(program));
 });
 
-test('a watch that keeps back a previous value is found, and shrinks to a few operations', {
+test('a watch that omits a previous value is found, and shrinks to a few operations', {
   skip,
 }, async () => {
   const watch: Operation = {

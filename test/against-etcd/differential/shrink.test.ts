@@ -27,7 +27,7 @@ function differs(program: Program): Promise<Difference | undefined> {
   return Promise.resolve(undefined);
 }
 
-test('of a long program only what the difference needs is left', async () => {
+test('a long program shrinks to the operations that cause the difference', async () => {
   const program = Array.from({ length: 100 }, (_, i) => put(`k${i}`)).toSpliced(20, 0, put('x'));
   const long = [...program, put('x', { lease: 3n, prevKv: true }), put('after')];
   const difference = await differs(long);
@@ -40,7 +40,7 @@ test('of a long program only what the difference needs is left', async () => {
   assert.equal(shrunk.difference.index, 1);
 });
 
-test('another kind of difference is not taken for the one that is looked for', async () => {
+test('another kind of difference is not mistaken for the original one', async () => {
   const program = [put('a'), put('b'), put('c')];
   const found = { index: 2, what: 'x', kind: 'wanted' };
   const other = (candidate: Program): Promise<Difference> =>
@@ -62,7 +62,7 @@ test('the budget bounds the tries', async () => {
   assert.deepEqual([shrunk.program.length, runs], [300, 40]);
 });
 
-test('a program that was written down is read back as it was', () => {
+test('a saved program is read back unchanged', () => {
   const program = [
     put('\u00ff\0', { lease: -5n, value: new Uint8Array(5_000).fill(118) }),
     { kind: 'bytes', path: '/etcdserverpb.KV/Put', bytes: Uint8Array.of(0, 255, 10) },

@@ -219,7 +219,7 @@ class Side {
     }
     if (events.length === 0) {
       // Only the comparison requests progress, repeatedly until the stream has caught up.
-      if (watchId !== '-1') this.#wrong ??= `progress of watch ${watchId} that nobody asked for`;
+      if (watchId !== '-1') this.#wrong ??= `unrequested progress of watch ${watchId}`;
       this.#progress = Math.max(this.#progress, revision);
       return;
     }

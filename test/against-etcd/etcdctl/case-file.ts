@@ -156,23 +156,23 @@ const escapes: Readonly<Record<string, string>> = { n: '\n', t: '\t', '0': '\0' 
 function wordsOf(line: string, at: string): string[] {
   const words: string[] = [];
   let word: string | undefined;
-  for (const piece of line.match(wordPattern) ?? []) {
-    if (piece.startsWith('#') && word === undefined) break;
-    if (/^\s/.test(piece)) {
+  for (const fragment of line.match(wordPattern) ?? []) {
+    if (fragment.startsWith('#') && word === undefined) break;
+    if (/^\s/.test(fragment)) {
       if (word !== undefined) words.push(word);
       word = undefined;
     } else {
-      if (piece === "'" || piece === '"') throw new Error(`${at}: a quote is not closed`);
-      word = (word ?? '') + unquoted(piece);
+      if (fragment === "'" || fragment === '"') throw new Error(`${at}: a quote is not closed`);
+      word = (word ?? '') + unquoted(fragment);
     }
   }
   return word === undefined ? words : [...words, word];
 }
 
-function unquoted(piece: string): string {
-  if (piece.startsWith("'")) return piece.slice(1, -1);
-  if (!piece.startsWith('"')) return piece;
-  return piece.slice(1, -1).replace(/\\(x[0-9a-f]{2}|.)/g, (_, escaped: string) => {
+function unquoted(fragment: string): string {
+  if (fragment.startsWith("'")) return fragment.slice(1, -1);
+  if (!fragment.startsWith('"')) return fragment;
+  return fragment.slice(1, -1).replace(/\\(x[0-9a-f]{2}|.)/g, (_, escaped: string) => {
     if (escaped.length === 3) return String.fromCharCode(Number.parseInt(escaped.slice(1), 16));
     return escapes[escaped] ?? escaped;
   });

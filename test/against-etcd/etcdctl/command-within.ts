@@ -28,7 +28,7 @@ export class CommandWithin implements RunningCommand {
 
   endInput(text = ''): void {
     this.#outcome = this.#run(text);
-    this.#outcome.catch(() => {}); // Whoever asks for it hears of it.
+    this.#outcome.catch(() => {}); // The rejection surfaces when it is awaited.
   }
 
   async outcome(): Promise<Outcome> {

@@ -93,7 +93,7 @@ test('every global option is given once as a flag and once as a variable', { ski
   assert.deepEqual(missing, []);
 });
 
-test('what is excluded is still there', { skip }, () => {
+test('every excluded flag and command still exists', { skip }, () => {
   const names = new Set(commands.map(({ name }) => name));
   const flags = [globalFlagsInHelp(), ...commands].flatMap((command) => command.flags);
   for (const name of Object.keys(oneForm)) assert.ok(names.has(name), name);

@@ -84,7 +84,7 @@ const differences: readonly Difference[] = [
     to: '<given>',
   },
   {
-    why: 'progress comes in a rhythm of its own; the cases wait until there is some',
+    why: 'progress is sent on a timer; the cases wait until there is some',
     part: 'stdout',
     pattern: /^progress notify: \d+\n/gm,
     to: '',
@@ -125,7 +125,7 @@ describe('etcd-ts ctl prints what etcdctl prints', { concurrency: 2 }, () => {
   }
 });
 
-test('ours has every command and flag of etcdctl but those it says it has not', {
+test('ctl has every command and flag of etcdctl, except those it lists as missing', {
   skip,
 }, async () => {
   const theirs = [globalFlagsInHelp(), ...commandsInHelp()].map(theirFlags);

@@ -28,6 +28,6 @@ describe('etcdctl prints the same', { concurrency: 3 }, () => {
   compare(readCaseFiles().filter((file) => !isHog(file)));
 });
 
-describe('etcdctl prints the same of what takes the whole machine', () => {
+describe('etcdctl prints the same for commands that load the whole machine', () => {
   compare(readCaseFiles().filter(isHog));
 });

@@ -35,7 +35,7 @@ const rules: readonly Rule[] = [
     to: '$1"<size>"',
   },
   {
-    why: 'the version: ours is that of the API, 3.7.0, since patches are of the program',
+    why: 'the version: ours is that of the API, 3.7.0, without etcd’s patch level',
     pattern: /("version"? ?: ?)"3\.7\.\d+"/gi,
     to: '$1"<version>"',
   },
@@ -50,7 +50,7 @@ const rules: readonly Rule[] = [
     to: '$1 ',
   },
   {
-    why: 'protobuf for Go prints messages with one blank or two, by the build, so that nobody relies on it',
+    why: 'Go’s protobuf deliberately prints one or two spaces, depending on the build',
     pattern: /(memberID:\d+) +(alarm:)/g,
     to: '$1 $2',
   },
@@ -87,7 +87,7 @@ const rules: readonly Rule[] = [
     to: '$1<n>',
   },
   {
-    why: 'who notices first that the time of a call is up, the client or the server',
+    why: 'either the client or the server may notice an expired deadline first',
     pattern: /stream terminated by RST_STREAM with error code: CANCEL/g,
     to: 'context deadline exceeded',
   },
@@ -98,12 +98,12 @@ const rules: readonly Rule[] = [
     to: '$1<refused>',
   },
   {
-    why: 'the keys of a lease stand in the order of a Go map',
+    why: 'the keys of a lease come in Go’s map order',
     pattern: /attached keys\(\[.*\]\)/g,
     to: (list) => list.replace(/\[(.*)\]/, (_, keys: string) => keys.split(' ').sort().join(' ')),
   },
   {
-    why: 'a watch hears of progress in a rhythm, and as often as it lives: more on a busy machine',
+    why: 'progress is sent on a timer, so a watch gets more of it on a busy machine',
     pattern: /^(progress notify: \d+\n)\1+/gm,
     to: '$1',
   },
@@ -113,13 +113,13 @@ const rules: readonly Rule[] = [
     to: '',
   },
   {
-    why: 'what `check` measures, and so whether it is content with this machine',
+    why: 'what `check` measures, and so whether this machine passes',
     pattern:
       /^(?:PASS: (Throughput) is|FAIL: (Throughput) too low:|PASS: (Slowest request|Stddev).*|(Slowest request|Stddev) to.*).*\n/gm,
     to: '<$1$2$3$4>\n',
   },
   {
-    why: 'how many writes `check perf` came to, and its verdict',
+    why: 'how many writes `check perf` achieved, and its verdict',
     pattern: /((?:Compacting|Compacted) with revision )\d+|^(?:PASS|FAIL)$/gm,
     to: '$1<measured>',
   },

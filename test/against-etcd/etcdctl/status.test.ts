@@ -24,7 +24,7 @@ function status(cwd: string, ...args: readonly string[]): Promise<CommandResult>
 
 const patience = '--command-timeout=30s';
 
-test('a cluster is found through any member, and one that is away is named', async (t) => {
+test('a cluster is found through any member, and an unreachable member is named', async (t) => {
   await withCluster(t, { size: 3 }, async (cluster) => {
     const [first, , third] = [cluster.member(0), cluster.member(1), cluster.member(2)];
     await cluster.leader();
@@ -60,7 +60,7 @@ test('a cluster is found through any member, and one that is away is named', asy
   });
 });
 
-test('without --endpoints it is the cluster of this folder, and silence is a problem', async () => {
+test('without --endpoints it uses this folder’s cluster, and no answer counts as a problem', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'status-'));
   try {
     const endpoint = `http://127.0.0.1:${await freePort()}`;

@@ -117,7 +117,7 @@ test('configuration files with any value for every key', hangAfter, () => {
   );
 });
 
-test('YAML that means much more than it says is refused, quickly', hangAfter, () => {
+test('YAML that expands exponentially is refused quickly', hangAfter, () => {
   const levels = Array.from(
     { length: 30 },
     (_, i) => `l${i + 1}: &l${i + 1} [${`*l${i}, `.repeat(9)}]`,
@@ -130,7 +130,7 @@ test('YAML that means much more than it says is refused, quickly', hangAfter, ()
 
 const quickstart = readFileSync(join(import.meta.dirname, '../../../examples/quickstart.yaml'));
 
-test('manifests with damage, and manifests that are anything', hangAfter, () => {
+test('damaged and arbitrary manifests', hangAfter, () => {
   const judge = (manifest: unknown): void => {
     const parsed = parseEtcdCluster(manifest);
     if (parsed.kind === 'cluster') return;

@@ -111,7 +111,7 @@ test('deep and long bodies', hangAfter, () => {
   for (const type of requests) for (const text of texts) survive(type, text);
 });
 
-test('streams of bodies, in pieces of any size', hangAfter, () => {
+test('streams of bodies, in chunks of any size', hangAfter, () => {
   const streams = [Buffer.concat(bodies), Buffer.from('{}{}\n{"a":"}{"} {"b":[{}]}')];
   fc.assert(
     fc.property(damaged(streams, 4, jsonBytes), fc.integer({ min: 1, max: 60 }), (bytes, size) => {

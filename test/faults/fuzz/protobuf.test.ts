@@ -133,7 +133,7 @@ test('messages with damage', hangAfter, () => {
   }
 });
 
-test('nesting and lengths that lie cost no more than their bytes', hangAfter, () => {
+test('deep nesting and false lengths cost no more than their bytes', hangAfter, () => {
   // Nest transactions as deeply as the request size allows.
   let nested: Buffer = Buffer.alloc(0);
   for (let depth = 0; depth < 3_000; depth += 1) {

@@ -92,7 +92,7 @@ test(
   },
 );
 
-test('snapshot files of raft with damage are right or refused with a reason', hangAfter, () => {
+test('damaged raft snapshot files are read correctly or refused with a reason', hangAfter, () => {
   const snapshot = {
     data: Buffer.from('{"Root":{}}'),
     metadata: { index: 100, term: 3, confState: { voters: [1n, 2n ** 64n - 1n] } },
@@ -119,7 +119,7 @@ const golden = JSON.parse(
 const snapshotFile = gunzipSync(Buffer.from(golden.fileGzipBase64, 'base64'));
 const bbolt = snapshotFile.subarray(0, golden.totalSize);
 
-test('bbolt files with damage end, and name the page', hangAfter, () => {
+test('reading damaged bbolt files terminates, and errors name the page', hangAfter, () => {
   // Plausible ids, counts and flags, which make a page refer wrongly to others.
   const telling = fc.oneof(fc.constantFrom(0, 1, 2, 3, 4, 16, 255), fc.nat(255));
   let readCount = 0;
@@ -203,7 +203,7 @@ function isPeerError(error: unknown): boolean {
   return error instanceof FrameError || error instanceof DecodeError;
 }
 
-test('streams of peers with damage, in pieces of any size', hangAfter, () => {
+test('damaged peer streams, in chunks of any size', hangAfter, () => {
   const kinds = [
     { encoder: new MessageStreamEncoder(), decoder: () => new MessageStreamDecoder() },
     {
@@ -236,7 +236,7 @@ test('streams of peers with damage, in pieces of any size', hangAfter, () => {
   }
 });
 
-test('heads of snapshots from peers with damage', hangAfter, async () => {
+test('damaged snapshot headers from peers', hangAfter, async () => {
   const message = encodeMessage({
     type: MessageType.MsgSnap,
     from: 1n,
@@ -249,9 +249,9 @@ test('heads of snapshots from peers with damage', hangAfter, async () => {
   await fc.assert(
     fc.asyncProperty(damaged([right]), fc.integer({ min: 1, max: 200 }), async (bytes, size) => {
       try {
-        const { database } = await receiveSnapshotHead(pieces(bytes, size));
+        const { database } = await receiveSnapshotHead(chunks(bytes, size));
         let total = 0;
-        for await (const piece of database) total += piece.length;
+        for await (const chunk of database) total += chunk.length;
         assert.ok(total <= bytes.length);
       } catch (error) {
         assert.ok(isPeerError(error), String(error));
@@ -261,7 +261,7 @@ test('heads of snapshots from peers with damage', hangAfter, async () => {
   );
 });
 
-async function* pieces(bytes: Buffer, size: number): AsyncGenerator<Buffer> {
+async function* chunks(bytes: Buffer, size: number): AsyncGenerator<Buffer> {
   for (let at = 0; at < bytes.length; at += size) yield Buffer.from(bytes.subarray(at, at + size));
 }
 

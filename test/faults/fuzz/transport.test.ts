@@ -67,10 +67,10 @@ after(async () => {
 });
 
 /** Sends the chunks on a new connection, and checks the invariants of every connection. */
-async function survive(pieces: readonly Uint8Array[]): Promise<void> {
+async function survive(chunks: readonly Uint8Array[]): Promise<void> {
   const peer = new Http2Peer();
   server.accept(peer.serverSide);
-  for (const piece of pieces) peer.send(piece);
+  for (const chunk of chunks) peer.send(chunk);
   await turns(4);
   const isHungUp = peer.isClosed || peer.serverSide.writableEnded;
   if (isHungUp) assert.ok(peer.all(FrameType.goAway).length > 0, 'hung up without a GOAWAY');
@@ -90,7 +90,7 @@ async function othersAreServed(): Promise<void> {
   await peer.closed();
 }
 
-test('the recordings themselves end well', async () => {
+test('unmodified recordings are served without errors', async () => {
   for (const recording of recordings) {
     const peer = new Http2Peer();
     server.accept(peer.serverSide);
@@ -134,24 +134,24 @@ test('random frames', async () => {
   );
 });
 
-test('mutated recordings of real connections, in pieces of any size', async () => {
+test('mutated recordings of real connections, in chunks of any size', async () => {
   await fc.assert(
     fc.asyncProperty(
       damaged(recordings, 6),
       fc.integer({ min: 1, max: 400 }),
-      async (bytes, pieceBytes) => {
-        const pieces: Buffer[] = [];
-        for (let at = 0; at < bytes.length; at += pieceBytes) {
-          pieces.push(bytes.subarray(at, at + pieceBytes));
+      async (bytes, chunkBytes) => {
+        const chunks: Buffer[] = [];
+        for (let at = 0; at < bytes.length; at += chunkBytes) {
+          chunks.push(bytes.subarray(at, at + chunkBytes));
         }
-        await survive(pieces);
+        await survive(chunks);
       },
     ),
     { ...parameters, numRuns: runs * 5 },
   );
 });
 
-test('connections that fall silent anywhere are looked after', async () => {
+test('connections that fall silent at any point are cleaned up', async () => {
   await fc.assert(
     fc.asyncProperty(fc.constantFrom(...recordings), fc.nat(400), async (recording, bytes) => {
       const peer = new Http2Peer();

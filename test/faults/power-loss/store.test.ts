@@ -273,7 +273,7 @@ class Life {
   }
 }
 
-test(`after ${cuts} power cuts the store and the log make the state that was lost`, async (t) => {
+test(`after ${cuts} power cuts the store and the log reproduce the lost state`, async (t) => {
   t.diagnostic(`SEED=${seed}`);
   const base = mkdtempSync(join(tmpdir(), 'power-loss-'));
   try {

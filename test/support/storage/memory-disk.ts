@@ -12,16 +12,16 @@ const SECTOR_BYTES = 512;
 /**
  * A disk in memory that remembers what a power loss may take away. Contents are at risk until the
  * file is synced, sector by sector and in any order; names are at risk until their folder is
- * synced, latest first. `crash` loses a random part of what is at risk; open files and locks of
- * the time before are dead.
+ * synced, latest first. `crash` loses a random part of what is at risk; open files and locks
+ * become invalid.
  *
- * It can also fail once and be well again, as a path to a disk does, and lies as a kernel does:
+ * It can also fail once and recover, and its cache then hides the failure as the kernel's does:
  *
  *     disk.failSync(3);   // the third sync or durable write of a file from now on ends with EIO
  *     disk.lieAtSync(2);  // the second one is confirmed, and its bytes are in the cache alone
  *     disk.kill();        // the process ends, the machine goes on: every byte can still be read,
  *                         // also those that the disk never got, and syncs of them succeed
- *     disk.remount();     // the cache is gone: what the disk never got is what stood there before
+ *     disk.remount();     // the cache is gone: unwritten sectors show their old contents
  *
  * Names have no such rule: they are in the file system's journal, and a file system without its
  * journal takes no more writes until it is mounted again, which is `crash`.

@@ -73,10 +73,10 @@ export class ThinDisk {
   fillUp(spareBytes: number): void {
     const { bavail, bsize } = statfsSync(this.#storage);
     const file = openSync(join(this.#storage, `ballast-${performance.now()}`), 'w');
-    const piece = Buffer.alloc(MIB);
+    const chunk = Buffer.alloc(MIB);
     try {
-      for (let left = bavail * bsize - spareBytes; left > 0; left -= piece.length) {
-        writeSync(file, piece.subarray(0, Math.min(left, piece.length)));
+      for (let left = bavail * bsize - spareBytes; left > 0; left -= chunk.length) {
+        writeSync(file, chunk.subarray(0, Math.min(left, chunk.length)));
       }
     } catch (error) {
       // ENOSPC means that another writer has already filled it.
