@@ -11,6 +11,7 @@ import {
   type WriteTxn,
 } from '../backend/backend.ts';
 import { attachKey, detachKey } from '../backend/lease-keys.ts';
+import { hashKey } from '../backend/pending-writes.ts';
 import { limits } from '../config/limits.ts';
 import {
   historyHeaderBytesMax,
@@ -29,6 +30,7 @@ import {
   parseEtcdRevisionKey,
   subOf,
   writeEtcdRevisionKey,
+  writeHistoryKey,
 } from '../mvcc/revision.ts';
 
 /** etcd's buckets to be written as a bbolt file. */
@@ -161,9 +163,12 @@ export async function importBuckets(
   const isEmpty = backend.read((txn) => txn.count('history', emptyBytes, undefined) === 0);
   assert(isEmpty, 'buckets are imported into an empty backend');
   const index = backend.read((txn) => new KeyIndex(txn));
+  const seen = new SeenKeys();
   for (const name of source.buckets()) {
     const put: PutEntry | undefined =
-      name === 'key' ? (txn, key, value) => importRecord(txn, index, key, value) : copierFor(name);
+      name === 'key'
+        ? (txn, key, value) => importRecord(txn, index, seen, key, value)
+        : copierFor(name);
     if (put === undefined) continue;
     const placed: PutEntry = (txn, key, value) => putOrName(name, put, txn, key, value);
     await importBucket(backend, source.entries(name), placed, step, yieldToLoop);
@@ -230,20 +235,43 @@ async function importBucket(
   }
 }
 
+/** 2 MiB. With a million keys, one new key in thirty collides and costs an index lookup. */
+const seenBits = 2 ** 24;
+
+/** A Bloom filter with one hash. It saves the index lookup for most first versions of a key. */
+class SeenKeys {
+  readonly #bits = new Int32Array(seenBits / 32);
+
+  /** Returns true if the key is certainly new. */
+  add(key: Uint8Array): boolean {
+    const bit = hashKey('index', key) & (seenBits - 1);
+    const word = this.#bits[bit >> 5] as number;
+    const mask = 1 << (bit & 31);
+    this.#bits[bit >> 5] = word | mask;
+    return (word & mask) === 0;
+  }
+}
+
+const historyKeyScratch = historyKey(0, 0);
+/** A larger record gets a buffer of its own. */
+const recordScratch = new Uint8Array(32 * 1024);
+
 /** Records come in revision order, so a key's index entry always has its newest one so far. */
 function importRecord(
   txn: WriteTxn,
   index: KeyIndex,
+  seen: SeenKeys,
   revisionKey: Uint8Array,
   keyValue: Uint8Array,
 ): void {
   const { main, sub, tombstone } = parseEtcdRevisionKey(revisionKey);
   const { key, createRevision, version, lease } = parseKeyValue(keyValue);
   const state = update;
-  state.read(key.length === 0 ? undefined : index.get(txn, key));
+  state.read(key.length === 0 || seen.add(key) ? undefined : index.get(txn, key));
   const { main: oldMain, sub: oldSub, tombstone: wasTombstone, lease: oldLease } = state;
   state.addVersion(main, sub, -1);
-  const record = Buffer.allocUnsafe(historyHeaderBytesMax + keyValue.length);
+  const bytesMax = historyHeaderBytesMax + keyValue.length;
+  const record = bytesMax <= recordScratch.length ? recordScratch : new Uint8Array(bytesMax);
   const { jumpMain, jumpSub } = state;
   const start = writeHistoryHeader(
     record,
@@ -256,7 +284,8 @@ function importRecord(
     jumpSub,
   );
   record.set(keyValue, start);
-  txn.append('history', historyKey(main, sub), record.subarray(0, start + keyValue.length));
+  writeHistoryKey(historyKeyScratch, main, sub);
+  txn.append('history', historyKeyScratch, record.subarray(0, start + keyValue.length));
   // `etcdutl snapshot restore --bump-revision` writes a keyless record, which is not indexed.
   if (key.length === 0) return;
   const newLease = tombstone ? 0n : lease;

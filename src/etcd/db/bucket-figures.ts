@@ -106,9 +106,9 @@ function entriesOf(source: BboltSource, name: string): Iterable<readonly [Uint8A
 }
 
 function recordOf(key: Uint8Array, value: Uint8Array): Record {
-  const revision = parsedRevision('key', key, key);
+  const { main, sub, tombstone } = parsedRevision('key', key, key);
   try {
-    return { ...revision, key: keyOf(value) };
+    return { main, sub, tombstone, key: keyOf(value) };
   } catch (cause) {
     throw damagedEntry('key', key, cause);
   }

@@ -26,6 +26,8 @@ export class BboltFile {
   readonly #source: ByteSource;
   readonly #meta: Meta;
   readonly #buckets = new Map<string, Buffer>();
+  #chunk = Buffer.alloc(0);
+  #chunkPosition = 0;
   /** Counted across all walks, for progress reports. */
   leafPagesRead = 0;
 
@@ -140,8 +142,7 @@ export class BboltFile {
     const bit = 1 << (id & 7);
     if (((visited[id >> 3] as number) & bit) !== 0) throw corrupt(`page ${id} is reached twice`);
     visited[id >> 3] = (visited[id >> 3] as number) | bit;
-    const first = Buffer.allocUnsafe(pageBytes);
-    this.#source.read(first, id * pageBytes);
+    const first = this.#read(id * pageBytes, pageBytes);
     const header = readPageHeader(first);
     if (header.id !== id) throw corrupt(`page ${id} says it is page ${header.id}`);
     if (id + header.overflow >= highWater) throw corrupt(`page ${id} overflows out of bounds`);
@@ -149,9 +150,21 @@ export class BboltFile {
       throw corrupt(`page ${id} claims ${header.overflow} further pages`);
     }
     if (header.overflow === 0) return { page: first, flags: header.flags, count: header.count };
-    const page = Buffer.allocUnsafe((header.overflow + 1) * pageBytes);
-    this.#source.read(page, id * pageBytes);
+    const page = this.#read(id * pageBytes, (header.overflow + 1) * pageBytes);
     return { page, flags: header.flags, count: header.count };
+  }
+
+  /** Reads further ahead the longer the reads are sequential. Returned views stay valid. */
+  #read(position: number, bytes: number): Buffer {
+    const at = position - this.#chunkPosition;
+    const { length } = this.#chunk;
+    if (at >= 0 && at + bytes <= length) return this.#chunk.subarray(at, at + bytes);
+    const ahead = at >= 0 && at <= length ? Math.min(2 * length, limits.bboltChunkBytes) : 0;
+    const chunk = Buffer.allocUnsafe(Math.min(Math.max(bytes, ahead), this.sizeBytes - position));
+    this.#source.read(chunk, position);
+    this.#chunk = chunk;
+    this.#chunkPosition = position;
+    return chunk.subarray(0, bytes);
   }
 }
 
