@@ -53,6 +53,8 @@ export function fileCursors(fd: () => number, metaPages: Buffer): OpenCursor {
 /** A page on the path from the root to the current entry. */
 type Level = { readonly page: Buffer; count: number; next: number };
 
+const aheadPagesMax = 16;
+
 class FileCursor implements Cursor {
   key: Uint8Array = emptyBytes;
   valueBytes = 0;
@@ -60,6 +62,10 @@ class FileCursor implements Cursor {
   readonly #transaction: number;
   /** The leaf first, the root last. */
   readonly #path: readonly Level[];
+  /** The pages from `#aheadStart` up to `#aheadEnd`. Those of this commit never change. */
+  readonly #ahead = Buffer.allocUnsafe(aheadPagesMax * pageBytes);
+  #aheadStart = 0;
+  #aheadEnd = 0;
   #node = 0;
   #entriesLeft: number;
 
@@ -115,7 +121,7 @@ class FileCursor implements Cursor {
   #load(height: number, number: number): void {
     const level = this.#path[height] as Level;
     const { page } = level;
-    this.#read(page, 0, pageBytes, number * pageBytes);
+    this.#readPage(page, number);
     const problem = nodePageProblem(page, number);
     if (problem !== undefined) throw damaged(`page ${number}: ${problem}`);
     if (isLeaf(page) !== (height === 0) || transactionOf(page) > this.#transaction) {
@@ -123,6 +129,19 @@ class FileCursor implements Cursor {
     }
     level.count = keyCountOf(page);
     level.next = 0;
+  }
+
+  /** Reads further ahead the longer the pages are consecutive, as appended leaves mostly are. */
+  #readPage(page: Buffer, number: number): void {
+    if (number < this.#aheadStart || number >= this.#aheadEnd) {
+      const wanted = number === this.#aheadEnd ? 2 * (number - this.#aheadStart) : 1;
+      const bytes = Math.min(wanted, aheadPagesMax) * pageBytes;
+      const count = readSync(this.#fd(), this.#ahead, 0, bytes, number * pageBytes);
+      if (count < pageBytes) throw damaged(`page ${number} cannot be read`);
+      this.#aheadStart = number;
+      this.#aheadEnd = number + Math.floor(count / pageBytes);
+    }
+    this.#ahead.copy(page, 0, (number - this.#aheadStart) * pageBytes);
   }
 
   #read(target: Uint8Array, at: number, length: number, position: number): void {

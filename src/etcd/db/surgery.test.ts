@@ -281,7 +281,10 @@ test('wrong arguments are refused with a message', async () => {
     [['clear-table', sample, 'keys', '--output', 'x'], /TABLE is one of meta, lease/],
     [['clear-page', sample, 'one', '--output', 'x'], /PAGE is a whole number, not "one"/],
     [['clear-page', sample, '1', '--output', 'x'], /page 1 is outside the store's pages, 2 to \d+/],
-    [['clear-page', sample, '9999999', '--output', 'x'], /page 9999999 is outside the store's pages/],
+    [
+      ['clear-page', sample, '9999999', '--output', 'x'],
+      /page 9999999 is outside the store's pages/,
+    ],
     [
       ['clear-page', sample, '5', '--from', '9', '--to', '3', '--output', 'x'],
       /--from 9 is greater than --to 3/,

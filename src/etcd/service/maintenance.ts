@@ -6,6 +6,7 @@ import { Code, EtcdError, etcdMessage, StatusError } from '../errors.ts';
 import type { Member } from '../membership/member.ts';
 import type { Downgrade } from '../membership/membership.ts';
 import type { HashKvAnswer } from '../mvcc/store.ts';
+import { FIELD_BYTES_MAX, writeFieldHead } from '../proto/fields.ts';
 import {
   AlarmRequest_AlarmAction as Action,
   type AlarmMember,
@@ -129,7 +130,7 @@ export class MaintenanceService {
    * Yields SnapshotResponses: the blobs, each with the number of bytes remaining, and then their
    * SHA-256, with which etcdctl and etcdutl verify the file.
    */
-  async *snapshot(): AsyncGenerator<Uint8Array, void, undefined> {
+  async *snapshot(): AsyncGenerator<SnapshotMessage, void, undefined> {
     const version = this.#options.storageVersion() ?? '';
     const source = await this.#options.openSnapshot();
     try {
@@ -139,10 +140,10 @@ export class MaintenanceService {
         hash.update(blob);
         remainingBytes -= blob.length;
         if (remainingBytes < 0) throw new Error('the snapshot is larger than it was planned');
-        yield encodeSnapshotResponse({ remainingBytes, blob, version });
+        yield snapshotMessage(remainingBytes, blob, version);
       }
       if (remainingBytes !== 0) throw new Error('the snapshot is smaller than it was planned');
-      yield encodeSnapshotResponse({ remainingBytes: 0, blob: hash.digest(), version });
+      yield snapshotMessage(0, hash.digest(), version);
     } finally {
       source.close();
     }
@@ -159,12 +160,31 @@ export class MaintenanceService {
   }
 }
 
-/** Cuts chunks into equal blobs; the last may be shorter. Each is valid until the next. */
+/** An encoded SnapshotResponse. The blob is its last field, so it is sent without a copy. */
+type SnapshotMessage = { readonly head: Uint8Array; readonly blob: Uint8Array };
+
+const BLOB_TAG = 0x1a;
+
+function snapshotMessage(
+  remainingBytes: number,
+  blob: Uint8Array,
+  version: string,
+): SnapshotMessage {
+  const fields = encodeSnapshotResponse({ remainingBytes, version });
+  const head = Buffer.allocUnsafe(fields.length + FIELD_BYTES_MAX);
+  head.set(fields);
+  return {
+    head: head.subarray(0, writeFieldHead(head, fields.length, BLOB_TAG, blob.length)),
+    blob,
+  };
+}
+
+/** Cuts chunks, which must never change, into blobs of one size; the last may be shorter. */
 async function* inBlobs(
   chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
   blobBytes: number,
 ): AsyncGenerator<Uint8Array, void, undefined> {
-  const blob = Buffer.allocUnsafe(blobBytes);
+  let blob = Buffer.allocUnsafe(blobBytes);
   let filled = 0;
   for await (const chunk of chunks) {
     for (let at = 0; at < chunk.length; ) {
@@ -178,6 +198,7 @@ async function* inBlobs(
       filled += part.length;
       if (filled < blobBytes) continue;
       yield blob;
+      blob = Buffer.allocUnsafe(blobBytes);
       filled = 0;
     }
   }

@@ -150,7 +150,7 @@ class Leaf {
       this.#oversized = entry;
       return;
     }
-    this.#data.set(key, this.#used);
+    if (needsValue || this.count === 1) this.#data.set(key, this.#used);
     if (needsValue) entry.copyValue(this.#data, this.#used + key.length, 0, valueBytes);
     this.#used += key.length + valueBytes;
   }

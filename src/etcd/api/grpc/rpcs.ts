@@ -189,9 +189,9 @@ function maintenanceRows({ maintenance, downgrade }: RpcServices): Rows['Mainten
       rights: 'root',
       onLearner: () => true,
       serve: async (_request, call, stream) => {
-        for await (const response of maintenance.snapshot()) {
+        for await (const { head, blob } of maintenance.snapshot()) {
           call.signal.throwIfAborted();
-          if (!stream.write(response)) await stream.drained();
+          if (!stream.writeParts(head, head.length, blob)) await stream.drained();
         }
         stream.end();
       },
