@@ -15,7 +15,7 @@ import { DbRefusal } from './command.ts';
 const madeWalName = 'made-wal-dir';
 
 /**
- * A data directory under construction. Everything is filled and synced in `member.tmp`, which becomes
+ * A data directory under construction. It is filled and synced in `member.tmp`, which becomes
  * `member` in the end:
  *
  *   begin ─► member.tmp/{lock, state/…, wal/} ─► (a log elsewhere: its folder) ─► member

@@ -68,13 +68,20 @@ export async function planBboltInTurns(
 
 /**
  * The file, in chunks of about `limits.bboltChunkBytes` (more only for a larger value) whose total
- * is exactly `plan.sizeBytes`. Each chunk is a buffer of its own that the caller may keep.
+ * is exactly `plan.sizeBytes`. The caller may keep each chunk. A chunk ends early when `isLate`, so
+ * that a slow disk blocks the caller for only a page or two.
  */
-export function* streamBbolt(source: BboltSource, plan: BboltPlan): Iterable<Uint8Array> {
+export function* streamBbolt(
+  source: BboltSource,
+  plan: BboltPlan,
+  isLate = (): boolean => false,
+): Iterable<Uint8Array> {
   const writer = new PageWriter(plan);
   const packing = packDatabase(source, writer);
   for (;;) {
+    const page = writer.nextPage;
     const step = packing.next();
+    if (step.done !== true && writer.nextPage !== page && isLate()) writer.endChunk();
     if (writer.hasFull) yield* writer.takeFull();
     if (step.done !== true) continue;
     const { sizeBytes, rootPage } = planOf(writer, step.value);
@@ -363,6 +370,12 @@ class PageWriter implements PageSink {
 
   get hasFull(): boolean {
     return this.#full.length > 0;
+  }
+
+  endChunk(): void {
+    this.#full.push(this.#chunk.subarray(0, this.#used));
+    this.#chunk = this.#chunk.subarray(this.#used);
+    this.#used = 0;
   }
 
   takeFull(): readonly Uint8Array[] {

@@ -160,6 +160,14 @@ test('planning in turns gives the same plan and lets others run in between', asy
   assert.equal(turns, items.length);
 });
 
+test('a stream that is late ends a chunk after every leaf, with the same bytes', () => {
+  const items = Array.from({ length: 100 }, (_, i) => [key(i), Buffer.alloc(9000, i)] as const);
+  const source = sourceOf({ key: items });
+  const chunks = [...streamBbolt(source, planBbolt(source), () => true)];
+  assert.equal(chunks.length, items.length + 1);
+  assert.ok(Buffer.concat(chunks).equals(write({ key: items })));
+});
+
 test('a source that changes between plan and stream is noticed', () => {
   const plan = planBbolt(sourceOf({ key: [[key(1), Buffer.alloc(5000)]] }));
   const changed = sourceOf({ key: [[key(1), Buffer.alloc(9000)]] });

@@ -165,7 +165,7 @@ export class LiveState {
         assertOpen();
       });
       const plan = await planBboltInTurns(source, nextTurn, isLate);
-      const chunks = inTurns(streamBbolt(source, plan), nextTurn, assertOpen);
+      const chunks = inTurns(streamBbolt(source, plan, isLate), nextTurn, assertOpen);
       return { position, storeV2, sizeBytes: plan.sizeBytes, chunks, close };
     } catch (error) {
       close();
