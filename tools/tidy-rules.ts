@@ -77,7 +77,7 @@ const server = rules('src/etcd', '../base ../version.ts proto errors.ts config/l
   api: [`transport service config membership ${timing}`, 'node:* fastify', 'consensus metrics'],
   peer: ['transport membership', 'node:*', 'consensus leader metrics config/tls-settings.ts'],
   timing: ['', '', 'metrics'],
-  tracing: ['transport api/rpc.ts api/forwarded-stream.ts', '@opentelemetry/*', 'config'],
+  tracing: ['transport api/forwarded-stream.ts', '@opentelemetry/*', 'config'],
   metrics: ['', 'prom-client'],
   logging: ['config/log-settings.ts', 'node:*'],
 });

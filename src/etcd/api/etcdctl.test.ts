@@ -21,7 +21,7 @@ import {
 } from '../proto/generated/etcdserverpb.ts';
 import { Http2GrpcServer } from '../transport/grpc/http2-grpc-server.ts';
 import { PortMux } from '../transport/port-mux.ts';
-import type { Rpc } from './rpc.ts';
+import type { Rpc } from '../transport/rpc.ts';
 
 /**
  * Runs unmodified etcdctl against fake methods, to show that Go's client accepts our transport,

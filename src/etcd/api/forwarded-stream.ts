@@ -1,4 +1,4 @@
-import type { RpcStream } from './rpc.ts';
+import type { RpcStream } from '../transport/rpc.ts';
 
 /** Delegates everything to another stream. A subclass overrides only what it needs to observe. */
 export class ForwardedStream implements RpcStream {

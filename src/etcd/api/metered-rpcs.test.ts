@@ -5,8 +5,8 @@ import { Code, EtcdError, StatusError } from '../errors.ts';
 import { EtcdMetrics } from '../metrics/etcd-metrics.ts';
 import type { MethodMeter } from '../metrics/rpc-metrics.ts';
 import { DecodeError } from '../proto/wire.ts';
+import { type Call, callUnary, type Rpc, type RpcStream } from '../transport/rpc.ts';
 import { meteredRpcs } from './metered-rpcs.ts';
-import { type Call, callUnary, type Rpc, type RpcStream } from './rpc.ts';
 
 const unaryPath = '/etcdserverpb.KV/Range';
 const streamPath = '/etcdserverpb.Watch/Watch';

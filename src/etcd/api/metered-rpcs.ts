@@ -4,8 +4,6 @@ import { Code } from '../errors.ts';
 import type { MethodMeter, RpcMeters } from '../metrics/rpc-metrics.ts';
 import { DecodeError } from '../proto/wire.ts';
 import { type RequestTiming, type TimedCall, untimed } from '../timing/timing.ts';
-import { statusOf } from '../transport/status.ts';
-import { ForwardedStream } from './forwarded-stream.ts';
 import {
   type Call,
   REPLY_ROOM_BYTES,
@@ -15,7 +13,9 @@ import {
   type RpcTable,
   type StreamRpc,
   type UnaryRpc,
-} from './rpc.ts';
+} from '../transport/rpc.ts';
+import { statusOf } from '../transport/status.ts';
+import { ForwardedStream } from './forwarded-stream.ts';
 
 /** Wraps every method with counters and timing. As in etcd, gateway calls count like gRPC calls. */
 export function meteredRpcs(

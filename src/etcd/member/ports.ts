@@ -6,7 +6,6 @@ import type { HealthSource } from '../api/http/health.ts';
 import { HttpServer } from '../api/http/server.ts';
 import type { VersionSource } from '../api/http/version.ts';
 import { meteredRpcs } from '../api/metered-rpcs.ts';
-import { type RpcTable } from '../api/rpc.ts';
 import { type Config, requestTimeoutMs } from '../config/config.ts';
 import { limits } from '../config/limits.ts';
 import type { TlsSettings } from '../config/tls-settings.ts';
@@ -19,6 +18,7 @@ import { fileDescriptors } from '../state/state-meter.ts';
 import type { RequestTiming } from '../timing/timing.ts';
 import { ConnectionLimit, clientConnectionsMax } from '../transport/connection-limit.ts';
 import { Http2GrpcServer } from '../transport/grpc/http2-grpc-server.ts';
+import { type RpcTable } from '../transport/rpc.ts';
 import { ClientPorts } from './client-ports.ts';
 import type { MemberServices } from './services.ts';
 

@@ -139,10 +139,10 @@ export class MaintenanceService {
       for await (const blob of inBlobs(source.chunks, SNAPSHOT_BLOB_BYTES)) {
         hash.update(blob);
         remainingBytes -= blob.length;
-        if (remainingBytes < 0) throw new Error('the snapshot is larger than it was planned');
+        if (remainingBytes < 0) throw new Error('the snapshot is larger than its announced size');
         yield snapshotMessage(remainingBytes, blob, version);
       }
-      if (remainingBytes !== 0) throw new Error('the snapshot is smaller than it was planned');
+      if (remainingBytes !== 0) throw new Error('the snapshot is smaller than its announced size');
       yield snapshotMessage(0, hash.digest(), version);
     } finally {
       source.close();

@@ -1,6 +1,14 @@
 import { ForwardedStream } from '../api/forwarded-stream.ts';
-import type { Call, Reply, Rpc, RpcStream, RpcTable, StreamRpc, UnaryRpc } from '../api/rpc.ts';
 import { EtcdError, type EtcdErrorName } from '../errors.ts';
+import type {
+  Call,
+  Reply,
+  Rpc,
+  RpcStream,
+  RpcTable,
+  StreamRpc,
+  UnaryRpc,
+} from '../transport/rpc.ts';
 import { statusOf } from '../transport/status.ts';
 import { innerSpans } from './inner-spans.ts';
 import type { CallSpan, InnerSpan, OpenTelemetry, SpanAttributes } from './otel.ts';

@@ -6,6 +6,9 @@ import { concatBytes } from '../../base/bytes.ts';
  */
 export type Rpc = UnaryRpc | StreamRpc;
 
+/** Every method of every service, by path. */
+export type RpcTable = ReadonlyMap<string, Rpc>;
+
 export type UnaryRpc = {
   readonly kind: 'unary';
   /** `/etcdserverpb.KV/Range` */

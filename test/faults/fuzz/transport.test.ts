@@ -8,13 +8,12 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import fc from 'fast-check';
-import { yieldToLoop } from '../../../src/base/end-of-turn.ts';
 import { silentLog } from '../../../src/base/log.ts';
 import { limits } from '../../../src/etcd/config/limits.ts';
 import { Http2GrpcServer } from '../../../src/etcd/transport/grpc/http2-grpc-server.ts';
 import { FrameType, PREFACE } from '../../../src/etcd/transport/http2/frames.ts';
 import type { Rpc, RpcKind } from '../../../src/etcd/transport/rpc.ts';
-import { ManualClock } from '../../support/manual-clock.ts';
+import { ManualClock, turns } from '../../support/manual-clock.ts';
 import { Http2Peer } from '../../support/network/http2-peer.ts';
 import { damaged, parameters, runs } from './mutation.ts';
 
@@ -169,10 +168,6 @@ test('connections that fall silent at any point are cleaned up', async () => {
 async function later(request: Uint8Array): Promise<Uint8Array> {
   await turns(1);
   return request;
-}
-
-async function turns(count: number): Promise<void> {
-  for (let turn = 0; turn < count; turn++) await yieldToLoop();
 }
 
 function memoryBytes(): number {

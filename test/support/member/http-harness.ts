@@ -4,7 +4,6 @@ import { silentLog } from '../../../src/base/log.ts';
 import type { HealthSource } from '../../../src/etcd/api/http/health.ts';
 import type { PageOptions } from '../../../src/etcd/api/http/page.ts';
 import { HttpServer } from '../../../src/etcd/api/http/server.ts';
-import type { Call, Rpc } from '../../../src/etcd/api/rpc.ts';
 import { EtcdError } from '../../../src/etcd/errors.ts';
 import { EtcdMetrics } from '../../../src/etcd/metrics/etcd-metrics.ts';
 import {
@@ -12,6 +11,7 @@ import {
   encodeWatchResponse,
 } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
 import { PortMux } from '../../../src/etcd/transport/port-mux.ts';
+import type { Call, Rpc } from '../../../src/etcd/transport/rpc.ts';
 import { partialRpcs } from './partial-rpcs.ts';
 
 export const receiveBytesMax = 100_000;

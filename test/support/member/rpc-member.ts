@@ -6,13 +6,6 @@ import { concatBytes, sizeOf, utf8Bytes } from '../../../src/base/bytes.ts';
 import { silentLog } from '../../../src/base/log.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import { type RpcServices, rpcTable } from '../../../src/etcd/api/grpc/rpcs.ts';
-import {
-  type Call,
-  callUnary,
-  type RpcStream,
-  type RpcTable,
-  type StreamRpc,
-} from '../../../src/etcd/api/rpc.ts';
 import { PasswordHasher } from '../../../src/etcd/auth/password-hasher.ts';
 import type { Config } from '../../../src/etcd/config/config.ts';
 import { limits } from '../../../src/etcd/config/limits.ts';
@@ -37,6 +30,13 @@ import {
   type PutResponse,
 } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
 import { untimed } from '../../../src/etcd/timing/timing.ts';
+import {
+  type Call,
+  callUnary,
+  type RpcStream,
+  type RpcTable,
+  type StreamRpc,
+} from '../../../src/etcd/transport/rpc.ts';
 import { statusOf } from '../../../src/etcd/transport/status.ts';
 import { WatchHub } from '../../../src/etcd/watch/watch-hub.ts';
 import { ManualClock, turns } from '../manual-clock.ts';

@@ -1,5 +1,5 @@
 import type { FailoverService } from '../../service/failover.ts';
-import type { Call, RpcStream } from '../rpc.ts';
+import type { Call, RpcStream } from '../../transport/rpc.ts';
 import type { ResponseHeader } from './response-header.ts';
 
 /**

@@ -6,7 +6,7 @@ import {
   HealthCheckResponse_ServingStatus as Status,
 } from '../../proto/generated/healthpb.ts';
 import type { ServingStatus } from '../../service/serving-status.ts';
-import type { Call, RpcStream } from '../rpc.ts';
+import type { Call, RpcStream } from '../../transport/rpc.ts';
 
 /** The only service name that etcd knows; it stands for the whole server. */
 const wholeServer = '';

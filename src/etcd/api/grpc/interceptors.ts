@@ -5,8 +5,8 @@ import { Code, EtcdError, StatusError } from '../../errors.ts';
 import type { MethodDescriptor } from '../../proto/descriptor.ts';
 import { DecodeError } from '../../proto/wire.ts';
 import type { Access } from '../../service/access.ts';
+import type { Call, Reply, Rpc, RpcStream, StreamRpc, UnaryRpc } from '../../transport/rpc.ts';
 import { ForwardedStream } from '../forwarded-stream.ts';
-import type { Call, Reply, Rpc, RpcStream, StreamRpc, UnaryRpc } from '../rpc.ts';
 import type { ResponseHeader } from './response-header.ts';
 
 /** The rights that a method requires while authentication is enabled. */

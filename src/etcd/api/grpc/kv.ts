@@ -19,7 +19,7 @@ import {
   type Reply,
   type RpcStream,
   type UnaryRpc,
-} from '../rpc.ts';
+} from '../../transport/rpc.ts';
 import { innerCall } from './local-client.ts';
 import { type ResponseHeader, SHORT_ANSWER_BYTES } from './response-header.ts';
 

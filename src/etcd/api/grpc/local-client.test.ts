@@ -4,7 +4,7 @@ import { turns } from '../../../../test/support/manual-clock.ts';
 import { RpcMember } from '../../../../test/support/member/rpc-member.ts';
 import { utf8Bytes } from '../../../base/bytes.ts';
 import { encodeRangeRequest } from '../../proto/generated/etcdserverpb.ts';
-import type { Call } from '../rpc.ts';
+import type { Call } from '../../transport/rpc.ts';
 import { innerCall } from './local-client.ts';
 
 test('a streamed range counts as one request, however many pages it has', async () => {

@@ -25,7 +25,7 @@ import {
   type RpcTable,
   type StreamRpc,
   type UnaryRpc,
-} from '../rpc.ts';
+} from '../../transport/rpc.ts';
 
 /** Calls the member's own methods on a client's behalf, with the same rights, limits and errors. */
 export class InProcessClient implements LocalClient {

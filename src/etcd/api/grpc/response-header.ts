@@ -5,7 +5,7 @@ import { answerTooLarge } from '../../errors.ts';
 import { writeNumberField } from '../../proto/fields.ts';
 import { encodeResponseHeader } from '../../proto/generated/etcdserverpb.ts';
 import type { TxnAnswer } from '../../service/txn-read.ts';
-import { type Call, type Cancelable, REPLY_ROOM_BYTES, type Reply } from '../rpc.ts';
+import { type Call, type Cancelable, REPLY_ROOM_BYTES, type Reply } from '../../transport/rpc.ts';
 
 /** Every response's field 1, length-delimited. */
 const HEADER_TAG = 0x0a;

@@ -27,7 +27,7 @@ import type { MaintenanceService } from '../../service/maintenance.ts';
 import { lock, unlock } from '../../service/mutex.ts';
 import type { ServingStatus } from '../../service/serving-status.ts';
 import type { WatchService } from '../../service/watch.ts';
-import type { Call, Rpc, RpcTable } from '../rpc.ts';
+import type { Call, Rpc, RpcTable } from '../../transport/rpc.ts';
 import { serveObserve } from './failover.ts';
 import { checkHealth, listHealth, watchHealth } from './health.ts';
 import { type InterceptorOptions, Interceptors, type RowOf } from './interceptors.ts';

@@ -8,7 +8,7 @@ import {
   type WatchRequest,
 } from '../../proto/generated/etcdserverpb.ts';
 import type { WatchCreate, WatchService, WatchStream } from '../../service/watch.ts';
-import type { Call, RpcStream } from '../rpc.ts';
+import type { Call, RpcStream } from '../../transport/rpc.ts';
 import { decodeMessage } from './interceptors.ts';
 import { HEADER_BYTES_MAX, type ResponseHeader } from './response-header.ts';
 

@@ -2,8 +2,8 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Clock } from '../../../base/clock.ts';
 import { Code, StatusError } from '../../errors.ts';
 import { connectionEnds } from '../../transport/connection-ends.ts';
+import type { Call, Cancelable } from '../../transport/rpc.ts';
 import { callCanceled, callDeadlineExceeded } from '../../transport/status.ts';
-import type { Call, Cancelable } from '../rpc.ts';
 
 const timeoutUnitNanoseconds: Readonly<Record<string, bigint>> = {
   H: 3_600_000_000_000n,

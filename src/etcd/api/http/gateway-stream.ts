@@ -1,8 +1,8 @@
 import type { ServerResponse } from 'node:http';
 import { concatBytes } from '../../../base/bytes.ts';
 import { drained } from '../../../base/node-http.ts';
+import type { RpcStream } from '../../transport/rpc.ts';
 import { type Status, statusOf } from '../../transport/status.ts';
-import type { RpcStream } from '../rpc.ts';
 import { httpStatusOf, statusJson } from './http-status.ts';
 
 export const streamHeaders = {

@@ -17,7 +17,7 @@ import {
   encodePutResponse,
   encodeSnapshotResponse,
 } from '../../proto/generated/etcdserverpb.ts';
-import { type Rpc } from '../rpc.ts';
+import { type Rpc } from '../../transport/rpc.ts';
 
 test('a unary method answers JSON to JSON', async () => {
   const rpc = put((request) => {

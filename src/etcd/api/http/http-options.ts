@@ -1,6 +1,6 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { Log } from '../../../base/log.ts';
-import type { RpcTable } from '../rpc.ts';
+import type { RpcTable } from '../../transport/rpc.ts';
 import type { DebugSource } from './debug-vars.ts';
 import type { HealthObserver, HealthSource } from './health.ts';
 import type { PageOptions } from './page.ts';
