@@ -240,7 +240,8 @@ class RestoredBuckets implements BucketImport {
     const history = this.#history;
     for (const entry of history === undefined ? saved : withLaterHistory(saved, history)) {
       this.latest = parseEtcdRevisionKey(entry[0]).main;
-      yield entry;
+      // The new bump's record supersedes an earlier one, which etcd's compaction would remove.
+      if (this.#bump === 0 || entry[1].length > 0) yield entry;
     }
     if (this.#bump === 0) return;
     if (!Number.isSafeInteger(this.latest + this.#bump)) {

@@ -209,7 +209,7 @@ test('the backups of a restored cluster verify, generation after generation', {
 }, async (t) => {
   const world = new DbWorld(t);
   let member = await world.member('etcd-ts', 'generation-0');
-  for (const generation of [1, 2]) {
+  for (const generation of [1, 2, 3]) {
     await world.start(member);
     const revision = await put(member, 'a', '1', '2');
     await put(member, 'a', '3');
