@@ -101,17 +101,6 @@ export type SnapshotEvent =
   | { readonly kind: 'succeeded'; readonly seconds: number }
   | { readonly kind: 'failed' };
 
-export const noPeerMetrics: PeerMetrics = {
-  sentBytes: () => {},
-  receivedBytes: () => {},
-  sendFailed: () => {},
-  receiveFailed: () => {},
-  active: () => {},
-  roundTrip: () => {},
-  snapshotSend: () => {},
-  snapshotReceive: () => {},
-};
-
 /**
  * The interval of link maintenance. Every tick sends a link heartbeat, regardless of this member's
  * own timeouts, because the peer may use the shortest ones allowed.

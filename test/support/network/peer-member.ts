@@ -2,13 +2,28 @@ import { systemClock } from '../../../src/base/clock.ts';
 import { silentLog } from '../../../src/base/log.ts';
 import { HttpPeerTransport, type PeerListener } from '../../../src/etcd/peer/http-transport.ts';
 import { type PeerDialer, plainPeers } from '../../../src/etcd/peer/peer-dialer.ts';
-import {
-  type DisconnectEvidence,
-  noPeerMetrics,
-  type PeerHandlers,
+import type {
+  DisconnectEvidence,
+  PeerHandlers,
+  PeerMetrics,
 } from '../../../src/etcd/peer/transport.ts';
-import type { Message, MessageInit } from '../../../src/etcd/proto/generated/raftpb.ts';
-import { decodeMessage, encodeMessage } from '../../../src/etcd/proto/generated/raftpb.ts';
+import {
+  decodeMessage,
+  encodeMessage,
+  type Message,
+  type MessageInit,
+} from '../../../src/etcd/proto/generated/raftpb.ts';
+
+const noPeerMetrics: PeerMetrics = {
+  sentBytes: () => {},
+  receivedBytes: () => {},
+  sendFailed: () => {},
+  receiveFailed: () => {},
+  active: () => {},
+  roundTrip: () => {},
+  snapshotSend: () => {},
+  snapshotReceive: () => {},
+};
 
 /** A message as it comes off the wire: every field present. */
 export function message(init: MessageInit): Message {
