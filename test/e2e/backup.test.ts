@@ -186,7 +186,17 @@ step(
     t.after(() => writer.stop());
     await writer.start();
     await until('some writes', () => writer.ledger.acknowledgedCount > 20);
-    await kubectl('delete', 'pod', '-n', namespace, '-l', 'etcd-ts.dev/stream-of', '--wait=false');
+    if (isFullRun) {
+      await kubectl(
+        'delete',
+        'pod',
+        '-n',
+        namespace,
+        '-l',
+        'etcd-ts.dev/stream-of',
+        '--wait=false',
+      );
+    }
     const good = await put('precious', 'kept');
     const { toTime } = await covered(({ toRevision }) => toRevision >= good);
     await ctl('del', 'precious');
@@ -215,7 +225,7 @@ step(
         `${writer.ledger.acknowledgedCount} writes, ${later.length} after the restore point`,
       );
     });
-    await covered((range) => range.clusterID === clusterID);
+    if (isFullRun) await covered((range) => range.clusterID === clusterID);
   },
   !missingS3Program,
 );
