@@ -25,7 +25,7 @@ const cases: readonly (readonly [string, readonly MemberView[], readonly string[
     ['m1', 'm3', 'm2'],
   ],
   [
-    'never a learner, even when nobody else is left',
+    'never a learner, even when no other member is left',
     [member(1n, 9, { status: undefined }), member(2n, 9, { isLearner: true })],
     [],
   ],

@@ -26,7 +26,7 @@ export function textOf(bytes: Uint8Array): string {
   try {
     return utf8.decode(bytes);
   } catch {
-    return decodeInPieces(bytes);
+    return decodeInChunks(bytes);
   }
 }
 
@@ -127,7 +127,7 @@ export function parseInteger(
   return fits === value ? { value } : refused('value out of range');
 }
 
-function decodeInPieces(bytes: Uint8Array): string {
+function decodeInChunks(bytes: Uint8Array): string {
   let text = '';
   let at = 0;
   while (at < bytes.length) {

@@ -12,7 +12,7 @@ export type Output = {
 
 /** The exit code that a shell reports for SIGPIPE, as with `| head`. */
 const closedPipeExitCode = 141;
-const pieceBytes = 256 * 1024;
+const chunkBytes = 256 * 1024;
 const fullPipeWaitMs = 5;
 
 export const processOutput: Output = {
@@ -27,7 +27,7 @@ export const processOutput: Output = {
     for (const line of lines) {
       parts.push(typeof line === 'string' ? Buffer.from(line) : line, lineEnd);
       bytes += line.length + 1;
-      if (bytes >= pieceBytes) flush();
+      if (bytes >= chunkBytes) flush();
     }
     flush();
   },

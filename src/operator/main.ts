@@ -151,7 +151,7 @@ class Operator {
     const { namespace, name } = this.#ownLease;
     const elections = [this.#electionFor(this.#ownLease, this.#identity)];
     for (const lease of await this.#sharedLeases(signal)) {
-      // The holder is the installation, so a replica that takes over has this lease immediately.
+      // All replicas hold a shared lease under one name, so a new leader need not wait for it.
       elections.push(this.#electionFor(lease, `${namespace}/${name}`));
     }
     const leadership = new Leadership(elections);

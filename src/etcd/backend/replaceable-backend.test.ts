@@ -181,7 +181,7 @@ for (const [name, wrap] of [
     const expected = contents(backend);
     assert.equal(sequenceOf(backend), scribbler.sequence);
     assert.equal(contents({ ...backend, read: (fn) => fn(pin) } as Backend), pinned);
-    assert.ok(existsSync(`${root}/0000`), 'the old file stays while somebody reads it');
+    assert.ok(existsSync(`${root}/0000`), 'the old file stays while it is being read');
     pin.close();
     await backend.close();
     assert.deepEqual(readdirSync(root), ['0000-00000001']);

@@ -116,7 +116,7 @@ export class Proposals {
   ): Proposal {
     assertMayWait(this.#options, this.#waiting.size, this.#waitingBytes, bytes.length);
     const startedMs = this.#options.clock.monotonicMs();
-    // A large message would be held twice, and decoding it copies nothing.
+    // Only small requests are kept decoded: a large one would double its memory to save little.
     const request = bytes.length <= limits.decodedRequestBytesMax ? decoded : undefined;
     const kind = asked && requestKindOf(asked);
     const proposal = new Proposal(this, requestId, caller, bytes, startedMs, request, kind);

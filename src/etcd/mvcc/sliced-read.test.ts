@@ -15,7 +15,7 @@ import type { RangeResult, ReadSteps } from './store.ts';
 const b = utf8Bytes;
 const KEYS = 40;
 const VALUE_BYTES = 1_000;
-const PIECE_BYTES = 4_000;
+const SLICE_BYTES = 4_000;
 const keyOf = (i: number): Uint8Array => b(`key-${String(i).padStart(5, '0')}`);
 
 const everything = { key: b('\0'), rangeEnd: b('\0') };
@@ -37,7 +37,7 @@ class Turns {
 function filled(turns: Turns, answerBytesMax = 1_000_000, keysMax = 1_000): StateMachine {
   const machine = new StateMachine(new MemoryBackend(), {
     listCache: { bytesMax: 10 * KEYS * VALUE_BYTES, blockBytes: 500, keysMin: 3, revisionsMax: 2 },
-    readBounds: { keysMax, bytesMax: PIECE_BYTES, answerBytesMax },
+    readBounds: { keysMax, bytesMax: SLICE_BYTES, answerBytesMax },
     yieldToLoop: turns.next,
   });
   writeAll(machine, 'a');
@@ -49,7 +49,7 @@ function writeAll(machine: StateMachine, letter: string): void {
   for (let i = 0; i < KEYS; i += 1) machine.apply({ put: { key: keyOf(i), value } });
 }
 
-const turnsForAll = (KEYS * VALUE_BYTES) / PIECE_BYTES - 2;
+const turnsForAll = (KEYS * VALUE_BYTES) / SLICE_BYTES - 2;
 
 test('a list of few keys with long values takes many turns', async () => {
   const turns = new Turns();

@@ -58,7 +58,7 @@ test('a quorum that could come back is never called lost for good', () => {
   assert.equal(found([lost, lost, lost]), undefined, 'nothing is left to go on with');
   assert.equal(found([{}, lost, lost], true), undefined, 'a quorum has answered');
   const led = { report: { leader: 2n } };
-  assert.equal(found([led, lost, lost]), undefined, 'somebody still hears a leader');
+  assert.equal(found([led, lost, lost]), undefined, 'a member still hears a leader');
   const learner = { listed: { isLearner: true }, volume: false, report: false } as const;
   assert.equal(found([{}, {}, lost, learner]), undefined, 'a learner has no vote');
   const foreign = { listed: { name: 'elsewhere' }, ...lost, workload: false, instance: false };

@@ -42,7 +42,7 @@ test('one query is enough while there are no outside changes', async () => {
   etcd.revision += 1;
   assert.equal(await ask(access, etcd), 'AuthStatus UserGet', 'only who was changed');
   etcd.revision += 1;
-  assert.equal(await ask(access, etcd), 'AuthStatus UserGet Authenticate', 'somebody else did');
+  assert.equal(await ask(access, etcd), 'AuthStatus UserGet Authenticate', 'changed by hand');
 });
 
 test('a rejected password counts as different until it is set', async () => {

@@ -172,7 +172,7 @@ test('a stream that needs a login reconnects soon after logins work again', asyn
   last().end(refusal, leaderless);
   clock.advance(500);
   await turns(1);
-  assert.equal(opened.length, 2, 'between two leaders nobody can log in');
+  assert.equal(opened.length, 2, 'no login succeeds between two leaders');
 
   last().end(refusal, { code: status.INVALID_ARGUMENT, message: 'authentication failed' });
   clock.advance(500);

@@ -97,7 +97,7 @@ export class MemberProcess {
       return how as string;
     });
     this.#ready = this.#watchOutput(child);
-    this.#ready.catch(() => {}); // Whoever calls ready() hears of it.
+    this.#ready.catch(() => {}); // ready() reports the failure.
   }
 
   /** Resolves when the process serves; rejects when it ends or takes longer than `timeoutMs`. */

@@ -102,7 +102,7 @@ export class Http2GrpcServer implements GrpcServer, Http2Application<RequestHead
     this.#stopSupervising?.();
   }
 
-  // ---- the application on the connections
+  // The HTTP/2 connections call the methods below.
 
   head(request: Parameters<RequestHeads['read']>[0]): RequestHead {
     return this.#heads.read(request);

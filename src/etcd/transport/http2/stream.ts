@@ -48,7 +48,7 @@ export type SendQueue = {
 /** One request and its answer. The public fields belong to the connection and its sender. */
 export class Http2Stream {
   readonly id: number;
-  reader: StreamReader = nobody;
+  reader: StreamReader = noReader;
   isRemoteEnded = false;
   isClosed = false;
   /** Our END_STREAM is sent or queued. */
@@ -152,7 +152,7 @@ export class Http2Stream {
   }
 }
 
-const nobody: StreamReader = { data: () => {}, roomAgain: () => {}, aborted: () => {} };
+const noReader: StreamReader = { data: () => {}, roomAgain: () => {}, aborted: () => {} };
 
 /** The request handler of an HTTP/2 connection. */
 export interface Http2Application<Head> {
