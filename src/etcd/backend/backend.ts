@@ -47,8 +47,8 @@ export interface ReadTxn {
   /** A copy that the caller owns; undefined when absent. */
   get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined;
   /**
-   * Like `get` without the copy: points `place` at the value, valid until the transaction's next
-   * call. Returns false when the key is absent.
+   * Like `get` without the copy: points `place` at the value, valid until the next call to any
+   * backend. Returns false when the key is absent.
    */
   find(bucket: Bucket, key: Uint8Array, place: ValuePlace): boolean;
   /**

@@ -6,6 +6,8 @@ const readFile = promisify(read);
 const emptyPage = Buffer.alloc(pageBytes);
 /** Pages per read; they usually come from the page cache. */
 const pagesAtOnce = 1_024;
+/** The buffer for synchronous reads; small enough to stay in the CPU cache. */
+const scratch = Buffer.alloc(32 * pageBytes);
 
 /**
  * Fills the gaps that lmdb leaves when a transaction allocates a page at the end of the file and
@@ -18,6 +20,8 @@ export class FileGaps {
   readonly #fd: number;
   /** Pages below this number were written at least once. */
   #wholePages: number;
+  /** The buffer for `fillSome`, reused until `fillRest` ends the pass. */
+  #pages: Buffer | undefined;
 
   constructor(fd: number, wholePages: number) {
     this.#fd = fd;
@@ -34,8 +38,9 @@ export class FileGaps {
    * transactions, which cannot be held back; if one ran, the pages are read again.
    */
   async fillSome(writes: () => number): Promise<void> {
+    this.#pages ??= Buffer.alloc(pagesAtOnce * pageBytes);
     // Pages past the end of the file are gaps too.
-    const pages = Buffer.alloc(pagesAtOnce * pageBytes);
+    const pages = this.#pages.fill(0);
     const before = writes();
     const at = this.#wholePages * pageBytes;
     await readFile(this.#fd, pages, 0, pages.length, at);
@@ -45,9 +50,9 @@ export class FileGaps {
 
   /** Fills all remaining gaps synchronously. */
   fillRest(pageCount: number): void {
+    this.#pages = undefined;
     while (this.#wholePages < pageCount) {
-      const count = Math.min(pageCount - this.#wholePages, pagesAtOnce);
-      const pages = Buffer.alloc(count * pageBytes);
+      const pages = scratch.subarray(0, (pageCount - this.#wholePages) * pageBytes).fill(0);
       readSync(this.#fd, pages, 0, pages.length, this.#wholePages * pageBytes);
       this.#fill(pages);
     }

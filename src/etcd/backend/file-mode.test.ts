@@ -12,7 +12,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { type LogFields, silentLog } from '../../base/log.ts';
-import { keepToOwner } from './file-mode.ts';
+import { keepToOwner } from './prepare-file.ts';
 
 test('group and other permissions are removed and logged once', (t) => {
   const dir = mkdtempSync(join(tmpdir(), 'file-mode-'));

@@ -22,10 +22,17 @@ import {
 import { pageCountOf, writeCheckpoint } from './checkpoint-file.ts';
 import { fileCursors } from './file-cursor.ts';
 import { FileGaps } from './file-gaps.ts';
-import { fileMode, keepToOwner } from './file-mode.ts';
 import { CommitInstructions, type WritingThread } from './lmdb-commit.ts';
 import { type Db, type Dbs, LmdbTxn, type Pin } from './lmdb-txn.ts';
-import { checkpointName, dataName, metaBytes, pageBytes, prepareFile } from './prepare-file.ts';
+import {
+  checkpointName,
+  dataName,
+  fileMode,
+  keepToOwner,
+  metaBytes,
+  pageBytes,
+  prepareFile,
+} from './prepare-file.ts';
 import type { FileBackend } from './replaceable-backend.ts';
 
 /** Address space only: the file is mapped sparsely, and the binding grows the map when needed. */
@@ -465,7 +472,19 @@ function openBuckets(root: RootDatabase<Uint8Array, Uint8Array>): Dbs {
       encoding: 'binary',
     }) as unknown as Db;
   }
+  Object.assign(opened.history as Db, { decoderCopies: true, decoder: { decode: pooledCopy } });
   return opened as Dbs;
+}
+
+/**
+ * Copies a range's value out of the binding's scratch buffer. The binding's own copy allocates an
+ * ArrayBuffer per record, which dominates a scan of the history.
+ */
+function pooledCopy(bytes: Buffer & { readonly isGlobal?: boolean }): Buffer {
+  if (bytes.isGlobal !== true) return bytes;
+  const copy = Buffer.allocUnsafe(bytes.length);
+  bytes.copy(copy, 0, 0, bytes.length);
+  return copy;
 }
 
 function writingThread(root: RootDatabase<Uint8Array, Uint8Array>, dbs: Dbs): WritingThread {

@@ -87,7 +87,10 @@ export class CommitInstructions {
     words[first + 1] = this.#thread.databaseOf(bucket);
     words[first + 2] = keyLength;
     const keyAt = this.#at + headBytes;
-    key.copy(this.#bytes, keyAt, keyStart, keyStart + keyLength);
+    // For short keys a loop is faster than the native call behind `Buffer.copy`.
+    const bytes = this.#bytes;
+    if (keyLength > 32) key.copy(bytes, keyAt, keyStart, keyStart + keyLength);
+    else for (let i = 0; i < keyLength; i++) bytes[keyAt + i] = key[keyStart + i] as number;
     const end = (keyAt + keyLength + 16) & ~7;
     if (value === undefined) {
       words[first] = deleteFlags;

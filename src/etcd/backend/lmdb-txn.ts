@@ -4,7 +4,9 @@ import type { ValuePlace } from './value-place.ts';
 
 /** The methods of the binding's table that are used here. */
 export type Db = {
-  get(key: Uint8Array, options?: object): Uint8Array | undefined;
+  getBinary(key: Uint8Array, options?: object): Uint8Array | undefined;
+  /** Returns the binding's scratch buffer with its `length` overridden, or a view of the file. */
+  getBinaryFast(key: Uint8Array, options?: object): Uint8Array | undefined;
   getRange(options: object): Iterable<{ readonly key: Uint8Array; readonly value: Uint8Array }>;
   getKeys(options: object): Iterable<Uint8Array>;
   getKeysCount(options: object): number;
@@ -38,11 +40,11 @@ export class LmdbTxn implements WriteTxn, PinnedRead {
   }
 
   get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
-    return this.#dbs[bucket].get(key, this.#at);
+    return this.#dbs[bucket].getBinary(key, this.#at);
   }
 
   find(bucket: Bucket, key: Uint8Array, place: ValuePlace): boolean {
-    return place.owned(this.get(bucket, key));
+    return place.borrowed(this.#dbs[bucket].getBinaryFast(key, this.#at));
   }
 
   *range(

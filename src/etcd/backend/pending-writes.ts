@@ -6,7 +6,7 @@ import {
   type Changes,
   type PlacedChange,
 } from './backend.ts';
-import type { ValuePlace } from './value-place.ts';
+import { type ValuePlace, viewOf } from './value-place.ts';
 
 /*
  * The newest change of each key, kept outside the JavaScript heap: with an object for every change
@@ -160,7 +160,18 @@ export class PendingWrites implements Changes {
   /** Copies the key and value. An undefined value deletes the key. */
   set(bucket: Bucket, key: Uint8Array, value: Uint8Array | undefined): void {
     assertKey(key);
-    const hash = hashKey(bucket, key);
+    this.#set(bucket, key, hashKey(bucket, key), value);
+  }
+
+  /** Like `set`, for an entry of another instance. */
+  copyEntry(source: PendingWrites, id: number): void {
+    const base = id * stride;
+    const bucket = buckets[(source.#fields[base + Field.bucket] as number) & bucketMask] as Bucket;
+    const value = source.isDeleted(id) ? undefined : source.#plainView(id, Field.valueChunk);
+    this.#set(bucket, source.#plainView(id, Field.keyChunk), source.#fields[base] as number, value);
+  }
+
+  #set(bucket: Bucket, key: Uint8Array, hash: number, value: Uint8Array | undefined): void {
     let id = this.find(bucket, key, hash);
     if (id < 0) id = this.#add(bucket, key, hash);
     else this.#replace(id);
@@ -277,16 +288,20 @@ export class PendingWrites implements Changes {
   }
 
   compareKey(id: number, key: Uint8Array): number {
+    return this.#compareAt(id, key, 0, key.length);
+  }
+
+  #compareAt(id: number, key: Uint8Array, keyStart: number, keyLength: number): number {
     const base = id * stride;
     const bytes = this.#chunks[this.#fields[base + Field.keyChunk] as number] as Buffer;
     const start = this.#fields[base + Field.keyStart] as number;
     const length = this.#fields[base + Field.keyLength] as number;
-    const end = Math.min(length, key.length);
+    const end = Math.min(length, keyLength);
     for (let i = 0; i < end; i++) {
-      const difference = (bytes[start + i] as number) - (key[i] as number);
+      const difference = (bytes[start + i] as number) - (key[keyStart + i] as number);
       if (difference !== 0) return difference;
     }
-    return length - key.length;
+    return length - keyLength;
   }
 
   /** Returns the chunks to the pool, which invalidates all views. */
@@ -301,6 +316,24 @@ export class PendingWrites implements Changes {
     const chunk = this.#chunks[this.#fields[base] as number] as Buffer;
     const start = this.#fields[base + 1] as number;
     return chunk.subarray(start, start + (this.#fields[base + 2] as number));
+  }
+
+  #plainView(id: number, field: number): Uint8Array {
+    const base = id * stride + field;
+    const chunk = this.#chunks[this.#fields[base] as number] as Buffer;
+    const start = this.#fields[base + 1] as number;
+    return viewOf(chunk, start, start + (this.#fields[base + 2] as number));
+  }
+
+  #compareEntries(a: number, b: number): number {
+    const base = b * stride + Field.keyChunk;
+    const chunk = this.#chunks[this.#fields[base] as number] as Buffer;
+    return this.#compareAt(
+      a,
+      chunk,
+      this.#fields[base + 1] as number,
+      this.#fields[base + 2] as number,
+    );
   }
 
   #add(bucket: Bucket, key: Uint8Array, hash: number): number {
@@ -340,14 +373,13 @@ export class PendingWrites implements Changes {
 
   #sort(order: Order): void {
     const { ids, sorted } = order;
-    const compare = (a: number, b: number): number => this.compareKey(a, this.keyOf(b));
+    const compare = (a: number, b: number): number => this.#compareEntries(a, b);
     const late = ids.slice(sorted).sort(compare);
     const merged: number[] = [];
     let next = 0;
     for (let i = 0; i < sorted; i++) {
       const id = ids[i] as number;
-      const key = this.keyOf(id);
-      while (next < late.length && this.compareKey(late[next] as number, key) < 0) {
+      while (next < late.length && compare(late[next] as number, id) < 0) {
         merged.push(late[next++] as number);
       }
       merged.push(id);

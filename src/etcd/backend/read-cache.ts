@@ -63,14 +63,7 @@ export class ReadCache {
       this.#dropOldest();
       return;
     }
-    writes.forEach((change) => {
-      const { bucket, key, keyStart, keyLength, value, valueStart, valueLength } = change;
-      this.#open().set(
-        bucket,
-        key.subarray(keyStart, keyStart + keyLength),
-        value?.subarray(valueStart, valueStart + valueLength),
-      );
-    });
+    for (let id = 0; id < writes.count; id++) this.#open().copyEntry(writes, id);
   }
 
   #open(): PendingWrites {

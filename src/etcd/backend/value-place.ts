@@ -19,12 +19,20 @@ export class ValuePlace {
     return true;
   }
 
+  /** Points at the whole of a shared buffer. Returns false if it is undefined. */
+  borrowed(value: Uint8Array | undefined): boolean {
+    return value !== undefined && this.at(asBuffer(value), 0, value.length);
+  }
+
   /** Takes ownership of a value. Returns false if it is undefined. */
   owned(value: Uint8Array | undefined): boolean {
-    if (value === undefined) return false;
-    this.at(asBuffer(value), 0, value.length);
-    this.#isOwned = true;
-    return true;
+    this.#isOwned = this.borrowed(value);
+    return this.#isOwned;
+  }
+
+  /** A view of the value, valid until the next call to any backend. */
+  view(): Uint8Array {
+    return viewOf(this.bytes, this.start, this.end);
   }
 
   /** Skips the first bytes of the value. */
@@ -45,4 +53,9 @@ export class ValuePlace {
 function asBuffer(bytes: Uint8Array): Buffer {
   if (bytes instanceof Buffer) return bytes;
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+}
+
+/** A plain view costs half as much as `Buffer.subarray`. */
+export function viewOf(bytes: Uint8Array, start: number, end: number): Uint8Array {
+  return new Uint8Array(bytes.buffer, bytes.byteOffset + start, end - start);
 }

@@ -284,3 +284,27 @@ function compareRanges(found: ReadTxn, expected: ReadTxn, random: Random): void 
   const value = (txn: ReadTxn): string => utf8Text(txn.get('index', from) ?? b('-'));
   assert.equal(value(found), value(expected));
 }
+
+void test('values of every size read from lmdb are not overwritten by later reads', async () => {
+  const below = await openLmdb();
+  const sizes = [0, 300, 1, 5_000, 64, 15_000, 40_000, 300, 1_500_000, 7];
+  const values = sizes.map((size, i) => Buffer.alloc(size, i + 1));
+  below.write((txn) => {
+    for (const [i, value] of values.entries()) txn.put('history', Uint8Array.of(i), value);
+  });
+  const backend = new WriteBehindBackend(below, new ManualClock());
+  const pin = backend.pin();
+  const latest = backend.read((txn) => txn);
+  // The second pass over `latest` is served from the cache.
+  const results = [pin, latest, latest].flatMap((txn) => [
+    [...txn.range('history', Uint8Array.of(0), undefined)].map(([, value]) => value),
+    values.map((_, i) => txn.get('history', Uint8Array.of(i))),
+  ]);
+  pin.close();
+  await backend.close();
+  for (const result of results)
+    assert.deepEqual(
+      result.map((value) => value && Buffer.from(value)),
+      values,
+    );
+});

@@ -206,7 +206,7 @@ export class WriteBehindBackend implements FileBackend {
   }
 }
 
-const found = new ValuePlace();
+const scratchPlace = new ValuePlace();
 
 /**
  * Layers over a store: the newest layer that has a key decides, then the cache. Writes go to the
@@ -234,7 +234,7 @@ class LayeredTxn implements WriteTxn, PinnedRead {
   }
 
   get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
-    return this.find(bucket, key, found) ? found.taken() : undefined;
+    return this.find(bucket, key, scratchPlace) ? scratchPlace.taken() : undefined;
   }
 
   find(bucket: Bucket, key: Uint8Array, place: ValuePlace): boolean {
@@ -268,9 +268,9 @@ class LayeredTxn implements WriteTxn, PinnedRead {
       const id = writes.find(bucket, key, hash);
       if (id >= 0) return writes.placeOf(id, place);
     }
-    const value = this.#below.get(bucket, key);
-    if (value !== undefined) cache.fill(bucket, key, value);
-    return place.owned(value);
+    if (!this.#below.find(bucket, key, place)) return false;
+    cache.fill(bucket, key, place.view());
+    return true;
   }
 
   range(

@@ -1,3 +1,4 @@
+import { latin1Text } from '../../base/bytes.ts';
 import {
   type Bucket,
   buckets,
@@ -51,7 +52,7 @@ export class WriteJournal {
   changed(bucket: Bucket, key: Uint8Array): void {
     this.#recorded += 1;
     if (this.#isFull) return;
-    const name = Buffer.from(key.buffer, key.byteOffset, key.length).toString('latin1');
+    const name = latin1Text(key);
     const entry = `${markOf.get(bucket)}${name}`;
     if (this.#keys.has(entry)) return;
     this.#bytes += entryBytes + entry.length;

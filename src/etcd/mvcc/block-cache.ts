@@ -1,5 +1,5 @@
 import { isBefore } from '../../base/bytes.ts';
-import type { Change } from './change.ts';
+import { type Change, deltaOf } from './change.ts';
 import {
   BlockList,
   type EntryForm,
@@ -67,8 +67,9 @@ export class BlockCache {
   /** Must be called for every change as it becomes visible to readers. */
   changed(changes: readonly Change[]): void {
     if (this.#current.blocks.length === 0 && this.#fills.size === 0) return;
-    for (const { type, main: revision, key, keyValue, isCreate } of changes) {
-      const delta = type === 1 ? -1 : isCreate ? 1 : 0;
+    for (const applied of changes) {
+      const { main: revision, key, keyValue } = applied;
+      const delta = deltaOf(applied);
       const isLong = keyValue.length > this.bounds.blockBytes;
       const change = { key, revision, delta, isLong };
       const block = this.#current.holding(key);

@@ -34,6 +34,11 @@ export function changeOf(main: number, sub: number, record: Uint8Array): Change 
 /** Keys created minus keys deleted. */
 export function growthOf(changes: readonly Change[]): number {
   let growth = 0;
-  for (const { type, isCreate } of changes) growth += type === 1 ? -1 : isCreate ? 1 : 0;
+  for (const change of changes) growth += deltaOf(change);
   return growth;
+}
+
+/** A change's effect on the number of live keys. */
+export function deltaOf({ type, isCreate }: Change): number {
+  return type === 1 ? -1 : isCreate ? 1 : 0;
 }

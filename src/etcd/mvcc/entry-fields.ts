@@ -16,7 +16,7 @@ export type EntryFields = {
   valueEnd: number;
 };
 
-const reader = new VarintReader();
+const scratchReader = new VarintReader();
 
 /** Parses the entries of encoded chunks, in order. */
 export function entriesIn(chunks: readonly Uint8Array[]): EntryFields[] {
@@ -33,13 +33,13 @@ export function entriesIn(chunks: readonly Uint8Array[]): EntryFields[] {
 }
 
 function entryAt(bytes: Buffer, start: number): EntryFields {
-  reader.start(bytes, start + 1);
-  const length = reader.next();
-  const message = reader.at;
+  scratchReader.start(bytes, start + 1);
+  const length = scratchReader.next();
+  const message = scratchReader.at;
   const end = message + length;
-  reader.at++;
-  const keyBytes = reader.next();
-  const keyStart = reader.at;
+  scratchReader.at++;
+  const keyBytes = scratchReader.next();
+  const keyStart = scratchReader.at;
   const keyEnd = keyStart + keyBytes;
   const fields: EntryFields = {
     bytes,
@@ -54,28 +54,28 @@ function entryAt(bytes: Buffer, start: number): EntryFields {
     valueStart: end,
     valueEnd: end,
   };
-  reader.at = keyEnd;
+  scratchReader.at = keyEnd;
   readRest(bytes, fields);
   return fields;
 }
 
 /** Stops at the value: only the lease can follow, and it is not a sort target. */
 function readRest(bytes: Buffer, fields: EntryFields): void {
-  while (reader.at < fields.end) {
-    switch (bytes[reader.at++]) {
+  while (scratchReader.at < fields.end) {
+    switch (bytes[scratchReader.at++]) {
       case 0x10:
-        fields.createRevision = reader.next();
+        fields.createRevision = scratchReader.next();
         break;
       case 0x18:
-        fields.modRevision = reader.next();
+        fields.modRevision = scratchReader.next();
         break;
       case 0x20:
-        fields.version = reader.next();
+        fields.version = scratchReader.next();
         break;
       case 0x2a: {
-        const length = reader.next();
-        fields.valueStart = reader.at;
-        fields.valueEnd = reader.at + length;
+        const length = scratchReader.next();
+        fields.valueStart = scratchReader.at;
+        fields.valueEnd = scratchReader.at + length;
         return;
       }
       default:

@@ -9,7 +9,7 @@ import { bytesFieldSize, FIELD_BYTES_MAX, VarintReader, writeFieldHead } from '.
  */
 const kvsTag = 0x12;
 
-const reader = new VarintReader();
+const scratchReader = new VarintReader();
 
 /** A key's new entry, or undefined if the key was deleted. */
 export type EntryChange = { readonly key: Uint8Array; readonly entry: Uint8Array | undefined };
@@ -41,7 +41,7 @@ export class EntryRun {
 
   keyAt(position: number): Uint8Array {
     const length = this.#findKey(position);
-    return this.bytes.subarray(reader.at, reader.at + length);
+    return this.bytes.subarray(scratchReader.at, scratchReader.at + length);
   }
 
   /** The number of entries whose keys are below `key`. */
@@ -91,16 +91,16 @@ export class EntryRun {
 
   #compareAt(position: number, key: Uint8Array): number {
     const length = this.#findKey(position);
-    return this.bytes.compare(key, 0, key.length, reader.at, reader.at + length);
+    return this.bytes.compare(key, 0, key.length, scratchReader.at, scratchReader.at + length);
   }
 
   /** Leaves the reader at the key and returns the key's length. */
   #findKey(position: number): number {
-    reader.start(this.bytes, (this.#starts[position] as number) + 1);
-    reader.next();
+    scratchReader.start(this.bytes, (this.#starts[position] as number) + 1);
+    scratchReader.next();
     // Skip the key's tag. The key is always the first field, since it is never empty.
-    reader.at++;
-    return reader.next();
+    scratchReader.at++;
+    return scratchReader.next();
   }
 }
 
@@ -130,10 +130,10 @@ export function keyValuesIn(chunks: readonly Uint8Array[]): Uint8Array[] {
   const found: Uint8Array[] = [];
   for (const chunk of chunks) {
     for (let at = 0; at < chunk.length; ) {
-      reader.start(chunk, at + 1);
-      const length = reader.next();
-      at = reader.at + length;
-      found.push(chunk.subarray(reader.at, at));
+      scratchReader.start(chunk, at + 1);
+      const length = scratchReader.next();
+      at = scratchReader.at + length;
+      found.push(chunk.subarray(scratchReader.at, at));
     }
   }
   return found;

@@ -57,15 +57,19 @@ export type HistoryHeader = {
   readonly jump: Revision | undefined;
 };
 
-const reader = new VarintReader();
+const scratchReader = new VarintReader();
 
 export function readHistoryHeader(record: Uint8Array, main: number): HistoryHeader {
   const flags = record[1] as number;
-  reader.start(record, 2);
+  scratchReader.start(record, 2);
   const previous =
-    (flags & flag.previous) === 0 ? undefined : { main: main - reader.next(), sub: reader.next() };
+    (flags & flag.previous) === 0
+      ? undefined
+      : { main: main - scratchReader.next(), sub: scratchReader.next() };
   const jump =
-    (flags & flag.jump) === 0 ? previous : { main: main - reader.next(), sub: reader.next() };
+    (flags & flag.jump) === 0
+      ? previous
+      : { main: main - scratchReader.next(), sub: scratchReader.next() };
   return {
     tombstone: (flags & flag.tombstone) !== 0,
     previous,

@@ -22,7 +22,9 @@ export type Tree = Revision & { readonly size: number };
 export const indexRecordBytesMax = 1 + 4 * 8 + 8 + 1 + 64 * 17;
 
 const scratch = Buffer.alloc(indexRecordBytesMax);
-const reader = new VarintReader();
+/** Views of `scratch` by length, so that encoding allocates nothing. */
+const scratchViews: Uint8Array[] = [];
+const scratchReader = new VarintReader();
 
 /**
  * Adds a version to a key's record: `read`, `addVersion`, `encode`. One instance is reused, because
@@ -61,13 +63,13 @@ export class IndexUpdate {
       return;
     }
     const flags = bytes[start] as number;
-    reader.start(bytes, start + 1);
-    this.main = reader.next();
-    this.sub = (flags & flag.sub) === 0 ? 0 : reader.next();
+    scratchReader.start(bytes, start + 1);
+    this.main = scratchReader.next();
+    this.sub = (flags & flag.sub) === 0 ? 0 : scratchReader.next();
     this.tombstone = (flags & flag.tombstone) !== 0;
-    const age = reader.next();
+    const age = scratchReader.next();
     this.createRevision = this.tombstone ? 0 : this.main - age;
-    this.version = reader.next();
+    this.version = scratchReader.next();
     this.lease = takeLease(bytes, flags);
     this.#readTrees(bytes);
   }
@@ -114,17 +116,18 @@ export class IndexUpdate {
       before = main;
       scratch[at++] = this.#sizes[i] as number;
     }
-    return new Uint8Array(scratch.buffer, scratch.byteOffset, at);
+    scratchViews[at] ??= new Uint8Array(scratch.buffer, scratch.byteOffset, at);
+    return scratchViews[at] as Uint8Array;
   }
 
   #readTrees(bytes: Uint8Array): void {
-    const count = bytes[reader.at++] as number;
+    const count = bytes[scratchReader.at++] as number;
     let before = this.main;
     for (let i = 0; i < count; i++) {
-      if (i > 0) before -= reader.next();
+      if (i > 0) before -= scratchReader.next();
       this.#mains[i] = before;
-      this.#subs[i] = i > 0 ? reader.next() : this.sub;
-      this.#sizes[i] = bytes[reader.at++] as number;
+      this.#subs[i] = i > 0 ? scratchReader.next() : this.sub;
+      this.#sizes[i] = bytes[scratchReader.at++] as number;
     }
     this.#count = count;
   }
@@ -154,8 +157,8 @@ export class IndexUpdate {
 
 function takeLease(bytes: Uint8Array, flags: number): bigint {
   if ((flags & flag.lease) === 0) return 0n;
-  const at = reader.at;
-  reader.at += 8;
+  const at = scratchReader.at;
+  scratchReader.at += 8;
   return readLeaseId(bytes, at);
 }
 
@@ -170,12 +173,12 @@ export class IndexHead {
   /** The record begins at `start`. */
   read(bytes: Uint8Array, start = 0): void {
     const flags = bytes[start] as number;
-    reader.start(bytes, start + 1);
-    this.main = reader.next();
-    this.sub = (flags & flag.sub) === 0 ? 0 : reader.next();
+    scratchReader.start(bytes, start + 1);
+    this.main = scratchReader.next();
+    this.sub = (flags & flag.sub) === 0 ? 0 : scratchReader.next();
     this.tombstone = (flags & flag.tombstone) !== 0;
-    this.createRevision = this.main - reader.next();
-    this.version = reader.next();
+    this.createRevision = this.main - scratchReader.next();
+    this.version = scratchReader.next();
   }
 }
 
@@ -193,30 +196,30 @@ export type LiveKey = Revision & {
 /** The record must not be a tombstone. */
 export function decodeLiveKey(bytes: Uint8Array): LiveKey {
   const flags = bytes[0] as number;
-  reader.start(bytes, 1);
-  const main = reader.next();
-  const sub = (flags & flag.sub) === 0 ? 0 : reader.next();
-  const createRevision = main - reader.next();
-  const version = reader.next();
+  scratchReader.start(bytes, 1);
+  const main = scratchReader.next();
+  const sub = (flags & flag.sub) === 0 ? 0 : scratchReader.next();
+  const createRevision = main - scratchReader.next();
+  const version = scratchReader.next();
   return { main, sub, createRevision, version, lease: takeLease(bytes, flags) };
 }
 
 /** Returns at least one tree; the first is rooted at the newest version. */
 export function decodeTrees(bytes: Uint8Array): Tree[] {
   const flags = bytes[0] as number;
-  reader.start(bytes, 1);
-  const main = reader.next();
-  const sub = (flags & flag.sub) === 0 ? 0 : reader.next();
-  reader.next();
-  reader.next();
-  if ((flags & flag.lease) !== 0) reader.at += 8;
-  const count = bytes[reader.at++] as number;
-  const trees: Tree[] = [{ main, sub, size: bytes[reader.at++] as number }];
+  scratchReader.start(bytes, 1);
+  const main = scratchReader.next();
+  const sub = (flags & flag.sub) === 0 ? 0 : scratchReader.next();
+  scratchReader.next();
+  scratchReader.next();
+  if ((flags & flag.lease) !== 0) scratchReader.at += 8;
+  const count = bytes[scratchReader.at++] as number;
+  const trees: Tree[] = [{ main, sub, size: bytes[scratchReader.at++] as number }];
   let before = main;
   for (let i = 1; i < count; i++) {
-    before -= reader.next();
-    const treeSub = reader.next();
-    trees.push({ main: before, sub: treeSub, size: bytes[reader.at++] as number });
+    before -= scratchReader.next();
+    const treeSub = scratchReader.next();
+    trees.push({ main: before, sub: treeSub, size: bytes[scratchReader.at++] as number });
   }
   return trees;
 }

@@ -8,7 +8,8 @@ import { writeLeaseVarint } from './lease-bytes.ts';
  *   0A len key | 10 create_revision | 18 mod_revision | 20 version | 2A len value | 30 lease
  *
  * Stored bytes are what a client receives, so reading never decodes and encodes. A stored tombstone
- * has only the key.
+ * has only the key. Unlike the generated codec, this one writes in place and rejects unknown
+ * fields; test/bench/codecs.ts compares their speed.
  */
 const keyTag = 0x0a;
 const createTag = 0x10;
@@ -84,7 +85,7 @@ export type KeyValueFields = {
   lease: bigint;
 };
 
-const reader = new VarintReader();
+const scratchReader = new VarintReader();
 
 /** Reads a message that this or another etcd member wrote. */
 export function parseKeyValue(message: Uint8Array): KeyValueFields {
@@ -96,21 +97,21 @@ export function parseKeyValue(message: Uint8Array): KeyValueFields {
     version: 0,
     lease: 0n,
   };
-  reader.start(message, 0);
-  while (reader.at < message.length) {
-    const tag = message[reader.at++] as number;
+  scratchReader.start(message, 0);
+  while (scratchReader.at < message.length) {
+    const tag = message[scratchReader.at++] as number;
     switch (tag) {
       case keyTag:
         fields.key = takeBytes(message);
         break;
       case createTag:
-        fields.createRevision = reader.next();
+        fields.createRevision = scratchReader.next();
         break;
       case modTag:
-        fields.modRevision = reader.next();
+        fields.modRevision = scratchReader.next();
         break;
       case versionTag:
-        fields.version = reader.next();
+        fields.version = scratchReader.next();
         break;
       case valueTag:
         fields.value = takeBytes(message);
@@ -128,15 +129,15 @@ export function parseKeyValue(message: Uint8Array): KeyValueFields {
 /** A view of the key alone: it is the first field. */
 export function keyOf(message: Uint8Array): Uint8Array {
   if (message[0] !== keyTag) return emptyBytes;
-  reader.start(message, 1);
+  scratchReader.start(message, 1);
   return takeBytes(message);
 }
 
 function takeBytes(message: Uint8Array): Uint8Array {
-  const length = reader.next();
-  const view = message.subarray(reader.at, reader.at + length);
+  const length = scratchReader.next();
+  const view = message.subarray(scratchReader.at, scratchReader.at + length);
   if (view.length !== length) throw new Error('a stored KeyValue is cut short');
-  reader.at += length;
+  scratchReader.at += length;
   return view;
 }
 
@@ -144,7 +145,7 @@ function takeBytes(message: Uint8Array): Uint8Array {
 function takeLease(message: Uint8Array): bigint {
   let value = 0n;
   for (let shift = 0n; shift < 70n; shift += 7n) {
-    const byte = message[reader.at++];
+    const byte = message[scratchReader.at++];
     if (byte === undefined) throw new Error('a stored KeyValue is cut short');
     value |= BigInt(byte & 0x7f) << shift;
     if (byte < 0x80) break;

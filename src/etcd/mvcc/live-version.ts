@@ -1,6 +1,6 @@
 import { broken } from '../../base/assert.ts';
 import type { ReadTxn } from '../backend/backend.ts';
-import type { ValuePlace } from '../backend/value-place.ts';
+import { ValuePlace } from '../backend/value-place.ts';
 import { keyValueOf, keyValueOffset } from './history-record.ts';
 import { IndexHead } from './index-record.ts';
 import { keyOnlyKeyValue, parseKeyValue } from './key-value.ts';
@@ -9,6 +9,7 @@ import { historyKeyBytes, writeHistoryKey } from './revision.ts';
 import { versionAt } from './version-walk.ts';
 
 const scratchHead = new IndexHead();
+const scratchPlace = new ValuePlace();
 const scratchKey = Buffer.alloc(historyKeyBytes);
 
 export function readKeyValue(txn: ReadTxn, main: number, sub: number): Uint8Array {
@@ -31,7 +32,8 @@ function missing(main: number, sub: number): Error {
 
 /**
  * Returns a key's KeyValue at a revision, given its index record, or undefined if the key did not
- * exist then. The `keys_only` form has no lease, as in etcd.
+ * exist then. The `keys_only` form has no lease, as in etcd. The result may be a view of a
+ * scratch buffer: copy it before the next call to the backend.
  */
 export function liveKeyValue(
   txn: ReadTxn,
@@ -45,7 +47,8 @@ export function liveKeyValue(
   if (main <= revision) {
     if (scratchHead.tombstone) return undefined;
     if (form === 'keys') return keyOnlyKeyValue(key, createRevision, main, version);
-    return readKeyValue(txn, main, sub);
+    findKeyValue(txn, main, sub, scratchPlace);
+    return scratchPlace.view();
   }
   const older = versionAt(txn, record, revision);
   if (older === undefined || older.tombstone) return undefined;

@@ -1,4 +1,5 @@
 import { sizeOf } from '../../base/bytes.ts';
+import type { Clock } from '../../base/clock.ts';
 import type { ReadTxn } from '../backend/backend.ts';
 import { limits } from '../config/limits.ts';
 import { answerTooLarge } from '../errors.ts';
@@ -31,6 +32,41 @@ export function diskAwareBounds(
       return ahead.isWorth ? Math.min(limits.slowReadKeysMax, bounds.keysMax) : bounds.keysMax;
     },
   };
+}
+
+/** The approximate duration of a full slice, and the smallest share worth a slice's overhead. */
+const fullSliceMs = 2;
+const shareMin = 1 / 8;
+/** Clients count as writing for this long after the revision has changed. */
+const writingMs = 1_000;
+
+/**
+ * Shortens slices while clients write, because a write takes several event-loop turns and waits for
+ * a slice in each. A slice still gets about as much time as the other work of its turn, so a busy
+ * member does not starve long reads.
+ */
+export class SlicePace {
+  readonly #clock: Clock | undefined;
+  #revision: number | undefined;
+  #wroteMs = Number.NEGATIVE_INFINITY;
+  #endedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(clock: Clock | undefined) {
+    this.#clock = clock;
+  }
+
+  /** Runs the next slice of `read`; `revision` is the store's current one. */
+  run(read: SlicedRead<unknown>, txn: ReadTxn, revision: number): void {
+    const clock = this.#clock;
+    if (clock === undefined) return read.read(txn);
+    const nowMs = clock.monotonicMs();
+    // The write happened at some time after the previous slice, which may be long ago.
+    if (revision !== this.#revision) this.#wroteMs = this.#endedMs;
+    this.#revision = revision;
+    const share = Math.min(Math.max((nowMs - this.#endedMs) / fullSliceMs, shareMin), 1);
+    read.read(txn, nowMs - this.#wroteMs < writingMs ? share : 1);
+    this.#endedMs = clock.monotonicMs();
+  }
 }
 
 type BegunList = { readonly scan: RangeScan; readonly result: () => RangeResult };
@@ -81,9 +117,13 @@ export class SlicedRead<T> {
     lists.fill = undefined;
   }
 
-  /** Reads one slice. Every `txn` must see the same state. */
-  read(txn: ReadTxn): void {
-    const budget = new ReadBudget(this.#bounds.keysMax, this.#bounds.bytesMax);
+  /** Reads one slice, of at most `share` of the full size. Every `txn` must see the same state. */
+  read(txn: ReadTxn, share = 1): void {
+    const { keysMax, bytesMax } = this.#bounds;
+    const budget = new ReadBudget(
+      Math.min(keysMax, limits.readSlice.keysMax * share),
+      bytesMax * share,
+    );
     while (this.#query !== undefined && !budget.isSpent) {
       const result = this.#rangeOf(txn, this.#query, budget);
       if (result === undefined) return;

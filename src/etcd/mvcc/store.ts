@@ -22,7 +22,13 @@ import { ReadAhead } from './read-ahead.ts';
 import type { RangeQuery, ReadPoint } from './read-point.ts';
 import { isPointRead, type RangeResult, readKey, readRange } from './read-view.ts';
 import { etcdRevisionKey, historyKey, mainOf, subOf } from './revision.ts';
-import { diskAwareBounds, type ReadBounds, type ReadSteps, SlicedRead } from './sliced-read.ts';
+import {
+  diskAwareBounds,
+  type ReadBounds,
+  type ReadSteps,
+  SlicedRead,
+  SlicePace,
+} from './sliced-read.ts';
 import { MvccWriteTxn } from './write-txn.ts';
 
 export type { Change } from './change.ts';
@@ -49,7 +55,7 @@ export type Leaving = { readonly hasLeft: boolean };
 export type StoreOptions = {
   /** Lets other work of the event loop run; background work calls it between its steps. */
   readonly yieldToLoop: () => Promise<void>;
-  /** Paces compactions while clients write. Without a clock they run at full speed. */
+  /** Paces compactions and long reads while clients write; without it they run at full speed. */
   readonly clock?: Clock;
   readonly compactionBatch?: CompactionBatch;
   /** Defaults to the values in limits.ts. */
@@ -98,12 +104,14 @@ export class MvccStore {
   readonly #longReads = new Slots(limits.longListsMax);
   readonly #lists: BlockCache;
   readonly #readBounds: ReadBounds;
+  readonly #slicePace: SlicePace;
   /** The tail of the queue of slices waiting for an event-loop turn. */
   #lastTurn: Promise<void> = Promise.resolve();
 
   constructor(backend: Backend, options: StoreOptions) {
     this.#backend = backend;
     this.#options = options;
+    this.#slicePace = new SlicePace(options.clock);
     this.#lists = new BlockCache(options.listCache ?? limits.listCache);
     this.counts = options.counts ?? new StoreCounts();
     const marks = backend.read(readMarks);
@@ -416,7 +424,7 @@ export class MvccStore {
       await this.#readPinned(async (pin) => {
         for (;;) {
           await this.#loaded(this.ahead.isWorth ? read.next : undefined, reader);
-          read.read(pin);
+          this.#slicePace.run(read, pin, this.#currentRevision);
           if (read.isComplete) return;
         }
       });

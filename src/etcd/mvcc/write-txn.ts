@@ -1,6 +1,6 @@
 import type { WriteTxn } from '../backend/backend.ts';
 import { attachKey, detachKey } from '../backend/lease-keys.ts';
-import { ValuePlace } from '../backend/value-place.ts';
+import { ValuePlace, viewOf } from '../backend/value-place.ts';
 import type { Change } from './change.ts';
 import { historyHeaderBytesMax, writeHistoryHeader } from './history-record.ts';
 import { decodeLiveKey, IndexUpdate, isTombstoneRecord, type LiveKey } from './index-record.ts';
@@ -219,9 +219,4 @@ export class MvccWriteTxn {
     if (this.#changes === undefined) this.#changes = [change];
     else this.#changes.push(change);
   }
-}
-
-/** A plain view costs half of what a subarray of a Buffer does. */
-function viewOf(bytes: Buffer, start: number, end: number): Uint8Array {
-  return new Uint8Array(bytes.buffer, bytes.byteOffset + start, end - start);
 }

@@ -4,7 +4,7 @@ import type { Entry } from './generated/raftpb.ts';
 
 /*
  * Encodes raftpb.Entry directly into the caller's buffer. It saves the generated encoder's extra
- * copy for every entry sent to the WAL or to a peer.
+ * copy for every entry sent to the WAL or to a peer (measured by test/bench/codecs.ts).
  *
  *   [08 type]  10 term  18 index  [22 length data]
  *

@@ -5521,7 +5521,7 @@ export function writeMetadata(w: Writer, m: MetadataInit): void {
   w.big(m.NodeID ?? 0n); w.byte(8);
 }
 
-/** Who proposed an entry: the request id finds the waiting caller, the name is checked at apply. */
+/** An entry's proposer: the request id finds the waiting caller, the name is checked at apply. */
 export interface RequestHeader {
   readonly ID: bigint;
   readonly username: string;

@@ -1,0 +1,58 @@
+/**
+ * Compares the hand-written codecs of hot messages with the generated ones, in CPU time per call.
+ * Run it with `node test/bench/codecs.ts`. A hand-written codec that is not faster should go.
+ */
+import { parseKeyValue, writeKeyValue } from '../../src/etcd/mvcc/key-value.ts';
+import { readEntryAt, writeEntryAt } from '../../src/etcd/proto/entry-bytes.ts';
+import { decodeKeyValue, encodeKeyValue } from '../../src/etcd/proto/generated/mvccpb.ts';
+import { decodeEntry, encodeEntry } from '../../src/etcd/proto/generated/raftpb.ts';
+
+const calls = 300_000;
+const out = Buffer.alloc(1_024);
+const key = new Uint8Array(16);
+const value = new Uint8Array(256);
+const entry = { type: 0, term: 3, index: 1_000_000, data: value };
+const kv = { key, value, createRevision: 1_000, modRevision: 1_000_000, version: 9 };
+const frame = Buffer.alloc(1_024);
+const entryEnd = writeEntryAt(frame, 0, entry);
+const stored = Buffer.from(encodeKeyValue(kv));
+/** Holds results, so that the compiler cannot drop the calls. */
+const results: unknown[] = [];
+
+function nanosecondsOf(call: () => unknown): number {
+  let best = Number.POSITIVE_INFINITY;
+  for (let round = 0; round < 4; round++) {
+    const before = process.cpuUsage();
+    for (let i = 0; i < calls; i++) results[0] = call();
+    const { user, system } = process.cpuUsage(before);
+    best = Math.min(best, user + system);
+  }
+  return Math.round((best * 1_000) / calls);
+}
+
+function compare(name: string, byHand: () => unknown, generated: () => unknown): void {
+  process.stdout.write(
+    `${name}: ${nanosecondsOf(byHand)} ns, generated ${nanosecondsOf(generated)} ns\n`,
+  );
+}
+
+compare(
+  'write Entry',
+  () => writeEntryAt(out, 0, entry),
+  () => out.set(encodeEntry(entry)),
+);
+compare(
+  'read Entry',
+  () => readEntryAt(frame, 0, entryEnd),
+  () => decodeEntry(frame.subarray(0, entryEnd)),
+);
+compare(
+  'write KeyValue',
+  () => writeKeyValue(out, 0, key, kv.createRevision, kv.modRevision, kv.version, value, 0n),
+  () => out.set(encodeKeyValue(kv)),
+);
+compare(
+  'read KeyValue',
+  () => parseKeyValue(stored),
+  () => decodeKeyValue(stored),
+);
