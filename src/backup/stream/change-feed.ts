@@ -23,6 +23,11 @@ export class HistoryLost extends Error {
   override readonly name = 'HistoryLost';
 }
 
+/** A cluster with another id serves at the endpoints, as it does after an in-place restore. */
+export class ClusterReplaced extends Error {
+  override readonly name = 'ClusterReplaced';
+}
+
 export type FeedOptions = {
   /** Connects to a different member than last time, if there is one. */
   readonly connect: () => Promise<Connection>;
@@ -59,7 +64,7 @@ export class ChangeFeed {
     return this.#position.revision;
   }
 
-  /** Ends when it is stopped; throws HistoryLost. */
+  /** Ends when it is stopped; throws HistoryLost or ClusterReplaced. */
   async *news(): AsyncGenerator<FeedNews, void> {
     const { stop, connect, troubled } = this.#options;
     let pauseMs = pauseMsFirst;
@@ -71,7 +76,7 @@ export class ChangeFeed {
         }
       } catch (error) {
         if (stop.aborted) return;
-        if (error instanceof HistoryLost) throw error;
+        if (error instanceof HistoryLost || error instanceof ClusterReplaced) throw error;
         troubled(error as Error);
       }
       await systemClock.after(pauseMs, stop).catch(() => {});

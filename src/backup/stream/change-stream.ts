@@ -9,7 +9,13 @@ import { ReportFile } from '../report-file.ts';
 import { saveBackup } from '../save.ts';
 import type { Store } from '../store.ts';
 import { readBytes } from '../store.ts';
-import { ChangeFeed, currentRevision, HistoryLost, type Position } from './change-feed.ts';
+import {
+  ChangeFeed,
+  ClusterReplaced,
+  currentRevision,
+  HistoryLost,
+  type Position,
+} from './change-feed.ts';
 import { decodeChanges } from './changes-file.ts';
 import { ChangesWriter } from './changes-writer.ts';
 import type { MemberChoice } from './member-choice.ts';
@@ -35,6 +41,8 @@ type Started = { readonly name: string; readonly note: SeriesNote; readonly posi
 /** The time for the final flush, out of the twenty seconds allowed for shutdown. */
 const lastWriteMs = 14_000;
 const noteMsMin = 10_000;
+/** A lasting error is logged again at this interval. */
+const remindMs = 60_000;
 const snapshotRetryMs = 30_000;
 const mergeEveryFiles = 64;
 /** Switching to another member takes less than this, and does not count as a stall. */
@@ -45,6 +53,7 @@ export class ChangeStream {
   readonly #options: StreamOptions;
   /** The last logged error; empty while healthy. */
   #trouble = '';
+  #troubleLoggedMs = 0;
   /** The last moment at which nothing was missing. */
   #complete: { readonly atMs: number; readonly revision: number } | undefined;
   /** When the stream last kept up, and the latest error since then. */
@@ -69,7 +78,7 @@ export class ChangeStream {
     return { message: `the first snapshot failed: ${this.#snapshotError}`, isFailing: false };
   }
 
-  /** Runs until stopped, then writes everything that was received. */
+  /** Runs until stopped or the cluster is replaced, then writes everything that was received. */
   async run(): Promise<void> {
     const { stop } = this.#options;
     let reason = '';
@@ -83,6 +92,10 @@ export class ChangeStream {
       try {
         await this.#follow(started);
       } catch (error) {
+        if (error instanceof ClusterReplaced) {
+          this.#say(`${error.message}; starting over with it, in a separate history`);
+          return;
+        }
         if (!(error instanceof HistoryLost)) throw error;
         reason = error.message;
         this.#say(`the changes so far cannot be continued: ${reason}`);
@@ -262,7 +275,9 @@ export class ChangeStream {
 
   #troubled(error: Error): void {
     this.#health.error = error.message;
-    if (this.#trouble === error.message) return;
+    const nowMs = systemClock.monotonicMs();
+    if (this.#trouble === error.message && nowMs - this.#troubleLoggedMs < remindMs) return;
+    this.#troubleLoggedMs = nowMs;
     this.#trouble = error.message;
     this.#say(`${error.message}; it is tried again`);
   }

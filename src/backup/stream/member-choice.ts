@@ -6,6 +6,7 @@ import { lookAtCluster } from '../../ctl/look-at-cluster.ts';
 import type { Session } from '../../ctl/session.ts';
 import { formatId } from '../../etcd/proto/ids.ts';
 import { membersToAsk } from '../choose-member.ts';
+import { ClusterReplaced } from './change-feed.ts';
 
 /** The number of concurrent lease queries. */
 const leasesAtOnce = 16;
@@ -44,11 +45,8 @@ export class MemberChoice {
     const { endpoints: given } = await this.#session.settings();
     // The previous member may be frozen, and discovery already waits for it once.
     const others = this.#endpoints.filter((endpoint) => bare(endpoint) !== bare(this.#left));
-    const view = await lookAtCluster(this.#session, others.length > 0 ? others : this.#endpoints);
-    if (view.clusterId !== this.#clusterId) {
-      const ids = `${formatId(view.clusterId)}, not ${formatId(this.#clusterId)}`;
-      throw new Error(`another cluster answers: ${ids}`);
-    }
+    const seen = await lookAtCluster(this.#session, others.length > 0 ? others : this.#endpoints);
+    const view = seen.clusterId === this.#clusterId ? seen : await this.#findOwn(given);
     const members = membersToAsk(view);
     const known = members.map(({ endpoint }) => endpoint);
     this.#endpoints = [...new Set([...given, ...known])];
@@ -58,6 +56,23 @@ export class MemberChoice {
     this.#connection = await this.#session.connect([member.endpoint]);
     this.name = nameOf(member);
     return this.#connection;
+  }
+
+  /**
+   * Asks every known endpoint after another cluster has answered, since it may have taken over just
+   * one address. Throws ClusterReplaced if only another cluster serves at the `given` endpoints.
+   */
+  async #findOwn(given: readonly string[]): Promise<ClusterView> {
+    const look = (endpoints: readonly string[]): Promise<ClusterView> =>
+      lookAtCluster(this.#session, endpoints);
+    const views = await Promise.all(
+      this.#endpoints.map((one) => look([one]).catch(() => undefined)),
+    );
+    const view = views.find((one) => one?.clusterId === this.#clusterId) ?? (await look(given));
+    if (view.clusterId === this.#clusterId) return view;
+    const ids = `${formatId(view.clusterId)}, not ${formatId(this.#clusterId)}`;
+    if (membersToAsk(view).length > 0) throw new ClusterReplaced(`another cluster answers: ${ids}`);
+    throw new Error(`another cluster answers, but does not serve yet: ${ids}`);
   }
 
   /** The name of the member being followed. */

@@ -48,19 +48,30 @@ async function runStream(call: Call): Promise<void> {
   await runUntilStopped(async (stop) => {
     const address = flags.text('listen-status');
     if (address !== '') await status.listen(address, store, lagMs);
-    const { choice: members, view } = await MemberChoice.of(session);
-    const clusterId = formatId(view.clusterId);
-    const claim = await StreamClaim.take(store, clusterId, stop, () => {
-      session.output.complaint(
-        'found the claim of another stream: waiting to see whether it still runs',
-      );
-    });
-    try {
-      const changes = new ChangeStream({ session, store, clusterId, members, claim, lagMs, stop });
-      status.stream = changes;
-      await changes.run();
-    } finally {
-      await claim.release();
-    }
+    // Each round follows one cluster id, with its own claim, series and snapshot.
+    do {
+      const { choice: members, view } = await MemberChoice.of(session);
+      const clusterId = formatId(view.clusterId);
+      const claim = await StreamClaim.take(store, clusterId, stop, () => {
+        session.output.complaint(
+          'found the claim of another stream: waiting to see whether it still runs',
+        );
+      });
+      try {
+        const changes = new ChangeStream({
+          session,
+          store,
+          clusterId,
+          members,
+          claim,
+          lagMs,
+          stop,
+        });
+        status.stream = changes;
+        await changes.run();
+      } finally {
+        await claim.release();
+      }
+    } while (!stop.aborted);
   }).finally(() => status.close());
 }
