@@ -11,6 +11,8 @@ const localStatusFile = '.etcd-ts/status.json';
 type RunningCluster = {
   readonly kind: 'running';
   readonly endpoints: readonly string[];
+  /** Why the manifest, or a part of it, is not in effect. */
+  readonly unapplied?: readonly string[];
   /** The credential files and a client command that uses them; undefined for an open cluster. */
   readonly client?: {
     readonly cacert?: string;
@@ -40,14 +42,19 @@ type Recorded = Partial<ProcessIdentity> & {
 export function maybeLocalCluster(): RunningCluster | StoppedCluster | undefined {
   const recorded = maybeRecorded();
   if (!Array.isArray(recorded?.endpoints)) return undefined;
-  const { phase, endpoints, client, pid, startTime = '' } = recorded;
+  const { phase, endpoints, client, unapplied, pid, startTime = '' } = recorded;
   // A killed `up` cannot update the file. Its members exit soon after it.
   const isKilled = typeof pid === 'number' && isRunning({ pid, startTime }) === false;
   if (phase === 'Stopped' || isKilled) {
     return { kind: 'stopped', name: recorded.cluster ?? '', start: startOf(recorded) };
   }
   if (endpoints.length === 0) return undefined;
-  return { kind: 'running', endpoints, ...(client && { client }) };
+  return {
+    kind: 'running',
+    endpoints,
+    ...(client && { client }),
+    ...(Array.isArray(unapplied) && { unapplied }),
+  };
 }
 
 function maybeRecorded(): Recorded | null {

@@ -1,5 +1,6 @@
 /** `etcd-ts status`: a one-screen summary of a cluster's health, with advice on any problems. */
 import { humanBytes } from '../base/human-bytes.ts';
+import { printableLines } from '../base/printable.ts';
 import { typedProgram } from '../base/typed-program.ts';
 import { mentions } from '../etcd/errors.ts';
 import { formatId, stringifyBigJson } from '../etcd/proto/ids.ts';
@@ -60,10 +61,16 @@ async function runStatusCommand({ flags, session }: Call): Promise<void> {
     throw unseen(session, { what, next: adviceFor(view.message) });
   }
   const problems = problemsOf(view).map(asTyped);
-  const notes = notesOf(view).map(asTyped);
+  const isLocal = local?.kind === 'running' && endpoints.join() === local.endpoints.join();
+  const unapplied = (isLocal ? (local.unapplied ?? []) : []).map((why) => ({
+    what: printableLines(why),
+    next: 'check the manifest; it is read again whenever the file changes',
+  }));
+  const notes = [...unapplied, ...notesOf(view).map(asTyped)];
+  if (form !== 'json' && unapplied.length > 0)
+    output.lines(['The manifest is NOT fully applied: see below']);
   output.lines(form === 'json' ? [json(view, problems, notes)] : text(view, problems, notes));
   const client = local?.kind === 'running' ? local.client : undefined;
-  const isLocal = local?.kind === 'running' && endpoints.join() === local.endpoints.join();
   if (isLocal && form !== 'json' && client?.command !== undefined) {
     output.lines(['', `To use it: ${client.command}`]);
   }

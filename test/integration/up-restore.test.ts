@@ -1,11 +1,12 @@
 /** `etcd-ts up` creates a cluster from a backup, and restores a running one in place. */
 
 import assert from 'node:assert/strict';
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { spawnSync } from 'node:child_process';
+import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import type { ServerKind } from '../support/processes/member-process.ts';
-import { missingPeers } from '../support/processes/peers.ts';
+import { missingPeers, repositoryRoot } from '../support/processes/peers.ts';
 import { UpCluster } from '../support/processes/up-cluster.ts';
 import { DbWorld, fill } from '../support/storage/db-world.ts';
 import { until } from '../support/until.ts';
@@ -245,3 +246,56 @@ test(
     await withUp({ size: 1, spec }, async (up) => assert.equal(await valueIn(up), 'at 4'));
   },
 );
+
+test('up and status explain a restore, and a running stream follows it', limit, async (t) => {
+  const world = new DbWorld(t);
+  const place = `${world.folder}/backups/`;
+  await withUp({ size: 1 }, async (up) => {
+    const endpoint = up.status().endpoints.join();
+    const put = () => world.run('etcdctl', `--endpoints=${endpoint}`, ...patience, 'put', 'a', 'b');
+    const printed = (words: string) => until(words, () => up.outputTail(200).includes(words));
+    symlinkSync('data', join(up.folder, '.etcd-ts'));
+    const status = (): string =>
+      spawnSync(`${repositoryRoot}/bin/etcd-ts`, ['status'], {
+        cwd: up.folder,
+        encoding: 'utf8',
+      }).stdout.replace(/\s+/g, ' ');
+    const restore = (id: string, point: string): void =>
+      up.writeManifest(1, [`restore: { replaces: "${id}", path: ${place}, ${point} }`]);
+    await using stream = startStream(endpoint, place);
+    await stream.waitFor('saved ');
+    await put();
+    await untilWritten(place, 2);
+    const former = idOf(up);
+
+    up.writeManifest(1, ['sise: 3']);
+    await until('the rejection', () => /^The manifest is NOT .*sise/.test(status()));
+    restore('abc', 'latest: true');
+    await printed(`is for cluster abc, and this is ${former}`);
+    restore(former, 'toTime: "2999-01-01T00:00:00Z"');
+    await printed('"latest: true" takes everything there is; edit spec.restore');
+    await until('the refusal', () => /^The manifest is NOT .*stopped no member/.test(status()));
+    assert.equal(up.outputTail(200).match(/takes everything/g)?.length, 1);
+
+    restore(former, 'toRevision: 2');
+    await printed('was restored to revision 2 from ');
+    await printed('kept until you remove it: rm ');
+    await until('health', () => status().startsWith('The cluster is healthy'));
+    await until('a second snapshot', async () => (await listed(world, place)).length > 1);
+    await put();
+    await untilWritten(place, ahead + 3);
+    assert.equal(await stream.stop(), 0);
+    const formerEnd = [`--cluster-id=${former}`, `--data-dir=${world.path('former')}`];
+    const past = await world.try(
+      'etcd-ts',
+      'backup',
+      'restore',
+      place,
+      '--to-revision=3',
+      ...formerEnd,
+    );
+    assert.match(past.stderr, /the last one that can is 2$/m);
+    restore('def', 'latest: true');
+    await printed(`is for cluster def, and this is ${idOf(up)}`);
+  });
+});

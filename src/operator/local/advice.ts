@@ -37,6 +37,24 @@ export function inManifestWords(message: string, file: string): string {
   );
 }
 
+/** Rewrites the error of `backup restore` for a user who edits a manifest. */
+export function trialAdvice(error: string): string {
+  const why = error.replace(/^Error: /, '').replace(/(?<= )--latest\b/g, '"latest: true"');
+  return `${why}; edit spec.restore, or restart etcd-ts up to retry it unchanged`;
+}
+
+/** Lists the result of a restore and the status's warnings, for the output of `etcd-ts up`. */
+export function statusNews({
+  restored,
+  warnings,
+}: Pick<EtcdClusterStatus, 'restored' | 'warnings'>): readonly string[] {
+  if (restored === undefined) return warnings;
+  const { clusterID, backup = 'a backup', revision, warning } = restored;
+  const point = revision === undefined ? '' : ` to revision ${revision}`;
+  const result = `cluster ${clusterID} was restored${point} from ${backup}`;
+  return [warning ? `${result}; ${warning}` : result, ...warnings];
+}
+
 export type SecurityNews = {
   readonly type: string;
   readonly text: string;

@@ -5,6 +5,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { TrialAction } from '../model/action.ts';
 import type { ObservedTrial } from '../model/observed.ts';
 import { restoreHash } from '../resources/founder-restore.ts';
+import { trialAdvice } from './advice.ts';
 import { backupArguments } from './local-backup.ts';
 import { endRecordedProcess, removeProcessRecord, writeProcessRecord } from './process-record.ts';
 
@@ -56,7 +57,7 @@ export class LocalTrial {
       this.#child = undefined;
       removeProcessRecord(this.#recordFile);
       this.#removeFolder();
-      const message = `${why}; to try again, start etcd-ts up again`;
+      const message = trialAdvice(why);
       this.#observed = isGood
         ? { ...about, state: 'passed', message: '' }
         : { ...about, state: 'failed', message };

@@ -41,8 +41,13 @@ export class StatusFile {
     this.#facts = facts;
   }
 
-  write(cluster: DescribedCluster, state: RunState): void {
-    const text = `${JSON.stringify(describe(cluster, state, this.#facts), undefined, 2)}\n`;
+  /** `unapplied` lists the reasons why the manifest, or a part of it, is not in effect. */
+  write(cluster: DescribedCluster, state: RunState, unapplied: readonly string[] = []): void {
+    const content = {
+      ...describe(cluster, state, this.#facts),
+      ...(unapplied.length > 0 && { unapplied }),
+    };
+    const text = `${JSON.stringify(content, undefined, 2)}\n`;
     if (text === this.#written) return;
     // Every run rewrites it, so it need not survive a power loss.
     replaceFile(this.#path, text, 'not-synced');

@@ -86,6 +86,15 @@ test('an exit reports the output of that process only', async (t) => {
   assert.equal(supervisor.observed().lastWords, 'second\n');
 });
 
+test('a lost data directory is reported without the advice for manual repair', async (t) => {
+  const cause = 'member 1f has already been bootstrapped, but /d does not have the log';
+  const said = `member count is unequal (${cause}: bring that back, or remove the member)`;
+  const { supervise, events } = setUp(t, `echo "${said}"; exit 1`);
+  const supervisor = supervise();
+  await until('it has ended', () => supervisor.pid === undefined);
+  assert.ok(events[0]?.includes(`exit code 1: ${cause}; its log is `), events.join());
+});
+
 test('the restart delay doubles after each quick exit', async (t) => {
   const { clock, supervise } = setUp(t, ends);
   const supervisor = supervise();

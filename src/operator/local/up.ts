@@ -17,7 +17,7 @@ import { lostQuorumOf } from '../model/lost-quorum.ts';
 import type { ReconcileSettings, StepInput } from '../model/outcome.ts';
 import { pictureOf } from '../model/picture.ts';
 import { reconcile, reconcileFailover } from '../reconcile/reconcile.ts';
-import { inManifestWords, quorumAdvice, securityNews } from './advice.ts';
+import { inManifestWords, quorumAdvice, securityNews, statusNews } from './advice.ts';
 import { runInBackground } from './background.ts';
 import { clientCommand } from './client-access.ts';
 import { acquireDirectory } from './directory-lock.ts';
@@ -40,9 +40,10 @@ import { parseUpArguments, type UpOptions, upCommand, upUsage } from './up-argum
 
 /** The interval between idle passes. */
 const PASS_STEP_MS = 500;
-/** Hidden events: those about Kubernetes objects, and those already reported for the file. */
-const kubernetesOnly: ReadonlySet<string> = new Set([
+/** Hidden events: those about Kubernetes objects, and those that are printed in another form. */
+const hiddenEvents: ReadonlySet<string> = new Set([
   ...['ServiceApplied', 'DisruptionBudgetApplied', 'PassedOver'],
+  ...['Refused', 'EvenSize', 'RestoreNotStarted'],
 ]);
 /** The polling interval for a hung leader, which causes no event. */
 const SILENCE_STEP_MS = 100;
@@ -184,6 +185,11 @@ class Up {
   #wake: () => void = () => {};
   #stop: () => void = () => {};
   #lastRefusal = '';
+  /** Why the edited manifest was rejected; empty if it was accepted. */
+  #rejection = '';
+  /** What the last pass refused or ignored. */
+  #obstacles: readonly string[] = [];
+  #lastNews: ReadonlySet<string> = new Set();
   #lastAdvice = '';
   #lastCommand = '';
   readonly #lastSecurity = new Map<string, string>();
@@ -271,7 +277,8 @@ class Up {
   #writeStatus(state: RunState): void {
     this.#state = state;
     try {
-      this.#statusFile.write(this.#local, state);
+      const unapplied = new Set([this.#rejection, ...this.#obstacles].filter((why) => why !== ''));
+      this.#statusFile.write(this.#local, state, [...unapplied]);
     } catch (error) {
       // Keep running: the members' own disks may still have space.
       this.#refusal(`status.json is out of date: ${messageOf(error)}`);
@@ -300,15 +307,23 @@ class Up {
     const result = reconcile(this.#input());
     const status = this.#shown(result.status);
     this.#local.keepStatus(status);
+    const refused =
+      result.outcome.then === 'fail'
+        ? [inManifestWords(result.outcome.message, this.#options.file)]
+        : [];
+    this.#obstacles = [
+      ...refused,
+      ...status.warnings.filter((one) => one.startsWith('spec.restore ')),
+    ];
     this.#writeStatus('running');
     this.#display.show(status, (name) => this.#local.pidOf(name));
     this.#answerFirst(status);
     this.#tellSecurity(status);
-    if (result.outcome.then === 'fail') this.#refusal(result.outcome.message);
+    this.#tellNews(new Set([...refused, ...statusNews(status)]));
     this.#adviseOnQuorum(status);
     for (const action of result.actions) {
       if (this.#signals > 0) return 0;
-      if (action.kind === 'emit-event' && kubernetesOnly.has(action.reason)) continue;
+      if (action.kind === 'emit-event' && hiddenEvents.has(action.reason)) continue;
       try {
         await this.#local.execute(action);
       } catch (error) {
@@ -318,6 +333,15 @@ class Up {
       }
     }
     return result.requeueAfterMs;
+  }
+
+  /** Prints each message when it appears. The manifest's own warnings are printed as it is read. */
+  #tellNews(news: ReadonlySet<string>): void {
+    for (const text of news) {
+      if (!this.#lastNews.has(text) && !this.#cluster.warnings.includes(text))
+        this.#display.event(text);
+    }
+    this.#lastNews = news;
   }
 
   /** Reports changes of TLS and authentication, and what clients need afterwards. */
@@ -437,20 +461,38 @@ class Up {
     const read = readManifest(this.#options, this.#local.uid);
     const { name, generation } = this.#cluster.metadata;
     if (typeof read === 'string') {
-      this.#refusal(`${read}; keeping the last good manifest`);
+      this.#reject(`${read}; keeping the last good manifest`);
       return;
     }
     const next = read.cluster;
     if (next.metadata.name !== name) {
-      this.#refusal(`${file}: metadata.name of a running cluster cannot change; keeping "${name}"`);
+      this.#reject(`${file}: metadata.name of a running cluster cannot change; keeping "${name}"`);
       return;
     }
     this.#lastRefusal = '';
+    this.#rejection = '';
+    this.#checkReplaces(next);
     this.#cluster = { ...next, metadata: { ...next.metadata, generation: generation + 1 } };
     this.#declared = read.declared;
     if (isFirst) return;
     this.#display.event(`${file} changed: size ${next.spec.size}`);
     for (const remark of read.remarks) this.#display.event(remark);
+  }
+
+  /** After a restore, the status cannot tell a mistyped id from a finished one, but an edit can. */
+  #checkReplaces({ spec }: EtcdCluster): void {
+    const { clusterID, restored } = this.#local.status ?? {};
+    const id = spec.restore?.replaces;
+    const expected = [undefined, clusterID, this.#cluster.spec.restore?.replaces];
+    if (restored === undefined || expected.includes(id)) return;
+    this.#display.event(
+      `spec.restore is for cluster ${id}, and this is ${clusterID}: nothing is restored`,
+    );
+  }
+
+  #reject(message: string): void {
+    this.#rejection = message;
+    this.#refusal(message);
   }
 
   #refusal(message: string): void {

@@ -198,10 +198,14 @@ const wordsMax = 300;
 const aloneWords = 'cannot fetch cluster info from peer urls';
 const aloneReason = 'its volume is empty, and no member that has the data answers';
 
+/** The cause in the server's long refusal. Its advice is for members that are run by hand. */
+const missingLogWords = /member \w+ has already been bootstrapped, .*(?=: bring that back)/;
+
 /** The last line of a log, or its message if the line is JSON. */
 function lastSentence(text: string): string {
   const line = text.trimEnd().split('\n').at(-1) ?? '';
-  return printable(maybeLogMessage(line) ?? line).slice(0, wordsMax);
+  const message = printable(maybeLogMessage(line) ?? line);
+  return (missingLogWords.exec(message)?.[0] ?? message).slice(0, wordsMax);
 }
 
 function maybeLogMessage(line: string): string | undefined {
