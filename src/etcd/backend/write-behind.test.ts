@@ -285,6 +285,15 @@ function compareRanges(found: ReadTxn, expected: ReadTxn, random: Random): void 
   assert.equal(value(found), value(expected));
 }
 
+void test('a small memory limit applies backpressure earlier', async () => {
+  for (const memoryBytes of [0, 128 * 1024 * 1024]) {
+    const backend = new WriteBehindBackend(new MemoryBackend(), new ManualClock(), memoryBytes);
+    backend.write((txn) => txn.put('history', Uint8Array.of(1), new Uint8Array(5 * 1024 * 1024)));
+    assert.equal(backend.room() !== undefined, memoryBytes > 0);
+    await backend.close();
+  }
+});
+
 void test('values of every size read from lmdb are not overwritten by later reads', async () => {
   const below = await openLmdb();
   const sizes = [0, 300, 1, 5_000, 64, 15_000, 40_000, 300, 1_500_000, 7];

@@ -1,5 +1,6 @@
 import { assert } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
+import { memoryShare } from '../../base/memory-share.ts';
 import { limits } from '../config/limits.ts';
 import { EtcdError } from '../errors.ts';
 import {
@@ -15,6 +16,7 @@ import {
 } from './backend.ts';
 import { countMerged, MergedCursor, mergeRange } from './merged-range.ts';
 import { ChunkPool, chunkBytes, hashKey, type PendingWrites } from './pending-writes.ts';
+import { pageBytes } from './prepare-file.ts';
 import { Layer, ReadCache } from './read-cache.ts';
 import type { FileBackend } from './replaceable-backend.ts';
 import { ValuePlace } from './value-place.ts';
@@ -32,10 +34,12 @@ import { ValuePlace } from './value-place.ts';
 export class WriteBehindBackend implements FileBackend {
   readonly #below: CommittingBackend & FileBackend;
   readonly #clock: Clock;
-  readonly #pool = new ChunkPool(limits.pendingWriteBytesMax / chunkBytes);
+  readonly #commitKeys: number;
+  readonly #commitBytes: number;
+  readonly #pool: ChunkPool;
   /** Newest first; the first one is the active one. */
   readonly #layers: Layer[];
-  readonly #cache = new ReadCache(this.#pool, limits.readCacheBytesMax);
+  readonly #cache: ReadCache;
   readonly #view: LayeredTxn;
   #committing: Promise<void> | undefined;
   /** Set when a range had to merge pending writes; committing early keeps such merges cheap. */
@@ -45,7 +49,16 @@ export class WriteBehindBackend implements FileBackend {
   readonly #closing = new AbortController();
   #failure: Error | undefined;
 
-  constructor(below: CommittingBackend & FileBackend, clock: Clock) {
+  /** `memoryBytes` defaults to the container's limit; a small one shrinks commits and the cache. */
+  constructor(below: CommittingBackend & FileBackend, clock: Clock, memoryBytes?: number) {
+    // lmdb holds a copy of each changed page in memory, and every key may be on its own page.
+    this.#commitKeys = memoryShare(limits.pendingWritesMax, 1 / 8 / pageBytes, memoryBytes);
+    this.#commitBytes = memoryShare(limits.pendingWriteBytesMax, 1 / 64, memoryBytes);
+    this.#pool = new ChunkPool(this.#commitBytes / chunkBytes);
+    this.#cache = new ReadCache(
+      this.#pool,
+      memoryShare(limits.readCacheBytesMax, 1 / 32, memoryBytes),
+    );
     this.#below = below;
     this.#clock = clock;
     this.#layers = [new Layer(this.#pool)];
@@ -94,7 +107,7 @@ export class WriteBehindBackend implements FileBackend {
 
   room(): Promise<void> | undefined {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
-    if (this.#pendingBytes() <= 2 * limits.pendingWriteBytesMax) return undefined;
+    if (this.#pendingBytes() <= 2 * this.#commitBytes) return undefined;
     return this.#committing ?? this.#commit();
   }
 
@@ -153,7 +166,7 @@ export class WriteBehindBackend implements FileBackend {
   #afterWrite(): void {
     if (this.#committing !== undefined || this.#active.count === 0) return;
     const { count, bytes } = this.#active;
-    const isFull = count >= limits.pendingWritesMax || bytes >= limits.pendingWriteBytesMax;
+    const isFull = count >= this.#commitKeys || bytes >= this.#commitBytes;
     if (isFull || this.#usage.merged) {
       // A failure is stored and reported to the next caller.
       this.#commit().catch(() => undefined);
