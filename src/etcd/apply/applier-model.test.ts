@@ -269,6 +269,7 @@ function checkChanges(machine: StateMachine, model: KvModel, from: number, limit
     return;
   }
   const { changes, nextRevision } = store.changes(from, limit);
+  assert.deepEqual(store.changes(from, 1e9, 1), store.changes(from, 1), 'bytes bound a read, too');
   // At the compacted revision itself superseded versions are gone; above it nothing is.
   const start = Math.max(from, store.compactRevision + 1);
   const expected = model.changes(start).filter(({ main }) => main < nextRevision);

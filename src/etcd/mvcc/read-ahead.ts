@@ -86,12 +86,11 @@ export class ReadAhead {
    */
   async records(from: Uint8Array): Promise<number> {
     if (!this.isWorth) return Number.POSITIVE_INFINITY;
-    await hint(
-      this.#records(from).then((records) =>
-        this.#loadIndex(records.map(([, record]) => keyOf(keyValueOf(record)))),
-      ),
-    );
-    return limits.slowReadKeysMax;
+    const records = await this.#records(from).catch(() => []);
+    const load = async (): Promise<void> =>
+      await this.#loadIndex(records.map(([, record]) => keyOf(keyValueOf(record))));
+    await hint(load());
+    return records.length || limits.slowReadKeysMax;
   }
 
   /** Prefetches history for watchers, including previous values once any watcher has used them. */
@@ -114,7 +113,16 @@ export class ReadAhead {
     // Most revisions have one change, and any further ones are stored next to it.
     const likely = Array.from({ length: limit }, (_, i) => historyKey(mainOf(from) + i, 0));
     await this.#backend.load('history', [from, ...likely]);
-    return this.#backend.read((txn) => [...txn.range('history', from, undefined, { limit })]);
+    return this.#backend.read((txn) => {
+      const records: Entry[] = [];
+      let bytes = 0;
+      for (const entry of txn.range('history', from, undefined, { limit })) {
+        records.push(entry);
+        bytes += entry[1].length;
+        if (bytes >= limits.watchCatchUpBytesTarget) break;
+      }
+      return records;
+    });
   }
 
   /**

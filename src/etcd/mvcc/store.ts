@@ -192,19 +192,26 @@ export class MvccStore {
   }
 
   /**
-   * Changes from revision `from` on, oldest first, whole revisions only, about `limit` of them.
+   * Changes from revision `from` on, oldest first, whole revisions only. The read ends with the
+   * revision that reaches `limit` changes or `bytesMax`.
    * Throws EtcdError Compacted when `from` is below the compacted revision.
    */
-  changes(from: number, limit: number): { changes: readonly Change[]; nextRevision: number } {
+  changes(
+    from: number,
+    limit: number,
+    bytesMax = Infinity,
+  ): { changes: readonly Change[]; nextRevision: number } {
     if (from < this.#compactRevision) throw new EtcdError('Compacted');
     const changes: Change[] = [];
     const start = historyKey(Math.max(from, 0), 0);
     let last = -1;
+    let bytes = 0;
     const nextRevision = this.#backend.read((txn) => {
       for (const [key, record] of txn.range('history', start, undefined)) {
         const main = mainOf(key);
-        if (changes.length >= limit && main !== last) return main;
+        if ((changes.length >= limit || bytes >= bytesMax) && main !== last) return main;
         last = main;
+        bytes += record.length;
         changes.push(changeOf(main, subOf(key), record));
       }
       return Math.max(from, this.#currentRevision + 1);

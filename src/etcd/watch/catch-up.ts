@@ -78,7 +78,7 @@ export class CatchUp {
     const head = turn[0];
     if (head === undefined) return;
     const from = head.nextRevision;
-    const read = store.changes(from, Math.min(limit, this.#readLimit()));
+    const read = store.changes(from, Math.min(limit, this.#readLimit()), this.#limits.bytesTarget);
     const end = Math.min(Math.max(read.nextRevision, from), this.#host.revision() + 1);
     const sharers = turn.filter(
       (watcher) => watcher.nextRevision >= from && watcher.nextRevision < end,

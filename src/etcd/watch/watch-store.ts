@@ -15,12 +15,13 @@ export interface WatchStore {
   /** −1 before the first compaction. */
   readonly compactRevision: number;
   /**
-   * Changes from revision `from` on, oldest first and whole revisions only; about `limit` of them.
-   * `nextRevision` is the first revision that the answer does not cover.
+   * Changes from revision `from` on, oldest first and whole revisions only; about `limit` of them,
+   * or `bytesMax`. `nextRevision` is the first revision that the answer does not cover.
    */
   changes(
     from: number,
     limit: number,
+    bytesMax: number,
   ): { readonly changes: readonly WatchedChange[]; readonly nextRevision: number };
   /**
    * Prefetches for `changes` and resolves with the number of changes covered; it never rejects.
