@@ -4,6 +4,7 @@
 #
 #   test/e2e/run.sh [--quick]      every case; quick (or E2E_QUICK=1) skips the slowest ones
 #   test/e2e/run.sh [--quick] [--test-skip-pattern=…] FILE…      only these files
+#   test/e2e/run.sh --build-lab    builds the lab's programs ahead of a run, and starts nothing
 #
 # Where it runs:
 #   nothing set       with docker and kind installed, a kind cluster named etcd-ts-e2e, which is made
@@ -44,6 +45,11 @@ find_lab() {
   [ -x "$BIN/kube" ] || command -v go >/dev/null || refuse 'the lab builds Kubernetes with Go: install Go'
   command -v buildah >/dev/null || refuse 'the image is built with buildah: install buildah'
 }
+
+if [ "${1:-}" = --build-lab ]; then
+  find_lab
+  exec "$lab/build.sh"
+fi
 
 use_lab() {
   find_lab
