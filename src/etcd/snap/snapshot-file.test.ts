@@ -34,6 +34,20 @@ test('a written snapshot passes its hash check, even after a power cut', async (
   assert.deepEqual(await disk.list('/d'), ['a.db']);
 });
 
+test('a large file is synced while it is written', async (t) => {
+  const disk = await newDisk();
+  const open = disk.open.bind(disk);
+  const syncedMib: number[] = [];
+  t.mock.method(disk, 'open', async (...args: Parameters<typeof open>) => {
+    const file = await open(...args);
+    t.mock.method(file, 'sync', async () => void syncedMib.push((await file.size()) / 2 ** 20));
+    return file;
+  });
+  const chunks = Array.from({ length: 9 }, () => Buffer.alloc(2 ** 20));
+  await writeChunks(disk, '/d/a.db', chunks);
+  assert.deepEqual(syncedMib, [4, 8, 9]);
+});
+
 test('a snapshot may be written to the current folder', async () => {
   const disk = new MemoryDisk();
   await disk.makeDir('.');

@@ -14,6 +14,8 @@ import type { Disk } from '../io/disk.ts';
  */
 export const TRAILER_BYTES = 32;
 const SECTOR_BYTES = 512;
+/** One sync of a whole large file would stall the log of a member on the same disk. */
+const UNSYNCED_BYTES_MAX = 4 * 1024 * 1024;
 
 export type Chunks = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 
@@ -29,7 +31,7 @@ export async function* withTrailer(chunks: Chunks): AsyncGenerator<Uint8Array> {
 
 /**
  * Writes chunks to a file that gets its name only once it is complete and durable. A crash leaves
- * at most `<path>.part`. `syncing` is called before the sync, and its result after it.
+ * at most `<path>.part`. `syncing` is called before the last sync, and its result after it.
  */
 export async function writeChunks(
   disk: Disk,
@@ -42,10 +44,14 @@ export async function writeChunks(
   await disk.remove(temporary);
   const file = await disk.open(temporary, 'create');
   let size = 0;
+  let syncedSize = 0;
   try {
     for await (const chunk of chunks) {
       await file.write(chunk, size);
       size += chunk.length;
+      if (size - syncedSize < UNSYNCED_BYTES_MAX) continue;
+      await file.sync();
+      syncedSize = size;
     }
     const synced = syncing();
     await file.sync();
