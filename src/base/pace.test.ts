@@ -62,3 +62,29 @@ void test('time before a step begins does not count as work', async () => {
   pace.begin();
   assert.equal(await restAfter(clock, pace, 4), 8);
 });
+
+test('a pause is not counted as work, and learns of the rests before it', async (t) => {
+  const clock = new ManualClock();
+  let [nowMs, writes] = [0, 0];
+  const rests: number[] = [];
+  t.mock.method(clock, 'monotonicMs', () => nowMs);
+  t.mock.method(clock, 'after', (ms: number) => {
+    rests.push(ms);
+    nowMs += ms;
+    return Promise.resolve();
+  });
+  const yieldToLoop = (): Promise<void> => Promise.resolve();
+  const pace = new Pace({
+    clock,
+    yieldToLoop,
+    writes: () => writes++,
+    restPerWork: 2,
+    restMsMax: 50,
+  });
+  for (let batch = 0; batch < 3; batch += 1) {
+    nowMs += 3;
+    await pace.pause((restedMs) => clock.after(10 - restedMs));
+    await pace.rest();
+  }
+  assert.deepEqual(rests, [10, 6, 4, 6, 4, 6]);
+});

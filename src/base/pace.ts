@@ -26,6 +26,7 @@ export class Pace {
   #stepMs: number;
   #writes: number;
   #wroteMs = Number.NEGATIVE_INFINITY;
+  #restedMs = 0;
 
   constructor(parts: PaceParts) {
     this.#parts = parts;
@@ -36,6 +37,18 @@ export class Pace {
   /** Starts a step now, so that the time before does not count as work. */
   begin(): void {
     this.#stepMs = this.#parts.clock.monotonicMs();
+  }
+
+  /**
+   * Runs a pause of the caller's own, which does not count as work. `sleep` is told how long this
+   * pace has rested since the last pause.
+   */
+  async pause(sleep: (restedMs: number) => Promise<void>): Promise<void> {
+    const { clock } = this.#parts;
+    const startMs = clock.monotonicMs();
+    await sleep(this.#restedMs);
+    this.#restedMs = 0;
+    this.#stepMs += clock.monotonicMs() - startMs;
   }
 
   /** Ends a step; the next one begins when it resolves. Rejects only when `signal` is aborted. */
@@ -51,6 +64,7 @@ export class Pace {
     } else {
       const restMs = (nowMs - this.#stepMs) * restPerWork;
       await clock.after(Math.min(Math.max(restMs, restMsMin), restMsMax), signal);
+      this.#restedMs += clock.monotonicMs() - nowMs;
     }
     this.begin();
   }

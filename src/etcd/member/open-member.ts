@@ -113,7 +113,8 @@ async function openState(
     waitsForDisk: () => waits.areFrequent,
     compactionBatch: {
       recordsMax: config.compactionBatchLimit,
-      rest: (signal) => systemClock.after(config.compactionSleepIntervalMs, signal),
+      rest: (signal, restedMs) =>
+        systemClock.after(Math.max(0, config.compactionSleepIntervalMs - restedMs), signal),
     },
     quotaBytes: config.quotaBytes,
     learnersMax: config.learnersMax,

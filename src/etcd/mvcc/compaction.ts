@@ -1,4 +1,5 @@
 import type { Clock } from '../../base/clock.ts';
+import type { Pace } from '../../base/pace.ts';
 import type { Backend, Entry, ReadTxn, WriteTxn } from '../backend/backend.ts';
 import { limits } from '../config/limits.ts';
 import { HashFeed } from './hash-feed.ts';
@@ -27,10 +28,11 @@ export type CompactionJob = {
   readonly wantsHash: boolean;
 };
 
-/** The batch size and sleep of etcd's flags, in addition to the pacing for client writes. */
+/** The batch size and sleep of etcd's flags. */
 export type CompactionBatch = {
   readonly recordsMax: number;
-  readonly rest: (signal: AbortSignal | undefined) => Promise<void>;
+  /** `restedMs`, the batch's rests for client writes, counts towards the sleep. */
+  readonly rest: (signal: AbortSignal | undefined, restedMs: number) => Promise<void>;
 };
 
 type CompactionContext = {
@@ -40,6 +42,7 @@ type CompactionContext = {
   /** Resolves when the next step may run. False means stop; a restart resumes the job. */
   readonly nextStep: () => Promise<boolean>;
   readonly batch?: CompactionBatch | undefined;
+  readonly pace?: Pace | undefined;
   /** Ends a rest early. */
   readonly signal?: AbortSignal;
   readonly timed?: { readonly clock: Clock; readonly meter: CompactionMeter } | undefined;
@@ -117,7 +120,9 @@ async function compact(
     context.timed?.meter.paused(context.timed.clock.monotonicMs() - beganMs);
     if (batched < batchMax || from === undefined) continue;
     batched = 0;
-    await context.batch?.rest(context.signal).catch(() => {});
+    const sleep = async (restedMs: number): Promise<void> =>
+      await context.batch?.rest(context.signal, restedMs).catch(() => {});
+    await (context.pace?.pause(sleep) ?? sleep(0));
   }
   return { finished: true, hash: feed?.sum() };
 }

@@ -461,6 +461,7 @@ export class MvccStore {
       ahead: this.ahead,
       nextStep: () => this.#nextStep(pace),
       batch: this.#options.compactionBatch,
+      pace,
       signal: this.#stopping.signal,
       timed: clock && meter && { clock, meter },
     };
