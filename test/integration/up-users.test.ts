@@ -61,7 +61,8 @@ test("the manifest's users and roles stay as declared, across a restart too", {
   assert.match(await as('ann:a b', 'put /other 1'), /permission denied/);
 
   write(role('Read'), user);
-  await until('ann only reads', async () => /denied/.test(await as('ann:a b', 'put /app/x 2')));
+  await until('ann only reads', async () => /denied/.test(await as('ann:a b', 'put /app/y 2')));
+  assert.match(await as('ann:a b', 'put /app/x 2'), /permission denied/);
   assert.equal(await as('ann:a b', 'get /app/x'), '/app/x\n1\n');
 
   await type(`'${program}' down`);
