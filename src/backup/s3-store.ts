@@ -16,6 +16,7 @@ import {
   type S3ClientConfig,
   UploadPartCommand,
 } from '@aws-sdk/client-s3';
+import { systemClock } from '../base/clock.ts';
 import type { Environment } from '../ctl/global-flags.ts';
 import { isRefusal, isUnknownToServer, isWithoutFile, S3Failure } from './s3-failure.ts';
 import type { S3Place, S3Settings } from './s3-settings.ts';
@@ -27,6 +28,8 @@ const attemptsMax = 5;
 const breaksMax = 20;
 const connectMs = 10_000;
 const silenceMs = 60_000;
+/** How long a failed upload waits for the part that is being sent. */
+const lastPartMs = 20_000;
 /** Two parts are in memory at a time: one being sent, one being filled. */
 const partBytesMin = 8 * 1024 * 1024;
 /** S3 allows 10,000 parts per upload. */
@@ -106,10 +109,10 @@ export class S3Store implements Store {
       const sent = this.#client.send(part, { abortSignal });
       return { PartNumber, ETag: (await this.#named(name, sent)).ETag };
     };
+    let onItsWay: Promise<CompletedPart> | undefined;
     try {
       const partBytes = Math.max(partBytesMin, Math.ceil(bytes / partsMax));
       const Parts: CompletedPart[] = [];
-      let onItsWay: Promise<CompletedPart> | undefined;
       for await (const part of inParts(chunks, partBytes)) {
         if (onItsWay !== undefined) Parts.push(await onItsWay);
         onItsWay = send(part, Parts.length + 1);
@@ -118,6 +121,9 @@ export class S3Store implements Store {
       if (onItsWay !== undefined) Parts.push(await onItsWay);
       await this.#complete(name, { ...upload, MultipartUpload: { Parts } });
     } catch (error) {
+      // A part that the server finishes after the abort would stay, so it may end first.
+      const late = systemClock.after(lastPartMs, failed.signal);
+      await Promise.race([onItsWay, late]).catch(() => {});
       failed.abort();
       // If the abort fails, a later save removes the upload.
       await this.#client.send(new AbortMultipartUploadCommand(upload)).catch(() => {});

@@ -40,14 +40,18 @@ async function start(t: TestContext, values: number): Promise<World> {
     world.member('etcd-ts', 'source'),
   ]);
   await world.start(member);
-  const client = new EtcdClient(member.endpoint);
-  for (let i = 0; i < values; i += 1) await client.put(`k${i}`, 'x'.repeat(mib));
-  client.close();
+  await putMebibytes(member, values);
   const backup: World['backup'] = (args, port = server.port, env = {}) => {
     const endpoint = `--s3-endpoint=http://127.0.0.1:${port}`;
     return ended(backupCommand(world, [...args, endpoint], env));
   };
   return { world, member, server, backup };
+}
+
+async function putMebibytes(member: MemberProcess, count: number): Promise<void> {
+  const client = new EtcdClient(member.endpoint);
+  for (let i = 0; i < count; i += 1) await client.put(`k${i}`, 'x'.repeat(mib));
+  client.close();
 }
 
 async function listed({ backup }: World): Promise<readonly ListedBackup[]> {
@@ -171,7 +175,9 @@ test('a server that fails in the middle harms no earlier backup', { skip }, asyn
   assert.match(last.output, /^removed what a killed save has left: /);
   assert.equal((await listed(s3)).length, 2);
 
-  // A member that dies while sending fails the save and leaves nothing behind.
+  // A member that dies while sending fails the save and leaves nothing behind. Its snapshot is
+  // too large to be buffered while the second part is sent.
+  await putMebibytes(member, 40);
   const dying = await faultyFront(t, server, ({ url }) => {
     if (isSecondPart(url)) void member.kill('SIGKILL');
     return undefined;
