@@ -29,13 +29,14 @@ test('clients cannot take the file descriptors that a member needs', async (t) =
       socket.on('close', () => (closed += 1));
       sockets.push(socket);
     }
-    await until('connections over the limit are closed', () => closed >= asked - 50);
-    assert.equal(closed, asked - (descriptors - 150 - 1));
+    const overLimit = asked - (descriptors - 150 - 1);
+    await until('connections over the limit are closed', () => closed >= overLimit);
+    assert.equal(closed, overLimit);
     await client.put('a', '2');
     // These calls open new files: a copy of the store, and a snapshot.
     await client.call('/etcdserverpb.Maintenance/Defragment', new Uint8Array(0), () => {});
     assert.equal((await fetch(`${metricsUrl}/health`)).status, 200);
-    assert.match(member.logText(), /connections are refused/);
+    await member.logs(/connections are refused/);
     for (const socket of sockets) socket.destroy();
     await until('there is room again', () => cluster.etcdctl('get', 'a').catch(() => undefined));
   });

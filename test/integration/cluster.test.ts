@@ -117,7 +117,10 @@ test('a voter can be added, and a removed member leaves', { skip }, async (t) =>
     const id = (await memberId(cluster, gone)).toString(16);
     // Send the request to the removed member, which must apply its own removal to respond.
     const args = [`--endpoints=${gone.endpoint}`, 'member', 'remove', id];
-    const removed = await cluster.run('etcdctl', args);
+    const removed = await until('the members have been connected for five seconds', async () => {
+      const result = await cluster.run('etcdctl', args);
+      return !result.stderr.includes('unhealthy cluster') && result;
+    });
     assert.match(removed.stdout, /removed from cluster/, removed.stderr);
     cluster.members.splice(cluster.members.indexOf(gone), 1);
     try {
@@ -125,7 +128,9 @@ test('a voter can be added, and a removed member leaves', { skip }, async (t) =>
     } finally {
       await gone.kill('SIGKILL');
     }
-    assert.equal((await cluster.client(added).memberList()).members.length, 3);
+    await until('the added member has applied the removal', async () => {
+      return (await cluster.client(added).memberList()).members.length === 3;
+    });
     await cluster.assertSameState();
   });
 });

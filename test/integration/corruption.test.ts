@@ -25,6 +25,8 @@ async function damage(
   for (let i = 0; i < 20; i += 1) {
     await cluster.client(await cluster.leader()).put(`key${i}`, `what-was-stored-${i}`);
   }
+  // A follower may lag; a linearizable read waits until it has applied the writes.
+  await cluster.client(member).get('key19');
   await member.stop();
   changeStoredBytes(member, 'what-was-stored-7', 'what-was-sTored-7');
   await cluster.restart(member);

@@ -1,6 +1,5 @@
 /** Round trips between `etcd-ts db` and etcd's own tools preserve the data. */
 import assert from 'node:assert/strict';
-import { randomInt } from 'node:crypto';
 import {
   copyFileSync,
   existsSync,
@@ -18,6 +17,7 @@ import { seededRandom } from '../../src/base/random.ts';
 import { MemberProcess, type ServerKind } from '../support/processes/member-process.ts';
 import { missingPeers } from '../support/processes/peers.ts';
 import { type CommandResult, withCluster } from '../support/processes/process-cluster.ts';
+import { testSeed } from '../support/seed.ts';
 import { DbWorld, fill } from '../support/storage/db-world.ts';
 
 const skip = missingPeers('etcd', 'etcdctl', 'etcdutl');
@@ -380,7 +380,7 @@ test('defrag works offline and changes no figure', { skip }, async (t) => {
 test('a killed restore or import leaves no partial member and can be repeated', {
   skip,
 }, async (t) => {
-  const seed = randomInt(2 ** 31);
+  const seed = testSeed();
   t.diagnostic(`seed ${seed}`);
   const random = seededRandom(seed);
   const world = new DbWorld(t);

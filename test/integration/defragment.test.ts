@@ -49,6 +49,8 @@ async function defragment(member: MemberProcess): Promise<void> {
 test('etcdctl defrag makes the files smaller, of one member and of all', { skip }, async (t) => {
   await withCluster(t, { size: 3 }, async (cluster) => {
     await bloat(cluster, 3_000);
+    // The compaction's response speaks only for the first member; the others may lag.
+    await cluster.assertSameState();
     const sizes = async (): Promise<number[]> =>
       await Promise.all(
         cluster.members.map(async (member) => (await cluster.client(member).status()).dbSize),

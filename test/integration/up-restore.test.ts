@@ -83,7 +83,8 @@ for (const kind of ['etcd-ts', 'etcd'] satisfies ServerKind[]) {
       await assert.rejects(unnamed, /user name/);
 
       // Adding a member needs the root role, which proves that the operator has logged in.
-      assert.match(up.outputTail(100), /Put root's password into Secret up-root/);
+      const advice = "Put root's password into Secret up-root";
+      await until(advice, () => up.outputTail(100).includes(advice));
       const folder = join(up.folder, 'data', 'secrets', 'up-root');
       mkdirSync(folder, { recursive: true });
       writeFileSync(join(folder, 'password'), 'secret');

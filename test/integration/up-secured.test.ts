@@ -79,7 +79,7 @@ test('a new cluster with TLS and users serves clients with both credentials', li
       assert.ok(pid);
       process.kill(pid, 'SIGKILL');
       await until('a write succeeds', async () => (await inShell(`${line} put a 2`)) === 'OK');
-      assert.match(up.outputTail(1_000), /LeaderForgotten/);
+      await until('the failover is told', () => up.outputTail(1_000).includes('LeaderForgotten'));
       assert.equal(await inShell(`${line} get a --print-value-only`), '2');
     });
 

@@ -17,6 +17,7 @@ import { missingPeers, repositoryRoot } from '../../support/processes/peers.ts';
 import { withCluster } from '../../support/processes/process-cluster.ts';
 import { RunningCommand } from '../../support/processes/running-command.ts';
 import { DbWorld, fill } from '../../support/storage/db-world.ts';
+import { until } from '../../support/until.ts';
 import { listed, patience, restoreFlags } from './backup-world.ts';
 
 const skip = missingPeers('etcd', 'etcdctl', 'etcdutl');
@@ -231,12 +232,17 @@ test('a save that is killed at any of its steps leaves nothing for long', async 
   await world.run('etcd-ts', ...save);
   const earlier = readdirSync(place);
   for (const step of ['.saving', '.snapshot.part', '.snapshot', '.json']) {
-    await using saving = new RunningCommand(`${repositoryRoot}/bin/etcd-ts`, save);
-    const watcher = watch(place, (_, name) => {
-      if (name?.endsWith(step) === true) void saving[Symbol.asyncDispose]();
+    // A save that finishes before the signal arrives leaves a whole backup, and is repeated.
+    const { code, output } = await until(`a save is interrupted at ${step}`, async () => {
+      await using saving = new RunningCommand(`${repositoryRoot}/bin/etcd-ts`, save);
+      const watcher = watch(place, (_, name) => {
+        if (name?.endsWith(step) === true) void saving[Symbol.asyncDispose]();
+      });
+      const ended = await saving.ended();
+      watcher.close();
+      return ended !== 0 && { code: ended, output: saving.output };
     });
-    assert.equal(await saving.ended(), -1, `killed at ${step}: ${saving.output}`);
-    watcher.close();
+    assert.equal(code, -1, `killed at ${step}: ${output}`);
   }
   // An empty claim expires after a few seconds.
   const minuteAgo = Date.now() / 1_000 - 60;

@@ -63,6 +63,7 @@ test('changes compacted while no stream ran are reported as a gap, never bridged
   await untilSaved(world, place, 2);
   const end = await put(member, 'a', '10');
   const after = await truthAt(world, member, end);
+  await untilWritten(place, end);
   assert.equal(await second.stop(), 0);
 
   const dataDir = world.path('restored');
@@ -151,6 +152,7 @@ for (const kind of ['etcd-ts', 'etcd'] satisfies ServerKind[]) {
     await untilWritten(place, revision);
     await put(member, 'other', 'z');
     const last = await put(member, 'other', 'at the end');
+    await untilWritten(place, last);
     assert.equal(await stream.stop(), 0);
     const truth = await truthAt(world, member, last);
     await member.kill('SIGKILL');

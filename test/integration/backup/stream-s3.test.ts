@@ -50,8 +50,13 @@ test('changes that S3 rejects for a while are stored eventually, and restore', {
     const { problem, coverage } = await report();
     return problem === '' && coverage?.restorable.at(-1)?.toRevision === 3 && (await isLive());
   });
+  // A stopping stream stores what it has received. The refusal proves that it has this change.
+  [isRefusing, refused] = [true, 0];
   const { header } = await client.put('a', '3');
-  assert.equal(await stream.stop(), 0, stream.output);
+  await until('the last change is refused', () => refused > 0);
+  const stopped = stream.stop();
+  isRefusing = false;
+  assert.equal(await stopped, 0, stream.output);
   assert.match(stream.output, /SlowDown not now; it is tried again/);
   assert.deepEqual(server.uploads(), []);
 

@@ -104,6 +104,7 @@ test('the stream switches away from a frozen member', { skip }, async (t) => {
   await withCluster(t, { size: 3 }, async (cluster) => {
     await using stream = startStream(cluster.endpoints, place);
     await until('there is a backup', async () => (await listed(world, place)).length > 0);
+    await stream.waitFor('following');
     const name = /following (\w+) /.exec(stream.output)?.[1];
     const frozen = cluster.members.find((member) => member.name === name);
     const other = cluster.members.find((member) => member !== frozen);
