@@ -134,13 +134,18 @@ test('a member limited to 256 MiB takes requests of the largest size', { skip },
   assert.ok((await receiveSnapshot(first.endpoint)) > 256);
   note('a snapshot');
   const deletion = encodeDeleteRangeRequest({ ...some, rangeEnd: keyAt(8), prevKv: true });
-  const { prevKvs } = await client.call(
+  const { prevKvs, header } = await client.call(
     '/etcdserverpb.KV/DeleteRange',
     deletion,
     decodeDeleteRangeResponse,
   );
   assert.equal(prevKvs.length, 8);
   note('a deletion');
+  for (let i = 8; i < keys; i += 1) await client.put(Buffer.from(keyAt(i)).toString(), 'short');
+  const startRevision = (header?.revision ?? 0) + 1;
+  const late = new Watchers(first.endpoint, [[[{ ...all, startRevision, prevKv: true }]]]);
+  await late.delivered(keys - 8).finally(() => late.close());
+  note('a watch of small changes with large previous values');
 });
 
 test('three members limited to 128 MiB each serve with flat memory', { skip }, async (t) => {

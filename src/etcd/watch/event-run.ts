@@ -23,8 +23,8 @@ export class EventRun {
   readonly #before: EventRun | undefined;
   readonly #event: SharedEvent;
   #continued: EventRun | undefined;
-  #plain: readonly RunPart[] | undefined;
-  #withPrevious: readonly RunPart[] | undefined;
+  #plain: RunParts | undefined;
+  #withPrevious: RunParts | undefined;
 
   private constructor(before: EventRun | undefined, event: SharedEvent) {
     this.#before = before;
@@ -44,12 +44,12 @@ export class EventRun {
   }
 
   /** Splits the run at revision boundaries. `bytesSoftMax` must be the same on every call. */
-  parts(prevKv: boolean, bytesSoftMax: number): readonly RunPart[] {
+  parts(prevKv: boolean, bytesSoftMax: number): RunParts {
     if (prevKv) {
-      this.#withPrevious ??= cut(this.#events(), true, bytesSoftMax);
+      this.#withPrevious ??= new RunParts(this.#events(), true, bytesSoftMax);
       return this.#withPrevious;
     }
-    this.#plain ??= cut(this.#events(), false, bytesSoftMax);
+    this.#plain ??= new RunParts(this.#events(), false, bytesSoftMax);
     return this.#plain;
   }
 
@@ -60,22 +60,40 @@ export class EventRun {
   }
 }
 
-function cut(events: readonly SharedEvent[], prevKv: boolean, bytesSoftMax: number): RunPart[] {
-  if (events.length === 1) return [partOf(events, prevKv)];
-  const parts: RunPart[] = [];
-  let from = 0;
-  let bytes = 0;
-  for (const [at, event] of events.entries()) {
-    const isNewRevision = event.change.main !== events[at - 1]?.change.main;
-    if (at > from && isNewRevision && bytes >= bytesSoftMax) {
-      parts.push(partOf(events.slice(from, at), prevKv));
-      from = at;
-      bytes = 0;
-    }
-    bytes += event.field(prevKv).length;
+/**
+ * Encodes each part when a stream first has room for it. A thousand small deletions can have
+ * gigabytes of previous values.
+ */
+class RunParts {
+  readonly #events: readonly SharedEvent[];
+  readonly #prevKv: boolean;
+  readonly #bytesSoftMax: number;
+  readonly #parts: RunPart[] = [];
+  /** The first event that is in no part yet. */
+  #next = 0;
+
+  constructor(events: readonly SharedEvent[], prevKv: boolean, bytesSoftMax: number) {
+    this.#events = events;
+    this.#prevKv = prevKv;
+    this.#bytesSoftMax = bytesSoftMax;
   }
-  parts.push(partOf(from === 0 ? events : events.slice(from), prevKv));
-  return parts;
+
+  /** Ask in ascending order; undefined after the last part. */
+  at(position: number): RunPart | undefined {
+    if (position < this.#parts.length) return this.#parts[position];
+    const events = this.#events;
+    const from = this.#next;
+    if (from === events.length) return undefined;
+    for (let bytes = 0; this.#next < events.length; this.#next += 1) {
+      const event = events[this.#next] as SharedEvent;
+      const isFull = this.#next > from && bytes >= this.#bytesSoftMax;
+      if (isFull && event.change.main !== events[this.#next - 1]?.change.main) break;
+      bytes += event.field(this.#prevKv).length;
+    }
+    const part = partOf(events.slice(from, this.#next), this.#prevKv);
+    this.#parts.push(part);
+    return part;
+  }
 }
 
 function partOf(events: readonly SharedEvent[], prevKv: boolean): RunPart {

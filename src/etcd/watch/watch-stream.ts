@@ -148,7 +148,8 @@ export class WatchStream {
     headerRevision: number | undefined,
   ): number | undefined {
     const { prevKv, fragment } = watcher.options;
-    for (const part of run.parts(prevKv, this.#limits.responseBytesSoftMax)) {
+    const parts = run.parts(prevKv, this.#limits.responseBytesSoftMax);
+    for (let at = 0, part = parts.at(0); part !== undefined; part = parts.at(++at)) {
       if (this.#isFull || this.#isClosed) return part.firstRevision;
       watcher.wasActive = true;
       this.#hub.eventsSent += part.events.length;
