@@ -1,8 +1,8 @@
-import { crc32c } from '@node-rs/crc32';
 import { assert } from '../../base/assert.ts';
 import { entryBytes, writeEntryAt } from '../proto/entry-bytes.ts';
 import { varintBytes, writeVarint } from '../proto/fields.ts';
 import { type Entry, encodeHardState, type HardStateInit } from '../proto/generated/raftpb.ts';
+import { recordCrc } from './record-crc.ts';
 import { SYNCED_MARK_BYTES, writeSyncedMark } from './synced-mark.ts';
 
 /**
@@ -29,6 +29,7 @@ export const LENGTH_FIELD_BYTES = 8;
 const DATA_TAG = 0x1a;
 /** The bytes before a record's data size: length field, two tagged values and the data tag. */
 const FIXED_BYTES = LENGTH_FIELD_BYTES + 2 + 1 + 5 + 1;
+const FIRST_BUFFER_BYTES = 64 * 1024;
 /** A larger buffer left over from an unusual batch is not kept. */
 const KEPT_BUFFER_BYTES = 4 * 1024 * 1024;
 
@@ -42,7 +43,8 @@ export function padField(pad: number): number {
  * the buffer: what `bytes()` returns is valid until `clear()` or the next record.
  */
 export class RecordEncoder {
-  #buffer = Buffer.allocUnsafe(64 * 1024);
+  #buffer = Buffer.alloc(FIRST_BUFFER_BYTES);
+  #view = new DataView(this.#buffer.buffer);
   #end = 0;
   #crc: number;
   /** The next record's mark: the synced offset, and the buffer's position in the file. */
@@ -66,7 +68,7 @@ export class RecordEncoder {
 
   clear(): void {
     this.#end = 0;
-    if (this.#buffer.length > KEPT_BUFFER_BYTES) this.#buffer = Buffer.allocUnsafe(64 * 1024);
+    if (this.#buffer.length > KEPT_BUFFER_BYTES) this.#allocate(FIRST_BUFFER_BYTES);
   }
 
   /** Marks the next record with the `synced` offset. The buffer will be written at `bufferAt`. */
@@ -109,8 +111,7 @@ export class RecordEncoder {
   }
 
   #finish(type: number, start: number, size: number): void {
-    const { buffer, byteOffset } = this.#buffer;
-    this.#crc = crc32c(new Uint8Array(buffer, byteOffset + start, size), this.#crc);
+    this.#crc = recordCrc(this.#view, start, start + size, this.#crc);
     const shift = 5 - varintBytes(this.#crc);
     if (shift > 0) this.#buffer.copyWithin(start - shift, start, start + size);
     this.#close(type, start - shift, size, true);
@@ -139,8 +140,8 @@ export class RecordEncoder {
     }
     const recordBytes = at - begin - LENGTH_FIELD_BYTES;
     const pad = -recordBytes & 7;
-    buffer.writeUInt32LE(recordBytes, begin);
-    buffer.writeUInt32LE(padField(pad), begin + 4);
+    this.#view.setUint32(begin, recordBytes, true);
+    this.#view.setUint32(begin + 4, padField(pad), true);
     for (let i = 0; i < pad; i += 1) buffer[at + i] = 0;
     this.#end = at + pad;
   }
@@ -148,8 +149,13 @@ export class RecordEncoder {
   #ensure(more: number): void {
     const needed = this.#end + more;
     if (needed <= this.#buffer.length) return;
-    const grown = Buffer.allocUnsafe(2 ** Math.ceil(Math.log2(needed)));
-    grown.set(this.#buffer.subarray(0, this.#end));
-    this.#buffer = grown;
+    const written = this.bytes();
+    this.#allocate(2 ** Math.ceil(Math.log2(needed)));
+    this.#buffer.set(written);
+  }
+
+  #allocate(bytes: number): void {
+    this.#buffer = Buffer.alloc(bytes);
+    this.#view = new DataView(this.#buffer.buffer);
   }
 }

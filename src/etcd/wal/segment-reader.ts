@@ -3,6 +3,7 @@ import { assert } from '../../base/assert.ts';
 import type { DiskFile } from '../io/disk.ts';
 import { decodeRecord } from '../proto/generated/walpb.ts';
 import { LENGTH_FIELD_BYTES, padField, RecordType } from './record.ts';
+import { recordCrc } from './record-crc.ts';
 import { readSyncedMark } from './synced-mark.ts';
 
 /** The unit in which a disk keeps or loses a write. */
@@ -40,6 +41,7 @@ export class SegmentReader {
   readonly #isLast: boolean;
   #crc: number;
   #buffer = Buffer.alloc(0);
+  #view = new DataView(new ArrayBuffer(0));
   /** File offset of the first byte of the buffer. */
   #bufferStart = 0;
   #offset = 0;
@@ -114,6 +116,7 @@ export class SegmentReader {
     const count = await this.#file.read(next.subarray(rest.length), from);
     assert(count === next.length - rest.length, 'a WAL segment shrank while it was being read');
     this.#buffer = next;
+    this.#view = new DataView(next.buffer, next.byteOffset, next.length);
     this.#bufferStart = this.#offset;
   }
 
@@ -123,14 +126,14 @@ export class SegmentReader {
    * damaged ones included, and leaves it to `next`. Returns the last index skipped, if any.
    */
   skipEntriesBelow(index: number): number | undefined {
-    const bytes = this.#buffer;
-    const { buffer, byteOffset, length } = bytes;
+    const view = this.#view;
+    const { length } = this.#buffer;
     let last: number | undefined;
     let at = this.#offset - this.#bufferStart;
     while (at + LENGTH_FIELD_BYTES <= length) {
-      const recordEnd = at + LENGTH_FIELD_BYTES + bytes.readUInt32LE(at);
+      const recordEnd = at + LENGTH_FIELD_BYTES + view.getUint32(at, true);
       const pad = (at - recordEnd) & 7;
-      if (recordEnd + pad > length || bytes.readUInt32LE(at + 4) !== padField(pad)) break;
+      if (recordEnd + pad > length || view.getUint32(at + 4, true) !== padField(pad)) break;
       this.#cursor = at + LENGTH_FIELD_BYTES;
       if (this.#field(0x08) !== RecordType.entry) break;
       const crc = this.#field(0x10);
@@ -140,7 +143,7 @@ export class SegmentReader {
       this.#field(0x08); // The entry's type is optional.
       const entryIndex = this.#field(0x10) < 0 ? -1 : this.#field(0x18);
       if (entryIndex < 0 || entryIndex >= index || this.#cursor > recordEnd) break;
-      if (crc32c(new Uint8Array(buffer, byteOffset + dataAt, size), this.#crc) !== crc) break;
+      if (recordCrc(view, dataAt, recordEnd, this.#crc) !== crc) break;
       this.#crc = crc;
       last = entryIndex;
       at = recordEnd + pad;
