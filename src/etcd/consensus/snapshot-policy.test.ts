@@ -161,7 +161,7 @@ test('the log is retained during and shortly after a snapshot transfer', () => {
 });
 
 for (const { name, replicatedIndex, firstIndex } of [
-  { name: 'a leader keeps 4 MiB of what every member has', replicatedIndex: 90, firstIndex: 86 },
+  { name: 'a leader drops what every member has', replicatedIndex: 90, firstIndex: 90 },
   { name: 'a leader keeps what a lagging member needs', replicatedIndex: 40, firstIndex: 41 },
   { name: 'a leader keeps at most 64 MiB for a dead member', replicatedIndex: 0, firstIndex: 26 },
   { name: 'a follower keeps 24 MiB', replicatedIndex: undefined, firstIndex: 66 },
@@ -173,6 +173,24 @@ for (const { name, replicatedIndex, firstIndex } of [
     assert.equal(raft.firstIndex, firstIndex);
   });
 }
+
+test('a leader keeps its first 4 MiB for members that join early', () => {
+  const { applied, raft } = setUp();
+  raft.replicatedIndex = 4;
+  for (let index = 1; index <= 4; index += 1) applied(index, 1);
+  assert.equal(raft.firstIndex, 1);
+});
+
+test("etcd's default snapshot count gets its marker with the next timed checkpoint", async () => {
+  const { applied, done, clock, policy } = setUp({ snapshotCount: 10_000 });
+  policy.start();
+  applied(10_000);
+  await turns(2);
+  assert.deepEqual(done, []);
+  clock.advance(1_000);
+  await turns(2);
+  assert.deepEqual(done, ['checkpoint 10000', 'marker 10000', 'release 10000']);
+});
 
 test('a few large entries get a marker, so that a restart does not load them all', async () => {
   const { applied, done, clock, policy } = setUp();

@@ -22,9 +22,17 @@ type PolicyOptions = {
  * Interval between checkpoints; bounds WAL replay after a crash and delays reuse of freed pages.
  */
 const CHECKPOINT_STEP_MS = 1_000;
+/**
+ * From this `--snapshot-count` on, a due marker waits for the next timed checkpoint. A busy member
+ * reaches etcd's default ten times a second, and each checkpoint rewrites the index's pages.
+ */
+const TIMED_COUNT_MIN = 10_000;
 /** The log in memory is cut in steps of this many entries, not entry by entry. */
 const LOG_CUT_STEP = 1_000;
-/** Log that a leader keeps although every member has it, so that early joiners need no snapshot. */
+/**
+ * Log that a leader keeps although every member has it, so that early joiners need no snapshot.
+ * Once the first entry is gone they need one anyway, and replicated entries are dropped at once.
+ */
 const REPLICATED_BYTES_MAX = 4 * 1024 * 1024;
 /** Log that a follower keeps, for the members that lag behind it if it is elected. */
 const FOLLOWER_BYTES_MAX = 24 * 1024 * 1024;
@@ -80,7 +88,8 @@ export class SnapshotPolicy {
     this.#logBytes.applied(index, bytes);
     this.#bytesSinceMarker += bytes;
     const growth = this.#options.state.growthSinceCheckpointBytes();
-    const due = index - this.#snapshotted >= this.#options.config.snapshotCount;
+    const { snapshotCount } = this.#options.config;
+    const due = snapshotCount < TIMED_COUNT_MIN && index - this.#snapshotted >= snapshotCount;
     const isLarge = this.#bytesSinceMarker >= Math.max(MARKER_BYTES, this.#logBytesMax);
     if (due || isLarge || growth > limits.checkpointGrowthBytesMax) this.#step();
   }
@@ -158,11 +167,11 @@ export class SnapshotPolicy {
   #cutByBytes(held: boolean): number {
     const log = this.#logBytes;
     if (held) return log.cutFor(this.#heldBytesMax);
-    const { replicatedIndex } = this.#options.raft;
+    const { replicatedIndex, firstIndex } = this.#options.raft;
     const unneeded =
       replicatedIndex === undefined
         ? log.cutFor(FOLLOWER_BYTES_MAX)
-        : log.cutFor(REPLICATED_BYTES_MAX, replicatedIndex);
+        : log.cutFor(firstIndex === 1 ? REPLICATED_BYTES_MAX : 0, replicatedIndex);
     return Math.max(unneeded, log.cutFor(this.#logBytesMax));
   }
 

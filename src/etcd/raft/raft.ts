@@ -168,6 +168,8 @@ export class Raft {
   appliedTo(index: number): void {
     releaseBytes(this.#core, index);
     this.#core.log.appliedTo(index);
+    // A leader still sends these entries, and drops them soon.
+    if (this.#core.role !== 'leader') this.#core.log.packApplied();
   }
 
   /** Applies a committed conf change in log order. Its node id is 0 if it was rejected. */

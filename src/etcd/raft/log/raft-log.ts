@@ -1,5 +1,6 @@
 import { assert } from '../../../base/assert.ts';
 import type { Entry, Snapshot } from '../../proto/generated/raftpb.ts';
+import { EntryPack, EntryPacks } from './entry-pack.ts';
 
 /**
  * The log of one member, in memory from the last compaction on.
@@ -16,7 +17,10 @@ import type { Entry, Snapshot } from '../../proto/generated/raftpb.ts';
  */
 export class RaftLog {
   /** `#entries[#head + i]` has index `#base + 1 + i`; slots before the head are released. */
-  #entries: Entry[];
+  #entries: (Entry | EntryPack)[];
+  readonly #packs = new EntryPacks();
+  /** No entry after this index is packed. */
+  #packed = 0;
   #head = 0;
   #base: number;
   #baseTerm: number;
@@ -56,9 +60,7 @@ export class RaftLog {
     return this.#base + this.#entries.length - this.#head;
   }
   get lastTerm(): number {
-    return this.#entries.length === this.#head
-      ? this.#baseTerm
-      : (this.#entries[this.#entries.length - 1] as Entry).term;
+    return this.termAt(this.lastIndex) as number;
   }
   get stableIndex(): number {
     return this.#stable;
@@ -77,10 +79,16 @@ export class RaftLog {
   termAt(index: number): number | undefined {
     if (index === this.#base) return this.#baseTerm;
     if (index < this.#base || index > this.lastIndex) return undefined;
-    return this.entryAt(index).term;
+    const slot = this.#slotAt(index);
+    return slot instanceof EntryPack ? slot.termAt(index) : slot.term;
   }
 
   entryAt(index: number): Entry {
+    const slot = this.#slotAt(index);
+    return slot instanceof EntryPack ? slot.entryAt(index) : slot;
+  }
+
+  #slotAt(index: number): Entry | EntryPack {
     const entry = this.#entries[this.#head + index - this.#base - 1];
     assert(entry !== undefined && index > this.#base, 'no entry at this index');
     return entry;
@@ -94,16 +102,15 @@ export class RaftLog {
   /** Entries from `from` to `to`, within `maxEntries` and `maxBytes`. The first one always fits. */
   entriesFrom(from: number, to: number, maxBytes: number, maxEntries: number): Entry[] {
     assert(from > this.#base, 'these entries are compacted');
-    const start = this.#head + from - this.#base - 1;
-    const limit = Math.min(this.#head + to - this.#base, start + maxEntries);
-    let end = start;
+    const entries: Entry[] = [];
     let bytes = 0;
-    while (end < limit) {
-      bytes += entrySize(this.#entries[end] as Entry);
-      if (bytes > maxBytes && end > start) break;
-      end += 1;
+    for (let index = from; index <= to && entries.length < maxEntries; index += 1) {
+      const entry = this.entryAt(index);
+      bytes += entrySize(entry);
+      if (bytes > maxBytes && index > from) break;
+      entries.push(entry);
     }
-    return this.#entries.slice(start, end);
+    return entries;
   }
 
   /** Appends the leader's entries, which must continue this log. */
@@ -152,7 +159,7 @@ export class RaftLog {
   ): { readonly index: number; readonly term: number } {
     let at = Math.min(index, this.lastIndex);
     for (; at > this.#base; at -= 1) {
-      const own = this.entryAt(at).term;
+      const own = this.termAt(at) as number;
       if (own <= term) return { index: at, term: own };
     }
     if (at === this.#base && this.#baseTerm <= term) return { index: at, term: this.#baseTerm };
@@ -163,10 +170,7 @@ export class RaftLog {
   // is what that write contained; `#writing` says how much of it is still this log.
 
   takeUnstable(): { readonly entries: readonly Entry[]; readonly snapshot: Snapshot | undefined } {
-    const entries =
-      this.#stable === this.lastIndex
-        ? []
-        : this.#entries.slice(this.#head + this.#stable - this.#base);
+    const entries = this.entriesFrom(this.#stable + 1, this.lastIndex, Infinity, Infinity);
     this.#writing = this.lastIndex;
     return { entries, snapshot: this.#pendingSnapshot };
   }
@@ -212,11 +216,20 @@ export class RaftLog {
     if (this.#applying < index) this.#applying = index;
   }
 
+  /** Moves the applied entries into packs. They are committed, so nothing replaces them. */
+  packApplied(): void {
+    for (let index = Math.max(this.#packed, this.#base) + 1; index <= this.#applied; index += 1) {
+      this.#entries[this.#head + index - this.#base - 1] = this.#packs.add(this.entryAt(index));
+    }
+    this.#packed = this.#applied;
+  }
+
   /** Drops entries up to `index`, which must be applied. Only slow followers still need them. */
   compact(index: number): void {
     if (index <= this.#base) return;
     assert(index <= this.#applied, 'entries that are not applied must stay in the log');
-    const term = this.entryAt(index).term;
+    const term = this.termAt(index) as number;
+    this.#packs.release(index);
     const end = this.#head + index - this.#base;
     this.#entries.fill(released, this.#head, end);
     this.#head = end;
@@ -233,6 +246,7 @@ export class RaftLog {
   restore(snapshot: Snapshot): void {
     const { index, term } = positionOf(snapshot);
     this.#entries = [];
+    this.#packs.release(index);
     this.#head = 0;
     this.#base = index;
     this.#baseTerm = term;
