@@ -91,12 +91,12 @@ test('the launcher gives the heap half of the smallest enclosing memory limit', 
   const v1 = { 'proc/self/cgroup': '5:cpu,cpuacct:/x\n4:memory:/x\n0::/\n' };
   const v1File = 'sys/fs/cgroup/memory/memory.limit_in_bytes';
   assert.equal(of({ ...v1, [v1File]: `${256 * MIB}\n` }), small);
-  const large = '--max-old-space-size=1024 --max-semi-space-size=16 src/cli.ts server a b 67108864';
+  const large = '--max-old-space-size=1024 --max-semi-space-size=8 src/cli.ts server a b 67108864';
   assert.equal(of({ ...v1, [v1File]: `${2048 * MIB}\n` }), large);
 });
 
 test('without a limit the launcher leaves the old generation alone, and NODE_OPTIONS wins', (t) => {
-  const unlimited = '--max-semi-space-size=16 src/cli.ts server a b 67108864';
+  const unlimited = '--max-semi-space-size=8 src/cli.ts server a b 67108864';
   assert.equal(launched(t, {}), unlimited);
   const v2 = { 'proc/self/cgroup': '0::/\n', 'sys/fs/cgroup/memory.max': 'max\n' };
   assert.equal(launched(t, v2), unlimited);

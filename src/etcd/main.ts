@@ -16,7 +16,14 @@ import { flagUsage } from './config/usage.ts';
 import { openLogOutputs } from './logging/log-outputs.ts';
 import { notifyReady } from './logging/notify-ready.ts';
 import { readBitnamiHabits, withOwnerAdvice } from './member/container-habits.ts';
-import { collectUnderPressure, NodeMemory, releaseWhenIdle } from './member/process-memory.ts';
+import { boundMappedStore, ProcessMappings } from './member/mapped-pages.ts';
+import {
+  collectUnderPressure,
+  collectYoungBuffers,
+  NodeMemory,
+  releaseWhenIdle,
+  tuneCollector,
+} from './member/process-memory.ts';
 import { RunningMember } from './member/running-member.ts';
 import { readIfThere } from './storage/storage-facts.ts';
 
@@ -24,6 +31,8 @@ import { readIfThere } from './storage/storage-facts.ts';
 const stopWithStdinVariable = 'ETCDTS_STOP_WITH_STDIN';
 /** Timeout for stopping after a failure; the failed component may never close. */
 const FAILED_STOP_MS = 5_000;
+/** By this time the work that only a start does is over. */
+const STARTED_MS = 3_000;
 
 /** `etcd-ts server`: flags, signals and exit codes; nothing else. Returns the exit code. */
 export async function runServer(argv: readonly string[]): Promise<number> {
@@ -76,6 +85,7 @@ async function serve(config: Config, log: Log): Promise<number> {
     pid: process.pid,
   });
   endOnBrokenInvariant(log);
+  inlineGlobals();
   const memory = new NodeMemory();
   releaseWhenIdle(memory, systemClock);
   collectUnderPressure(memory, systemClock, process.constrainedMemory());
@@ -96,6 +106,11 @@ async function serve(config: Config, log: Log): Promise<number> {
     return start.error instanceof StartRefusal ? start.error.exitCode : 1;
   }
   const { member } = start;
+  tuneCollector(process.constrainedMemory());
+  collectYoungBuffers(memory, systemClock);
+  const mappings = new ProcessMappings();
+  boundMappedStore(mappings, systemClock);
+  void systemClock.after(STARTED_MS).then(() => mappings.unmapProgram());
   void member.serving.then(() => notifyReady(process.env['NOTIFY_SOCKET'], log));
   const ended = await Promise.race([signal, member.stopped]);
   switch (ended.kind) {
@@ -113,6 +128,13 @@ async function serve(config: Config, log: Log): Promise<number> {
       // Repeat the cause, so that it is the last line after the shutdown's own messages.
       log.error('the member has ended after a failure', { error: ended.error });
       return 1;
+  }
+}
+
+/** Node defines these globals as getters, which V8 calls at every use. It inlines plain values. */
+function inlineGlobals(): void {
+  for (const name of ['Buffer', 'performance', 'process'] as const) {
+    Object.defineProperty(globalThis, name, { value: globalThis[name], writable: true });
   }
 }
 

@@ -1,7 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
-import { collectUnderPressure, type ProcessMemory, releaseWhenIdle } from './process-memory.ts';
+import {
+  collectUnderPressure,
+  collectYoungBuffers,
+  type ProcessMemory,
+  releaseWhenIdle,
+} from './process-memory.ts';
 
 const MIB = 1024 * 1024;
 
@@ -35,6 +40,21 @@ test('memory is released once after a load, and never during it', () => {
   assert.deepEqual(callsWithin(60), []);
   now.anonymous += 20;
   assert.deepEqual(callsWithin(60), ['shrink', 'trim']);
+});
+
+test('growing buffers are collected young, and watched closely only while they grow', () => {
+  const { now, memory, clock, callsWithin } = fakeProcess();
+  collectYoungBuffers(memory, clock);
+  now.buffers += 3;
+  assert.deepEqual(callsWithin(1), []);
+  now.buffers += 3;
+  assert.deepEqual(callsWithin(0.1), ['young']);
+  now.buffers += 5;
+  assert.deepEqual(callsWithin(0.01), ['young']);
+  assert.deepEqual(callsWithin(1), [], 'buffers that stay alive are not collected again');
+  now.buffers += 5;
+  assert.deepEqual(callsWithin(0.01), []);
+  assert.deepEqual(callsWithin(0.1), ['young']);
 });
 
 test('an idle member does not pause to collect a large heap', () => {

@@ -20,6 +20,10 @@ const COLLECTED_HEAP_BYTES_MAX = 64 * MIB;
 /** V8 lets 64 MiB and more of dead buffers accumulate, which smaller containers cannot afford. */
 const SMALL_CONTAINER_BYTES = 512 * MIB;
 const PRESSURE_CHECK_MS = 20;
+/** Growth of the buffers that is worth a young collection, which takes about a millisecond. */
+const YOUNG_BUFFER_BYTES = 4 * MIB;
+/** Buffers are checked often only while they grow, so that an idle member sleeps. */
+const YOUNG_CHECK_MS = { growing: 4, quiet: 100 };
 
 export interface ProcessMemory {
   /** Resident memory that no file backs, which the kernel cannot reclaim. */
@@ -29,10 +33,15 @@ export interface ProcessMemory {
   bufferBytes(): number;
   /** The total time that the event loop has worked. */
   activeMs(): number;
-  /** Runs a full collection; `shrink` also gives up the heap's spare pages. */
-  collect(mode: 'plain' | 'shrink'): void;
+  /** `plain` is a full collection; `shrink` also gives up the heap's spare pages. */
+  collect(mode: 'young' | 'plain' | 'shrink'): void;
   /** Makes the C library return its free pages. */
   trim(): void;
+}
+
+/** `limitBytes` is 0 or huge if there is no limit. */
+function isSmall(limitBytes: number): boolean {
+  return limitBytes > 0 && limitBytes < SMALL_CONTAINER_BYTES;
 }
 
 /** Releases memory once after each load that made the process grow. */
@@ -62,15 +71,43 @@ export function releaseWhenIdle(memory: ProcessMemory, clock: Clock): void {
 }
 
 /**
+ * Frees short-lived buffers early. V8 starts a young collection when objects fill the young
+ * generation, but snapshots, lists and large values make many buffers and few objects. Their growth
+ * would start one full collection after another instead, at twenty times the cost.
+ */
+export function collectYoungBuffers(memory: ProcessMemory, clock: Clock): void {
+  let floorBytes = memory.bufferBytes();
+  let hasCollected = false;
+  let stopFastChecks: (() => void) | undefined;
+  const check = (): void => {
+    const bytes = memory.bufferBytes();
+    floorBytes = Math.min(floorBytes, bytes);
+    if (bytes - floorBytes < YOUNG_BUFFER_BYTES) return;
+    memory.collect('young');
+    floorBytes = memory.bufferBytes();
+    hasCollected = true;
+    stopFastChecks ??= clock.every(YOUNG_CHECK_MS.growing, check);
+  };
+  clock.every(YOUNG_CHECK_MS.quiet, () => {
+    check();
+    if (!hasCollected) {
+      stopFastChecks?.();
+      stopFastChecks = undefined;
+    }
+    hasCollected = false;
+  });
+}
+
+/**
  * In a small container that is more than half full, collects whenever buffers have grown by a
- * sixteenth of the limit. `limitBytes` is 0 or huge if there is no limit.
+ * sixteenth of the limit.
  */
 export function collectUnderPressure(
   memory: ProcessMemory,
   clock: Clock,
   limitBytes: number,
 ): void {
-  if (limitBytes === 0 || limitBytes >= SMALL_CONTAINER_BYTES) return;
+  if (!isSmall(limitBytes)) return;
   let floorBytes = Infinity;
   clock.every(PRESSURE_CHECK_MS, () => {
     const bytes = memory.bufferBytes();
@@ -80,6 +117,21 @@ export function collectUnderPressure(
     memory.trim();
     floorBytes = memory.bufferBytes();
   });
+}
+
+/**
+ * Keeps the old generation small. V8 would let it grow fourfold between collections, and would
+ * create requests there once it has seen them outlive a collection, where the dead ones hold their
+ * buffers. Call it when the program is loaded: V8 rejects cached code after a flag has changed.
+ */
+export function tuneCollector(limitBytes: number): void {
+  setFlagsFromString('--no-allocation-site-pretenuring');
+  setFlagsFromString(`--heap-growing-percent=${isSmall(limitBytes) ? 50 : 100}`);
+  // Gives buffers room to grow in proportion to their size. Other versions may not know the flag,
+  // and would complain on standard error.
+  if (process.version.startsWith('v26.')) {
+    setFlagsFromString('--external-memory-accounted-in-global-limit');
+  }
 }
 
 /** The real process. The collector and the C library are bound at first use, to keep starts fast. */
@@ -104,7 +156,7 @@ export class NodeMemory implements ProcessMemory {
     return performance.eventLoopUtilization().active;
   }
 
-  collect(mode: 'plain' | 'shrink'): void {
+  collect(mode: 'young' | 'plain' | 'shrink'): void {
     if (this.#gc === undefined) {
       // While this flag is set, V8 rejects all cached code; so it is set only for this moment.
       setFlagsFromString('--expose-gc');
@@ -112,6 +164,7 @@ export class NodeMemory implements ProcessMemory {
       setFlagsFromString('--no-expose-gc');
     }
     if (mode === 'plain') this.#gc();
+    else if (mode === 'young') this.#gc({ type: 'minor' });
     else this.#gc({ type: 'major', execution: 'sync', flavor: 'last-resort' });
   }
 
