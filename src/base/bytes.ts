@@ -5,13 +5,21 @@ const decoder = new TextDecoder();
 
 export const emptyBytes: Uint8Array = EMPTY;
 
+/** Up to this length a loop is faster than a call into the runtime. */
+const loopBytesMax = 48;
+
 /** Negative, zero or positive, as `a` sorts before, equal to or after `b`. */
 export function compareBytes(a: Uint8Array, b: Uint8Array): number {
-  return Buffer.compare(a, b);
+  const length = Math.min(a.length, b.length);
+  if (length > loopBytesMax) return Buffer.compare(a, b);
+  for (let i = 0; i < length; i++) {
+    if (a[i] !== b[i]) return (a[i] as number) < (b[i] as number) ? -1 : 1;
+  }
+  return Math.sign(a.length - b.length);
 }
 
 export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
-  return a.length === b.length && Buffer.compare(a, b) === 0;
+  return a.length === b.length && compareBytes(a, b) === 0;
 }
 
 export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {

@@ -275,6 +275,7 @@ function importRecord(
   const { jumpMain, jumpSub } = state;
   const start = writeHistoryHeader(
     record,
+    0,
     main,
     tombstone,
     oldMain,

@@ -41,7 +41,12 @@ export const backendKeyBytesMax = 1978;
 
 export type Entry = readonly [key: Uint8Array, value: Uint8Array];
 
-export type RangeOptions = { readonly reverse?: boolean; readonly limit?: number };
+export type RangeOptions = {
+  readonly reverse?: boolean;
+  readonly limit?: number;
+  /** The range is unchanged since a `drain`, so pending writes need not be searched. */
+  readonly isDrained?: boolean;
+};
 
 export interface ReadTxn {
   /** A copy that the caller owns; undefined when absent. */

@@ -24,6 +24,7 @@ import { fileCursors } from './file-cursor.ts';
 import { FileGaps } from './file-gaps.ts';
 import { CommitInstructions, type WritingThread } from './lmdb-commit.ts';
 import { type Db, type Dbs, LmdbTxn, type Pin } from './lmdb-txn.ts';
+import { bucketNumber } from './pending-writes.ts';
 import {
   checkpointName,
   dataName,
@@ -104,6 +105,8 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
   #sizeAtCheckpoint: number;
   /** Cached, because every write needs it and only a commit changes it. */
   #knownSizeBytes: number | undefined;
+  /** Cached as well: every request asks for it while the file is as large as the quota. */
+  #knownInUseBytes: number | undefined;
   #committing: Promise<void> | undefined;
   /** A checkpoint that waits for the running commit to end; the next commit waits for it. */
   #pinning: Promise<void> | undefined;
@@ -207,6 +210,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
       throw this.#writeFailure(error);
     } finally {
       this.#knownSizeBytes = undefined;
+      this.#knownInUseBytes = undefined;
     }
   }
 
@@ -245,6 +249,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     } finally {
       this.#committing = undefined;
       this.#knownSizeBytes = undefined;
+      this.#knownInUseBytes = undefined;
     }
     meter?.committed((meter.clock.monotonicMs() - startMs) / 1_000);
   }
@@ -275,6 +280,11 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
   }
 
   sizeInUseBytes(): number {
+    this.#knownInUseBytes ??= this.#countInUseBytes();
+    return this.#knownInUseBytes;
+  }
+
+  #countInUseBytes(): number {
     let pages = 2;
     for (const bucket of buckets) {
       const db = this.#dbs[bucket] as unknown as Internals;
@@ -488,12 +498,11 @@ function pooledCopy(bytes: Buffer & { readonly isGlobal?: boolean }): Buffer {
 }
 
 function writingThread(root: RootDatabase<Uint8Array, Uint8Array>, dbs: Dbs): WritingThread {
-  const numbers = {} as Record<Bucket, number>;
-  for (const name of buckets) numbers[name] = (dbs[name] as unknown as Internals).db.dbi;
+  const numbers = buckets.map((name) => (dbs[name] as unknown as Internals).db.dbi);
   return {
     addressOf: (memory) => nativeAddon.getAddress(memory),
     start: (address, ended) => (root as unknown as Internals).env.startWriting(address, ended),
-    databaseOf: (bucket) => numbers[bucket],
+    databaseOf: (bucket) => numbers[bucketNumber(bucket)] as number,
   };
 }
 

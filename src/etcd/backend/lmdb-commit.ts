@@ -39,9 +39,7 @@ export class CommitInstructions {
   #doubles = new Float64Array(0);
   #address = 0;
   #at = 0;
-  /** Positions of the append instructions in `#words`. */
-  readonly #appends: number[] = [];
-  #valueMemory: ArrayBufferLike | undefined;
+  #valueMemory: Buffer | undefined;
   #valueAddress = 0;
 
   constructor(thread: WritingThread) {
@@ -69,7 +67,6 @@ export class CommitInstructions {
     for (const { count, keyBytes } of changes) bytes += count * overheadBytesMax + keyBytes;
     if (bytes > this.#bytes.length) this.#allocate(Math.max(2 * bytes, memoryBytesMin));
     this.#at = 0;
-    this.#appends.length = 0;
   }
 
   #allocate(bytes: number): void {
@@ -91,14 +88,13 @@ export class CommitInstructions {
     const bytes = this.#bytes;
     if (keyLength > 32) key.copy(bytes, keyAt, keyStart, keyStart + keyLength);
     else for (let i = 0; i < keyLength; i++) bytes[keyAt + i] = key[keyStart + i] as number;
-    const end = (keyAt + keyLength + 16) & ~7;
+    const end = addressAt(this.#at, keyLength);
     if (value === undefined) {
       words[first] = deleteFlags;
       this.#at = end;
       return;
     }
     words[first] = change.isAppend ? putFlags | appendFlag : putFlags;
-    if (change.isAppend) this.#appends.push(first);
     words[(end >> 2) - 1] = change.valueLength;
     this.#doubles[end >> 3] = this.#addressOf(value) + change.valueStart;
     this.#at = end + 8;
@@ -106,18 +102,28 @@ export class CommitInstructions {
 
   /** Caches the last address, since consecutive values usually share a buffer. */
   #addressOf(value: Buffer): number {
-    if (value.buffer !== this.#valueMemory) {
-      this.#valueMemory = value.buffer;
-      this.#valueAddress = this.#thread.addressOf(value.buffer);
+    if (value !== this.#valueMemory) {
+      this.#valueMemory = value;
+      this.#valueAddress = this.#thread.addressOf(value.buffer) + value.byteOffset;
     }
-    return this.#valueAddress + value.byteOffset;
+    return this.#valueAddress;
   }
 
   /** The thread silently skips an out-of-order append and only sets a flag on the instruction. */
   #checkAppends(): void {
-    for (const first of this.#appends) {
-      if (((this.#words[first] as number) & failedFlag) === 0) continue;
-      throw new Error('a key appended to the store is not its last one');
+    const words = this.#words;
+    for (let at = 0; at < this.#at; ) {
+      const flags = words[at >> 2] as number;
+      if ((flags & appendFlag) !== 0 && (flags & failedFlag) !== 0) {
+        throw new Error('a key appended to the store is not its last one');
+      }
+      at = addressAt(at, words[(at >> 2) + 2] as number);
+      if ((flags & putFlags) === putFlags) at += 8;
     }
   }
+}
+
+/** The offset of the value's address in the instruction that starts at `at`. */
+function addressAt(at: number, keyLength: number): number {
+  return (at + headBytes + keyLength + 16) & ~7;
 }

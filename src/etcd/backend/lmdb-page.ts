@@ -36,6 +36,11 @@ export const nodeFlag = { bigData: 1, subData: 2 } as const;
 const TWO_32 = 2 ** 32;
 const TWO_64 = 2 ** 64;
 
+/** Skips the argument checks of Buffer's method, for loops over every node of a page. */
+function u16(page: Buffer, at: number): number {
+  return (page[at] as number) | ((page[at + 1] as number) << 8);
+}
+
 /** Exact up to 2^53. Only corruption gives larger values, and those fail the range checks. */
 export function u64(bytes: Buffer, at: number): number {
   return bytes.readUInt32LE(at + 4) * TWO_32 + bytes.readUInt32LE(at);
@@ -72,7 +77,7 @@ export function transactionOf(page: Buffer): number {
 }
 
 export function flagsOf(page: Buffer): number {
-  return page.readUInt16LE(18);
+  return u16(page, 18);
 }
 
 export function isLeaf(page: Buffer): boolean {
@@ -90,17 +95,17 @@ export function overflowPagesFor(valueBytes: number): number {
 }
 
 export function keyCountOf(page: Buffer): number {
-  return page.readUInt16LE(20) >> 1;
+  return u16(page, 20) >> 1;
 }
 
 /** The offset of a node in a page that has passed validation. */
 export function nodeAt(page: Buffer, index: number): number {
-  return headerBytes + page.readUInt16LE(headerBytes + 2 * index);
+  return headerBytes + u16(page, headerBytes + 2 * index);
 }
 
 export function keyAt(page: Buffer, node: number): Buffer {
   const start = node + nodeHeadBytes;
-  return page.subarray(start, start + page.readUInt16LE(node + 6));
+  return page.subarray(start, start + u16(page, node + 6));
 }
 
 /** The binding ends a table's name with a zero byte. */
@@ -109,12 +114,12 @@ export function tableNameAt(page: Buffer, node: number): string {
 }
 
 export function nodeFlagsAt(page: Buffer, node: number): number {
-  return page.readUInt16LE(node + 4);
+  return u16(page, node + 4);
 }
 
 /** The child page of a branch node. */
 export function childAt(page: Buffer, node: number): number {
-  return page.readUInt32LE(node) + page.readUInt16LE(node + 4) * TWO_32;
+  return page.readUInt32LE(node) + u16(page, node + 4) * TWO_32;
 }
 
 export function valueLengthAt(page: Buffer, node: number): number {
@@ -123,7 +128,7 @@ export function valueLengthAt(page: Buffer, node: number): number {
 
 /** The offset of a leaf node's value, overflow reference or table root. */
 export function valueStartAt(page: Buffer, node: number): number {
-  return node + nodeHeadBytes + page.readUInt16LE(node + 6);
+  return node + nodeHeadBytes + u16(page, node + 6);
 }
 
 export type OverflowRef = {
@@ -144,8 +149,8 @@ export function nodePageProblem(page: Buffer, number: number): string | undefine
   if (kind !== pageFlag.branch && kind !== pageFlag.leaf) {
     return `its flags ${hex(flagsOf(page))} are neither a branch's nor a leaf's`;
   }
-  const lower = page.readUInt16LE(20);
-  const upper = page.readUInt16LE(22);
+  const lower = u16(page, 20);
+  const upper = u16(page, 22);
   if (lower % 2 !== 0 || lower === 0 || lower > upper || upper > bodyBytes) {
     return `its bounds ${lower} and ${upper} are impossible`;
   }
@@ -156,12 +161,12 @@ function nodesProblem(page: Buffer, isLeafPage: boolean, upper: number): string 
   let bytes = 0;
   const count = keyCountOf(page);
   for (let i = 0; i < count; i++) {
-    const place = page.readUInt16LE(headerBytes + 2 * i);
+    const place = u16(page, headerBytes + 2 * i);
     if (place < upper || place % 2 !== 0 || place + nodeHeadBytes > bodyBytes) {
       return `element ${i} is at the impossible place ${place}`;
     }
     const node = headerBytes + place;
-    const flags = page.readUInt16LE(node + 4);
+    const flags = u16(page, node + 4);
     if (isLeafPage && flags > nodeFlag.subData)
       return `element ${i} has unknown flags ${hex(flags)}`;
     const length = nodeBytes(page, node, isLeafPage);
@@ -174,9 +179,9 @@ function nodesProblem(page: Buffer, isLeafPage: boolean, upper: number): string 
 }
 
 function nodeBytes(page: Buffer, node: number, isLeafPage: boolean): number {
-  const head = nodeHeadBytes + page.readUInt16LE(node + 6);
+  const head = nodeHeadBytes + u16(page, node + 6);
   if (!isLeafPage) return head;
-  const flags = page.readUInt16LE(node + 4);
+  const flags = u16(page, node + 4);
   if (flags === nodeFlag.bigData) return head + overflowRefBytes;
   return head + page.readUInt32LE(node);
 }

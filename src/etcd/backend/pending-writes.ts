@@ -39,6 +39,8 @@ const appendMark = 0x100;
 const bucketMask = appendMark - 1;
 const noBytes = Buffer.alloc(0);
 const slotsMin = 1024;
+/** Up to this length a loop copies faster than a call into the runtime. */
+const loopBytesMax = 16;
 /** The most unsorted keys that are scanned linearly instead of being sorted. */
 const unsortedMax = 1024;
 
@@ -48,15 +50,28 @@ export const chunkBytes = 256 * 1024;
 /** Entries of one bucket: the first `sorted` of them are in key order. */
 type Order = { ids: number[]; sorted: number };
 
-const bucketNumbers = Object.fromEntries(buckets.map((name, i) => [name, i])) as Record<
-  Bucket,
-  number
->;
+const historyNumber = buckets.indexOf('history');
+const indexNumber = buckets.indexOf('index');
 
-/** Recycles chunks, so that sustained writing does not allocate. */
+/** The bucket's position in `buckets`. Every put needs these two, and a lookup by name is slow. */
+export function bucketNumber(bucket: Bucket): number {
+  if (bucket === 'index') return indexNumber;
+  return bucket === 'history' ? historyNumber : buckets.indexOf(bucket);
+}
+
+/** The `slots` and `fields` for half as many entries as there are slots. */
+type Table = { readonly slots: Int32Array; readonly fields: Int32Array };
+
+/** Larger tables come from unusual transactions and are not kept. */
+const pooledSlotsMax = 65_536;
+const noTable: Table = { slots: new Int32Array(1), fields: new Int32Array(0) };
+
+/** Recycles chunks and tables, so that sustained writing does not allocate. */
 export class ChunkPool {
   readonly #free: Buffer[] = [];
   readonly #chunksMax: number;
+  /** One free table of each size. */
+  readonly #tables = new Map<number, Table>();
 
   constructor(chunksMax: number) {
     this.#chunksMax = chunksMax;
@@ -65,6 +80,20 @@ export class ChunkPool {
   take(bytes: number): Buffer {
     if (bytes > chunkBytes) return Buffer.allocUnsafeSlow(bytes);
     return this.#free.pop() ?? Buffer.allocUnsafeSlow(chunkBytes);
+  }
+
+  takeTable(slotCount: number): Table {
+    const free = this.#tables.get(slotCount);
+    if (free === undefined) {
+      return { slots: new Int32Array(slotCount), fields: new Int32Array((slotCount / 2) * stride) };
+    }
+    this.#tables.delete(slotCount);
+    free.slots.fill(0);
+    return free;
+  }
+
+  giveTable(table: Table): void {
+    if (table.slots.length <= pooledSlotsMax) this.#tables.set(table.slots.length, table);
   }
 
   give(chunks: readonly Buffer[]): void {
@@ -88,7 +117,7 @@ class Place implements PlacedChange {
 
 export function hashKey(bucket: Bucket, key: Uint8Array): number {
   // FNV-1a with a final mix, because only the low bits select the slot.
-  let hash = Math.imul(0x811c9dc5 ^ bucketNumbers[bucket], 0x01000193);
+  let hash = Math.imul(0x811c9dc5 ^ bucketNumber(bucket), 0x01000193);
   for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ (key[i] as number), 0x01000193);
   hash = Math.imul(hash ^ (hash >>> 15), 0x2c1b3c6d);
   return hash ^ (hash >>> 13);
@@ -102,14 +131,18 @@ export function assertKey(key: Uint8Array): void {
 /** Changes that are not in the store yet. Later ones of a key replace earlier ones. */
 export class PendingWrites implements Changes {
   readonly #pool: ChunkPool;
-  #slots = new Int32Array(slotsMin);
-  #fields = new Int32Array((slotsMin / 2) * stride);
+  #slots = noTable.slots;
+  #fields = noTable.fields;
   readonly #chunks: Buffer[] = [];
-  #used = chunkBytes;
+  /** The last chunk, and how much of it is filled. */
+  #chunk: Buffer = noBytes;
+  #used = 0;
   #count = 0;
   #bytes = 0;
   #keyBytes = 0;
+  /** Built only when a range asks; the first `#ordered` entries are in it. */
   readonly #orders: (Order | undefined)[] = [];
+  #ordered = 0;
   /** Undo log: the count at the transaction's start, and each replaced entry's value fields. */
   #mark = 0;
   #replaced: number[] = [];
@@ -147,6 +180,7 @@ export class PendingWrites implements Changes {
     }
     this.#replaced.length = 0;
     this.#count = this.#mark;
+    this.#ordered = Math.min(this.#ordered, this.#mark);
     for (const order of this.#orders) {
       if (order === undefined) continue;
       const isKept = (id: number): boolean => id < this.#mark;
@@ -182,7 +216,7 @@ export class PendingWrites implements Changes {
   append(bucket: Bucket, key: Uint8Array, value: Uint8Array): void {
     assertKey(key);
     const id = this.#add(bucket, key, hashKey(bucket, key));
-    this.#fields[id * stride + Field.bucket] = bucketNumbers[bucket] | appendMark;
+    this.#fields[id * stride + Field.bucket] = bucketNumber(bucket) | appendMark;
     this.#setValue(id, value);
   }
 
@@ -190,7 +224,7 @@ export class PendingWrites implements Changes {
     const base = id * stride;
     const length = value === undefined ? 0 : value.length;
     const start = this.#reserve(length);
-    if (value !== undefined) (this.#chunks.at(-1) as Buffer).set(value, start);
+    if (value !== undefined) this.#copy(value, start);
     this.#fields[base + Field.valueChunk] = this.#chunks.length - 1;
     this.#fields[base + Field.valueStart] = start;
     this.#fields[base + Field.valueLength] = value === undefined ? deleted : length;
@@ -207,7 +241,7 @@ export class PendingWrites implements Changes {
       const base = id * stride;
       if (fields[base] !== hash || fields[base + Field.keyLength] !== key.length) continue;
       const found = (fields[base + Field.bucket] as number) & bucketMask;
-      if (found !== bucketNumbers[bucket]) continue;
+      if (found !== bucketNumber(bucket)) continue;
       if (this.compareKey(id, key) === 0) return id;
     }
   }
@@ -256,7 +290,7 @@ export class PendingWrites implements Changes {
 
   /** Whether the range may contain a pending key. Assumes so when many keys are unsorted. */
   mayHaveIn(bucket: Bucket, from: Uint8Array, to: Uint8Array | undefined): boolean {
-    const order = this.#orders[bucketNumbers[bucket]];
+    const order = this.#orderOf(bucket);
     if (order === undefined) return false;
     const { ids, sorted } = order;
     if (ids.length - sorted > unsortedMax) return true;
@@ -281,7 +315,7 @@ export class PendingWrites implements Changes {
 
   /** The bucket's entries by key. Valid until the next `set`. */
   inOrder(bucket: Bucket): readonly number[] {
-    const order = this.#orders[bucketNumbers[bucket]];
+    const order = this.#orderOf(bucket);
     if (order === undefined) return [];
     if (order.sorted < order.ids.length) this.#sort(order);
     return order.ids;
@@ -308,6 +342,8 @@ export class PendingWrites implements Changes {
   release(): void {
     this.#pool.give(this.#chunks);
     this.#chunks.length = 0;
+    this.#chunk = noBytes;
+    this.#use(noTable);
     this.#count = 0;
   }
 
@@ -340,24 +376,34 @@ export class PendingWrites implements Changes {
     const id = this.#count++;
     if (2 * this.#count > this.#slots.length) this.#grow();
     const start = this.#reserve(key.length);
-    (this.#chunks.at(-1) as Buffer).set(key, start);
+    this.#copy(key, start);
     const base = id * stride;
     const fields = this.#fields;
     fields[base] = hash;
-    fields[base + Field.bucket] = bucketNumbers[bucket];
+    fields[base + Field.bucket] = bucketNumber(bucket);
     fields[base + Field.keyChunk] = this.#chunks.length - 1;
     fields[base + Field.keyStart] = start;
     fields[base + Field.keyLength] = key.length;
     this.#link(id);
     this.#bytes += entryBytes;
     this.#keyBytes += key.length;
-    this.#enqueue(bucket, id, key);
     return id;
   }
 
+  #copy(bytes: Uint8Array, start: number): void {
+    const chunk = this.#chunk;
+    if (bytes.length > loopBytesMax) chunk.set(bytes, start);
+    else for (let i = 0; i < bytes.length; i++) chunk[start + i] = bytes[i] as number;
+  }
+
+  #orderOf(bucket: Bucket): Order | undefined {
+    while (this.#ordered < this.#count) this.#enqueue(this.#ordered++);
+    return this.#orders[bucketNumber(bucket)];
+  }
+
   /** Keys that come in order, as revisions do, need no sorting. */
-  #enqueue(bucket: Bucket, id: number, key: Uint8Array): void {
-    const number = bucketNumbers[bucket];
+  #enqueue(id: number): void {
+    const number = (this.#fields[id * stride + Field.bucket] as number) & bucketMask;
     const order = this.#orders[number];
     if (order === undefined) {
       this.#orders[number] = { ids: [id], sorted: 1 };
@@ -365,7 +411,7 @@ export class PendingWrites implements Changes {
     }
     const { ids, sorted } = order;
     const last = ids[ids.length - 1];
-    if (sorted === ids.length && (last === undefined || this.compareKey(last, key) < 0)) {
+    if (sorted === ids.length && (last === undefined || this.#compareEntries(last, id) < 0)) {
       order.sorted += 1;
     }
     ids.push(id);
@@ -403,10 +449,9 @@ export class PendingWrites implements Changes {
 
   /** Reserves space in the last chunk and returns its offset. */
   #reserve(length: number): number {
-    let chunk = this.#chunks.at(-1);
-    if (chunk === undefined || this.#used + length > chunk.length) {
-      chunk = this.#pool.take(length);
-      this.#chunks.push(chunk);
+    if (this.#used + length > this.#chunk.length) {
+      this.#chunk = this.#pool.take(length);
+      this.#chunks.push(this.#chunk);
       this.#used = 0;
     }
     const start = this.#used;
@@ -416,12 +461,17 @@ export class PendingWrites implements Changes {
   }
 
   #grow(): void {
-    this.#slots = new Int32Array(this.#slots.length * 2);
-    const fields = new Int32Array((this.#slots.length / 2) * stride);
-    fields.set(this.#fields);
-    this.#fields = fields;
+    const table = this.#pool.takeTable(Math.max(slotsMin, 4 * this.#slots.length));
+    table.fields.set(this.#fields);
+    this.#use(table);
     // The caller links the entry that is being added.
     for (let id = 0; id < this.#count - 1; id++) this.#link(id);
+  }
+
+  #use({ slots, fields }: Table): void {
+    this.#pool.giveTable({ slots: this.#slots, fields: this.#fields });
+    this.#slots = slots;
+    this.#fields = fields;
   }
 
   #link(id: number): void {

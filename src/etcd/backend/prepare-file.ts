@@ -14,8 +14,8 @@ export const checkpointName = 'checkpoint';
 /** Fixed, so that a data directory can move between machines with different page sizes. */
 export const pageBytes = 4096;
 export const metaBytes = 2 * pageBytes;
-/** The largest single request to a block device. */
-const requestBytesMax = 4 * 1024 * 1024;
+/** A start reads and rewrites this much of the file's end: a block device's largest request. */
+export const rewrittenBytes = 4 * 1024 * 1024;
 
 type StoreFile = {
   readonly dir: string;
@@ -104,7 +104,7 @@ async function returnTo(
  * when their storage runs out, which affects the last write that extended the file.
  */
 async function writeEndAgain(file: DiskFile, sizeBytes: number): Promise<void> {
-  const from = Math.max(metaBytes, sizeBytes - requestBytesMax);
+  const from = Math.max(metaBytes, sizeBytes - rewrittenBytes);
   const end = new Uint8Array(sizeBytes - from);
   const count = await file.read(end, from);
   await file.write(end.subarray(0, count), from);

@@ -36,6 +36,7 @@ export class WriteBehindBackend implements FileBackend {
   readonly #clock: Clock;
   readonly #commitKeys: number;
   readonly #commitBytes: number;
+  readonly #backlogBytes: number;
   readonly #pool: ChunkPool;
   /** Newest first; the first one is the active one. */
   readonly #layers: Layer[];
@@ -54,6 +55,7 @@ export class WriteBehindBackend implements FileBackend {
     // lmdb holds a copy of each changed page in memory, and every key may be on its own page.
     this.#commitKeys = memoryShare(limits.pendingWritesMax, 1 / 8 / pageBytes, memoryBytes);
     this.#commitBytes = memoryShare(limits.pendingWriteBytesMax, 1 / 64, memoryBytes);
+    this.#backlogBytes = memoryShare(limits.pendingBacklogBytesMax, 1 / 128, memoryBytes);
     this.#pool = new ChunkPool(this.#commitBytes / chunkBytes);
     this.#cache = new ReadCache(
       this.#pool,
@@ -107,7 +109,10 @@ export class WriteBehindBackend implements FileBackend {
 
   room(): Promise<void> | undefined {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
-    if (this.#pendingBytes() <= 2 * this.#commitBytes) return undefined;
+    const bytes = this.#pendingBytes();
+    if (bytes <= 2 * this.#commitBytes) return undefined;
+    // In a large store most keys of a commit have a page to themselves, until commits grow.
+    if (bytes <= Math.min(this.#backlogBytes, this.#below.sizeBytes() / 8)) return undefined;
     return this.#committing ?? this.#commit();
   }
 
@@ -292,7 +297,7 @@ class LayeredTxn implements WriteTxn, PinnedRead {
     to: Uint8Array | undefined,
     options?: RangeOptions,
   ): Iterable<Entry> {
-    const pending = this.#pendingIn(bucket, from, to);
+    const pending = options?.isDrained === true ? [] : this.#pendingIn(bucket, from, to);
     if (pending.length === 0) return this.#below.range(bucket, from, to, options);
     return mergeRange(this.#below, pending, bucket, from, to, options);
   }

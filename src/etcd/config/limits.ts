@@ -88,6 +88,8 @@ export const limits = Object.freeze({
   pendingWritesMax: 32_000,
   /** Bytes per store commit. With twice as many pending, applying pauses until a commit ends. */
   pendingWriteBytesMax: 8 * 1024 * 1024,
+  /** A large store pauses only when an eighth of its size is pending, or this much. */
+  pendingBacklogBytesMax: 40 * 1024 * 1024,
   /** Longest delay before a commit; bounds what a killed process has to apply again. */
   pendingWriteMs: 250,
   /** Cache of recently committed or read records, served without going to lmdb. */
@@ -110,8 +112,8 @@ export const limits = Object.freeze({
   readSlice: Object.freeze({ keysMax: 1_000, bytesMax: 1024 * 1024 }),
   /** Keys prefetched and read at a time while pages have to be read from disk. */
   slowReadKeysMax: 16,
-  /** The store counts as disk-bound for `keptMs` after a sample with `faultsMin` page faults. */
-  pageWaits: Object.freeze({ sampleMs: 50, faultsMin: 2, keptMs: 3_000 }),
+  /** The store counts as disk-bound for up to `keptMs` after a sample with `faultsMin` faults. */
+  pageWaits: Object.freeze({ sampleMs: 50, faultsMin: 2, keptMs: 3_000, keptMsPerFault: 40 }),
   /** Concurrent reads of more than one slice. Each holds its partial result in memory. */
   longListsMax: 4,
   /**

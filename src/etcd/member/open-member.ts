@@ -17,7 +17,7 @@ import { nodeDisk } from '../io/node-disk.ts';
 import { unsyncedDisk } from '../io/unsynced-disk.ts';
 import { EtcdMetrics } from '../metrics/etcd-metrics.ts';
 import { LiveState } from '../state/live-state.ts';
-import { PageWaits } from '../state/page-waits.ts';
+import { PageWaits, processPageFacts } from '../state/page-waits.ts';
 import { fileDescriptors, StateMeter } from '../state/state-meter.ts';
 import { StorageWatch } from '../storage/storage-watch.ts';
 import { clientConnectionsMax } from '../transport/connection-limit.ts';
@@ -98,8 +98,7 @@ async function openState(
   for (const { level, message, fields } of quotaNotices(config.quotaSetting)) {
     log[level](message, fields);
   }
-  const waits = new PageWaits(systemClock);
-  const state = await LiveState.open({
+  const state: LiveState = await LiveState.open({
     dir,
     disk,
     isSynced: config.isSynced,
@@ -121,6 +120,8 @@ async function openState(
     tokens: auth.simpleTokens,
     meter,
   });
+  const facts = processPageFacts(() => state.current.backend.sizeBytes());
+  const waits = new PageWaits(systemClock, facts);
   const { defragmentAboveBytes } = config;
   if (defragmentAboveBytes > 0) await state.defragmentAbove(defragmentAboveBytes);
   return state;

@@ -9,7 +9,14 @@ import { IndexHead } from './index-record.ts';
 import type { KeyIndex } from './key-index.ts';
 import { keyOf } from './key-value.ts';
 import type { ReadAhead } from './read-ahead.ts';
-import { etcdRevisionKey, historyKey, mainOf, parseEtcdRevisionKey, subOf } from './revision.ts';
+import {
+  etcdRevisionKey,
+  historyKey,
+  mainOf,
+  parseEtcdRevisionKey,
+  subOf,
+  writeHistoryKey,
+} from './revision.ts';
 
 export const finishedCompactKey = Buffer.from('finishedCompactRev');
 export const scheduledCompactKey = Buffer.from('scheduledCompactRev');
@@ -17,8 +24,15 @@ export const scheduledCompactKey = Buffer.from('scheduledCompactRev');
 /** Records per event-loop turn. Reading is cheaper than deleting. */
 const recordsPerReadStep = 500;
 const recordsPerWriteStep = 200;
-/** Steps per commit: keeps few deletions pending while writing each page only once. */
-const writeStepsPerCommit = 4;
+/**
+ * A step takes at least this many records for each revision written since the previous one, up to a
+ * limit, so that compaction outruns the clients of a saturated member.
+ */
+const recordsPerWrite = 3;
+const recordsPerStepMax = 1_000;
+/** Pages that one commit may change: a checkpoint writes them, and the log waits behind it. */
+const pagesPerCommit = 800;
+const recordsPerPage = 8;
 
 export type CompactionJob = {
   /** The previous compaction's revision, or -1. */
@@ -41,6 +55,8 @@ type CompactionContext = {
   readonly ahead: Pick<ReadAhead, 'records'>;
   /** Resolves when the next step may run. False means stop; a restart resumes the job. */
   readonly nextStep: () => Promise<boolean>;
+  /** The store's current revision. */
+  readonly revision: () => number;
   readonly batch?: CompactionBatch | undefined;
   readonly pace?: Pace | undefined;
   /** Ends a rest early. */
@@ -78,7 +94,7 @@ export async function runCompaction(
 ): Promise<CompactionEnd> {
   const { timed } = context;
   const startedMs = timed?.clock.monotonicMs() ?? 0;
-  const deleted = { count: 0 };
+  const deleted = new Deletions();
   try {
     return await compact(context, job, deleted);
   } finally {
@@ -86,11 +102,49 @@ export async function runCompaction(
   }
 }
 
+/** Counts deleted versions, and estimates the pages that the uncommitted deletions change. */
+class Deletions {
+  count = 0;
+  readonly #historyPages = new Set<number>();
+  #indexPages = 0;
+
+  ofRecord(txn: WriteTxn, main: number, sub: number): void {
+    writeHistoryKey(scratchKey, main, sub);
+    txn.delete('history', scratchKey);
+    // Neighbours share a page; the factor keeps the pages of large transactions apart.
+    this.#historyPages.add(Math.floor((sub === 0 ? main : 1_024 * main + sub) / recordsPerPage));
+  }
+
+  ofKey(txn: WriteTxn, index: KeyIndex, key: Uint8Array): void {
+    index.delete(txn, key);
+    this.#indexPages += 1;
+  }
+
+  async commitIfMany(backend: Backend): Promise<void> {
+    if (this.#historyPages.size + this.#indexPages < pagesPerCommit) return;
+    this.#historyPages.clear();
+    this.#indexPages = 0;
+    await backend.drain();
+  }
+}
+
+/** Returns a function that gives the number of records for each next step. */
+function stepSizes({ revision }: CompactionContext, recordsMin: number): () => number {
+  let seen = revision();
+  return () => {
+    const written = revision() - seen;
+    seen += written;
+    return Math.min(Math.max(recordsMin, recordsPerWrite * written), recordsPerStepMax);
+  };
+}
+
 async function compact(
   context: CompactionContext,
   job: CompactionJob,
-  deleted: { count: number },
+  deleted: Deletions,
 ): Promise<CompactionEnd> {
+  // From here on, writes go after the records to visit and deletions before them.
+  await context.backend.drain();
   const feed = job.wantsHash ? new HashFeed() : undefined;
   const boundary = historyKey(Math.max(job.from, 0), 0);
   if (feed !== undefined && !(await hashBelow(context, job, feed, boundary))) return stopped;
@@ -98,19 +152,20 @@ async function compact(
   let from: Uint8Array | undefined = boundary;
   const batchMax = context.batch?.recordsMax ?? Number.POSITIVE_INFINITY;
   let batched = 0;
-  for (let step = 0; from !== undefined; step += 1) {
-    if (step % writeStepsPerCommit === 0) await context.backend.drain();
+  const nextSize = stepSizes(context, recordsPerWriteStep);
+  while (from !== undefined) {
+    await deleted.commitIfMany(context.backend);
     if (!(await context.nextStep())) return stopped;
     const start: Uint8Array = from;
     const loaded = await context.ahead.records(start);
     const beganMs = context.timed?.clock.monotonicMs() ?? 0;
     from = context.backend.write((txn) => {
-      const stepMax = Math.min(recordsPerWriteStep, batchMax - batched, loaded);
+      const stepMax = Math.min(nextSize(), batchMax - batched, loaded);
       const { batch, next } = takeStep(txn, start, end, stepMax);
       batched += batch.length;
       for (const [key, record] of batch) {
         if (feed !== undefined) feedRecord(txn, context.index, job, feed, key, record);
-        deleted.count += deleteSuperseded(txn, context.index, job, key, record);
+        deleted.count += deleteSuperseded(txn, context.index, job, key, record, deleted);
       }
       if (next === undefined) {
         txn.put('meta', finishedCompactKey, etcdRevisionKey(job.to, 0, false));
@@ -156,7 +211,7 @@ function takeStep(
 ): { batch: readonly Entry[]; next: Uint8Array | undefined } {
   const batch: Entry[] = [];
   let bytes = 0;
-  for (const entry of txn.range('history', from, to, { limit: limit + 1 })) {
+  for (const entry of txn.range('history', from, to, { limit: limit + 1, isDrained: true })) {
     const isFull = batch.length === limit || bytes > limits.compactionStepBytesMax;
     if (isFull) return { batch, next: entry[0] };
     batch.push(entry);
@@ -184,6 +239,7 @@ function feedRecord(
 }
 
 const scratchHead = new IndexHead();
+const scratchKey = historyKey(0, 0);
 
 /** Returns how many versions it deleted. */
 function deleteSuperseded(
@@ -192,6 +248,7 @@ function deleteSuperseded(
   { from, to }: CompactionJob,
   historyKeyBytes: Uint8Array,
   record: Uint8Array,
+  deletions: Deletions,
 ): number {
   const main = mainOf(historyKeyBytes);
   const { previous, previousIsTombstone, tombstone } = readHistoryHeader(record, main);
@@ -199,15 +256,15 @@ function deleteSuperseded(
   // predecessors of records at `from`.
   const isOld = previousIsTombstone || main <= from;
   const deleted = previous === undefined || isOld ? 0 : 1;
-  if (previous !== undefined) txn.delete('history', historyKey(previous.main, previous.sub));
+  if (previous !== undefined) deletions.ofRecord(txn, previous.main, previous.sub);
   if (!tombstone || main >= to) return deleted;
-  txn.delete('history', historyKeyBytes);
+  deletions.ofRecord(txn, main, subOf(historyKeyBytes));
   const key = keyOf(keyValueOf(record));
   const indexRecord = index.get(txn, key);
   if (indexRecord === undefined) return deleted + 1;
   scratchHead.read(indexRecord);
   if (scratchHead.main === main && scratchHead.sub === subOf(historyKeyBytes))
-    index.delete(txn, key);
+    deletions.ofKey(txn, index, key);
   return deleted + 1;
 }
 

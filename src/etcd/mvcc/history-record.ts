@@ -24,6 +24,7 @@ export const historyHeaderBytesMax = 2 + 4 * 8;
  */
 export function writeHistoryHeader(
   target: Uint8Array,
+  start: number,
   main: number,
   tombstone: boolean,
   previousMain: number,
@@ -32,7 +33,7 @@ export function writeHistoryHeader(
   jumpMain: number,
   jumpSub: number,
 ): number {
-  let at = 2;
+  let at = start + 2;
   let flags = tombstone ? flag.tombstone : 0;
   if (previousMain !== 0) {
     flags |= previousIsTombstone ? flag.previous | flag.previousIsTombstone : flag.previous;
@@ -44,8 +45,8 @@ export function writeHistoryHeader(
     at = writeVarint(target, at, main - jumpMain);
     at = writeVarint(target, at, jumpSub);
   }
-  target[0] = at;
-  target[1] = flags;
+  target[start] = at - start;
+  target[start + 1] = flags;
   return at;
 }
 

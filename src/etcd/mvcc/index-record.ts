@@ -182,8 +182,8 @@ export class IndexHead {
   }
 }
 
-export function isTombstoneRecord(bytes: Uint8Array): boolean {
-  return ((bytes[0] as number) & flag.tombstone) !== 0;
+export function isTombstoneRecord(bytes: Uint8Array, start = 0): boolean {
+  return ((bytes[start] as number) & flag.tombstone) !== 0;
 }
 
 /** The fields of a live key that compares and puts need. */
@@ -194,9 +194,9 @@ export type LiveKey = Revision & {
 };
 
 /** The record must not be a tombstone. */
-export function decodeLiveKey(bytes: Uint8Array): LiveKey {
-  const flags = bytes[0] as number;
-  scratchReader.start(bytes, 1);
+export function decodeLiveKey(bytes: Uint8Array, start = 0): LiveKey {
+  const flags = bytes[start] as number;
+  scratchReader.start(bytes, start + 1);
   const main = scratchReader.next();
   const sub = (flags & flag.sub) === 0 ? 0 : scratchReader.next();
   const createRevision = main - scratchReader.next();

@@ -14,9 +14,17 @@ export const etcdKeyBytes = 17;
 const TWO_32 = 4294967296;
 
 export function writeHistoryKey(target: Buffer, main: number, sub: number): void {
-  target.writeUInt32BE(Math.floor(main / TWO_32), 0);
-  target.writeUInt32BE(main % TWO_32, 4);
-  target.writeUInt32BE(sub, 8);
+  writeUint32(target, 0, Math.floor(main / TWO_32));
+  writeUint32(target, 4, main);
+  writeUint32(target, 8, sub);
+}
+
+/** Writes the low 32 bits big endian, without the argument checks of Buffer's method. */
+function writeUint32(target: Buffer, at: number, value: number): void {
+  target[at] = value >>> 24;
+  target[at + 1] = value >>> 16;
+  target[at + 2] = value >>> 8;
+  target[at + 3] = value;
 }
 
 export function historyKey(main: number, sub: number): Buffer {
@@ -48,11 +56,11 @@ export function writeEtcdRevisionKey(
   sub: number,
   tombstone: boolean,
 ): number {
-  target.writeUInt32BE(Math.floor(main / TWO_32), at);
-  target.writeUInt32BE(main % TWO_32, at + 4);
+  writeUint32(target, at, Math.floor(main / TWO_32));
+  writeUint32(target, at + 4, main);
   target[at + 8] = 0x5f;
-  target.writeUInt32BE(0, at + 9);
-  target.writeUInt32BE(sub, at + 13);
+  writeUint32(target, at + 9, 0);
+  writeUint32(target, at + 13, sub);
   if (!tombstone) return etcdKeyBytes;
   target[at + etcdKeyBytes] = 0x74;
   return etcdKeyBytes + 1;

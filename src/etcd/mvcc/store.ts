@@ -460,6 +460,7 @@ export class MvccStore {
       index: this.#index,
       ahead: this.ahead,
       nextStep: () => this.#nextStep(pace),
+      revision: () => this.#currentRevision,
       batch: this.#options.compactionBatch,
       pace,
       signal: this.#stopping.signal,

@@ -1,6 +1,7 @@
+import { Slab } from '../../base/slab.ts';
 import type { WriteTxn } from '../backend/backend.ts';
 import { attachKey, detachKey } from '../backend/lease-keys.ts';
-import { ValuePlace, viewOf } from '../backend/value-place.ts';
+import { ValuePlace } from '../backend/value-place.ts';
 import type { Change } from './change.ts';
 import { historyHeaderBytesMax, writeHistoryHeader } from './history-record.ts';
 import { decodeLiveKey, IndexUpdate, isTombstoneRecord, type LiveKey } from './index-record.ts';
@@ -21,6 +22,7 @@ import { historyKeyBytes, type Revision, writeHistoryKey } from './revision.ts';
 type Revisions = { readonly currentRevision: number; readonly compactRevision: number };
 
 const noChanges: readonly Change[] = [];
+const records = new Slab();
 const scratchUpdate = new IndexUpdate();
 const scratchPlace = new ValuePlace();
 const scratchKey = Buffer.alloc(historyKeyBytes);
@@ -86,9 +88,9 @@ export class MvccWriteTxn {
 
   /** Returns the index record of a live key. */
   live(key: Uint8Array): LiveKey | undefined {
-    const bytes = this.#index.get(this.txn, key);
-    if (bytes === undefined || isTombstoneRecord(bytes)) return undefined;
-    return decodeLiveKey(bytes);
+    if (!this.#index.find(this.txn, key, scratchPlace)) return undefined;
+    const { bytes, start } = scratchPlace;
+    return isTombstoneRecord(bytes, start) ? undefined : decodeLiveKey(bytes, start);
   }
 
   /** The live keys of a range, in byte order. Iterate before the next change. */
@@ -128,12 +130,14 @@ export class MvccWriteTxn {
     index.createRevision = createRevision;
     index.version = version;
     index.lease = lease;
-    const record = Buffer.allocUnsafe(
+    const begin = records.reserve(
       historyHeaderBytesMax + keyValueOverheadBytesMax + key.length + value.length,
     );
     const { jumpMain, jumpSub } = index;
+    const record = records.bytes;
     const start = writeHistoryHeader(
       record,
+      begin,
       main,
       false,
       oldMain,
@@ -144,7 +148,7 @@ export class MvccWriteTxn {
     );
     const end = writeKeyValue(record, start, key, createRevision, main, version, value, lease);
     writeHistoryKey(scratchKey, main, sub);
-    this.txn.append('history', scratchKey, viewOf(record, 0, end));
+    this.txn.append('history', scratchKey, records.take(begin, end));
     this.#index.put(this.txn, key, index.encode(), wasTombstone);
     if (oldLease !== lease) {
       if (oldLease !== 0n) detachKey(this.txn, oldLease, key);
@@ -155,7 +159,7 @@ export class MvccWriteTxn {
       main,
       sub,
       key,
-      keyValue: viewOf(record, start, end),
+      keyValue: records.take(start, end),
       isCreate: !isLive,
       previous: isLive ? { main: oldMain, sub: oldSub } : undefined,
     };
@@ -192,14 +196,23 @@ export class MvccWriteTxn {
     index.createRevision = 0;
     index.version = 0;
     index.lease = 0n;
-    const record = Buffer.allocUnsafe(
-      historyHeaderBytesMax + keyValueOverheadBytesMax + key.length,
-    );
+    const begin = records.reserve(historyHeaderBytesMax + keyValueOverheadBytesMax + key.length);
     const { jumpMain, jumpSub } = index;
-    const start = writeHistoryHeader(record, main, true, oldMain, oldSub, false, jumpMain, jumpSub);
+    const record = records.bytes;
+    const start = writeHistoryHeader(
+      record,
+      begin,
+      main,
+      true,
+      oldMain,
+      oldSub,
+      false,
+      jumpMain,
+      jumpSub,
+    );
     const end = writeKeyOnly(record, start, key);
     writeHistoryKey(scratchKey, main, sub);
-    this.txn.append('history', scratchKey, viewOf(record, 0, end));
+    this.txn.append('history', scratchKey, records.take(begin, end));
     this.#index.put(this.txn, key, index.encode(), false);
     if (lease !== 0n) detachKey(this.txn, lease, key);
     const change: Change = {

@@ -70,6 +70,8 @@ export class Reader {
   pos = 0;
   end: number;
   readonly #bytes: Uint8Array;
+  /** Fetched once, because reading an array's `buffer` is a call into the runtime. */
+  #memory: ArrayBufferLike | undefined;
   #depth = 0;
   // The last varint read, as two unsigned 32-bit halves.
   #low = 0;
@@ -187,7 +189,8 @@ export class Reader {
     const length = this.#length();
     if (length === 0) return emptyBytes;
     const input = this.#bytes;
-    const view = new Uint8Array(input.buffer, input.byteOffset + this.pos, length);
+    this.#memory ??= input.buffer;
+    const view = new Uint8Array(this.#memory, input.byteOffset + this.pos, length);
     this.pos += length;
     return view;
   }
@@ -285,6 +288,8 @@ export class Reader {
 export class Writer {
   #bytes = new Uint8Array(SCRATCH_BYTES);
   #pos = SCRATCH_BYTES;
+  /** Views of the end of `#bytes` by length, so that a short message needs no new one. */
+  readonly #ends: Uint8Array[] = [];
   #shared = new ArrayBuffer(0);
   #sharedUsed = SHARED_BYTES;
 
@@ -297,8 +302,8 @@ export class Writer {
   finish(): Uint8Array {
     const bytes = this.#bytes;
     const message = this.#room(this.size());
-    if (message.length !== 0) message.set(bytes.subarray(this.#pos));
-    if (bytes.length > SCRATCH_BYTES_KEPT) this.#bytes = new Uint8Array(SCRATCH_BYTES);
+    if (message.length !== 0) message.set(this.#written());
+    if (bytes.length > SCRATCH_BYTES_KEPT) this.#use(new Uint8Array(SCRATCH_BYTES));
     this.#pos = this.#bytes.length;
     return message;
   }
@@ -357,6 +362,18 @@ export class Writer {
     this.uint(length);
   }
 
+  #written(): Uint8Array {
+    const size = this.size();
+    if (size > SHARED_MESSAGE_BYTES_MAX) return this.#bytes.subarray(this.#pos);
+    this.#ends[size] ??= this.#bytes.subarray(this.#pos);
+    return this.#ends[size];
+  }
+
+  #use(bytes: Uint8Array<ArrayBuffer>): void {
+    this.#bytes = bytes;
+    this.#ends.length = 0;
+  }
+
   #room(size: number): Uint8Array {
     if (size === 0) return emptyBytes;
     if (size > SHARED_MESSAGE_BYTES_MAX) return new Uint8Array(size);
@@ -381,7 +398,7 @@ export class Writer {
     while (capacity < used + needed) capacity *= 2;
     const grown = new Uint8Array(capacity);
     grown.set(old.subarray(this.#pos), capacity - used);
-    this.#bytes = grown;
+    this.#use(grown);
     this.#pos = capacity - used;
   }
 }

@@ -173,14 +173,15 @@ class Leaf {
       page.set(key, at);
       this.#oversized.copyValue(page, at + key.length, 0, valueBytes);
     }
+    const fields = new DataView(page.buffer, page.byteOffset, page.length);
     for (let i = 0; i < count; i += 1) {
       const element = PAGE_HEADER_BYTES + ELEMENT_BYTES * i;
       const keyBytes = this.#keyBytes[i] as number;
       const valueBytes = this.#valueBytes[i] as number;
-      page.writeUInt32LE(this.#flags, element);
-      page.writeUInt32LE(at - element, element + 4);
-      page.writeUInt32LE(keyBytes, element + 8);
-      page.writeUInt32LE(valueBytes, element + 12);
+      fields.setUint32(element, this.#flags, true);
+      fields.setUint32(element + 4, at - element, true);
+      fields.setUint32(element + 8, keyBytes, true);
+      fields.setUint32(element + 12, valueBytes, true);
       at += keyBytes + valueBytes;
     }
   }
