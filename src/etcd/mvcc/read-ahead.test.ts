@@ -1,14 +1,17 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { requestEntry, StateMachine } from '../../../test/support/member/state-machine.ts';
 import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
 import { emptyBytes, utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import type { Bucket, ReadTxn } from '../backend/backend.ts';
 import type { InternalRaftRequestInit } from '../proto/generated/etcdserverpb.ts';
 import type { Change } from './change.ts';
+import { KeyIndex } from './key-index.ts';
+import { ReadAhead } from './read-ahead.ts';
 import type { RangeQuery } from './read-point.ts';
 import type { RangeResult } from './read-view.ts';
-import { mainOf } from './revision.ts';
+import { historyKey, mainOf } from './revision.ts';
 
 const b = utf8Bytes;
 
@@ -124,6 +127,24 @@ test('hashes, compactions and watchers have the history loaded before they read 
   assert.deepEqual(await loads(() => store.changesAhead(2)), [true, false, false]);
   const compact = () => machine.apply({ compaction: { revision: 95 } }).compaction?.done;
   assert.deepEqual(await loads(compact), [true, true, true]);
+});
+
+test('a scan prefetches more while the disk is fast, and less when it is slow', async () => {
+  const { backend } = filled();
+  const clock = new ManualClock();
+  const options = { clock, yieldToLoop: async () => {}, waitsForDisk: () => true };
+  const ahead = new ReadAhead(
+    backend,
+    backend.read((txn) => new KeyIndex(txn)),
+    options,
+  );
+  const sizes: number[] = [];
+  for (const ms of [0, 0, 100, 100, 0]) {
+    const loading = ahead.records(historyKey(0, 0));
+    clock.advance(ms);
+    sizes.push(await loading);
+  }
+  assert.deepEqual(sizes, [16, 32, 64, 16, 16]);
 });
 
 test('previous values are prefetched once a watcher has asked for one', async () => {

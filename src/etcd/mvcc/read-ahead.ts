@@ -26,6 +26,12 @@ type Waiter = { readonly key: Uint8Array; readonly loaded: () => void };
 const scratchHead = new IndexHead();
 /** A step faster than this was served from memory. */
 const quickMs = 2;
+/**
+ * A scan of the history doubles its prefetch while each takes less than this. At the smallest size
+ * a compaction would fall behind the writes, however fast the disk.
+ */
+const scanPrefetchMs = 40;
+const scanRecordsMax = 256;
 
 /**
  * Prefetches data from disk while the event loop does other work. It is only a hint: if the data
@@ -38,6 +44,7 @@ export class ReadAhead {
   readonly #waiters: Waiter[] = [];
   #wantsPrevious = false;
   #isLoading = false;
+  #scanRecords: number = limits.slowReadKeysMax;
 
   constructor(backend: Backend, index: KeyIndex, options: ReadAheadOptions) {
     this.#backend = backend;
@@ -86,17 +93,21 @@ export class ReadAhead {
    */
   async records(from: Uint8Array): Promise<number> {
     if (!this.isWorth) return Number.POSITIVE_INFINITY;
-    const records = await this.#records(from).catch(() => []);
+    const startMs = this.#nowMs();
+    const records = await this.#records(from, this.#scanRecords).catch(() => []);
     const load = async (): Promise<void> =>
       await this.#loadIndex(records.map(([, record]) => keyOf(keyValueOf(record))));
     await hint(load());
+    const isQuick = this.#nowMs() - startMs < scanPrefetchMs;
+    const wanted = isQuick ? 2 * records.length : records.length >> 2;
+    this.#scanRecords = Math.min(Math.max(wanted, limits.slowReadKeysMax), scanRecordsMax);
     return records.length || limits.slowReadKeysMax;
   }
 
   /** Prefetches history for watchers, including previous values once any watcher has used them. */
   async changes(from: Uint8Array): Promise<number> {
     const replaced = async (): Promise<void> => {
-      const records = await this.#records(from);
+      const records = await this.#records(from, limits.slowReadKeysMax);
       if (this.#wantsPrevious) await this.#backend.load('history', records.flatMap(previousOf));
     };
     await hint(replaced());
@@ -108,18 +119,24 @@ export class ReadAhead {
     this.#wantsPrevious = true;
   }
 
-  async #records(from: Uint8Array): Promise<readonly Entry[]> {
-    const limit = limits.slowReadKeysMax;
+  #nowMs(): number {
+    return this.#options.clock?.monotonicMs() ?? 0;
+  }
+
+  async #records(from: Uint8Array, limit: number): Promise<readonly Entry[]> {
     // Most revisions have one change, and any further ones are stored next to it.
     const likely = Array.from({ length: limit }, (_, i) => historyKey(mainOf(from) + i, 0));
     await this.#backend.load('history', [from, ...likely]);
     return this.#backend.read((txn) => {
       const records: Entry[] = [];
+      const startMs = this.#nowMs();
       let bytes = 0;
       for (const entry of txn.range('history', from, undefined, { limit })) {
         records.push(entry);
         bytes += entry[1].length;
         if (bytes >= limits.watchCatchUpBytesTarget) break;
+        // A record that the guess has missed blocks the event loop.
+        if (records.length >= limits.slowReadKeysMax && this.#nowMs() - startMs > quickMs) break;
       }
       return records;
     });
@@ -130,15 +147,14 @@ export class ReadAhead {
    * steps small enough to block on only a few pages.
    */
   async #walk({ from, to }: KeyRange, isWanted: () => boolean): Promise<void> {
-    const { clock, yieldToLoop } = this.#options;
-    const nowMs = (): number => clock?.monotonicMs() ?? 0;
+    const { yieldToLoop } = this.#options;
     for (const bucket of ['index', 'graves'] as const) {
       let at: Uint8Array | undefined = from;
       let count: number = limits.slowReadKeysMax;
       while (at !== undefined && isBefore(at, to) && isWanted()) {
-        const startMs = nowMs();
+        const startMs = this.#nowMs();
         at = this.#backend.walk(bucket, at, count);
-        const isQuick = nowMs() - startMs < quickMs;
+        const isQuick = this.#nowMs() - startMs < quickMs;
         count = isQuick ? Math.min(2 * count, limits.readSlice.keysMax) : limits.slowReadKeysMax;
         await yieldToLoop();
       }
