@@ -13,13 +13,14 @@ export const putPath = '/etcdserverpb.KV/Put';
 export const rangePath = '/etcdserverpb.KV/Range';
 export const txnPath = '/etcdserverpb.KV/Txn';
 
+const keyDigits = 12;
 const valueBytes = 256;
 const putsPerTxn = 100;
 /** A request must fit into a stream's window, which is 64 KiB with Go. */
 const txnBytes = 60_000;
 
 export function keyAt(index: number): Uint8Array {
-  return utf8Bytes(`key-${String(index).padStart(12, '0')}`);
+  return utf8Bytes(`key-${String(index).padStart(keyDigits, '0')}`);
 }
 
 /** Text that does not compress to nothing and differs from key to key. */
@@ -56,15 +57,30 @@ function greatestDivisor(a: number, b: number): number {
   return b === 0 ? a : greatestDivisor(b, a % b);
 }
 
-/** Puts over the first `keyCount` keys, encoded beforehand so that sending costs the client little. */
+/** More requests than a load has under way, or waiting for a window. */
+const requestsReused = 16_384;
+
+/**
+ * Puts over the first `keyCount` keys. Sending costs the client little: it changes the key's digits
+ * in requests that are encoded once.
+ */
 export function putRequests(keyCount: number, more: Omit<PutRequestInit, 'key'> = {}): Requests {
   const walk = new KeyWalk(keyCount);
   const encoded: Uint8Array[] = [];
+  // The key is the first field, after its tag and length.
+  const keyEnd = 2 + keyAt(0).length;
+  let sent = 0;
   return {
     next: () => {
       const index = walk.next();
-      encoded[index] ??= encodePutRequest({ key: keyAt(index), value: valueAt(index), ...more });
-      return encoded[index];
+      const turn = sent++ % Math.min(keyCount, requestsReused);
+      encoded[turn] ??= encodePutRequest({ key: keyAt(index), value: valueAt(index), ...more });
+      const request = encoded[turn];
+      for (let at = keyEnd - 1, rest = index; at >= keyEnd - keyDigits; at -= 1) {
+        request[at] = 0x30 + (rest % 10);
+        rest = Math.floor(rest / 10);
+      }
+      return request;
     },
   };
 }

@@ -57,6 +57,7 @@ export class GrpcConnection {
   #isFlushQueued = false;
   #rest: Buffer | undefined;
   #restHave = 0;
+  #spare: Buffer | undefined;
 
   constructor(endpoint: string, path: string, sink: CallSink) {
     const [host, port] = endpoint.split(':') as [string, string];
@@ -268,7 +269,7 @@ export class GrpcConnection {
     }
     if (at === end) return;
     const whole = end - at >= 5 ? 5 + bytes.readUInt32BE(at + 1) : 5;
-    const kept = { bytes: Buffer.allocUnsafe(whole), have: 0 };
+    const kept = { bytes: this.#takeSpare(whole), have: 0 };
     kept.have = bytes.copy(kept.bytes, 0, at, end);
     this.#partial.set(streamId, kept);
   }
@@ -289,7 +290,15 @@ export class GrpcConnection {
     }
     this.#partial.delete(streamId);
     this.#sink.message(streamId, partial.bytes, 5, partial.bytes.length);
+    this.#spare = partial.bytes;
     return at;
+  }
+
+  /** The messages of a long stream have one size, so the last one's buffer fits the next. */
+  #takeSpare(bytes: number): Buffer {
+    const spare = this.#spare;
+    this.#spare = undefined;
+    return spare?.length === bytes ? spare : Buffer.allocUnsafe(bytes);
   }
 }
 
