@@ -11,6 +11,7 @@ import { lookBehind } from './lost-records.ts';
 import { RecordType } from './record.ts';
 import type { Segment } from './segment.ts';
 import { type Chunk, SegmentReader } from './segment-reader.ts';
+import type { VerifiedRuns } from './verified-runs.ts';
 
 /** The WAL is inconsistent. This is never repaired silently: the operator must know. */
 export class WalCorruptError extends Error {
@@ -106,8 +107,9 @@ export async function replaySegments(
   segments: readonly Segment[],
   from: Position,
   purpose: Purpose,
+  verified?: VerifiedRuns,
 ): Promise<Replayed> {
-  const replay = new Replay(from);
+  const replay = new Replay(from, verified);
   let crc = 0;
   let offset = 0;
   let end: SegmentEnd = { torn: undefined, isEmptyBehind: true, chunks: [], filledBytes: 0 };
@@ -160,6 +162,7 @@ async function readSegment(
 /** The accumulated result of the records read so far. */
 class Replay {
   readonly #from: Position;
+  readonly #verified: VerifiedRuns | undefined;
   readonly #entries: Entry[] = [];
   readonly #snapshots: WalSnapshot[] = [];
   /** The term of the log's entry at the position; undefined if it has no such entry. */
@@ -168,13 +171,14 @@ class Replay {
   #hardState: HardState = { term: 0, vote: 0n, commit: 0 };
   #lastIndex = 0;
 
-  constructor(from: Position) {
+  constructor(from: Position, verified: VerifiedRuns | undefined) {
+    this.#verified = verified;
     this.#from = from;
   }
 
   /** Has the same effect as passing each of the skipped entries to `record`. */
   skipApplied(reader: SegmentReader): void {
-    const last = reader.skipEntriesBelow(this.#from.index);
+    const last = reader.skipEntriesBelow(this.#from.index, this.#verified);
     if (last === undefined) return;
     this.#lastIndex = last;
     this.#termAtFrom = undefined;

@@ -5,6 +5,7 @@ import { decodeRecord } from '../proto/generated/walpb.ts';
 import { LENGTH_FIELD_BYTES, padField, RecordType } from './record.ts';
 import { recordCrc } from './record-crc.ts';
 import { readSyncedMark } from './synced-mark.ts';
+import type { Run, VerifiedRuns } from './verified-runs.ts';
 
 /** The unit in which a disk keeps or loses a write. */
 const SECTOR_BYTES = 512;
@@ -125,11 +126,25 @@ export class SegmentReader {
    * reads is already applied (wal.bench.ts measures this). Stops at any other record, marked or
    * damaged ones included, and leaves it to `next`. Returns the last index skipped, if any.
    */
-  skipEntriesBelow(index: number): number | undefined {
+  skipEntriesBelow(index: number, verified?: VerifiedRuns): number | undefined {
+    const at = this.#offset - this.#bufferStart;
+    const known = verified?.find(this.#crc, this.#buffer, at, index);
+    const run = known ?? this.#verifyRun(at, index);
+    if (run.bytes === 0) return undefined;
+    if (known === undefined) verified?.add(this.#crc, this.#buffer, at, run);
+    this.#noteMark(RecordType.entry, false);
+    this.#crc = run.crc;
+    this.#offset += run.bytes;
+    return run.lastIndex;
+  }
+
+  #verifyRun(start: number, index: number): Run {
     const view = this.#view;
     const { length } = this.#buffer;
-    let last: number | undefined;
-    let at = this.#offset - this.#bufferStart;
+    let running = this.#crc;
+    let lastIndex = 0;
+    let highestIndex = 0;
+    let at = start;
     while (at + LENGTH_FIELD_BYTES <= length) {
       const recordEnd = at + LENGTH_FIELD_BYTES + view.getUint32(at, true);
       const pad = (at - recordEnd) & 7;
@@ -143,14 +158,13 @@ export class SegmentReader {
       this.#field(0x08); // The entry's type is optional.
       const entryIndex = this.#field(0x10) < 0 ? -1 : this.#field(0x18);
       if (entryIndex < 0 || entryIndex >= index || this.#cursor > recordEnd) break;
-      if (recordCrc(view, dataAt, recordEnd, this.#crc) !== crc) break;
-      this.#crc = crc;
-      last = entryIndex;
+      if (recordCrc(view, dataAt, recordEnd, running) !== crc) break;
+      running = crc;
+      lastIndex = entryIndex;
+      highestIndex = Math.max(highestIndex, entryIndex);
       at = recordEnd + pad;
     }
-    if (last !== undefined) this.#noteMark(RecordType.entry, false);
-    this.#offset = this.#bufferStart + at;
-    return last;
+    return { bytes: at - start, crc: running, lastIndex, highestIndex };
   }
 
   /** Consumes the varint field with this tag at the cursor; -1 if it is absent or too long. */

@@ -8,6 +8,7 @@ import { seededRandom } from '../../base/random.ts';
 import { limits } from '../config/limits.ts';
 import type { Disk } from '../io/disk.ts';
 import type { Entry, HardState } from '../proto/generated/raftpb.ts';
+import { VerifiedRuns } from './verified-runs.ts';
 import { type OpenedWal, Wal, type WalOptions } from './wal.ts';
 
 const DIR = '/member/wal';
@@ -430,4 +431,38 @@ test('damage to an applied entry is judged like damage to any other', async () =
     await file.write(Uint8Array.of(byte), at);
   }
   assert.equal(await verdict(8), 8);
+});
+
+const roomy: WalOptions = { segmentBytes: 65_536 };
+
+/** A log of long runs of entries after a first pass. Entries 70 to 80 are replaced within a run. */
+async function afterFirstPass(): Promise<{ disk: MemoryDisk; verified: VerifiedRuns }> {
+  const { disk, wal } = await newWal(roomy);
+  await wal.append(entries(1, 40, 1, 100), state(1, 0), true);
+  await wal.append([...entries(41, 80, 1, 100), entry(70, 2)], state(2, 40), true);
+  await wal.append(entries(71, 120, 2, 100), state(2, 70), true);
+  await wal.close();
+  const verified = new VerifiedRuns();
+  await Wal.readSnapshots(DIR, 0, disk, verified);
+  return { disk, verified };
+}
+
+test('a second pass that skips verified runs finds the same log from every position', async (t) => {
+  const { disk, verified } = await afterFirstPass();
+  const find = t.mock.method(verified, 'find');
+  for (let index = 1; index <= 120; index += 1) {
+    const from = { index, term: index < 70 ? 1 : 2 };
+    const opened = await Wal.open(DIR, from, disk, silentLog, roomy, verified);
+    await opened.wal.close();
+    assert.deepEqual(opened.entries, (await Wal.read(DIR, from, disk)).entries);
+  }
+  assert.ok(find.mock.calls.some(({ result }) => result !== undefined));
+});
+
+test('bytes that change after the first pass do not count as verified', async () => {
+  const { disk, verified } = await afterFirstPass();
+  const file = await disk.open(`${DIR}/${(await disk.list(DIR))[0]}`, 'write');
+  await file.write(new Uint8Array(512), 1_024);
+  const opening = Wal.open(DIR, { index: 100, term: 2 }, disk, silentLog, roomy, verified);
+  await assert.rejects(opening, /the disk lost records/);
 });
