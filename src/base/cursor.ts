@@ -3,11 +3,13 @@
  * when it is copied, so measuring a bucket is cheap.
  */
 export interface Cursor {
-  /** Moves to the next entry, initially the first. Returns false at the end. */
+  /** Moves to the next entry, initially the first. Returns false from the end on. */
   next(): boolean;
   /** Owned by the cursor and valid until `next`. */
   readonly key: Uint8Array;
   readonly valueBytes: number;
+  /** How much larger a cursor over sizes only has estimated this entry to be. */
+  readonly spareBytes?: number;
   /** Copies the value's bytes from `start` up to `end` into `target` at `at`. */
   copyValue(target: Uint8Array, at: number, start: number, end: number): void;
 }
@@ -49,6 +51,11 @@ export function copyBytes(
   at: number,
 ): void {
   const length = end - start;
-  if (length > loopBytesMax) Buffer.prototype.copy.call(source, target, at, start, end);
-  else for (let i = 0; i < length; i++) target[at + i] = source[start + i] as number;
+  if (length <= loopBytesMax) {
+    for (let i = 0; i < length; i++) target[at + i] = source[start + i] as number;
+  } else if (length === source.length) {
+    target.set(source, at);
+  } else {
+    Buffer.prototype.copy.call(source, target, at, start, end);
+  }
 }

@@ -7,8 +7,8 @@ import {
   type Bucket,
   cursorsOf,
   type Entry,
+  type PointTxn,
   type ReadTxn,
-  type WriteTxn,
 } from '../backend/backend.ts';
 import { attachKey, detachKey } from '../backend/lease-keys.ts';
 import { hashKey } from '../backend/pending-writes.ts';
@@ -40,7 +40,7 @@ export type BucketExport = {
     /** In ascending key order; may be called more than once. */
     readonly entries: () => Iterable<readonly [Uint8Array, Uint8Array]>;
     /** The same entries, faster. */
-    cursor?(): Cursor;
+    cursor?(sizesOnly?: boolean): Cursor;
   }[];
 };
 
@@ -86,8 +86,8 @@ export function exportBuckets(txn: ReadTxn): BucketExport {
 export async function exportWithCursors(pin: ReadTxn): Promise<BucketExport> {
   const open = await cursorsOf(pin);
   const buckets = exportBuckets(pin).buckets.map(({ name, entries }) => {
-    const cursor = (): Cursor => {
-      if (name === 'key') return new KeyBucketCursor(open('history'));
+    const cursor = (sizesOnly = false): Cursor => {
+      if (name === 'key') return new KeyBucketCursor(open('history'), sizesOnly);
       // Users and roles are translated, and few: a member keeps them all in memory anyway.
       return name.startsWith('auth') ? new IterableCursor([...entries()]) : open(name as Bucket);
     };
@@ -95,6 +95,9 @@ export async function exportWithCursors(pin: ReadTxn): Promise<BucketExport> {
   });
   return { buckets };
 }
+
+/** A larger record lies on pages of its own, so reading its header can mean a trip to the disk. */
+const measuredBytesMax = 2_014;
 
 /** Presents `history` as etcd's bucket `key`. */
 class KeyBucketCursor implements Cursor {
@@ -105,20 +108,30 @@ class KeyBucketCursor implements Cursor {
   readonly #head = Buffer.alloc(2);
   key = this.#putKey;
   valueBytes = 0;
+  spareBytes = 0;
+  readonly #sizesOnly: boolean;
 
-  constructor(history: Cursor) {
+  constructor(history: Cursor, sizesOnly: boolean) {
+    this.#sizesOnly = sizesOnly;
     this.#history = history;
   }
 
   next(): boolean {
     const history = this.#history;
     if (!history.next()) return false;
+    const isEstimated = history.valueBytes > measuredBytesMax;
+    if (isEstimated && this.#sizesOnly) {
+      this.key = this.#putKey;
+      this.valueBytes = history.valueBytes;
+      return true;
+    }
     history.copyValue(this.#head, 0, 0, this.#head.length);
     const tombstone = isTombstone(this.#head);
     this.key = tombstone ? this.#tombstoneKey : this.#putKey;
     writeEtcdRevisionKey(this.key, 0, mainOf(history.key), subOf(history.key), tombstone);
     this.valueBytes = history.valueBytes - keyValueOffset(this.#head, 0);
     if (this.valueBytes < 0) throw new Error('a history record is shorter than its header');
+    this.spareBytes = isEstimated ? history.valueBytes - this.valueBytes - Number(tombstone) : 0;
     return true;
   }
 
@@ -158,82 +171,78 @@ export async function importBuckets(
   backend: Backend,
   source: BucketImport,
   yieldToLoop: () => Promise<void>,
-  step: ImportStep = limits.importStep,
 ): Promise<void> {
-  const isEmpty = backend.read((txn) => txn.count('history', emptyBytes, undefined) === 0);
-  assert(isEmpty, 'buckets are imported into an empty backend');
-  const index = backend.read((txn) => new KeyIndex(txn));
-  const seen = new SeenKeys();
-  for (const name of source.buckets()) {
-    const put: PutEntry | undefined =
-      name === 'key'
-        ? (txn, key, value) => importRecord(txn, index, seen, key, value)
-        : copierFor(name);
-    if (put === undefined) continue;
-    const placed: PutEntry = (txn, key, value) => putOrName(name, put, txn, key, value);
-    await importBucket(backend, source.entries(name), placed, step, yieldToLoop);
+  await new Importer(backend, source).finish(backend, limits.importStep, yieldToLoop);
+}
+
+/** Reads etcd's buckets step by step into a store that was empty. */
+export class Importer {
+  readonly #source: BucketImport;
+  readonly #index: KeyIndex;
+  readonly #seen = new SeenKeys();
+  /** The buckets that are left, the current one first. Unknown buckets are skipped. */
+  readonly #names: string[];
+  #entries: Iterator<Entry> | undefined;
+
+  constructor(empty: Backend, source: BucketImport) {
+    const isEmpty = empty.read((txn) => txn.count('history', emptyBytes, undefined) === 0);
+    assert(isEmpty, 'buckets are imported into an empty backend');
+    this.#index = empty.read((txn) => new KeyIndex(txn));
+    this.#source = source;
+    this.#names = source.buckets().filter((name) => ['key', ...sameBuckets].includes(name));
   }
-  await backend.checkpoint();
+
+  get isDone(): boolean {
+    return this.#names.length === 0;
+  }
+
+  step(txn: PointTxn, size: ImportStep): void {
+    const name = this.#names[0] as Bucket | 'key';
+    this.#entries ??= this.#source.entries(name)[Symbol.iterator]();
+    for (let i = 0, bytes = 0; i < size.records && bytes < size.bytes; i++) {
+      const next = this.#entries.next();
+      if (next.done === true) {
+        this.#names.shift();
+        this.#entries = undefined;
+        return;
+      }
+      const { 0: key, 1: value } = next.value;
+      this.#put(txn, name, key, value);
+      bytes += key.length + value.length;
+    }
+  }
+
+  /** Imports the rest in transactions of this size, and makes it durable. */
+  async finish(
+    backend: Backend,
+    size: ImportStep,
+    yieldToLoop: () => Promise<void>,
+  ): Promise<void> {
+    while (!this.isDone) {
+      backend.write((txn) => this.step(txn, size));
+      // Pages are reused only across checkpoints, and each step writes the same ones again.
+      if (backend.growthSinceCheckpointBytes() > limits.checkpointGrowthBytesMax) {
+        await backend.checkpoint();
+      }
+      await yieldToLoop();
+    }
+    await backend.checkpoint();
+  }
+
+  /** Adds the bucket and key to an error, so that the damaged entry can be found in the file. */
+  #put(txn: PointTxn, bucket: Bucket | 'key', key: Uint8Array, value: Uint8Array): void {
+    try {
+      if (bucket === 'key') importRecord(txn, this.#index, this.#seen, key, value);
+      else txn.put(bucket, hasNames(bucket) ? authRecordKey(key) : key, value);
+    } catch (cause) {
+      const name = Buffer.from(key.subarray(0, 64)).toString('hex');
+      throw new Error(`bucket ${bucket}, entry ${name}`, { cause });
+    }
+  }
 }
 
 /** The size of one import transaction. */
-export type ImportStep = { readonly records: number; readonly bytes: number };
-
-type PutEntry = (txn: WriteTxn, key: Uint8Array, value: Uint8Array) => void;
-
-/** Adds the bucket and key to an error, so that the damaged entry can be found in the file. */
-function putOrName(
-  bucket: string,
-  put: PutEntry,
-  txn: WriteTxn,
-  key: Uint8Array,
-  value: Uint8Array,
-): void {
-  try {
-    put(txn, key, value);
-  } catch (cause) {
-    const name = Buffer.from(key.subarray(0, 64)).toString('hex');
-    throw new Error(`bucket ${bucket}, entry ${name}`, { cause });
-  }
-}
-
-/** Returns undefined for an unknown bucket. */
-function copierFor(name: string): PutEntry | undefined {
-  const bucket = sameBuckets.find((same) => same === name);
-  if (bucket === undefined) return undefined;
-  const keyOf = hasNames(bucket) ? authRecordKey : (key: Uint8Array): Uint8Array => key;
-  return (txn, key, value) => txn.put(bucket, keyOf(key), value);
-}
-
-async function importBucket(
-  backend: Backend,
-  entries: Iterable<readonly [Uint8Array, Uint8Array]>,
-  put: PutEntry,
-  step: ImportStep,
-  yieldToLoop: () => Promise<void>,
-): Promise<void> {
-  const iterator = entries[Symbol.iterator]();
-  for (let done = false; !done; ) {
-    backend.write((txn) => {
-      let bytes = 0;
-      for (let i = 0; i < step.records && bytes < step.bytes; i++) {
-        const next = iterator.next();
-        if (next.done === true) {
-          done = true;
-          return;
-        }
-        const [key, value] = next.value;
-        put(txn, key, value);
-        bytes += key.length + value.length;
-      }
-    });
-    // Pages are reused only across checkpoints, and each step writes the same ones again.
-    if (backend.growthSinceCheckpointBytes() > limits.checkpointGrowthBytesMax) {
-      await backend.checkpoint();
-    }
-    await yieldToLoop();
-  }
-}
+type ImportStep = { readonly records: number; readonly bytes: number };
 
 /** 2 MiB. With a million keys, one new key in thirty collides and costs an index lookup. */
 const seenBits = 2 ** 24;
@@ -255,10 +264,18 @@ class SeenKeys {
 const historyKeyScratch = historyKey(0, 0);
 /** A larger record gets a buffer of its own. */
 const recordScratch = new Uint8Array(32 * 1024);
+/** Views of `recordScratch` by length, so that a small record allocates nothing. */
+const recordScratchViews: Uint8Array[] = [];
+
+function startOf(record: Uint8Array, length: number): Uint8Array {
+  if (record !== recordScratch) return record.subarray(0, length);
+  recordScratchViews[length] ??= record.subarray(0, length);
+  return recordScratchViews[length];
+}
 
 /** Records come in revision order, so a key's index entry always has its newest one so far. */
 function importRecord(
-  txn: WriteTxn,
+  txn: PointTxn,
   index: KeyIndex,
   seen: SeenKeys,
   revisionKey: Uint8Array,
@@ -286,7 +303,7 @@ function importRecord(
   );
   record.set(keyValue, start);
   writeHistoryKey(historyKeyScratch, main, sub);
-  txn.append('history', historyKeyScratch, record.subarray(0, start + keyValue.length));
+  txn.append('history', historyKeyScratch, startOf(record, start + keyValue.length));
   // `etcdutl snapshot restore --bump-revision` writes a keyless record, which is not indexed.
   if (key.length === 0) return;
   const newLease = tombstone ? 0n : lease;

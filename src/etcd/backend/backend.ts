@@ -89,6 +89,9 @@ export interface WriteTxn extends ReadTxn {
   delete(bucket: Bucket, key: Uint8Array): void;
 }
 
+/** The operations on single keys, which are all that an import needs. */
+export type PointTxn = Pick<WriteTxn, 'get' | 'put' | 'append' | 'delete'>;
+
 /** A fixed view for long-running work (snapshots, hashes). It retains old pages until closed. */
 export interface PinnedRead extends ReadTxn {
   close(): void;

@@ -8,13 +8,13 @@ import {
   headerBytes,
   isLeaf,
   keyCountOf,
+  newestMeta,
   nodeAt,
   nodeFlag,
   nodeFlagsAt,
   nodeHeadBytes,
   nodePageProblem,
   overflowAt,
-  readMeta,
   readRoot,
   rootBytes,
   type TreeRoot,
@@ -32,10 +32,7 @@ import { pageBytes } from './prepare-file.ts';
  * pages. `fd` must throw once that transaction is closed.
  */
 export function fileCursors(fd: () => number, metaPages: Buffer): OpenCursor {
-  const [first, second] = [readMeta(metaPages, 0), readMeta(metaPages, 1)];
-  if (typeof first === 'string') throw new Error(first);
-  if (typeof second === 'string') throw new Error(second);
-  const { transaction, tables } = second.transaction > first.transaction ? second : first;
+  const { transaction, tables } = newestMeta(metaPages);
   const roots = new Map<string, TreeRoot>();
   for (const table = new FileCursor(fd, transaction, tables); table.next(); ) {
     const root = Buffer.alloc(rootBytes);

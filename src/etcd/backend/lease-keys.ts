@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { compareBytes, emptyBytes } from '../../base/bytes.ts';
-import type { ReadTxn, WriteTxn } from './backend.ts';
+import type { PointTxn, ReadTxn } from './backend.ts';
 
 /*
  * Bucket lease_keys: which keys are attached to a lease.
@@ -12,11 +12,11 @@ const plainKeyBytesMax = 1900;
 const idBytes = 8;
 const longMark = new Uint8Array(1);
 
-export function attachKey(txn: WriteTxn, lease: bigint, key: Uint8Array): void {
+export function attachKey(txn: PointTxn, lease: bigint, key: Uint8Array): void {
   txn.put('lease_keys', entryKey(lease, key), key.length > plainKeyBytesMax ? key : emptyBytes);
 }
 
-export function detachKey(txn: WriteTxn, lease: bigint, key: Uint8Array): void {
+export function detachKey(txn: PointTxn, lease: bigint, key: Uint8Array): void {
   txn.delete('lease_keys', entryKey(lease, key));
 }
 

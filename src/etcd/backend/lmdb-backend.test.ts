@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
-import {
+import fs, {
   chmodSync,
   copyFileSync,
   mkdirSync,
@@ -13,12 +13,14 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { after, test } from 'node:test';
+import { turns } from '../../../test/support/manual-clock.ts';
 import { rounds } from '../../../test/support/rounds.ts';
 import { testSeed } from '../../../test/support/seed.ts';
 import { backendContract } from '../../../test/support/storage/backend-contract.ts';
 import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import { silentLog } from '../../base/log.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
+import { limits } from '../config/limits.ts';
 import type { Disk } from '../io/disk.ts';
 import { nodeDisk } from '../io/node-disk.ts';
 import { type Backend, buckets, type Changes, type WriteTxn } from './backend.ts';
@@ -357,3 +359,33 @@ test('an appended key that is not the last one fails the commit', async () => {
   await assert.rejects(backend.commit([wrong]), /appended .* not its last one/);
   await backend.close();
 });
+
+for (const when of ['before', 'during'] as const) {
+  test(`an early sync that fails ${when} a checkpoint fails that checkpoint`, async (t) => {
+    const dir = newDir();
+    const backend = await openAt(dir);
+    await backend.checkpoint();
+    const durable = contents(backend);
+    const writes = new PendingWrites(new ChunkPool(0));
+    for (let i = 0; i < limits.flushedChangesMin; i++) {
+      writes.set('index', utf8Bytes(`${i}`), utf8Bytes('v'));
+    }
+    // Like the kernel, the disk reports its failure to one sync only.
+    let fail = (): void => assert.fail('no early sync');
+    const failing = (_: number, done: (error: Error) => void): void => {
+      fail = () => done(new Error('EIO'));
+    };
+    t.mock.method(fs, 'fdatasync', failing, { times: 1 });
+    await backend.commit([writes]);
+    if (when === 'before') fail();
+    await turns(3);
+    const refused = assert.rejects(backend.checkpoint(), /takes no more writes/);
+    await turns(3);
+    if (when === 'during') fail();
+    await refused;
+    await backend.close();
+    const reopened = await openAt(dir);
+    assert.equal(contents(reopened), durable);
+    await reopened.close();
+  });
+}

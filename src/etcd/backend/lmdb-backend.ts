@@ -1,4 +1,4 @@
-import { closeSync, fdatasync, openSync, readSync, statfsSync } from 'node:fs';
+import fs, { closeSync, openSync, readSync, statfsSync } from 'node:fs';
 import { chmod } from 'node:fs/promises';
 import { promisify } from 'node:util';
 import type { RootDatabase, RootDatabaseOptionsWithPath } from 'lmdb';
@@ -45,7 +45,7 @@ const metaPageCount = metaBytes / pageBytes;
 const { nativeAddon } = lmdb as unknown as {
   nativeAddon: { getAddress(memory: ArrayBufferLike): number; lmdbError(status: number): void };
 };
-const syncFile = promisify(fdatasync);
+const syncFile = (fd: number): Promise<void> => promisify(fs.fdatasync)(fd);
 
 export type LmdbOptions = {
   /** A dedicated folder, created if missing. The caller holds the lock against other processes. */
@@ -112,6 +112,9 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
   #pinning: Promise<void> | undefined;
   #running: Promise<void> | undefined;
   #next: Promise<void> | undefined;
+  /** The running sync of `#flushEarly`. One that failed stays here for good. */
+  #flushing: Promise<void> | undefined;
+  #unflushedChanges = 0;
   #failure: Error | undefined;
   /** The tail of the prefetch queue. Prefetches run one at a time to leave threads for the WAL. */
   #loading: Promise<void> = Promise.resolve();
@@ -252,6 +255,23 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
       this.#knownInUseBytes = undefined;
     }
     meter?.committed((meter.clock.monotonicMs() - startMs) / 1_000);
+    for (const { count } of changes) this.#unflushedChanges += count;
+    if (this.#unflushedChanges >= limits.flushedChangesMin) this.#flushEarly();
+  }
+
+  /**
+   * Sends committed pages to the disk ahead of the checkpoint, in portions: the log's writes queue
+   * behind each sync. It promises nothing, but the kernel reports a failure only once, so the next
+   * checkpoint must inherit it.
+   */
+  #flushEarly(): void {
+    const isBusy = this.#flushing !== undefined || this.#running !== undefined;
+    if (isBusy || this.#options.isSynced === false) return;
+    this.#unflushedChanges = 0;
+    this.#flushing = syncFile(this.#fd).then(() => {
+      this.#flushing = undefined;
+    });
+    this.#flushing.catch(() => {});
   }
 
   async #batch(changes: readonly Changes[]): Promise<void> {
@@ -331,7 +351,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
 
   async #release(): Promise<void> {
     this.#isClosing = true;
-    await this.#loading;
+    await Promise.allSettled([this.#loading, this.#flushing]);
     this.#checkpointPin.done();
     await this.#root.close();
     closeSync(this.#fd);
@@ -407,6 +427,8 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     const { pin, metaPages, sizeBytes } = await this.#nextMoment();
     try {
       const { disk, dir, isSynced = true } = this.#options;
+      if (this.#flushing !== undefined) await this.#flushing;
+      this.#unflushedChanges = 0;
       if (isSynced) await syncFile(this.#fd);
       await writeCheckpoint(disk, dir, checkpointName, { isWhole: isSynced, metaPages });
     } catch (cause) {

@@ -46,6 +46,11 @@ export function u64(bytes: Buffer, at: number): number {
   return bytes.readUInt32LE(at + 4) * TWO_32 + bytes.readUInt32LE(at);
 }
 
+export function writeU64(bytes: Buffer, at: number, value: number): void {
+  bytes.writeUInt32LE(value >>> 0, at);
+  bytes.writeUInt32LE(Math.floor(value / TWO_32), at + 4);
+}
+
 export type TreeRoot = {
   readonly depth: number;
   readonly branchPages: number;
@@ -66,6 +71,15 @@ export function readRoot(bytes: Buffer, at: number): TreeRoot {
     entries: u64(bytes, at + 32),
     page: page >= TWO_64 - 2_048 ? undefined : page,
   };
+}
+
+export function writeRoot(bytes: Buffer, at: number, root: TreeRoot & { page: number }): void {
+  bytes.writeUInt16LE(root.depth, at + 6);
+  writeU64(bytes, at + 8, root.branchPages);
+  writeU64(bytes, at + 16, root.leafPages);
+  writeU64(bytes, at + 24, root.overflowPages);
+  writeU64(bytes, at + 32, root.entries);
+  writeU64(bytes, at + 40, root.page);
 }
 
 export function pageNumberOf(page: Buffer): number {
@@ -123,7 +137,7 @@ export function childAt(page: Buffer, node: number): number {
 }
 
 export function valueLengthAt(page: Buffer, node: number): number {
-  return page.readUInt32LE(node);
+  return u16(page, node) + u16(page, node + 2) * 0x1_0000;
 }
 
 /** The offset of a leaf node's value, overflow reference or table root. */
@@ -183,7 +197,7 @@ function nodeBytes(page: Buffer, node: number, isLeafPage: boolean): number {
   if (!isLeafPage) return head;
   const flags = u16(page, node + 4);
   if (flags === nodeFlag.bigData) return head + overflowRefBytes;
-  return head + page.readUInt32LE(node);
+  return head + valueLengthAt(page, node);
 }
 
 export type KeyOrder = (a: Uint8Array, b: Uint8Array) => number;
@@ -281,4 +295,16 @@ export function readMeta(pages: Buffer, slot: 0 | 1): Meta | string {
     freeList: readRoot(page, at + 24),
     tables: readRoot(page, at + 72),
   };
+}
+
+/** The record of the last commit. Throws if either record is unreadable. */
+export function newestMeta(pages: Buffer): Meta {
+  const [first, second] = [readMeta(pages, 0), readMeta(pages, 1)];
+  if (typeof first === 'string') throw new Error(first);
+  if (typeof second === 'string') throw new Error(second);
+  return second.transaction > first.transaction ? second : first;
+}
+
+export function writeLastPage(pages: Buffer, slot: 0 | 1, lastPage: number): void {
+  writeU64(pages, slot * pageBytes + headerBytes + 120, lastPage);
 }

@@ -131,6 +131,7 @@ export function assertKey(key: Uint8Array): void {
 /** Changes that are not in the store yet. Later ones of a key replace earlier ones. */
 export class PendingWrites implements Changes {
   readonly #pool: ChunkPool;
+  readonly #place = new Place();
   #slots = noTable.slots;
   #fields = noTable.fields;
   readonly #chunks: Buffer[] = [];
@@ -270,22 +271,25 @@ export class PendingWrites implements Changes {
   }
 
   forEach(visit: (change: PlacedChange) => void): void {
-    const place = new Place();
-    for (let id = 0; id < this.#count; id++) {
-      const base = id * stride;
-      const bucket = this.#fields[base + Field.bucket] as number;
-      place.bucket = buckets[bucket & bucketMask] as Bucket;
-      place.isAppend = (bucket & appendMark) !== 0;
-      place.key = this.#chunks[this.#fields[base + Field.keyChunk] as number] as Buffer;
-      place.keyStart = this.#fields[base + Field.keyStart] as number;
-      place.keyLength = this.#fields[base + Field.keyLength] as number;
-      const length = this.#fields[base + Field.valueLength] as number;
-      const chunk = this.#chunks[this.#fields[base + Field.valueChunk] as number] as Buffer;
-      place.value = length === deleted ? undefined : chunk;
-      place.valueStart = this.#fields[base + Field.valueStart] as number;
-      place.valueLength = length;
-      visit(place);
-    }
+    for (let id = 0; id < this.#count; id++) visit(this.changeOf(id));
+  }
+
+  /** The result is reused by the next call. */
+  changeOf(id: number): PlacedChange {
+    const place = this.#place;
+    const base = id * stride;
+    const bucket = this.#fields[base + Field.bucket] as number;
+    place.bucket = buckets[bucket & bucketMask] as Bucket;
+    place.isAppend = (bucket & appendMark) !== 0;
+    place.key = this.#chunks[this.#fields[base + Field.keyChunk] as number] as Buffer;
+    place.keyStart = this.#fields[base + Field.keyStart] as number;
+    place.keyLength = this.#fields[base + Field.keyLength] as number;
+    const length = this.#fields[base + Field.valueLength] as number;
+    const chunk = this.#chunks[this.#fields[base + Field.valueChunk] as number] as Buffer;
+    place.value = length === deleted ? undefined : chunk;
+    place.valueStart = this.#fields[base + Field.valueStart] as number;
+    place.valueLength = length;
+    return place;
   }
 
   /** Whether the range may contain a pending key. Assumes so when many keys are unsorted. */

@@ -317,3 +317,26 @@ void test('values of every size read from lmdb are not overwritten by later read
       values,
     );
 });
+
+void test('commits grow with the index, up to a bound and never in a small container', async (t) => {
+  const mib = new Uint8Array(1024 * 1024);
+  for (const [keys, memoryMib, commitMib] of [
+    [1_000, 0, 8],
+    [500_000, 0, 16],
+    [50_000_000, 0, 32],
+    [50_000_000, 256, 4],
+  ] as const) {
+    const below = await openLmdb();
+    t.mock.method(below.latest, 'count', () => keys);
+    const backend = new WriteBehindBackend(below, new ManualClock(), memoryMib * mib.length);
+    backend.write((txn) => txn.put('meta', b('key'), b('value')));
+    await backend.drain();
+    const commit = t.mock.method(below, 'commit');
+    let written = 0;
+    for (; written < 64 && commit.mock.callCount() === 0; written++) {
+      backend.write((txn) => txn.put('meta', b('key'), mib));
+    }
+    assert.equal(written, commitMib);
+    await backend.close();
+  }
+});

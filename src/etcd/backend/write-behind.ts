@@ -1,4 +1,5 @@
 import { assert } from '../../base/assert.ts';
+import { emptyBytes } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
 import { memoryShare } from '../../base/memory-share.ts';
 import { limits } from '../config/limits.ts';
@@ -37,6 +38,9 @@ export class WriteBehindBackend implements FileBackend {
   readonly #commitKeys: number;
   readonly #commitBytes: number;
   readonly #backlogBytes: number;
+  /** The factor by which commits are larger and rarer than the least; see `#rescale`. */
+  #scale = 1;
+  readonly #scaleMax: number;
   readonly #pool: ChunkPool;
   /** Newest first; the first one is the active one. */
   readonly #layers: Layer[];
@@ -56,6 +60,8 @@ export class WriteBehindBackend implements FileBackend {
     this.#commitKeys = memoryShare(limits.pendingWritesMax, 1 / 8 / pageBytes, memoryBytes);
     this.#commitBytes = memoryShare(limits.pendingWriteBytesMax, 1 / 64, memoryBytes);
     this.#backlogBytes = memoryShare(limits.pendingBacklogBytesMax, 1 / 128, memoryBytes);
+    const largestBytes = memoryShare(limits.largeCommit.bytesMax, 1 / 256, memoryBytes);
+    this.#scaleMax = Math.max(1, largestBytes / this.#commitBytes);
     this.#pool = new ChunkPool(this.#commitBytes / chunkBytes);
     this.#cache = new ReadCache(
       this.#pool,
@@ -110,7 +116,7 @@ export class WriteBehindBackend implements FileBackend {
   room(): Promise<void> | undefined {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
     const bytes = this.#pendingBytes();
-    if (bytes <= 2 * this.#commitBytes) return undefined;
+    if (bytes <= 2 * this.#scale * this.#commitBytes) return undefined;
     // In a large store most keys of a commit have a page to themselves, until commits grow.
     if (bytes <= Math.min(this.#backlogBytes, this.#below.sizeBytes() / 8)) return undefined;
     return this.#committing ?? this.#commit();
@@ -171,7 +177,8 @@ export class WriteBehindBackend implements FileBackend {
   #afterWrite(): void {
     if (this.#committing !== undefined || this.#active.count === 0) return;
     const { count, bytes } = this.#active;
-    const isFull = count >= this.#commitKeys || bytes >= this.#commitBytes;
+    const isFull =
+      count >= this.#scale * this.#commitKeys || bytes >= this.#scale * this.#commitBytes;
     if (isFull || this.#usage.merged) {
       // A failure is stored and reported to the next caller.
       this.#commit().catch(() => undefined);
@@ -184,7 +191,7 @@ export class WriteBehindBackend implements FileBackend {
 
   async #commitLater(): Promise<void> {
     try {
-      await this.#clock.after(limits.pendingWriteMs, this.#closing.signal);
+      await this.#clock.after(this.#scale * limits.pendingWriteMs, this.#closing.signal);
       this.#isTimed = false;
       if (this.#committing === undefined && this.#active.count > 0) await this.#commit();
     } catch {
@@ -220,7 +227,15 @@ export class WriteBehindBackend implements FileBackend {
       this.#cache.committed(layer);
       layer.freeWhenUnused();
     }
+    this.#rescale();
     this.#afterWrite();
+  }
+
+  /** Commits grow with the index, so that several keys still share each page that is copied. */
+  #rescale(): void {
+    const keys = this.#below.latest.count('index', emptyBytes, undefined);
+    const wanted = (keys * limits.largeCommit.bytesPerKey) / this.#commitBytes;
+    this.#scale = Math.min(Math.max(1, wanted), this.#scaleMax);
   }
 }
 
@@ -312,7 +327,10 @@ class LayeredTxn implements WriteTxn, PinnedRead {
   async cursors(): Promise<OpenCursor> {
     const open = await cursorsOf(this.#below);
     const pending = this.#layers.map(({ writes }) => writes);
-    return (bucket) => new MergedCursor(open(bucket), pending, bucket);
+    return (bucket) =>
+      pending.some((writes) => writes.mayHaveIn(bucket, emptyBytes, undefined))
+        ? new MergedCursor(open(bucket), pending, bucket)
+        : open(bucket);
   }
 
   put(bucket: Bucket, key: Uint8Array, value: Uint8Array): void {

@@ -81,6 +81,8 @@ export const limits = Object.freeze({
   snapshotHoldBytesMax: 256 * 1024 * 1024,
   /** etcd holds the log for 30 s after a snapshot was delivered. */
   snapshotHoldMs: 30_000,
+  /** Committed changes that are worth a sync before the next checkpoint. */
+  flushedChangesMin: 4_000,
   /** Database file growth that triggers an early checkpoint, which makes freed pages reusable. */
   checkpointGrowthBytesMax: 64 * 1024 * 1024,
   // compaction
@@ -88,6 +90,8 @@ export const limits = Object.freeze({
   pendingWritesMax: 32_000,
   /** Bytes per store commit. With twice as many pending, applying pauses until a commit ends. */
   pendingWriteBytesMax: 8 * 1024 * 1024,
+  /** A store with many keys commits more at once, and as much later. */
+  largeCommit: Object.freeze({ bytesPerKey: 32, bytesMax: 32 * 1024 * 1024 }),
   /** A large store pauses only when an eighth of its size is pending, or this much. */
   pendingBacklogBytesMax: 40 * 1024 * 1024,
   /** Longest delay before a commit; bounds what a killed process has to apply again. */
@@ -259,7 +263,7 @@ export const limits = Object.freeze({
   /** etcd's `--max-snapshots`: `.snap` files kept. */
   snapFilesKeptDefault: 5,
   /** Chunk size for reading, hashing and streaming a database image (etcd sends 32 KiB). */
-  bboltChunkBytes: 256 * 1024,
+  bboltChunkBytes: 512 * 1024,
   /** How much of a received database a member imports per turn of the event loop. */
   importStep: Object.freeze({ records: 500, bytes: 16 * 1024 * 1024 }),
   /**
@@ -267,6 +271,10 @@ export const limits = Object.freeze({
    * touches and none is reused before a checkpoint, so small steps quadruple the file size.
    */
   importStepAlone: Object.freeze({ records: 20_000, bytes: 16 * 1024 * 1024 }),
+  /** The index that an offline import builds in memory: about a million keys of 40 bytes. */
+  bulkLoadBytesMax: 96 * 1024 * 1024,
+  /** A bulk load checks its memory, and hands pages to the disk, after this much. */
+  bulkLoadStep: Object.freeze({ records: 500, bytes: 1024 * 1024 }),
   /** bbolt's largest value plus its key. A page that claims to be larger is corrupt. */
   bboltPageBytesMax: 2 ** 31 + 64 * 1024,
   /** First segment of a WAL created by an offline tool; the member extends it on first start. */

@@ -1,11 +1,13 @@
 import { utf8Bytes } from '../../base/bytes.ts';
 import { yieldToLoop } from '../../base/end-of-turn.ts';
 import type { Log } from '../../base/log.ts';
+import { memoryShare } from '../../base/memory-share.ts';
 import { type Applied, writeApplied } from '../apply/applied-index.ts';
 import { loadState } from '../apply/state.ts';
-import { type BucketImport, importBuckets } from '../apply/state-transfer.ts';
+import { type BucketImport, Importer } from '../apply/state-transfer.ts';
 import { SimpleTokens } from '../auth/simple-token.ts';
 import type { WriteTxn } from '../backend/backend.ts';
+import { BulkLoad } from '../backend/bulk-load.ts';
 import { LmdbBackend } from '../backend/lmdb-backend.ts';
 import { limits } from '../config/limits.ts';
 import type { Disk } from '../io/disk.ts';
@@ -18,24 +20,33 @@ export type FillOptions = {
   readonly path: string;
   readonly disk: Disk;
   readonly log: Log;
+  /** Defaults to the value in limits.ts, or less in a small container. */
+  readonly heldBytesMax?: number;
 };
 
 /**
- * Builds a durable store from etcd's buckets, then runs `change`. A partial store is useless, so it
- * is synced only once, when it is reopened. Checkpoints before that only make pages reusable.
+ * Builds a durable store from etcd's buckets, then runs `change`. It begins with a bulk load. If
+ * the keys outgrow that load's memory, lmdb takes the rest, which is synced only once, when the
+ * store is reopened: a partial store is useless anyway.
  */
 export async function fillState<T>(
-  { path, disk, log }: FillOptions,
+  { path, disk, log, heldBytesMax = memoryShare(limits.bulkLoadBytesMax, 1 / 16) }: FillOptions,
   source: BucketImport,
   change: (backend: LmdbBackend) => Promise<T> | T,
 ): Promise<T> {
   const options = { dir: path, log };
   const unsynced = { ...options, disk: unsyncedDisk(disk), isSynced: false };
-  const filling = await LmdbBackend.open(unsynced);
-  try {
-    await importBuckets(filling, source, yieldToLoop, limits.importStepAlone);
-  } finally {
-    await filling.close();
+  const empty = await LmdbBackend.open(unsynced);
+  const importer = new Importer(empty, source);
+  await empty.close();
+  await loadInBulk(importer, await BulkLoad.open(disk, path), heldBytesMax);
+  if (!importer.isDone) {
+    const filling = await LmdbBackend.open(unsynced);
+    try {
+      await importer.finish(filling, limits.importStepAlone, yieldToLoop);
+    } finally {
+      await filling.close();
+    }
   }
   const backend = await LmdbBackend.open({ ...options, disk });
   try {
@@ -44,6 +55,19 @@ export async function fillState<T>(
     return result;
   } finally {
     await backend.close();
+  }
+}
+
+async function loadInBulk(importer: Importer, load: BulkLoad, heldBytesMax: number): Promise<void> {
+  try {
+    while (!importer.isDone && load.heldBytes < heldBytesMax) {
+      importer.step(load, limits.bulkLoadStep);
+      await load.flush();
+      await yieldToLoop();
+    }
+    await load.finish();
+  } finally {
+    await load.close();
   }
 }
 

@@ -1,6 +1,6 @@
 import { assert } from '../../base/assert.ts';
 import { compareBytes, concatBytes, emptyBytes } from '../../base/bytes.ts';
-import type { Entry, ReadTxn, WriteTxn } from '../backend/backend.ts';
+import type { Entry, PointTxn, ReadTxn } from '../backend/backend.ts';
 import type { ValuePlace } from '../backend/value-place.ts';
 import { VarintReader, varintBytes, writeVarint } from '../proto/fields.ts';
 import { isTombstoneRecord } from './index-record.ts';
@@ -25,7 +25,7 @@ export class KeyIndex {
       [...txn.range('index_long', emptyBytes, undefined, { limit: 1 })].length > 0;
   }
 
-  get(txn: ReadTxn, key: Uint8Array): Uint8Array | undefined {
+  get(txn: Pick<ReadTxn, 'get'>, key: Uint8Array): Uint8Array | undefined {
     if (key.length <= shortKeyBytesMax) return txn.get('index', key);
     const rest = key.subarray(shortKeyBytesMax);
     const found = readLong(txn, key).find((entry) => compareBytes(entry.rest, rest) === 0);
@@ -39,7 +39,7 @@ export class KeyIndex {
   }
 
   /** `wasTombstone` tells whether the replaced record is a tombstone. */
-  put(txn: WriteTxn, key: Uint8Array, record: Uint8Array, wasTombstone: boolean): void {
+  put(txn: PointTxn, key: Uint8Array, record: Uint8Array, wasTombstone: boolean): void {
     if (key.length > shortKeyBytesMax) {
       this.#hasLongKeys = true;
       changeLong(txn, key, record);
@@ -52,7 +52,7 @@ export class KeyIndex {
   }
 
   /** Forgets a deleted key. */
-  delete(txn: WriteTxn, key: Uint8Array): void {
+  delete(txn: PointTxn, key: Uint8Array): void {
     if (key.length > shortKeyBytesMax) {
       changeLong(txn, key, undefined);
       return;
@@ -117,12 +117,12 @@ function longRange(txn: ReadTxn, from: Uint8Array, to: Uint8Array | undefined): 
   return found;
 }
 
-function readLong(txn: ReadTxn, key: Uint8Array): LongEntry[] {
+function readLong(txn: Pick<ReadTxn, 'get'>, key: Uint8Array): LongEntry[] {
   const value = txn.get('index_long', key.subarray(0, shortKeyBytesMax));
   return value === undefined ? [] : parseLong(value);
 }
 
-function changeLong(txn: WriteTxn, key: Uint8Array, record: Uint8Array | undefined): void {
+function changeLong(txn: PointTxn, key: Uint8Array, record: Uint8Array | undefined): void {
   const rest = key.subarray(shortKeyBytesMax);
   const entries = readLong(txn, key).filter((entry) => compareBytes(entry.rest, rest) !== 0);
   if (record !== undefined) {

@@ -1,4 +1,4 @@
-import { assert } from '../../base/assert.ts';
+import { broken } from '../../base/assert.ts';
 import { uint32At } from '../../base/bytes.ts';
 
 /** `main` counts changing requests; `sub` counts the changes of one request from 0. */
@@ -77,7 +77,7 @@ export function parseEtcdRevisionKey(key: Uint8Array): EtcdRevision {
   }
   const main = mainOf(key);
   const sub = uint32At(key, 9) * TWO_32 + uint32At(key, 13);
-  assert(Number.isSafeInteger(main), `revision ${main} is beyond 2^53`);
+  if (!Number.isSafeInteger(main)) throw broken(`revision ${main} is beyond 2^53`);
   if (sub >= TWO_32) throw new Error(`sub revision ${sub} is beyond 2^32`);
   return { main, sub, tombstone };
 }

@@ -1,4 +1,4 @@
-import { assert } from '../../base/assert.ts';
+import { broken } from '../../base/assert.ts';
 import type { ReadTxn } from '../backend/backend.ts';
 import { readHistoryHeader } from './history-record.ts';
 import { decodeTrees, IndexHead } from './index-record.ts';
@@ -27,7 +27,7 @@ export function versionAt(
   }
   for (;;) {
     const record = txn.get('history', historyKey(at.main, at.sub));
-    assert(record !== undefined, `revision ${at.main}.${at.sub} is not in the history`);
+    if (record === undefined) throw broken(`revision ${at.main}.${at.sub} is not in the history`);
     const { previous, previousIsTombstone, jump } = readHistoryHeader(record, at.main);
     if (previous === undefined) return undefined;
     if (previous.main <= revision) return { ...previous, tombstone: previousIsTombstone };

@@ -34,11 +34,11 @@ export class BboltFile {
   constructor(source: ByteSource) {
     this.#source = source;
     this.#meta = readMeta(source);
-    for (const item of this.#walk(this.#meta.root)) {
+    for (const item of this.#rootItems()) {
       const name = utf8Text(item.key);
       if (item.flags !== BUCKET_ELEMENT) throw corrupt(`the root holds ${name}, not a bucket`);
       if (item.value.length < BUCKET_HEADER_BYTES) throw corrupt(`bucket ${name} has no header`);
-      this.#buckets.set(name, item.value);
+      this.#buckets.set(name, Buffer.from(item.value));
     }
   }
 
@@ -57,11 +57,16 @@ export class BboltFile {
     const value = this.#buckets.get(bucket);
     if (value === undefined) return;
     const root = Number(value.readBigUInt64LE(0));
-    const items =
-      root === 0 ? this.#inline(bucket, value.subarray(BUCKET_HEADER_BYTES)) : this.#walk(root);
-    for (const { key, value: bytes, flags } of items) {
-      if (flags !== 0) throw corrupt(`bucket ${bucket} holds a bucket of its own`);
-      yield [key, bytes];
+    const leaves =
+      root === 0 ? [inlineLeaf(bucket, value.subarray(BUCKET_HEADER_BYTES))] : this.#leaves(root);
+    const order = new KeyOrder();
+    for (const leaf of leaves) {
+      for (let i = 0; i < leaf.count; i += 1) {
+        const { key, value: bytes, flags } = leaf.item(i);
+        order.check(key, leaf.where);
+        if (flags !== 0) throw corrupt(`bucket ${bucket} holds a bucket of its own`);
+        yield [key, bytes];
+      }
     }
   }
 
@@ -75,7 +80,7 @@ export class BboltFile {
       const where = `page ${id}`;
       if (count === 0) return undefined;
       if (flags !== PageFlag.branch) {
-        const { key, value } = leafItem(page, count - 1, count, where);
+        const { key, value } = new Leaf(page, count, where).item(count - 1);
         return [key, value];
       }
       id = branchChild(page, count - 1, count, where);
@@ -100,23 +105,20 @@ export class BboltFile {
     this.#source.close();
   }
 
-  *#inline(bucket: string, image: Buffer): Iterable<LeafItem> {
-    if (image.length < PAGE_HEADER_BYTES) throw corrupt(`inline bucket ${bucket} has no page`);
-    const { flags, count } = readPageHeader(image);
-    if (flags !== PageFlag.leaf) throw corrupt(`inline bucket ${bucket} is not a leaf`);
-    const where = `inline bucket ${bucket}`;
+  *#rootItems(): Iterable<LeafItem> {
     const order = new KeyOrder();
-    for (let i = 0; i < count; i += 1) {
-      const item = leafItem(image, i, count, where);
-      order.check(item.key, where);
-      yield item;
+    for (const leaf of this.#leaves(this.#meta.root)) {
+      for (let i = 0; i < leaf.count; i += 1) {
+        const item = leaf.item(i);
+        order.check(item.key, leaf.where);
+        yield item;
+      }
     }
   }
 
-  /** All leaf items below a page, depth first, with an explicit stack of half-read branch pages. */
-  *#walk(root: number): Iterable<LeafItem> {
+  /** All leaves below a page, depth first, with an explicit stack of half-read branch pages. */
+  *#leaves(root: number): Iterable<Leaf> {
     const visited = new Uint8Array(Math.ceil(this.#meta.highWater / 8));
-    const order = new KeyOrder();
     const stack: number[] = [root];
     for (let id = stack.pop(); id !== undefined; id = stack.pop()) {
       const { page, flags, count } = this.#page(id, visited);
@@ -128,11 +130,7 @@ export class BboltFile {
       }
       if (flags !== PageFlag.leaf) throw corrupt(`${where} is neither branch nor leaf (${flags})`);
       this.leafPagesRead += 1;
-      for (let i = 0; i < count; i += 1) {
-        const item = leafItem(page, i, count, where);
-        order.check(item.key, where);
-        yield item;
-      }
+      yield new Leaf(page, count, where);
     }
   }
 
@@ -178,16 +176,48 @@ export function openBbolt(path: string): BboltFile {
   }
 }
 
-type LeafItem = { readonly key: Buffer; readonly value: Buffer; readonly flags: number };
+type LeafItem = { readonly key: Uint8Array; readonly value: Uint8Array; readonly flags: number };
 
-function leafItem(page: Buffer, i: number, count: number, where: string): LeafItem {
-  const element = elementOffset(page, i, count, where);
-  const flags = page.readUInt32LE(element);
-  const start = element + page.readUInt32LE(element + 4);
-  const keyEnd = start + page.readUInt32LE(element + 8);
-  const valueEnd = keyEnd + page.readUInt32LE(element + 12);
-  if (valueEnd > page.length) throw corrupt(`${where}: element ${i} ends out of bounds`);
-  return { key: page.subarray(start, keyEnd), value: page.subarray(keyEnd, valueEnd), flags };
+class Leaf {
+  readonly count: number;
+  /** The page's name in errors. */
+  readonly where: string;
+  readonly #page: Buffer;
+  /** Cached, because asking a view for its memory costs as much as making a view. */
+  readonly #memory: ArrayBufferLike;
+  readonly #fields: DataView;
+
+  constructor(page: Buffer, count: number, where: string) {
+    this.count = count;
+    this.where = where;
+    this.#page = page;
+    this.#memory = page.buffer;
+    this.#fields = new DataView(this.#memory, page.byteOffset, page.length);
+  }
+
+  item(i: number): LeafItem {
+    const { length, byteOffset } = this.#page;
+    const element = elementOffset(this.#page, i, this.count, this.where);
+    const start = element + this.#fields.getUint32(element + 4, true);
+    const keyBytes = this.#fields.getUint32(element + 8, true);
+    const valueBytes = this.#fields.getUint32(element + 12, true);
+    if (start + keyBytes + valueBytes > length) {
+      throw corrupt(`${this.where}: element ${i} ends out of bounds`);
+    }
+    return {
+      key: new Uint8Array(this.#memory, byteOffset + start, keyBytes),
+      value: new Uint8Array(this.#memory, byteOffset + start + keyBytes, valueBytes),
+      flags: this.#fields.getUint32(element, true),
+    };
+  }
+}
+
+function inlineLeaf(bucket: string, image: Buffer): Leaf {
+  const where = `inline bucket ${bucket}`;
+  if (image.length < PAGE_HEADER_BYTES) throw corrupt(`${where} has no page`);
+  const { flags, count } = readPageHeader(image);
+  if (flags !== PageFlag.leaf) throw corrupt(`${where} is not a leaf`);
+  return new Leaf(image, count, where);
 }
 
 function branchChild(page: Buffer, i: number, count: number, where: string): number {

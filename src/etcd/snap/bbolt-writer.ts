@@ -25,8 +25,11 @@ export type BboltSource = {
   readonly buckets: readonly {
     readonly name: string;
     entries(): Iterable<readonly [Uint8Array, Uint8Array]>;
-    /** The same entries, faster; preferred where it exists. */
-    cursor?(): Cursor;
+    /**
+     * The same entries, faster; preferred where it exists. With `sizesOnly`, an entry may be too
+     * large by its `spareBytes`, and a key of even length one byte too short.
+     */
+    cursor?(sizesOnly?: boolean): Cursor;
   }[];
 };
 
@@ -56,7 +59,7 @@ export async function planBboltInTurns(
   for (;;) {
     const step = packing.next();
     if (step.done === true) return planOf(counter, step.value);
-    entries += 1;
+    entries += step.value;
     const bytes = (counter.nextPage - pages) * PAGE_BYTES;
     const isFull = entries >= limits.bboltEntriesPerTurn || bytes >= limits.bboltBytesPerTurn;
     if (!isFull && !isLate()) continue;
@@ -79,9 +82,8 @@ export function* streamBbolt(
   const writer = new PageWriter(plan);
   const packing = packDatabase(source, writer);
   for (;;) {
-    const page = writer.nextPage;
     const step = packing.next();
-    if (step.done !== true && writer.nextPage !== page && isLate()) writer.endChunk();
+    if (step.done !== true && isLate()) writer.endChunk();
     if (writer.hasFull) yield* writer.takeFull();
     if (step.done !== true) continue;
     const { sizeBytes, rootPage } = planOf(writer, step.value);
@@ -98,18 +100,15 @@ function planOf(pages: { readonly nextPage: number }, rootPage: number): BboltPl
   return { sizeBytes: pages.nextPage * PAGE_BYTES, rootPage };
 }
 
-/** Yields after every entry, so that the caller can send a chunk or let other work run. */
-function* packDatabase(source: BboltSource, sink: PageSink): Generator<void, number> {
+/** Yields a count of entries after each leaf, so that the caller can send or let other work run. */
+function* packDatabase(source: BboltSource, sink: PageSink): Generator<number, number> {
   const buckets = source.buckets.map((bucket) => ({ bucket, name: utf8Bytes(bucket.name) }));
   buckets.sort((a, b) => compareBytes(a.name, b.name));
   const roots: [Uint8Array, Uint8Array][] = [];
   for (const { bucket, name } of buckets) {
     const tree = new TreePacker(sink, 0);
-    const entry = bucket.cursor?.() ?? new IterableCursor(bucket.entries());
-    while (entry.next()) {
-      tree.add(entry);
-      yield;
-    }
+    const entry = bucket.cursor?.(!sink.needsValues) ?? new IterableCursor(bucket.entries());
+    for (let count = tree.fillLeaf(entry); count > 0; count = tree.fillLeaf(entry)) yield count;
     roots.push([name, tree.finishAsValue()]);
   }
   const root = new TreePacker(sink, BUCKET_ELEMENT);
@@ -125,6 +124,10 @@ interface PageSink {
   /** Each of these places a page and returns its id. */
   leaf(leaf: Leaf): number;
   branch(children: ChildList, from: number, to: number, bytes: number): number;
+}
+
+function roomFor({ key, valueBytes, spareBytes = 0 }: Cursor): number {
+  return ELEMENT_BYTES + key.length + valueBytes + spareBytes;
 }
 
 /** The leaf page being filled. Its data is staged, because it follows the last element. */
@@ -152,7 +155,7 @@ class Leaf {
     this.#keyBytes[this.count] = key.length;
     this.#valueBytes[this.count] = valueBytes;
     this.count += 1;
-    this.bytes += ELEMENT_BYTES + key.length + valueBytes;
+    this.bytes += roomFor(entry);
     if (this.bytes > PAGE_BYTES) {
       this.#oversized = entry;
       return;
@@ -209,15 +212,20 @@ class TreePacker {
     this.#leaf = new Leaf(elementFlags);
   }
 
+  /** Adds entries until a leaf is placed or the cursor ends, and returns their number. */
+  fillLeaf(entry: Cursor): number {
+    const placed = this.#leaves.length;
+    let count = 0;
+    for (; this.#leaves.length === placed && entry.next(); count += 1) this.add(entry);
+    return count;
+  }
+
   add(entry: Cursor): void {
-    const { key, valueBytes } = entry;
+    const { key } = entry;
     assert(key.length > 0 && key.length <= KEY_BYTES_MAX, 'a bbolt key has 1 to 32768 bytes');
-    assert(compareBytes(this.#lastKey, key) < 0, 'the keys of a bbolt source ascend');
-    if (this.#lastKey.length !== key.length) this.#lastKey = Buffer.allocUnsafe(key.length);
-    this.#lastKey.set(key);
+    if (this.#sink.needsValues) this.#checkOrder(key);
     const leaf = this.#leaf;
-    const bytes = ELEMENT_BYTES + key.length + valueBytes;
-    if (leaf.count > 0 && leaf.bytes + bytes > PAGE_BYTES) this.#endLeaf();
+    if (leaf.count > 0 && leaf.bytes + roomFor(entry) > PAGE_BYTES) this.#endLeaf();
     leaf.add(entry, this.#sink.needsValues);
     if (leaf.bytes > PAGE_BYTES) this.#endLeaf();
   }
@@ -242,6 +250,12 @@ class TreePacker {
     return level.pageOf(0);
   }
 
+  #checkOrder(key: Uint8Array): void {
+    assert(compareBytes(this.#lastKey, key) < 0, 'the keys of a bbolt source ascend');
+    if (this.#lastKey.length !== key.length) this.#lastKey = Buffer.allocUnsafe(key.length);
+    this.#lastKey.set(key);
+  }
+
   #endLeaf(): void {
     this.#leaves.add(this.#leaf.firstKey, this.#sink.leaf(this.#leaf));
     this.#leaf.clear();
@@ -255,7 +269,8 @@ class TreePacker {
       let to = from;
       let bytes = PAGE_HEADER_BYTES;
       while (to < children.length) {
-        const more = ELEMENT_BYTES + children.keyBytes(to);
+        // Rounded up to an even length, which plan and stream agree on.
+        const more = ELEMENT_BYTES + ((children.keyBytes(to) + 1) & ~1);
         const isAlone = to === children.length - 1;
         if (to - from >= 2 && bytes + more > PAGE_BYTES && !isAlone) break;
         bytes += more;
@@ -374,6 +389,7 @@ class PageWriter implements PageSink {
   }
 
   endChunk(): void {
+    if (this.#used === 0) return;
     this.#full.push(this.#chunk.subarray(0, this.#used));
     this.#chunk = this.#chunk.subarray(this.#used);
     this.#used = 0;

@@ -157,7 +157,8 @@ test('planning in turns gives the same plan and lets others run in between', asy
   turns = 0;
   const nextTurn = async (): Promise<void> => void (turns += 1);
   assert.deepEqual(await planBboltInTurns(source, nextTurn, () => true), plan);
-  assert.equal(turns, items.length);
+  const leaves = new BboltFile(byteSourceOf(write({ key: items }))).leafPages('key');
+  assert.equal(turns, leaves);
 });
 
 test('a stream that is late ends a chunk after every leaf, with the same bytes', () => {
@@ -175,18 +176,8 @@ test('a source that changes between plan and stream is noticed', () => {
 });
 
 test('keys that do not ascend are a defect of the source', () => {
-  assert.throws(
-    () =>
-      planBbolt(
-        sourceOf({
-          key: [
-            [key(2), key(1)],
-            [key(1), key(1)],
-          ],
-        }),
-      ),
-    /ascend/,
-  );
+  const items = [2, 1].map((i) => [key(i), Buffer.alloc(1)] as const);
+  assert.throws(() => write({ key: items }), /ascend/);
 });
 
 test('the older meta is used when the newer one is damaged', () => {

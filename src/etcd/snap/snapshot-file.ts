@@ -2,7 +2,6 @@ import { createHash } from 'node:crypto';
 import { dirname } from 'node:path';
 import { equalBytes } from '../../base/bytes.ts';
 import { noProgress } from '../../base/progress.ts';
-import { limits } from '../config/limits.ts';
 import type { Disk } from '../io/disk.ts';
 
 /**
@@ -14,6 +13,7 @@ import type { Disk } from '../io/disk.ts';
  */
 export const TRAILER_BYTES = 32;
 const SECTOR_BYTES = 512;
+const HASH_STEP_BYTES = 1024 * 1024;
 /** One sync of a whole large file would stall the log of a member on the same disk. */
 const UNSYNCED_BYTES_MAX = 4 * 1024 * 1024;
 
@@ -91,11 +91,15 @@ export async function checkTrailer(
     const databaseBytes = size - TRAILER_BYTES;
     const hash = createHash('sha256');
     progress.begin('checking the hash', databaseBytes, 'bytes');
-    const buffer = Buffer.alloc(limits.bboltChunkBytes);
-    for (let at = 0; at < databaseBytes; at += buffer.length) {
-      const part = buffer.subarray(0, Math.min(buffer.length, databaseBytes - at));
-      hash.update(part.subarray(0, await file.read(part, at)));
-      progress.advance(part.length);
+    // One buffer is hashed while the other is being read.
+    let [ready, next] = [Buffer.alloc(HASH_STEP_BYTES), Buffer.alloc(HASH_STEP_BYTES)];
+    let count = await file.read(ready.subarray(0, databaseBytes), 0);
+    for (let at = count; count > 0; at += count) {
+      const reading = file.read(next.subarray(0, databaseBytes - at), at);
+      hash.update(ready.subarray(0, count));
+      progress.advance(count);
+      count = await reading;
+      [ready, next] = [next, ready];
     }
     const found = hash.digest();
     const expected = Buffer.alloc(TRAILER_BYTES);

@@ -1,0 +1,137 @@
+import { assert } from '../../base/assert.ts';
+import { compareBytes } from '../../base/bytes.ts';
+import { copyBytes } from '../../base/cursor.ts';
+import { type Disk, type DiskFile, readWholeFile } from '../io/disk.ts';
+import { type Bucket, buckets, type PointTxn } from './backend.ts';
+import { writeCheckpoint } from './checkpoint-file.ts';
+import {
+  keyCountOf,
+  type Meta,
+  newestMeta,
+  nodeAt,
+  readRoot,
+  type TreeRoot,
+  tableNameAt,
+  valueStartAt,
+  writeLastPage,
+  writeRoot,
+} from './lmdb-page.ts';
+import { assertKey, ChunkPool, hashKey, PendingWrites } from './pending-writes.ts';
+import { checkpointName, dataName, metaBytes, pageBytes } from './prepare-file.ts';
+import { NewPages, TreeBuilder } from './tree-builder.ts';
+
+const writeBytesMin = 4 * 1024 * 1024;
+/** History records never change. The others grow, and would split every leaf that is full. */
+const leafFill = { history: 1, others: 7 / 8 };
+
+/**
+ * Fills a new, closed store by writing its pages directly: each page once, in file order, while the
+ * next ones are being laid out. History goes straight to the file. The other buckets stay in memory
+ * until `finish`, so the caller must watch `heldBytes`. A crash leaves a useless store.
+ */
+export class BulkLoad implements PointTxn {
+  readonly #disk: Disk;
+  readonly #dir: string;
+  readonly #file: DiskFile;
+  /** The empty store as lmdb made it. Only its tables' roots and its size change. */
+  readonly #head: Buffer;
+  readonly #meta: Meta;
+  readonly #pages: NewPages;
+  readonly #history: TreeBuilder;
+  readonly #held = new PendingWrites(new ChunkPool(0));
+  #lastKey = Buffer.alloc(0);
+  #writing = Promise.resolve();
+
+  static async open(disk: Disk, dir: string): Promise<BulkLoad> {
+    const head = Buffer.from(await readWholeFile(disk, `${dir}/${dataName}`));
+    return new BulkLoad(disk, dir, await disk.open(`${dir}/${dataName}`, 'write'), head);
+  }
+
+  private constructor(disk: Disk, dir: string, file: DiskFile, head: Buffer) {
+    this.#disk = disk;
+    this.#dir = dir;
+    this.#file = file;
+    this.#meta = newestMeta(head);
+    this.#head = head.subarray(0, (this.#meta.lastPage + 1) * pageBytes);
+    this.#pages = new NewPages(this.#meta.lastPage + 1, this.#meta.transaction);
+    this.#history = new TreeBuilder(this.#pages, leafFill.history);
+  }
+
+  get heldBytes(): number {
+    return this.#held.bytes;
+  }
+
+  /** History cannot be read back. */
+  get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
+    const id = this.#held.find(bucket, key, hashKey(bucket, key));
+    return id < 0 ? undefined : this.#held.valueOf(id);
+  }
+
+  put(bucket: Bucket, key: Uint8Array, value: Uint8Array): void {
+    this.#held.set(bucket, key, value);
+  }
+
+  delete(bucket: Bucket, key: Uint8Array): void {
+    this.#held.set(bucket, key, undefined);
+  }
+
+  append(bucket: Bucket, key: Uint8Array, value: Uint8Array): void {
+    assert(bucket === 'history', 'a bulk load appends to the history');
+    assertKey(key);
+    if (compareBytes(this.#lastKey, key) >= 0) throw new Error('the revisions do not ascend');
+    if (this.#lastKey.length !== key.length) this.#lastKey = Buffer.alloc(key.length);
+    copyBytes(key, 0, key.length, this.#lastKey, 0);
+    this.#history.add(key, 0, key.length, value, 0, value.length);
+  }
+
+  /** Waits for the previous write and starts the next one, if enough pages are ready. */
+  async flush(bytesMin = writeBytesMin): Promise<void> {
+    if (this.#pages.filledBytes < bytesMin) return;
+    await this.#writing;
+    const { bytes, position } = this.#pages.take();
+    this.#writing = this.#file.writeDurably(bytes, position);
+    this.#writing.catch(() => {}); // The next flush or `finish` reports it.
+  }
+
+  /** Leaves a durable store with a checkpoint. */
+  async finish(): Promise<void> {
+    this.#setRoot('history', this.#history.finish());
+    for (const bucket of buckets) this.#setRoot(bucket, await this.#buildHeld(bucket));
+    await this.flush(1);
+    await this.#writing;
+    writeLastPage(this.#head, this.#meta.slot, this.#pages.nextPage - 1);
+    await this.#file.write(this.#head, 0);
+    await this.#file.sync();
+    const metaPages = this.#head.subarray(0, metaBytes);
+    await writeCheckpoint(this.#disk, this.#dir, checkpointName, { isWhole: true, metaPages });
+  }
+
+  async close(): Promise<void> {
+    this.#held.release();
+    await Promise.allSettled([this.#writing]);
+    await this.#file.close();
+  }
+
+  async #buildHeld(bucket: Bucket): Promise<TreeRoot> {
+    const tree = new TreeBuilder(this.#pages, leafFill.others);
+    for (const id of this.#held.inOrder(bucket)) {
+      const { key, keyStart, keyLength, value, valueStart, valueLength } = this.#held.changeOf(id);
+      if (value !== undefined) tree.add(key, keyStart, keyLength, value, valueStart, valueLength);
+      if (this.#pages.filledBytes >= writeBytesMin) await this.flush();
+    }
+    return tree.finish();
+  }
+
+  #setRoot(bucket: Bucket, { page, ...counts }: TreeRoot): void {
+    if (page === undefined) return;
+    const { tables } = this.#meta;
+    assert(tables.page !== undefined && tables.depth === 1, 'one page lists all tables');
+    const list = this.#head.subarray(tables.page * pageBytes);
+    const nodes = Array.from({ length: keyCountOf(list) }, (_, i) => nodeAt(list, i));
+    const node = nodes.find((at) => tableNameAt(list, at) === bucket);
+    assert(node !== undefined, `the store has a table ${bucket}`);
+    const rootAt = valueStartAt(list, node);
+    assert(readRoot(list, rootAt).entries === 0, 'a bulk load fills empty tables');
+    writeRoot(list, rootAt, { page, ...counts });
+  }
+}
