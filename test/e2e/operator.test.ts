@@ -135,14 +135,18 @@ step('the quickstart becomes three ready members under restricted pod security',
 });
 
 step('once formed its founders join from then on, and none was restarted for it', async () => {
+  const key = 'etcd-ts.dev/initial-cluster-state';
   const members = await until('founders that were told to join', async () => {
     const sets = await statefulSetsOf(quickstart);
-    const key = 'etcd-ts.dev/initial-cluster-state';
     return sets.every(({ metadata }) => metadata?.annotations?.[key] === 'existing') && sets;
   });
   for (const { spec } of members) assert.equal(spec?.updateStrategy?.type, 'OnDelete');
-  for (const pod of await podsOf(api, quickstart)) {
-    assert.equal(pod.metadata?.annotations?.['etcd-ts.dev/initial-cluster-state'], 'existing');
+  // The operator patches each pod after its StatefulSet.
+  const pods = await until('pods that were told to join', async () => {
+    const found = await podsOf(api, quickstart);
+    return found.every(({ metadata }) => metadata?.annotations?.[key] === 'existing') && found;
+  });
+  for (const pod of pods) {
     assert.equal(pod.status?.containerStatuses?.[0]?.restartCount, 0);
     assert.match(nameOf(pod), /^quickstart-[012]-0$/);
   }

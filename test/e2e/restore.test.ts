@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict';
 import { after } from 'node:test';
-import type { V1PersistentVolumeClaim, V1StatefulSet } from '@kubernetes/client-node';
+import type { V1PersistentVolumeClaim, V1Pod, V1StatefulSet } from '@kubernetes/client-node';
 import { utf8Bytes } from '../../src/base/bytes.ts';
 import { readEtcdBackup } from '../../src/operator/api/etcd-backup.ts';
 import type { EtcdClusterStatus } from '../../src/operator/api/etcd-cluster.ts';
@@ -89,6 +89,10 @@ step('a backup that is damaged stops no member', async () => {
     new Set((await podsOf(api, main)).map(({ metadata }) => metadata?.uid));
   const before = await uidsOf();
   await applyManifest(damagingPod());
+  await until('the damaged copy is written', async () => {
+    const pod = await api.get<V1Pod>(resources.pod, { namespace, name: 'damage' });
+    return pod?.status?.phase === 'Succeeded';
+  });
   const name = `${backup.name}-damaged`;
   const restore = { destination, name, replaces: former };
   await applyManifest(manifestOf(main, { size: 3, restore }));
@@ -143,8 +147,10 @@ step('a running cluster goes back to its backup, whenever its operator is killed
 
 step('a member that loses its volume gets current data, not the backup', async () => {
   await withClient(main, (client) => client.put('key/1', 'newer'));
-  const { clusterID } = await settled(main, 3);
+  const { clusterID, members } = await settled(main, 3);
   const name = 'main-0';
+  const victim = members.find((member) => member.name === name);
+  assert.ok(victim !== undefined);
   const lost = (await claimsOf(main)).find(
     ({ metadata }) =>
       metadata?.labels?.['etcd-ts.dev/member'] === name && !isReplaced(metadata.labels),
@@ -154,6 +160,10 @@ step('a member that loses its volume gets current data, not the backup', async (
   await kubectl('delete', 'pod', '-n', namespace, `${name}-0`, '--wait=false');
   await until('the volume is gone', async () => {
     return (await claimsOf(main)).every(({ metadata }) => metadata?.uid !== before);
+  });
+  // The status may still be the healthy one from before the loss.
+  await until('another member in its place', async () => {
+    return (await clusterObject(api, main))?.status?.members.every(({ id }) => id !== victim.id);
   });
   const status = await settled(main, 3);
   assert.equal(status.clusterID, clusterID);
