@@ -103,7 +103,7 @@ export async function runWrites(
 
 /** Writes keys `from` to `keyCount` once, up to 100 in a transaction, and checks that they are there. */
 export async function loadKeys(
-  target: Target,
+  target: Pick<Target, 'endpoint' | 'client'>,
   keyCount: number,
   { bytes = valueBytes, from: first = 0 } = {},
 ): Promise<void> {

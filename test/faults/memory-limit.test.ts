@@ -22,9 +22,10 @@ import {
   encodeCompactionRequest,
   encodeDeleteRangeRequest,
   encodeTxnRequest,
+  type RequestOpInit,
 } from '../../src/etcd/proto/generated/etcdserverpb.ts';
 import { type Contender, install } from '../bench/contender.ts';
-import { keyAt, putPath, putRequests, txnPath, valueAt } from '../bench/keyspace.ts';
+import { keyAt, loadKeys, putPath, putRequests, txnPath, valueAt } from '../bench/keyspace.ts';
 import { runUnaryLoad } from '../bench/load/unary-load.ts';
 import { Watchers } from '../bench/load/watchers.ts';
 import { median } from '../bench/report.ts';
@@ -148,6 +149,26 @@ test('a member limited to 256 MiB takes requests of the largest size', { skip },
   note('a watch of small changes with large previous values');
 });
 
+test('a member refuses responses beyond its limit and keeps running', { skip }, async (t) => {
+  const { first, client } = await startLimited(t, 1, 256);
+  const keys = 6_000;
+  await loadKeys({ endpoint: first.endpoint, client }, keys, { bytes: 50_000 });
+  const upTo = (share: number) => ({ key: keyAt(0), rangeEnd: keyAt(Math.floor(keys * share)) });
+  const refused = (call: Promise<unknown>) => assert.rejects(call, /no memory for a response/);
+  const txn = (success: RequestOpInit[]) =>
+    client.call(txnPath, encodeTxnRequest({ success }), decodeTxnResponse);
+  await refused(client.range(upTo(1)));
+  await Promise.all(Array.from({ length: 6 }, () => refused(client.range(upTo(1)))));
+  await refused(client.range({ ...upTo(1), sortOrder: 2 }));
+  const put = { requestPut: { key: keyAt(keys) } };
+  await refused(txn([{ requestRange: upTo(0.45) }, put]));
+  await refused(txn([...Array.from({ length: 127 }, () => ({ requestRange: upTo(0.006) })), put]));
+  assert.equal((await client.range({ key: keyAt(keys) })).kvs[0]?.version, 2);
+  assert.equal((await client.range(upTo(0.1))).kvs.length, keys / 10);
+  await refused(txn([{ requestDeleteRange: { ...upTo(1), prevKv: true } }]));
+  assert.equal((await client.range(upTo(1))).count, 0);
+});
+
 test('three members limited to 128 MiB each serve with flat memory', { skip }, async (t) => {
   const { members, first, client } = await startLimited(t, 3, 128);
   const keys = 1_000;
@@ -175,6 +196,7 @@ test('three members limited to 128 MiB each serve with flat memory', { skip }, a
   // The first third is the warm-up, in which caches fill.
   const third = Math.floor(samples.length / 3);
   const [middle, last] = [median(samples.slice(third, -third)), median(samples.slice(-third))];
+  t.diagnostic(`${samples.length * keys} writes; median MiB ${middle}, then ${last}`);
   t.diagnostic(`MiB in the last rounds: ${samples.slice(-30).join(' ')}`);
   assert.ok(last < middle + 16, `memory grew from ${middle} to ${last} MiB`);
 });

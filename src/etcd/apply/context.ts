@@ -41,20 +41,33 @@ export class ApplyContext {
   /** Reads a range for the response; returns undefined if that would make it too large. */
   range(request: RangeQuery): RangeResult | undefined {
     try {
-      const result = this.write.range(request, this.#answerBytesMax);
+      const result = this.write.range(request, this.#answerBytesMax, this.state.store.answerRoom);
       for (const chunk of result.chunks) this.collect(chunk.length);
       return this.refusal === undefined ? result : undefined;
     } catch (error) {
-      if (!(error instanceof StatusError)) throw error;
-      this.refusal = error;
+      this.#refuse(error);
       return undefined;
     }
   }
 
-  /** Counts bytes against the response size limit. */
+  /** Counts bytes against the response size limit and the member's memory. */
   collect(bytes: number): void {
     this.#answerBytes += bytes;
-    if (this.#answerBytes <= this.#answerBytesMax) return;
-    this.refusal ??= answerTooLarge(this.#answerBytes, this.#answerBytesMax);
+    if (this.refusal !== undefined) return;
+    if (this.#answerBytes > this.#answerBytesMax) {
+      this.refusal = answerTooLarge(this.#answerBytes, this.#answerBytesMax);
+      return;
+    }
+    try {
+      // The response of a write is copied into one buffer at the end.
+      this.state.store.answerRoom?.(this.#answerBytes, bytes, this.#answerBytes);
+    } catch (error) {
+      this.#refuse(error);
+    }
+  }
+
+  #refuse(error: unknown): void {
+    if (!(error instanceof StatusError)) throw error;
+    this.refusal = error;
   }
 }

@@ -21,9 +21,11 @@ import { PageWaits, processPageFacts } from '../state/page-waits.ts';
 import { fileDescriptors, StateMeter } from '../state/state-meter.ts';
 import { StorageWatch } from '../storage/storage-watch.ts';
 import { clientConnectionsMax } from '../transport/connection-limit.ts';
+import { answerRoom } from './answer-room.ts';
 import { type MemberAuth, openAuth } from './auth.ts';
 import { tryPortsAtFirst } from './listening-trial.ts';
 import { walMetrics } from './metrics.ts';
+import { NodeMemory } from './process-memory.ts';
 import { type MemberSecurity, openSecurity } from './security.ts';
 
 /** A member's files, keys and meters: opened and checked, with nothing running yet. */
@@ -109,6 +111,7 @@ async function openState(
       intervalMs: config.gates.LeaseCheckpoint ? limits.leaseCheckpointMs : undefined,
       areStored: config.gates.LeaseCheckpointPersist,
     },
+    answerRoom: answerRoom(new NodeMemory(), process.constrainedMemory(), log),
     waitsForDisk: () => waits.areFrequent,
     compactionBatch: {
       recordsMax: config.compactionBatchLimit,

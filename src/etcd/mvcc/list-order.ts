@@ -17,7 +17,12 @@ export type Arranged = {
   readonly isCut: boolean;
 };
 
-export function arrange(chunks: readonly Uint8Array[], query: RangeQuery): Arranged {
+/** `allocating` is told the size of the copy before it is made, and may throw. */
+export function arrange(
+  chunks: readonly Uint8Array[],
+  query: RangeQuery,
+  allocating?: (bytes: number) => void,
+): Arranged {
   let entries = entriesIn(chunks);
   if (hasFilters(query)) entries = entries.filter((entry) => passesFilters(query, entry));
   if (!isKeyOrder(query)) entries.sort(comparatorFor(query));
@@ -26,6 +31,7 @@ export function arrange(chunks: readonly Uint8Array[], query: RangeQuery): Arran
   const { length } = entries;
   // Values were read for sorting and must now be removed from a `keys_only` response.
   const dropsValues = query.keysOnly && query.sortTarget === RangeRequest_SortTarget.VALUE;
+  if (!dropsValues) allocating?.(shortBytes(entries));
   return { chunks: dropsValues ? entries.map(keyOnly) : together(entries), length, isCut };
 }
 
@@ -96,10 +102,14 @@ function together(entries: readonly EntryFields[]): Uint8Array[] {
   return chunks;
 }
 
-function copied(entries: readonly EntryFields[]): Uint8Array {
+function shortBytes(entries: readonly EntryFields[]): number {
   let size = 0;
-  for (const { start, end } of entries) size += end - start;
-  const chunk = Buffer.allocUnsafe(size);
+  for (const { start, end } of entries) if (end - start < LONG_ENTRY_BYTES) size += end - start;
+  return size;
+}
+
+function copied(entries: readonly EntryFields[]): Uint8Array {
+  const chunk = Buffer.allocUnsafe(shortBytes(entries));
   let at = 0;
   for (const { bytes, start, end } of entries) at += bytes.copy(chunk, at, start, end);
   return chunk;

@@ -28,6 +28,12 @@ export type ListUse = {
   fill: Fill | undefined;
 };
 
+/**
+ * Is told that a response has grown by `addedBytes` to `answerBytes`, and is about to allocate
+ * `neededBytes`. Throws a StatusError if the member has no memory for it.
+ */
+export type AnswerRoom = (answerBytes: number, addedBytes: number, neededBytes?: number) => void;
+
 /** The state that a read sees. */
 export type ReadPoint = {
   readonly txn: ReadTxn;
@@ -37,6 +43,7 @@ export type ReadPoint = {
   readonly compactRevision: number;
   /** Absent in a write transaction, whose changes the cache has not seen. */
   readonly lists?: ListUse | undefined;
+  readonly room?: AnswerRoom | undefined;
 };
 
 /** Half-open; `to` undefined: to the end. */

@@ -24,6 +24,8 @@ export type RangeResult = {
 };
 
 const UNBOUNDED = Number.POSITIVE_INFINITY;
+/** What the heap holds for each entry while a list is sorted or filtered. */
+const SORTED_ENTRY_BYTES = 160;
 
 /** Reads a whole range synchronously. */
 export function readRange(point: ReadPoint, query: RangeQuery, bytesMax: number): RangeResult {
@@ -108,7 +110,9 @@ function listResult(point: ReadPoint, query: RangeQuery, scan: RangeScan): Range
     const { chunks, length } = scan;
     return { chunks, length, count, more: count > length, revision };
   }
-  const { chunks, length, isCut } = arrange(scan.chunks, query);
+  const allocating = (bytes: number): void => point.room?.(scan.sizeBytes, 0, bytes);
+  allocating(scan.length * SORTED_ENTRY_BYTES);
+  const { chunks, length, isCut } = arrange(scan.chunks, query, allocating);
   const more = limitsFirst(query) ? count > length : isCut;
   return { chunks, length, count, more, revision };
 }

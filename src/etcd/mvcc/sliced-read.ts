@@ -78,6 +78,8 @@ export class SlicedRead<T> {
   readonly #point: Omit<ReadPoint, 'txn'>;
   readonly #bounds: ReadBounds;
   readonly #steps: ReadSteps<T>;
+  /** Many small ranges can add up to a large response. */
+  #resultBytes = 0;
   #query: RangeQuery | undefined;
   #list: BegunList | undefined;
   #result: { readonly value: T } | undefined;
@@ -128,6 +130,9 @@ export class SlicedRead<T> {
       const result = this.#rangeOf(txn, this.#query, budget);
       if (result === undefined) return;
       this.#list = undefined;
+      const bytes = sizeOf(result.chunks);
+      this.#resultBytes += bytes;
+      if (this.ranges > 1) this.#point.room?.(this.#resultBytes, bytes);
       this.#take(this.#steps.next(result));
     }
   }

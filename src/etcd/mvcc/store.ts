@@ -19,7 +19,7 @@ import { type HashKvAnswer, type HashKvResult, hashKvOf } from './hash-kv.ts';
 import { keyValueOf, readHistoryHeader } from './history-record.ts';
 import { KeyIndex } from './key-index.ts';
 import { ReadAhead } from './read-ahead.ts';
-import type { RangeQuery, ReadPoint } from './read-point.ts';
+import type { AnswerRoom, RangeQuery, ReadPoint } from './read-point.ts';
 import { isPointRead, type RangeResult, readKey, readRange } from './read-view.ts';
 import { etcdRevisionKey, historyKey, mainOf, subOf } from './revision.ts';
 import {
@@ -61,6 +61,7 @@ export type StoreOptions = {
   /** Defaults to the values in limits.ts. */
   readonly listCache?: BlockCacheBounds;
   readonly readBounds?: ReadBounds;
+  readonly answerRoom?: AnswerRoom | undefined;
   /** Whether the store is disk-bound; see ReadAhead. */
   readonly waitsForDisk?: () => boolean;
   readonly hashes?: HashObserver;
@@ -138,6 +139,10 @@ export class MvccStore {
   get keyCount(): number {
     this.#keys ??= this.#backend.read((txn) => this.#index.countLive(txn, emptyBytes, undefined));
     return this.#keys;
+  }
+
+  get answerRoom(): AnswerRoom | undefined {
+    return this.#options.answerRoom;
   }
 
   /** The size of the list cache. */
@@ -371,6 +376,7 @@ export class MvccStore {
       currentRevision: this.#currentRevision,
       compactRevision: this.#compactRevision,
       lists: { cache: this.#lists, reader: this.#lists.newReader(), fill: undefined },
+      room: this.answerRoom,
     };
   }
 

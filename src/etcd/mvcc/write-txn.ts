@@ -13,7 +13,7 @@ import {
   writeKeyValue,
 } from './key-value.ts';
 import { readKeyValue } from './live-version.ts';
-import type { RangeQuery } from './read-point.ts';
+import type { AnswerRoom, RangeQuery } from './read-point.ts';
 import { keyRange } from './read-point.ts';
 import { type RangeResult, readRange } from './read-view.ts';
 import { historyKeyBytes, type Revision, writeHistoryKey } from './revision.ts';
@@ -71,8 +71,8 @@ export class MvccWriteTxn {
     return this.#changes === undefined ? this.#before : this.#before + 1;
   }
 
-  /** Throws StatusError if the response would exceed `bytesMax`. */
-  range(query: RangeQuery, bytesMax: number): RangeResult {
+  /** Throws StatusError if the response would exceed `bytesMax` or `room`. */
+  range(query: RangeQuery, bytesMax: number, room?: AnswerRoom): RangeResult {
     this.asked.ranges += 1;
     return readRange(
       {
@@ -80,6 +80,7 @@ export class MvccWriteTxn {
         index: this.#index,
         currentRevision: this.revision,
         compactRevision: this.#compactRevision,
+        room,
       },
       query,
       bytesMax,

@@ -17,6 +17,7 @@ import type { Disk } from '../io/disk.ts';
 import type { LeaseCheckpoints } from '../lease/lessor.ts';
 import type { BlockCacheBounds } from '../mvcc/block-cache.ts';
 import type { CompactionBatch } from '../mvcc/compaction.ts';
+import type { AnswerRoom } from '../mvcc/read-point.ts';
 import type { HashObserver } from '../mvcc/store.ts';
 import type { SnapshotDatabase } from '../peer/transport.ts';
 import type { ConfState } from '../proto/generated/raftpb.ts';
@@ -56,6 +57,7 @@ export type LiveStateOptions = {
   readonly leaseTtlSecondsMin: number;
   readonly leaseCheckpoints?: LeaseCheckpoints;
   readonly compactionBatch?: CompactionBatch;
+  readonly answerRoom?: AnswerRoom | undefined;
   readonly waitsForDisk?: () => boolean;
   readonly quotaBytes: number | undefined;
   readonly learnersMax: number;
@@ -331,7 +333,7 @@ async function openState(
   path: string,
   memberId: bigint,
 ): Promise<OpenState> {
-  const { leaseTtlSecondsMin, leaseCheckpoints, tokens, learnersMax } = options;
+  const { leaseTtlSecondsMin, leaseCheckpoints, tokens, learnersMax, answerRoom } = options;
   const { disk, log, clock, meter } = options;
   const open = async (dir: string): Promise<WriteBehindBackend> =>
     new WriteBehindBackend(await openBackend(options, dir), clock);
@@ -346,7 +348,7 @@ async function openState(
         'compact-revision': compactRevision,
       }),
   };
-  const common = { yieldToLoop, clock, tokens, listCache, hashes, learnersMax };
+  const common = { yieldToLoop, clock, tokens, listCache, hashes, learnersMax, answerRoom };
   const leases = {
     ...(leaseCheckpoints && { leaseCheckpoints }),
     ...(options.compactionBatch && { compactionBatch: options.compactionBatch }),

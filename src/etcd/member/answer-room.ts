@@ -1,0 +1,46 @@
+import type { Log } from '../../base/log.ts';
+import { Code, StatusError } from '../errors.ts';
+import type { AnswerRoom } from '../mvcc/read-point.ts';
+import type { ProcessMemory } from './process-memory.ts';
+
+const MIB = 1024 * 1024;
+/** Smaller responses are never refused. Memory is measured whenever larger ones grow by as much. */
+const STEP_BYTES = 2 * MIB;
+/** An eighth of the limit, or this much, stays for writes, sockets and the pages being read. */
+const RESERVE_BYTES_MAX = 128 * MIB;
+
+/**
+ * Refuses a response before it gets the member killed at its memory limit. The measure is the
+ * process's memory, so it covers all responses that are being built or wait for slow clients.
+ * Undefined without a limit, when `limitBytes` is 0 or huge.
+ */
+export function answerRoom(
+  memory: Pick<ProcessMemory, 'anonymousBytes' | 'collect' | 'trim'>,
+  limitBytes: number,
+  log: Log,
+): AnswerRoom | undefined {
+  if (limitBytes <= 0 || !Number.isSafeInteger(limitBytes)) return undefined;
+  const usableBytes = limitBytes - Math.min(limitBytes / 8, RESERVE_BYTES_MAX);
+  let unmeasuredBytes = 0;
+  return (answerBytes, addedBytes, neededBytes = 0) => {
+    if (answerBytes < STEP_BYTES) return;
+    unmeasuredBytes += addedBytes > 0 ? addedBytes : neededBytes;
+    if (unmeasuredBytes < STEP_BYTES) return;
+    unmeasuredBytes = 0;
+    if (memory.anonymousBytes() + neededBytes <= usableBytes) return;
+    // V8 frees dead buffers on another thread; the second collection waits for that.
+    memory.collect('plain');
+    memory.collect('young');
+    memory.trim();
+    // Some room must be left, or each further step would cost another collection.
+    if (memory.anonymousBytes() + neededBytes + 2 * STEP_BYTES <= usableBytes) return;
+    const fields = { 'response-bytes': answerBytes, 'memory-limit-bytes': limitBytes };
+    log.warn('refused a response that does not fit into the memory limit', fields);
+    throw new StatusError(
+      Code.resourceExhausted,
+      `etcdserver: no memory for a response of more than ${Math.floor(answerBytes / MIB)} MiB ` +
+        `under the member's limit of ${Math.floor(limitBytes / MIB)} MiB: ask for fewer keys at ` +
+        'once, or raise the limit; any writes of this request were applied',
+    );
+  };
+}
