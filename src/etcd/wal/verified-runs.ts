@@ -17,7 +17,7 @@ const RUNS_MAX = 65_536;
 /**
  * Lets the second pass over a log skip what the first has verified. The kernel may have dropped
  * pages that the disk lost in between, so a run counts only while its bytes have the same checksum.
- * That one checksum costs a tenth of those of its records.
+ * That one checksum is much cheaper than those of its records.
  */
 export class VerifiedRuns {
   /** By the running CRC before the run. */
