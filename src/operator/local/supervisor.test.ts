@@ -9,8 +9,9 @@ import { until } from '../../../test/support/until.ts';
 import { maybeRunningProcess, writeProcessRecord } from './process-record.ts';
 import { type ProcessPlan, Supervisor } from './supervisor.ts';
 
-/** Scripts that announce their start and wait, or exit at once. */
-const waits = 'echo started; trap "exit 0" TERM; while :; do sleep 0.05; done';
+/** Tests send signals once they read "started", so a trap must be set before that. */
+const loop = 'echo started; while :; do sleep 0.05; done';
+const waits = `trap "exit 0" TERM; ${loop}`;
 const ends = 'exit 3';
 
 function setUp(t: TestContext, script: string) {
@@ -125,10 +126,7 @@ test('a stopped process gets SIGTERM and is not restarted', async (t) => {
 });
 
 test('a process that ignores SIGTERM is killed', async (t) => {
-  const { clock, supervise, started } = setUp(
-    t,
-    `trap '' TERM; ${waits.replace(/trap "[^;]*;/, '')}`,
-  );
+  const { clock, supervise, started } = setUp(t, `trap '' TERM; ${loop}`);
   const supervisor = supervise();
   await started();
   const stopping = supervisor.stop();
