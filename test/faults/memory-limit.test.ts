@@ -36,6 +36,7 @@ import { MemberProcess } from '../support/processes/member-process.ts';
 import { repositoryRoot } from '../support/processes/peers.ts';
 import { until } from '../support/until.ts';
 
+const deletePath = '/etcdserverpb.KV/DeleteRange';
 const soakMs = 1_000 * Number(process.env['SOAK_SECONDS'] ?? 0);
 const [groups, limitFile] = existsSync('/sys/fs/cgroup/cgroup.controllers')
   ? ['/sys/fs/cgroup', 'memory.max']
@@ -71,7 +72,7 @@ async function startLimited(t: TestContext, size: number, limitMib: number) {
       clientPort: await freePort(),
       peerPort: await freePort(),
       // A slow machine must cause neither an election nor a request timeout.
-      flags: ['--election-timeout=3000'],
+      flags: [`--election-timeout=${size === 1 ? 20_000 : 3_000}`],
       runBy: ['sh', '-c', `echo $$ >${group}/cgroup.procs && exec "$0" "$@"`],
     });
     members.push(member);
@@ -135,11 +136,7 @@ test('a member limited to 256 MiB takes requests of the largest size', { skip },
   assert.ok((await receiveSnapshot(first.endpoint)) > 256);
   note('a snapshot');
   const deletion = encodeDeleteRangeRequest({ ...some, rangeEnd: keyAt(8), prevKv: true });
-  const { prevKvs, header } = await client.call(
-    '/etcdserverpb.KV/DeleteRange',
-    deletion,
-    decodeDeleteRangeResponse,
-  );
+  const { prevKvs, header } = await client.call(deletePath, deletion, decodeDeleteRangeResponse);
   assert.equal(prevKvs.length, 8);
   note('a deletion');
   for (let i = 8; i < keys; i += 1) await client.put(Buffer.from(keyAt(i)).toString(), 'short');
@@ -165,8 +162,29 @@ test('a member refuses responses beyond its limit and keeps running', { skip }, 
   await refused(txn([...Array.from({ length: 127 }, () => ({ requestRange: upTo(0.006) })), put]));
   assert.equal((await client.range({ key: keyAt(keys) })).kvs[0]?.version, 2);
   assert.equal((await client.range(upTo(0.1))).kvs.length, keys / 10);
-  await refused(txn([{ requestDeleteRange: { ...upTo(1), prevKv: true } }]));
+  const watchers = new Watchers(first.endpoint, [[[{ ...upTo(1), prevKv: true }]]]);
+  t.after(() => watchers.close());
+  await watchers.created(1);
+  await Promise.all([
+    refused(watchers.delivered(keys)),
+    refused(txn([{ requestDeleteRange: { ...upTo(1), prevKv: true } }])),
+  ]);
   assert.equal((await client.range(upTo(1))).count, 0);
+});
+
+test('a deletion beyond the limit is refused, and its parts run in turn', { skip }, async (t) => {
+  const { first, client } = await startLimited(t, 1, 128);
+  const [keys, part] = [180_000, 45_000];
+  await loadKeys({ endpoint: first.endpoint, client }, keys, { bytes: 8 });
+  const remove = async (from: number, count: number): Promise<number> => {
+    const request = encodeDeleteRangeRequest({ key: keyAt(from), rangeEnd: keyAt(from + count) });
+    return (await client.call(deletePath, request, decodeDeleteRangeResponse)).deleted;
+  };
+  await assert.rejects(remove(0, keys), /no memory to delete more than 47\d{3} of these keys/);
+  const deleted = await Promise.all([0, 1, 2, 3].map((i) => remove(i * part, part)));
+  assert.deepEqual(deleted, [part, part, part, part]);
+  assert.equal(await remove(0, keys), 0);
+  t.diagnostic(`${anonymousMib(first)} MiB after the deletions`);
 });
 
 test('three members limited to 128 MiB each serve with flat memory', { skip }, async (t) => {

@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import { requestEntry, StateMachine } from '../../../test/support/member/state-machine.ts';
 import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
 import { emptyBytes, utf8Bytes, utf8Text } from '../../base/bytes.ts';
+import { limits } from '../config/limits.ts';
 import {
   AlarmRequest_AlarmAction as Action,
   AlarmType,
@@ -210,4 +211,17 @@ void test('a put that keeps the value of a key which its transaction has deleted
   }
   assert.equal(machine.apply({ txn: { success: [gone('c'), kept] } }).changes.length, 1);
   assert.equal(machine.apply({ txn: { success: [kept, gone('a')] } }).changes.length, 2);
+});
+
+test('a batch ends with the entry that changes many keys, and stores that entry’s index', async () => {
+  const machine = new StateMachine(new MemoryBackend());
+  const success = Array.from({ length: limits.applyChangesMax }, (_, i) => ({
+    requestPut: { key: utf8Bytes(String(1e6 + i)) },
+  }));
+  const later = { ...requestEntry(2, 2n, { put: { key: utf8Bytes('k') } }), term: 2 };
+  const entries = [requestEntry(1, 1n, { txn: { success } }), later];
+  assert.equal(machine.applier.applyBatch(entries, () => false, 0).length, 1);
+  await machine.restart();
+  assert.deepEqual([machine.applier.appliedIndex, machine.applier.appliedTerm], [1, 1]);
+  assert.equal(machine.applyEntry(later).changes[0]?.main, 3);
 });

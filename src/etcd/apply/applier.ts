@@ -145,7 +145,8 @@ export class Applier {
    * Applies committed entries in order in one backend transaction, which also stores the applied
    * index and term: after a crash an entry is applied entirely or not at all. A rejected request
    * becomes its entry's outcome; any other error (undecodable bytes, a failing disk) is thrown and
-   * the member must stop. `ownRequest` saves decoding entries that this member proposed.
+   * the member must stop. `ownRequest` saves decoding entries that this member proposed. The
+   * batch ends early once it has changed many keys; the caller applies the rest later.
    */
   applyBatch(
     entries: readonly Entry[],
@@ -154,13 +155,13 @@ export class Applier {
     ownRequest: (entry: Entry) => OwnRequest | undefined = noOwnRequest,
     timing: Pick<RequestTiming, 'applied'> = untimed,
   ): readonly AppliedEntry[] {
-    const last = entries.at(-1);
-    if (last === undefined) return [];
+    if (entries.length === 0) return [];
     const { backend, store } = this.#state;
     const sizeBytes = this.#sizeForQuota(entries);
     const applied: AppliedEntry[] = [];
     const scheduled: Scheduled[] = [];
-    let index = this.#applied.index;
+    let { index, term } = this.#applied;
+    let changes = 0;
     backend.write((txn) => {
       const { answerBytesMax = limits.answerBytesMax } = this.#options;
       const context = new ApplyContext(this.#state, store.begin(txn), nowMs, answerBytesMax);
@@ -170,11 +171,15 @@ export class Applier {
         if (entry.index !== index) {
           throw broken(`entry ${entry.index} follows applied entry ${index - 1}`);
         }
-        applied.push(this.#applyEntry(batch, entry));
+        term = entry.term;
+        const result = this.#applyEntry(batch, entry);
+        applied.push(result);
+        changes += result.changes.length;
+        if (changes >= limits.applyChangesMax) break;
       }
-      writeApplied(txn, last);
+      writeApplied(txn, { index, term });
     });
-    this.#applied = { index: last.index, term: last.term };
+    this.#applied = { index, term };
     for (const { entry, job } of scheduled) {
       entry.compaction = { revision: job.to, done: store.startCompaction(job) };
     }

@@ -50,7 +50,7 @@ export function checkTxnAllowed(asking: Asking, request: TxnRequest): void {
   for (const op of request.failure) checkOpAllowed(asking, op);
 }
 
-function checkOpAllowed(asking: Asking, op: RequestOp): void {
+export function checkOpAllowed(asking: Asking, op: Partial<RequestOp>): void {
   if (op.requestRange !== undefined) checkRangeAllowed(asking, op.requestRange);
   else if (op.requestPut !== undefined) checkPutAllowed(asking, op.requestPut);
   else if (op.requestDeleteRange !== undefined) checkDeleteAllowed(asking, op.requestDeleteRange);

@@ -67,3 +67,15 @@ void test('a large value is not cached', () => {
   cache.fill('index', utf8Bytes('large'), new Uint8Array(100_000));
   assert.equal(found(cache, utf8Bytes('large')), undefined);
 });
+
+void test('a commit far larger than the cache is not kept, and leaves no outdated value', () => {
+  const pool = new ChunkPool(1);
+  const cache = new ReadCache(pool, bytesMax);
+  cache.fill('index', utf8Bytes('k'), utf8Bytes('old'));
+  const layer = new Layer(pool);
+  layer.writes.set('index', utf8Bytes('k'), new Uint8Array(4 * bytesMax));
+  cache.committed(layer);
+  assert.equal(found(cache, utf8Bytes('k')), undefined);
+  cache.fill('index', utf8Bytes('k'), utf8Bytes('new'));
+  assert.equal(found(cache, utf8Bytes('k')), 'new');
+});

@@ -28,6 +28,8 @@ export class Layer {
 
 /** The cache is split into about this many layers, which keeps lookups short. */
 const layersTarget = 4;
+/** The last commit is kept even if it exceeds the cache, up to this factor. */
+const oversizeMax = 3;
 /** Larger values would evict too many others. */
 const valueBytesMax = 64 * 1024;
 
@@ -56,6 +58,11 @@ export class ReadCache {
   /** Must be called for every commit, in order. */
   committed(layer: Layer): void {
     const { writes } = layer;
+    if (writes.bytes > oversizeMax * this.#bytesMax) {
+      // Every cached value may be outdated by this commit.
+      for (const dropped of this.layers.splice(0)) dropped.release();
+      return;
+    }
     if (writes.bytes >= this.#bytesMax / layersTarget) {
       layer.hold();
       this.layers.unshift(layer);

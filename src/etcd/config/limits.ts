@@ -64,6 +64,19 @@ export const limits = Object.freeze({
   /** Committed entries applied in one transaction: about ten milliseconds of the event loop. */
   raftApplyEntriesMax: 1_000,
   raftApplyBytesMax: 4_194_304,
+  /** A batch ends early with the entry that brings it to this many changed keys. */
+  applyChangesMax: 10_000,
+  /**
+   * The measured peak of a deletion: for each key a fixed part and copies of its name, in events,
+   * pending writes and lmdb's pages. `otherBytes` is the rest of the member.
+   */
+  deletionMemory: Object.freeze({
+    bytesPerKey: 900,
+    keyCopies: 10,
+    /** Few such keys fit a page, so pages are emptier and trees deeper. */
+    longKey: Object.freeze({ bytesMin: 700, copies: 16 }),
+    otherBytes: 80 * 1024 * 1024,
+  }),
   /** Entries prefetched and applied at a time while pages have to be read from disk. */
   slowApplyEntriesMax: 32,
   /** Reads waiting for a quorum at the leader. Members batch theirs, so few are ever needed. */

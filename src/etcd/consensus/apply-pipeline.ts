@@ -70,7 +70,7 @@ export class ApplyPipeline implements StateMachine {
       for (const change of entry.changes) changes.push(change);
     }
     if (changes.length > 0) hub.publish(changes, store.currentRevision);
-    policy.applied(applier.appliedIndex, sumOfBytes(entries));
+    policy.applied(applier.appliedIndex, sumOfBytes(entries.slice(0, applied.length)));
     return applier.appliedIndex;
   }
 

@@ -109,6 +109,24 @@ test('a leader whose entries wait for pages from the disk keeps leading and appl
   assert.equal(answers.at(-1)?.value?.revision, keys.length);
 });
 
+test('the rest of a batch that ended early waits for room, ahead of later entries', async (t) => {
+  const cluster = await clusterOf(t, 3);
+  const leader = cluster.of(1n);
+  const room = Promise.withResolvers<void>();
+  leader.onApply = (key) => {
+    if (key === 'b') leader.room = room.promise;
+  };
+  const answers = [...'abcd'].map((key) => leader.loop.propose(put(key)));
+  await cluster.beats(3);
+  answers.push(leader.loop.propose(put('e')));
+  await cluster.beats(3);
+  assert.deepEqual(leader.keys(), [...'ab']);
+  leader.room = undefined;
+  room.resolve();
+  await Promise.all(answers);
+  assert.deepEqual(leader.keys(), [...'abcde']);
+});
+
 test('followers hear of the last commit after a millisecond without further writes', async (t) => {
   const cluster = await clusterOf(t, 3);
   await cluster.of(1n).loop.propose(put('a'));

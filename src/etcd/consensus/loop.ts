@@ -1,5 +1,5 @@
 import type { Clock } from '../../base/clock.ts';
-import { atEndOfTurn } from '../../base/end-of-turn.ts';
+import { atEndOfTurn, yieldToLoop } from '../../base/end-of-turn.ts';
 import type { Log } from '../../base/log.ts';
 import type { DecodedRequest } from '../apply/applier.ts';
 import { limits } from '../config/limits.ts';
@@ -36,7 +36,7 @@ import { areTooMany } from './too-many-requests.ts';
 /** What the loop applies committed entries to; `ApplyPipeline` in a member. */
 export interface StateMachine {
   readonly appliedIndex: number;
-  /** Applies the entries in order, synchronously, and returns the new applied index. */
+  /** Applies at least the first of the entries, synchronously; returns the new applied index. */
   apply(entries: readonly Entry[]): number;
   /** Prefetches what the entries touch; undefined if that is in memory. Never rejects. */
   readAhead(entries: readonly Entry[]): Promise<void> | undefined;
@@ -544,18 +544,40 @@ export class ConsensusLoop implements Consensus {
    * each batch after its pages were prefetched, so that heartbeats still go out.
    */
   #apply(entries: readonly Entry[]): void {
-    const { raft, machine } = this.#options;
     const batch = entries.slice(0, limits.slowApplyEntriesMax);
-    const loading = machine.readAhead(batch);
-    if (loading === undefined) return raft.appliedTo(machine.apply(entries));
-    void loading.then(() => {
-      this.#handIn(() => {
-        // A snapshot may have superseded these entries.
-        if (!raft.isToApply(batch)) return;
-        raft.appliedTo(machine.apply(batch));
-        if (batch.length < entries.length) this.#apply(entries.slice(batch.length));
-      });
-    });
+    const loading = this.#options.machine.readAhead(batch);
+    if (loading === undefined) this.#applyBatch(entries, entries);
+    else this.#resumeApply(loading, entries, () => this.#applyBatch(batch, entries));
+  }
+
+  /** Applies `batch`, the start of `entries`, as far as the state machine takes it. */
+  #applyBatch(batch: readonly Entry[], entries: readonly Entry[]): void {
+    const { raft, machine } = this.#options;
+    const index = machine.apply(batch);
+    raft.appliedTo(index);
+    const count = index - (entries[0] as Entry).index + 1;
+    if (count === entries.length) return;
+    const rest = entries.slice(count);
+    if (count === batch.length) this.#applyRest(rest);
+    else this.#resumeApply(yieldToLoop(), rest, () => this.#applyRest(rest));
+  }
+
+  /** Waits for room first: a few large deletions together could exceed the memory limit. */
+  #applyRest(entries: readonly Entry[]): void {
+    const room = this.#options.machine.room();
+    if (room === undefined) this.#apply(entries);
+    else this.#resumeApply(room, entries, () => this.#applyRest(entries));
+  }
+
+  /** Runs `apply` after `wait`, unless a snapshot has superseded the entries meanwhile. */
+  #resumeApply(wait: Promise<void>, entries: readonly Entry[], apply: () => void): void {
+    const resume = (): void => {
+      if (this.#options.raft.isToApply(entries)) apply();
+    };
+    wait.then(
+      () => this.#handIn(resume),
+      (error: unknown) => this.#fail(error),
+    );
   }
 
   /**

@@ -66,8 +66,7 @@ export async function replayLog(
     for (let at = 0; at < entries.length; ) {
       const count = nextBatch(entries, at, commit, state, memberId);
       if (count === 0) break;
-      applyAll(applier, entries.slice(at, at + count), nobodyWaits);
-      at += count;
+      at += applySome(applier, entries.slice(at, at + count), nobodyWaits);
       await yieldToLoop();
     }
   } finally {
@@ -91,9 +90,10 @@ function nextBatch(
   return voters.length === 1 && voters[0] === memberId ? 1 : 0;
 }
 
-function applyAll(applier: Applier, entries: readonly Entry[], isAwaited: () => boolean): void {
+/** Returns how many of the entries were applied. */
+function applySome(applier: Applier, entries: readonly Entry[], isAwaited: () => boolean): number {
   try {
-    applier.applyBatch(entries, isAwaited, 0);
+    return applier.applyBatch(entries, isAwaited, 0).length;
   } catch (cause) {
     const [first, last] = [entries[0]?.index, entries.at(-1)?.index];
     throw new DbRefusal(`the log's entries ${first} to ${last} cannot be applied`, { cause });

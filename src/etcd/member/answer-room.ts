@@ -1,4 +1,5 @@
 import type { Log } from '../../base/log.ts';
+import { memoryLimit } from '../../base/memory-share.ts';
 import { Code, StatusError } from '../errors.ts';
 import type { AnswerRoom } from '../mvcc/read-point.ts';
 import type { ProcessMemory } from './process-memory.ts';
@@ -19,7 +20,7 @@ export function answerRoom(
   limitBytes: number,
   log: Log,
 ): AnswerRoom | undefined {
-  if (limitBytes <= 0 || !Number.isSafeInteger(limitBytes)) return undefined;
+  if (memoryLimit(limitBytes) === undefined) return undefined;
   const usableBytes = limitBytes - Math.min(limitBytes / 8, RESERVE_BYTES_MAX);
   let unmeasuredBytes = 0;
   return (answerBytes, addedBytes, neededBytes = 0) => {

@@ -1,5 +1,6 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
+import { memoryLimit } from '../../base/memory-share.ts';
 import { systemRandom } from '../../base/random.ts';
 import { servedEtcdVersion } from '../../version.ts';
 import type { RpcServices } from '../api/grpc/rpcs.ts';
@@ -24,6 +25,7 @@ import { AlarmType } from '../proto/generated/etcdserverpb.ts';
 import { Access } from '../service/access.ts';
 import { AuthService } from '../service/auth.ts';
 import { ClusterService, type ClusterServiceOptions } from '../service/cluster.ts';
+import { DeletionGuard } from '../service/deletion-guard.ts';
 import { DowngradeService } from '../service/downgrade.ts';
 import { FailoverService } from '../service/failover.ts';
 import { KvService, type KvServiceOptions } from '../service/kv.ts';
@@ -62,6 +64,8 @@ type ServiceParts = {
   readonly log: Log;
   readonly timing: RequestTiming;
   readonly metrics: EtcdMetrics;
+  /** Defaults to the container's limit. */
+  readonly memoryLimitBytes?: number | undefined;
 };
 
 type MemberParts = ServiceParts & {
@@ -82,9 +86,10 @@ export function createServices(parts: MemberParts): MemberServices {
 
 /** Wires the services to the log and the current state. Their unit tests run this wiring too. */
 export function createRpcServices(parts: ServiceParts, peers: PeerRequests): RpcServices {
-  const { config, consensus, state, hub, clock } = parts;
+  const { config, consensus, state, hub, clock, memoryLimitBytes = memoryLimit() } = parts;
   const { quotaBytes } = config;
   const currentRevision = (): number => state.current.store.currentRevision;
+  const store = (): MvccStore => state.current.store;
   const access = createAccess(parts);
   const serving = new ServingStatus();
   const space = new SpaceGuard({
@@ -96,8 +101,9 @@ export function createRpcServices(parts: ServiceParts, peers: PeerRequests): Rpc
   const kv: KvServiceOptions = {
     consensus,
     access,
-    store: () => state.current.store,
+    store,
     space,
+    deletions: new DeletionGuard({ ...parts, access, store, memoryLimitBytes }),
     txnOpsMax: config.txnOpsMax,
     compactionDone: parts.compactionDone,
   };
@@ -109,7 +115,7 @@ export function createRpcServices(parts: ServiceParts, peers: PeerRequests): Rpc
     cluster: createClusterService(parts, peers, access),
     maintenance: new MaintenanceService({
       consensus,
-      store: () => state.current.store,
+      store,
       backend: () => state.current.backend,
       members: parts.members,
       alarms: () => state.current.alarms.list(),

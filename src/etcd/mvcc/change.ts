@@ -1,3 +1,4 @@
+import { Slab } from '../../base/slab.ts';
 import { isTombstone, keyValueOf, readHistoryHeader } from './history-record.ts';
 import { deletedKeyValue, keyOf, parseKeyValue } from './key-value.ts';
 import type { Revision } from './revision.ts';
@@ -16,16 +17,62 @@ export type Change = {
   readonly previous: Revision | undefined;
 };
 
+const deletedKeys = new Slab();
+
+/**
+ * The change of a deleted key. One request can make millions, so it builds its views on demand:
+ * keeping them would take four times the memory.
+ */
+export class Deletion implements Change {
+  readonly main: number;
+  readonly sub: number;
+  /** 0 if there was no live version. */
+  readonly #previousMain: number;
+  readonly #previousSub: number;
+  readonly #bytes: Uint8Array;
+  readonly #keyStart: number;
+  readonly #keyEnd: number;
+
+  /** Copies `key` and `previous`. */
+  constructor(main: number, sub: number, key: Uint8Array, previous: Revision | undefined) {
+    this.main = main;
+    this.sub = sub;
+    this.#previousMain = previous?.main ?? 0;
+    this.#previousSub = previous?.sub ?? 0;
+    this.#keyStart = deletedKeys.reserve(key.length);
+    this.#keyEnd = this.#keyStart + key.length;
+    this.#bytes = deletedKeys.bytes;
+    deletedKeys.take(this.#keyStart, this.#keyEnd).set(key);
+  }
+
+  get type(): 1 {
+    return 1;
+  }
+
+  get isCreate(): false {
+    return false;
+  }
+
+  get key(): Uint8Array {
+    return this.#bytes.subarray(this.#keyStart, this.#keyEnd);
+  }
+
+  get keyValue(): Uint8Array {
+    return deletedKeyValue(this.key, this.main);
+  }
+
+  get previous(): Revision | undefined {
+    const main = this.#previousMain;
+    return main === 0 ? undefined : { main, sub: this.#previousSub };
+  }
+}
+
 /** Decodes a history record. */
 export function changeOf(main: number, sub: number, record: Uint8Array): Change {
   const { previous, previousIsTombstone } = readHistoryHeader(record, main);
   const stored = keyValueOf(record);
   const livePrevious = previousIsTombstone ? undefined : previous;
-  if (isTombstone(record)) {
-    const key = keyOf(stored);
-    const keyValue = deletedKeyValue(key, main);
-    return { type: 1, main, sub, key, keyValue, isCreate: false, previous: livePrevious };
-  }
+  if (isTombstone(record)) return new Deletion(main, sub, keyOf(stored), livePrevious);
   const { key, createRevision } = parseKeyValue(stored);
   const isCreate = createRevision === main;
   return { type: 0, main, sub, key, keyValue: stored, isCreate, previous: livePrevious };

@@ -18,6 +18,7 @@ import {
 import { type HashKvAnswer, type HashKvResult, hashKvOf } from './hash-kv.ts';
 import { keyValueOf, readHistoryHeader } from './history-record.ts';
 import { KeyIndex } from './key-index.ts';
+import type { RangeCensus } from './range-census.ts';
 import { ReadAhead } from './read-ahead.ts';
 import type { AnswerRoom, RangeQuery, ReadPoint } from './read-point.ts';
 import { isPointRead, type RangeResult, readKey, readRange } from './read-view.ts';
@@ -194,6 +195,12 @@ export class MvccStore {
   #read<T>(steps: () => ReadSteps<T>, reader: Leaving | undefined): T | Promise<T> {
     const read = this.#begin(steps);
     return read.isComplete ? this.#resultOf(read) : this.#finish(read, steps, reader);
+  }
+
+  /** Counts one slice of keys. Throws Stopped if the store is closed. */
+  advanceCensus(census: RangeCensus): void {
+    this.#checkOpen();
+    this.#backend.read((txn) => census.step(txn, this.#index, limits.readSlice.keysMax));
   }
 
   /**

@@ -1,17 +1,19 @@
+import { assert } from '../../base/assert.ts';
 import { Slab } from '../../base/slab.ts';
 import type { WriteTxn } from '../backend/backend.ts';
 import { attachKey, detachKey } from '../backend/lease-keys.ts';
 import { ValuePlace } from '../backend/value-place.ts';
-import type { Change } from './change.ts';
+import { type Change, Deletion } from './change.ts';
 import { historyHeaderBytesMax, writeHistoryHeader } from './history-record.ts';
-import { decodeLiveKey, IndexUpdate, isTombstoneRecord, type LiveKey } from './index-record.ts';
-import type { KeyIndex } from './key-index.ts';
 import {
-  deletedKeyValue,
-  keyValueOverheadBytesMax,
-  writeKeyOnly,
-  writeKeyValue,
-} from './key-value.ts';
+  decodeLiveKey,
+  IndexHead,
+  IndexUpdate,
+  isTombstoneRecord,
+  type LiveKey,
+} from './index-record.ts';
+import type { KeyIndex } from './key-index.ts';
+import { keyValueOverheadBytesMax, writeKeyOnly, writeKeyValue } from './key-value.ts';
 import { readKeyValue } from './live-version.ts';
 import type { AnswerRoom, RangeQuery } from './read-point.ts';
 import { keyRange } from './read-point.ts';
@@ -24,6 +26,7 @@ type Revisions = { readonly currentRevision: number; readonly compactRevision: n
 const noChanges: readonly Change[] = [];
 const records = new Slab();
 const scratchUpdate = new IndexUpdate();
+const scratchHead = new IndexHead();
 const scratchPlace = new ValuePlace();
 const scratchKey = Buffer.alloc(historyKeyBytes);
 
@@ -173,24 +176,28 @@ export class MvccWriteTxn {
     this.asked.deletes += 1;
     const range = keyRange(key, rangeEnd);
     if (range === undefined) return [];
-    if (rangeEnd.length === 0) {
-      const bytes = this.#index.get(this.txn, key);
-      if (bytes === undefined || isTombstoneRecord(bytes)) return [];
-      return [this.#delete(key, bytes)];
-    }
+    const main = this.#before + 1;
+    const firstSub = this.changes.length;
     // Collect first, because a write invalidates the iterator.
-    const doomed: (readonly [Uint8Array, Uint8Array])[] = [];
-    for (const entry of this.#index.range(this.txn, range.from, range.to)) {
-      if (!isTombstoneRecord(entry[1])) doomed.push(entry);
+    const deletions: Deletion[] = [];
+    const entries =
+      rangeEnd.length === 0
+        ? [[key, this.#index.get(this.txn, key)] as const]
+        : this.#index.range(this.txn, range.from, range.to);
+    for (const [found, bytes] of entries) {
+      if (bytes === undefined || isTombstoneRecord(bytes)) continue;
+      scratchHead.read(bytes);
+      deletions.push(new Deletion(main, firstSub + deletions.length, found, scratchHead));
     }
-    return doomed.map(([found, bytes]) => this.#delete(found, bytes));
+    for (const deletion of deletions) this.#delete(deletion);
+    return deletions;
   }
 
-  #delete(key: Uint8Array, bytes: Uint8Array): Change {
-    const main = this.#before + 1;
-    const sub = this.#changes?.length ?? 0;
+  #delete(deletion: Deletion): void {
+    const { main, sub, key } = deletion;
     const index = scratchUpdate;
-    index.read(bytes);
+    assert(this.#index.find(this.txn, key, scratchPlace), 'a key to delete is in the index');
+    index.read(scratchPlace.bytes, scratchPlace.start);
     const { main: oldMain, sub: oldSub, lease } = index;
     index.addVersion(main, sub, this.#compactRevision);
     index.tombstone = true;
@@ -216,17 +223,7 @@ export class MvccWriteTxn {
     this.txn.append('history', scratchKey, records.take(begin, end));
     this.#index.put(this.txn, key, index.encode(), false);
     if (lease !== 0n) detachKey(this.txn, lease, key);
-    const change: Change = {
-      type: 1,
-      main,
-      sub,
-      key,
-      keyValue: deletedKeyValue(key, main),
-      isCreate: false,
-      previous: { main: oldMain, sub: oldSub },
-    };
-    this.#add(change);
-    return change;
+    this.#add(deletion);
   }
 
   #add(change: Change): void {

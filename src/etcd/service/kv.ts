@@ -12,6 +12,7 @@ import type {
 } from '../proto/generated/etcdserverpb.ts';
 import { type RequestTiming, untimed } from '../timing/timing.ts';
 import type { Access, ServiceCall } from './access.ts';
+import type { DeletionGuard } from './deletion-guard.ts';
 import type { SpaceGuard } from './space-guard.ts';
 import { checkDeleteRange, checkPut, checkRange, checkTxn } from './txn-check.ts';
 import {
@@ -36,6 +37,7 @@ export type KvServiceOptions = {
   /** Returns the current store; a snapshot from the leader replaces it. */
   readonly store: () => ReadableStore;
   readonly space: SpaceGuard;
+  readonly deletions: DeletionGuard;
   readonly txnOpsMax: number;
   /** Resolves when the revisions below a compaction that was applied here are gone. */
   readonly compactionDone: (revision: number) => Promise<void>;
@@ -81,17 +83,24 @@ export class KvService {
 
   deleteRange(request: DeleteRangeRequest, call: ServiceCall, caller: Caller<Answer>): void {
     checkDeleteRange(request);
-    this.#options.access.proposeFor({ deleteRange: request }, call, caller);
+    const { access, deletions } = this.#options;
+    const propose = (): void => access.proposeFor({ deleteRange: request }, call, caller);
+    const admitted = deletions.admit({ requestDeleteRange: request }, call);
+    if (admitted === undefined) propose();
+    else failLater(admitted.then(propose), caller);
   }
 
   txn(request: TxnRequest, call: ServiceCall, caller: Caller<TxnAnswer>): void {
-    const { access, consensus, space } = this.#options;
+    const { access, consensus, space, deletions } = this.#options;
     const refusal = space.ensureSpace(txnCost(request));
     if (refusal !== undefined) return failLater(refusal, caller);
     checkTxn(request, this.#options.txnOpsMax);
     if (!isReadOnly(request)) {
       const decoded = { txn: request };
-      return access.proposeFor(decoded, call, caller, decoded);
+      const admitted = deletions.admit({ requestTxn: request }, call);
+      if (admitted === undefined) return access.proposeFor(decoded, call, caller, decoded);
+      const proposed = admitted.then(() => access.proposeFor(decoded, call, caller, decoded));
+      return failLater(proposed, caller);
     }
     const timed = new TimedTxn(caller, request, this.#timing);
     const read = (): void => timed.attempt(() => this.#readTxn(request, call, timed));
@@ -291,6 +300,7 @@ class ReadAfterBarrier implements Caller<void> {
   }
 }
 
-function failLater(refusal: Promise<never>, caller: Caller<never>): void {
-  refusal.catch((error: unknown) => caller.failed(error));
+/** Tells the caller if `work` rejects. */
+function failLater(work: Promise<void>, caller: Caller<never>): void {
+  work.catch((error: unknown) => caller.failed(error));
 }

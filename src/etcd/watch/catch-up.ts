@@ -136,6 +136,7 @@ export class CatchUp {
     if (watcher.state === 'gone') return;
     this.#leave(watcher);
     const unsentFrom = run && watcher.stream.sendEvents(watcher, run, this.#host.revision());
+    if (watcher.stream.isClosed) return;
     watcher.nextRevision = unsentFrom ?? end;
     if (unsentFrom !== undefined) watcher.stream.wait(watcher);
     else if (end > this.#host.revision()) this.#host.synced(watcher);

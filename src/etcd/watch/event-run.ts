@@ -1,14 +1,40 @@
 import { concatBytes } from '../../base/bytes.ts';
+import { StatusError } from '../errors.ts';
+import type { AnswerRoom } from '../mvcc/read-point.ts';
 import type { SharedEvent } from './shared-event.ts';
 
 /** The events of one response (or its fragments); always whole revisions. */
-export type RunPart = {
-  readonly events: readonly SharedEvent[];
+export class RunPart {
   readonly firstRevision: number;
   readonly lastRevision: number;
-  /** The `events` fields of a WatchResponse, end to end. Shared: must never change. */
-  readonly fields: Uint8Array;
-};
+  /** The `events` fields of a WatchResponse. */
+  readonly fields: readonly Uint8Array[];
+  #joined: Uint8Array | undefined;
+
+  constructor(firstRevision: number, lastRevision: number, fields: readonly Uint8Array[]) {
+    this.firstRevision = firstRevision;
+    this.lastRevision = lastRevision;
+    this.fields = fields;
+  }
+
+  /** The fields end to end. Shared: must never change. */
+  get joined(): Uint8Array {
+    this.#joined ??= this.#join();
+    return this.#joined;
+  }
+
+  #join(): Uint8Array {
+    if (this.fields.length > 1) return concatBytes(this.fields);
+    const [only] = this.fields as readonly [Uint8Array];
+    // A view that waits for a slow client would keep its whole slab alive.
+    return only.length < only.buffer.byteLength ? only.slice() : only;
+  }
+}
+
+/** Events of one revision are refused only above this size, so that ordinary watches never are. */
+const UNCHECKED_BYTES_MAX = 8 * 1024 * 1024;
+/** The memory of a field's view. */
+const VIEW_BYTES = 112;
 
 /**
  * The sequence of events that a watcher gets in one batch. Watchers with the same events share a
@@ -71,6 +97,8 @@ class RunParts {
   readonly #parts: RunPart[] = [];
   /** The first event that is in no part yet. */
   #next = 0;
+  /** Kept so that other watchers of this run do not try again. */
+  #refusal: StatusError | undefined;
 
   constructor(events: readonly SharedEvent[], prevKv: boolean, bytesSoftMax: number) {
     this.#events = events;
@@ -78,31 +106,42 @@ class RunParts {
     this.#bytesSoftMax = bytesSoftMax;
   }
 
-  /** Ask in ascending order; undefined after the last part. */
-  at(position: number): RunPart | undefined {
+  /**
+   * Ask in ascending order; undefined after the last part. Returns the error of `room` if a
+   * revision does not fit into memory.
+   */
+  at(position: number, room: AnswerRoom | undefined): RunPart | StatusError | undefined {
     if (position < this.#parts.length) return this.#parts[position];
-    const events = this.#events;
-    const from = this.#next;
-    if (from === events.length) return undefined;
-    for (let bytes = 0; this.#next < events.length; this.#next += 1) {
-      const event = events[this.#next] as SharedEvent;
-      const isFull = this.#next > from && bytes >= this.#bytesSoftMax;
-      if (isFull && event.change.main !== events[this.#next - 1]?.change.main) break;
-      bytes += event.field(this.#prevKv).length;
+    if (this.#refusal !== undefined || this.#next === this.#events.length) return this.#refusal;
+    try {
+      this.#parts.push(this.#nextPart(room));
+    } catch (error) {
+      if (!(error instanceof StatusError)) throw error;
+      this.#refusal = error;
+      for (const event of this.#events) event.forget(this.#prevKv);
     }
-    const part = partOf(events.slice(from, this.#next), this.#prevKv);
-    this.#parts.push(part);
-    return part;
+    return this.#refusal ?? this.#parts[position];
   }
-}
 
-function partOf(events: readonly SharedEvent[], prevKv: boolean): RunPart {
-  const [first] = events as readonly [SharedEvent];
-  const isAlone = events.length === 1;
-  return {
-    events,
-    firstRevision: first.change.main,
-    lastRevision: (events.at(-1) as SharedEvent).change.main,
-    fields: isAlone ? first.field(prevKv) : concatBytes(events.map((event) => event.field(prevKv))),
-  };
+  #nextPart(room: AnswerRoom | undefined): RunPart {
+    const events = this.#events;
+    const first = (events[this.#next] as SharedEvent).change.main;
+    const fields: Uint8Array[] = [];
+    let last = first;
+    for (let bytes = 0, revisionBytes = 0; this.#next < events.length; this.#next += 1) {
+      const event = events[this.#next] as SharedEvent;
+      if (event.change.main !== last) {
+        if (bytes >= this.#bytesSoftMax) break;
+        last = event.change.main;
+        revisionBytes = 0;
+      }
+      const field = event.field(this.#prevKv);
+      fields.push(field);
+      bytes += field.length;
+      revisionBytes += field.length + VIEW_BYTES;
+      // Sending copies the fields once more.
+      if (revisionBytes > UNCHECKED_BYTES_MAX) room?.(bytes, field.length + VIEW_BYTES, bytes);
+    }
+    return new RunPart(first, last, fields);
+  }
 }

@@ -1,3 +1,4 @@
+import { Slab } from '../../base/slab.ts';
 import {
   bytesFieldSize,
   numberFieldSize,
@@ -10,6 +11,7 @@ import type { WatchedChange, WatchStore } from './watch-store.ts';
 
 /** The tags of WatchResponse.events and of the fields of Event. */
 const Tag = { events: 0x5a, type: 0x08, kv: 0x12, prevKv: 0x1a } as const;
+const fields = new Slab();
 
 /**
  * One event, encoded at most twice (with and without the previous value) however many watchers get
@@ -41,15 +43,23 @@ export class SharedEvent {
     }
     return this.#withPrevious;
   }
+
+  /** Frees an encoding that was not sent. */
+  forget(prevKv: boolean): void {
+    if (prevKv) this.#withPrevious = undefined;
+    else this.#plain = undefined;
+  }
 }
 
 function encodeEventField(change: WatchedChange, previous: Uint8Array | undefined): Uint8Array {
-  let length = numberFieldSize(change.type) + bytesFieldSize(change.keyValue.length);
+  const { type, keyValue } = change;
+  let length = numberFieldSize(type) + bytesFieldSize(keyValue.length);
   if (previous !== undefined) length += bytesFieldSize(previous.length);
-  const out = new Uint8Array(bytesFieldSize(length));
-  let at = writeFieldHead(out, 0, Tag.events, length);
-  at = writeNumberField(out, at, Tag.type, change.type);
-  at = writeBytesField(out, at, Tag.kv, change.keyValue);
-  if (previous !== undefined) writeBytesField(out, at, Tag.prevKv, previous);
-  return out;
+  const start = fields.reserve(bytesFieldSize(length));
+  const out = fields.bytes;
+  let at = writeFieldHead(out, start, Tag.events, length);
+  at = writeNumberField(out, at, Tag.type, type);
+  at = writeBytesField(out, at, Tag.kv, keyValue);
+  if (previous !== undefined) at = writeBytesField(out, at, Tag.prevKv, previous);
+  return fields.take(start, at);
 }

@@ -119,6 +119,10 @@ export class WatchHub {
 
   // The methods below are for WatchStream only.
 
+  get answerRoom(): WatchStore['answerRoom'] {
+    return this.#store.answerRoom;
+  }
+
   admit(watcher: Watcher): void {
     if (watcher.nextRevision > this.#revision) this.#sync(watcher);
     else this.catchUp(watcher);

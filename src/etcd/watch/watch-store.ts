@@ -1,3 +1,5 @@
+import type { AnswerRoom } from '../mvcc/read-point.ts';
+
 /** The fields of the store's `Change` that watchers use. */
 export type WatchedChange = {
   /** mvccpb.Event's type: 0 PUT, 1 DELETE. */
@@ -14,6 +16,7 @@ export interface WatchStore {
   readonly currentRevision: number;
   /** −1 before the first compaction. */
   readonly compactRevision: number;
+  readonly answerRoom?: AnswerRoom | undefined;
   /**
    * Changes from revision `from` on, oldest first and whole revisions only; about `limit` of them,
    * or `bytesMax`. `nextRevision` is the first revision that the answer does not cover.

@@ -67,6 +67,10 @@ export class WatchStream {
     return this.#isFull;
   }
 
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
   get watchers(): Iterable<Watcher> {
     return this.#watchers.values();
   }
@@ -140,7 +144,8 @@ export class WatchStream {
 
   /**
    * Sends a watcher's events in whole revisions. Returns the first revision that did not fit, or
-   * undefined if all were sent. `headerRevision` defaults to each response's last revision.
+   * undefined if all were sent. `headerRevision` defaults to each response's last revision. A
+   * revision that does not fit into memory ends the stream with an error.
    */
   sendEvents(
     watcher: Watcher,
@@ -149,13 +154,18 @@ export class WatchStream {
   ): number | undefined {
     const { prevKv, fragment } = watcher.options;
     const parts = run.parts(prevKv, this.#limits.responseBytesSoftMax);
-    for (let at = 0, part = parts.at(0); part !== undefined; part = parts.at(++at)) {
+    const room = this.#hub.answerRoom;
+    for (let at = 0, part = parts.at(0, room); part !== undefined; part = parts.at(++at, room)) {
+      if (part instanceof Error) {
+        this.fail(part);
+        break;
+      }
       if (this.#isFull || this.#isClosed) return part.firstRevision;
       watcher.wasActive = true;
-      this.#hub.eventsSent += part.events.length;
+      this.#hub.eventsSent += part.fields.length;
       const revision = headerRevision ?? part.lastRevision;
       if (fragment) this.#sendFragments(watcher, part, revision);
-      else this.#send(revision, watcher.idField, part.fields);
+      else this.#send(revision, watcher.idField, part.joined);
     }
     return undefined;
   }
@@ -188,9 +198,7 @@ export class WatchStream {
   }
 
   #sendFragments(watcher: Watcher, part: RunPart, revision: number): void {
-    const { prevKv } = watcher.options;
-    const fields = part.events.map((event) => event.field(prevKv));
-    const fragments = splitIntoFragments(fields, this.#limits.fragmentBytesMax);
+    const fragments = splitIntoFragments(part.fields, this.#limits.fragmentBytesMax);
     for (const [index, fragment] of fragments.entries()) {
       const isLast = index === fragments.length - 1;
       const start = isLast ? watcher.idField : concatBytes([watcher.idField, fragmentMark]);

@@ -13,6 +13,7 @@ import {
 import { concatBytes, utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
+import { Code, StatusError } from '../errors.ts';
 import { decodeWatchResponse, type WatchResponse } from '../proto/generated/etcdserverpb.ts';
 import { encodeKeyValue } from '../proto/generated/mvccpb.ts';
 import { WatchHub, type WatchHubOptions } from './watch-hub.ts';
@@ -27,6 +28,7 @@ type Live = { readonly create: number; readonly version: number; readonly bytes:
 class ModelStore implements WatchStore {
   currentRevision = 1;
   compactRevision = -1;
+  answerRoom: WatchStore['answerRoom'];
   readonly all: ModelChange[] = [];
   readonly #live = new Map<string, Live>();
   readonly #previous = new Map<WatchedChange, Uint8Array>();
@@ -507,7 +509,7 @@ test('an event is encoded once for all watchers with the same options', () => {
   assert.equal(previousReads, 2);
   const events = bodies.slice(10);
   assert.equal(events.length, 20);
-  assert.equal(new Set(events).size, 3, 'the first event has no previous value to be added');
+  assert.equal(new Set(events).size, 4, 'two events, each with and without prev_kv');
 });
 
 test('watchers that get the same events of a batch share the bytes, others are not mixed in', () => {
@@ -576,4 +578,28 @@ test('closing a stream frees its watchers in every state', () => {
   assert.deepEqual(world.hub.counts, { streams: 0, synced: 0, catchingUp: 0 });
   assert.equal(world.ticks.length, 0);
   assert.equal(sink.received.length, 2);
+});
+
+test('a revision that does not fit into memory ends its streams, live or catching up', () => {
+  const world = new World();
+  const refusal = new StatusError(Code.resourceExhausted, 'no memory');
+  world.store.answerRoom = () => {
+    throw refusal;
+  };
+  const watch = (more: Partial<WatchCreate>): TestSink => {
+    const sink = new TestSink();
+    world.hub.openStream(sink).create(createRequest('k', { rangeEnd: utf8Bytes('l'), ...more }));
+    return sink;
+  };
+  const sinks = [watch({ prevKv: true }), watch({ prevKv: true, fragment: true }), watch({})];
+  const keys = Array.from({ length: 9 }, (_, i) => `k${i}`);
+  for (const key of keys) world.apply([[key, 'v'.repeat(1_000_000)]]);
+  world.apply(keys.map((key) => [key, undefined]));
+  sinks.push(watch({ prevKv: true, startRevision: 1 }));
+  world.settle();
+  const failures = sinks.map(({ failure }) => failure);
+  assert.deepEqual(failures, [refusal, refusal, undefined, refusal]);
+  const seen = sinks.map(({ received }) => received.flatMap((one) => one.response.events).length);
+  assert.deepEqual(seen, [9, 9, 18, 9]);
+  assert.deepEqual(world.hub.counts, { streams: 1, synced: 1, catchingUp: 0 });
 });

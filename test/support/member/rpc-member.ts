@@ -157,6 +157,7 @@ export class FakeConsensus implements Consensus {
 export type RpcMemberOptions = StateMachineOptions & {
   /** Additional server flags. */
   readonly flags?: readonly string[];
+  readonly memoryLimitBytes?: number;
 };
 
 export class RpcMember {
@@ -194,7 +195,7 @@ export class RpcMember {
       requestBytesMax: config.requestBytesMax,
       countRequest: (_type: 'unary' | 'stream', version: string) => this.counted.push(version),
     };
-    this.services = this.#createServices(config);
+    this.services = this.#createServices(config, options);
     this.rpcs = rpcTable(this.services, rpcOptions);
   }
 
@@ -262,7 +263,7 @@ export class RpcMember {
     });
   }
 
-  #createServices(config: Config): RpcServices {
+  #createServices(config: Config, { memoryLimitBytes }: RpcMemberOptions): RpcServices {
     const { consensus, clock, hub } = this;
     return createRpcServices(
       {
@@ -282,6 +283,7 @@ export class RpcMember {
         log: silentLog,
         timing: untimed,
         metrics: new EtcdMetrics(),
+        memoryLimitBytes,
       },
       {
         connectedForMs: () => 60_000,

@@ -61,7 +61,7 @@ export class LoopMember {
   readonly proposals: Proposals;
   readonly loop: ConsensusLoop;
   onApply: (key: string) => void = () => {};
-  /** Simulates backpressure: applying pauses until this resolves. */
+  /** Simulates backpressure: the batch ends, and applying pauses until this resolves. */
   room: Promise<void> | undefined;
   /** Simulates a prefetch: entries are applied only after this resolves. */
   loading: Promise<void> | undefined;
@@ -143,6 +143,7 @@ export class LoopMember {
       } else {
         this.#applyRequest(entry);
       }
+      if (this.room !== undefined) break;
     }
     return this.#machine.appliedIndex;
   }
