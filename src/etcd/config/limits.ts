@@ -276,7 +276,7 @@ export const limits = Object.freeze({
   /** etcd's `--max-snapshots`: `.snap` files kept. */
   snapFilesKeptDefault: 5,
   /** Chunk size for reading, hashing and streaming a database image (etcd sends 32 KiB). */
-  bboltChunkBytes: 512 * 1024,
+  bboltChunkBytes: 256 * 1024,
   /** How much of a received database a member imports per turn of the event loop. */
   importStep: Object.freeze({ records: 500, bytes: 16 * 1024 * 1024 }),
   /**
