@@ -1,3 +1,4 @@
+import { writeU64 } from '../../base/bytes.ts';
 import { pageBytes } from './prepare-file.ts';
 
 /*
@@ -26,7 +27,7 @@ import { pageBytes } from './prepare-file.ts';
 export const headerBytes = 24;
 export const rootBytes = 48;
 export const nodeHeadBytes = 8;
-const bodyBytes = pageBytes - headerBytes;
+export const bodyBytes = pageBytes - headerBytes;
 export const overflowRefBytes = 24;
 
 export const pageFlag = { branch: 1, leaf: 2, overflow: 4, meta: 8 } as const;
@@ -44,11 +45,6 @@ function u16(page: Buffer, at: number): number {
 /** Exact up to 2^53. Only corruption gives larger values, and those fail the range checks. */
 export function u64(bytes: Buffer, at: number): number {
   return bytes.readUInt32LE(at + 4) * TWO_32 + bytes.readUInt32LE(at);
-}
-
-export function writeU64(bytes: Buffer, at: number, value: number): void {
-  bytes.writeUInt32LE(value >>> 0, at);
-  bytes.writeUInt32LE(Math.floor(value / TWO_32), at + 4);
 }
 
 export type TreeRoot = {

@@ -1,7 +1,8 @@
 /** Lays out lmdb's trees from sorted entries, in the format that lmdb-page.ts describes. */
-import { emptyBytes } from '../../base/bytes.ts';
+import { emptyBytes, writeU64 } from '../../base/bytes.ts';
 import { copyBytes } from '../../base/cursor.ts';
 import {
+  bodyBytes,
   headerBytes,
   keyAt,
   nodeAt,
@@ -11,11 +12,9 @@ import {
   overflowRefBytes,
   pageFlag,
   type TreeRoot,
-  writeU64,
 } from './lmdb-page.ts';
 import { pageBytes } from './prepare-file.ts';
 
-const bodyBytes = pageBytes - headerBytes;
 /** lmdb moves a value to overflow pages if its node would be larger, so that any two nodes fit. */
 const nodeBytesMax = bodyBytes / 2 - 2;
 

@@ -1,3 +1,5 @@
+import { writeU64 } from '../../base/bytes.ts';
+
 /**
  * The bbolt file format, as far as etcd uses it. All integers little-endian; page `p` is at
  * `p * pageSize`; `overflow` counts further pages that belong to the same one.
@@ -76,7 +78,7 @@ export type PageHeader = {
 };
 
 export function writePageHeader(page: Buffer, header: PageHeader): void {
-  writeUint64(page, header.id, 0);
+  writeU64(page, 0, header.id);
   page.writeUInt16LE(header.flags, 8);
   page.writeUInt16LE(header.count, 10);
   page.writeUInt32LE(header.overflow, 12);
@@ -89,11 +91,6 @@ export function readPageHeader(page: Buffer): PageHeader {
     count: page.readUInt16LE(10),
     overflow: page.readUInt32LE(12),
   };
-}
-
-export function writeUint64(page: Buffer, value: number, at: number): void {
-  page.writeUInt32LE(value % 2 ** 32, at);
-  page.writeUInt32LE(Math.floor(value / 2 ** 32), at + 4);
 }
 
 function fnv1a64(bytes: Uint8Array): bigint {

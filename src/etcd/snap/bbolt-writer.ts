@@ -1,5 +1,5 @@
 import { assert } from '../../base/assert.ts';
-import { compareBytes, utf8Bytes } from '../../base/bytes.ts';
+import { compareBytes, utf8Bytes, writeU64 } from '../../base/bytes.ts';
 import { type Cursor, copyBytes, IterableCursor } from '../../base/cursor.ts';
 import { limits } from '../config/limits.ts';
 import {
@@ -14,7 +14,6 @@ import {
   PageFlag,
   writeMetaPage,
   writePageHeader,
-  writeUint64,
 } from './bbolt-format.ts';
 
 /**
@@ -234,7 +233,7 @@ class TreePacker {
   finishAsValue(): Uint8Array {
     if (this.#leaves.length > 0 || this.#leaf.bytes > INLINE_BYTES_MAX) {
       const value = Buffer.alloc(BUCKET_HEADER_BYTES);
-      writeUint64(value, this.finish(), 0);
+      writeU64(value, 0, this.finish());
       return value;
     }
     const value = Buffer.alloc(BUCKET_HEADER_BYTES + this.#leaf.bytes);
@@ -376,7 +375,7 @@ class PageWriter implements PageSink {
       const key = children.keyOf(i);
       page.writeUInt32LE(at - element, element);
       page.writeUInt32LE(key.length, element + 4);
-      writeUint64(page, children.pageOf(i), element + 8);
+      writeU64(page, element + 8, children.pageOf(i));
       page.set(key, at);
       at += key.length;
       element += ELEMENT_BYTES;
