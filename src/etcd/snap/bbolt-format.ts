@@ -1,5 +1,3 @@
-import { writeU64 } from '../../base/bytes.ts';
-
 /**
  * The bbolt file format, as far as etcd uses it. All integers little-endian; page `p` is at
  * `p * pageSize`; `overflow` counts further pages that belong to the same one.
@@ -15,6 +13,7 @@ import { writeU64 } from '../../base/bytes.ts';
  * only leaf page follows ("inline"). The meta pages 0 and 1 say the same; the valid one with the
  * higher txid counts, where valid means that the FNV-1a of its first 56 bytes is its checksum.
  */
+import { writeU64 } from '../../base/bytes.ts';
 export const PAGE_BYTES = 4096;
 export const PAGE_HEADER_BYTES = 16;
 export const ELEMENT_BYTES = 16;
