@@ -14,6 +14,7 @@
  * higher txid counts, where valid means that the FNV-1a of its first 56 bytes is its checksum.
  */
 import { writeU64 } from '../../base/bytes.ts';
+
 export const PAGE_BYTES = 4096;
 export const PAGE_HEADER_BYTES = 16;
 export const ELEMENT_BYTES = 16;
