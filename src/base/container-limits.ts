@@ -1,3 +1,5 @@
+import { memoryLimit } from './memory-share.ts';
+
 /** The container's resource limits; undefined means unlimited. */
 export type ContainerLimits = {
   readonly memoryBytes: number | undefined;
@@ -38,6 +40,11 @@ export function readContainerLimits(read: (path: string) => string | undefined):
   };
 }
 
+/** A systemd unit's limit is on its own control group, which is not the root that a container sees. */
+export function withOwnMemoryLimit(limits: ContainerLimits): ContainerLimits {
+  return { ...limits, memoryBytes: limits.memoryBytes ?? memoryLimit() };
+}
+
 export type ContainerFit = {
   readonly threads: number;
   /** A log message with advice; `refuse` means that the program should not start. */
@@ -52,7 +59,7 @@ export function fitToContainer(limits: ContainerLimits): ContainerFit {
   const has = `the container's memory limit is ${Math.floor(memoryBytes / MIB)} MiB`;
   if (memoryBytes < MEMORY_TOO_SMALL_BYTES) {
     const needs = `a member needs at least ${MEMORY_TOO_SMALL_BYTES / MIB} MiB`;
-    const message = `${has}, ${needs}: raise resources.limits.memory`;
+    const message = `${has}, ${needs}: raise resources.limits.memory, or MemoryMax in systemd`;
     return { threads, complaint: { kind: 'refuse', message } };
   }
   if (memoryBytes < MEMORY_TIGHT_BYTES) {

@@ -214,3 +214,31 @@ export const codeNames: readonly string[] = [
 export function statusText(code: number, message: string): string {
   return `rpc error: code = ${codeNames[code] ?? `Code(${code})`} desc = ${message}`;
 }
+
+const noRoomWords = {
+  read: ['', 'ask for fewer keys at once'],
+  write: ['the request was applied, but there is ', 'ask for fewer keys at once'],
+  watch: ['one revision has too many events: ', 'read the keys again and watch from there'],
+} as const;
+
+/** A response does not fit into the member's memory limit. The advice depends on the request. */
+export class NoRoomError extends StatusError {
+  readonly #builtBytes: number;
+  readonly #limitBytes: number;
+
+  constructor(builtBytes: number, limitBytes: number, kind: keyof typeof noRoomWords = 'read') {
+    const [outcome, advice] = noRoomWords[kind];
+    const mib = (bytes: number): string => `${Math.floor(bytes / 2 ** 20)} MiB`;
+    super(
+      Code.resourceExhausted,
+      `etcdserver: ${outcome}no memory for a response of more than ${mib(builtBytes)} right now, ` +
+        `under the member's limit of ${mib(limitBytes)}: ${advice}, or raise the limit`,
+    );
+    this.#builtBytes = builtBytes;
+    this.#limitBytes = limitBytes;
+  }
+
+  wordedFor(kind: keyof typeof noRoomWords): NoRoomError {
+    return new NoRoomError(this.#builtBytes, this.#limitBytes, kind);
+  }
+}

@@ -4,6 +4,7 @@ import {
   applyContainerFit,
   fitToContainer,
   readContainerLimits,
+  withOwnMemoryLimit,
 } from '../base/container-limits.ts';
 import { decodeText } from '../base/decode-text.ts';
 import { consoleLog, jsonLog, type Log } from '../base/log.ts';
@@ -36,7 +37,7 @@ const STARTED_MS = 3_000;
 
 /** `etcd-ts server`: flags, signals and exit codes; nothing else. Returns the exit code. */
 export async function runServer(argv: readonly string[]): Promise<number> {
-  const fit = fitToContainer(readContainerLimits(readIfThere));
+  const fit = fitToContainer(withOwnMemoryLimit(readContainerLimits(readIfThere)));
   applyContainerFit(fit, process.env);
   const mounts = readIfThere('/proc/self/mountinfo') ?? '';
   const habits = readBitnamiHabits(argv, process.env, mounts);

@@ -105,6 +105,10 @@ async function fetchOk(member: MemberProcess, path: string, init?: RequestInit):
   assert.equal(response.status, 200, await response.text());
 }
 
+test('a member does not start in a control group of 90 MiB', { skip }, async (t) => {
+  await assert.rejects(startLimited(t, 1, 90), /90 MiB, a member needs at least 96 MiB/);
+});
+
 test('a member limited to 256 MiB takes requests of the largest size', { skip }, async (t) => {
   const { first, client } = await startLimited(t, 1, 256);
   const note = (step: string): void => t.diagnostic(`${anonymousMib(first)} MiB after ${step}`);
@@ -158,7 +162,7 @@ test('a member refuses responses beyond its limit and keeps running', { skip }, 
   await Promise.all(Array.from({ length: 6 }, () => refused(client.range(upTo(1)))));
   await refused(client.range({ ...upTo(1), sortOrder: 2 }));
   const put = { requestPut: { key: keyAt(keys) } };
-  await refused(txn([{ requestRange: upTo(0.45) }, put]));
+  await assert.rejects(txn([{ requestRange: upTo(0.45) }, put]), /was applied, but .* no memory/);
   await refused(txn([...Array.from({ length: 127 }, () => ({ requestRange: upTo(0.006) })), put]));
   assert.equal((await client.range({ key: keyAt(keys) })).kvs[0]?.version, 2);
   assert.equal((await client.range(upTo(0.1))).kvs.length, keys / 10);

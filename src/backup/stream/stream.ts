@@ -18,8 +18,9 @@ export const stream: Command = {
   etcd-ts backup stream --endpoints=127.0.0.1:2379 /backups/main/
 
 "restore" then reaches every revision and moment since the oldest backup, and loses at most
---max-lag of the last changes. Stopped and started again it goes on where it was; when the cluster
-has compacted that meanwhile, it saves a backup and begins anew.`,
+--max-lag of the last changes while the cluster and the location answer in time. Stopped and started
+again it goes on where it was; when the cluster has compacted that meanwhile, it saves a backup and
+begins anew.`,
   flags: [
     {
       name: 'max-lag',

@@ -1,4 +1,4 @@
-import { answerTooLarge, StatusError } from '../errors.ts';
+import { answerTooLarge, NoRoomError, StatusError } from '../errors.ts';
 import type { RangeQuery } from '../mvcc/read-point.ts';
 import type { RangeResult } from '../mvcc/read-view.ts';
 import type { MvccWriteTxn } from '../mvcc/write-txn.ts';
@@ -68,6 +68,6 @@ export class ApplyContext {
 
   #refuse(error: unknown): void {
     if (!(error instanceof StatusError)) throw error;
-    this.refusal = error;
+    this.refusal = error instanceof NoRoomError ? error.wordedFor('write') : error;
   }
 }

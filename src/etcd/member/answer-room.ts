@@ -1,6 +1,6 @@
 import type { Log } from '../../base/log.ts';
 import { memoryLimit } from '../../base/memory-share.ts';
-import { Code, StatusError } from '../errors.ts';
+import { NoRoomError } from '../errors.ts';
 import type { AnswerRoom } from '../mvcc/read-point.ts';
 import type { ProcessMemory } from './process-memory.ts';
 
@@ -37,11 +37,6 @@ export function answerRoom(
     if (memory.anonymousBytes() + neededBytes + 2 * STEP_BYTES <= usableBytes) return;
     const fields = { 'response-bytes': answerBytes, 'memory-limit-bytes': limitBytes };
     log.warn('refused a response that does not fit into the memory limit', fields);
-    throw new StatusError(
-      Code.resourceExhausted,
-      `etcdserver: no memory for a response of more than ${Math.floor(answerBytes / MIB)} MiB ` +
-        `under the member's limit of ${Math.floor(limitBytes / MIB)} MiB: ask for fewer keys at ` +
-        'once, or raise the limit; any writes of this request were applied',
-    );
+    throw new NoRoomError(answerBytes, limitBytes);
   };
 }

@@ -30,7 +30,7 @@ export type ListUse = {
 
 /**
  * Is told that a response has grown by `addedBytes` to `answerBytes`, and is about to allocate
- * `neededBytes`. Throws a StatusError if the member has no memory for it.
+ * `neededBytes`. Throws NoRoomError if the member has no memory for it.
  */
 export type AnswerRoom = (answerBytes: number, addedBytes: number, neededBytes?: number) => void;
 

@@ -82,7 +82,7 @@ export class DeletionGuard {
 
 /** The memory that deleting the keys takes, as a share of what is available. */
 function shareOf({ weight }: RangeCensus, limitBytes: number): number {
-  return weight / (limitBytes - limits.deletionMemory.otherBytes);
+  return weight / Math.max(limitBytes - limits.deletionMemory.otherBytes, 2 ** 20);
 }
 
 function deletionBytes({ length }: Uint8Array): number {

@@ -1,5 +1,5 @@
 import { concatBytes } from '../../base/bytes.ts';
-import { StatusError } from '../errors.ts';
+import { NoRoomError } from '../errors.ts';
 import type { AnswerRoom } from '../mvcc/read-point.ts';
 import type { SharedEvent } from './shared-event.ts';
 
@@ -98,7 +98,7 @@ class RunParts {
   /** The first event that is in no part yet. */
   #next = 0;
   /** Kept so that other watchers of this run do not try again. */
-  #refusal: StatusError | undefined;
+  #refusal: NoRoomError | undefined;
 
   constructor(events: readonly SharedEvent[], prevKv: boolean, bytesSoftMax: number) {
     this.#events = events;
@@ -110,14 +110,14 @@ class RunParts {
    * Ask in ascending order; undefined after the last part. Returns the error of `room` if a
    * revision does not fit into memory.
    */
-  at(position: number, room: AnswerRoom | undefined): RunPart | StatusError | undefined {
+  at(position: number, room: AnswerRoom | undefined): RunPart | NoRoomError | undefined {
     if (position < this.#parts.length) return this.#parts[position];
     if (this.#refusal !== undefined || this.#next === this.#events.length) return this.#refusal;
     try {
       this.#parts.push(this.#nextPart(room));
     } catch (error) {
-      if (!(error instanceof StatusError)) throw error;
-      this.#refusal = error;
+      if (!(error instanceof NoRoomError)) throw error;
+      this.#refusal = error.wordedFor('watch');
       for (const event of this.#events) event.forget(this.#prevKv);
     }
     return this.#refusal ?? this.#parts[position];

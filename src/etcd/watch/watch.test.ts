@@ -13,7 +13,7 @@ import {
 import { concatBytes, utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
-import { Code, StatusError } from '../errors.ts';
+import { NoRoomError } from '../errors.ts';
 import { decodeWatchResponse, type WatchResponse } from '../proto/generated/etcdserverpb.ts';
 import { encodeKeyValue } from '../proto/generated/mvccpb.ts';
 import { WatchHub, type WatchHubOptions } from './watch-hub.ts';
@@ -582,9 +582,8 @@ test('closing a stream frees its watchers in every state', () => {
 
 test('a revision that does not fit into memory ends its streams, live or catching up', () => {
   const world = new World();
-  const refusal = new StatusError(Code.resourceExhausted, 'no memory');
   world.store.answerRoom = () => {
-    throw refusal;
+    throw new NoRoomError(1, 2);
   };
   const watch = (more: Partial<WatchCreate>): TestSink => {
     const sink = new TestSink();
@@ -597,8 +596,8 @@ test('a revision that does not fit into memory ends its streams, live or catchin
   world.apply(keys.map((key) => [key, undefined]));
   sinks.push(watch({ prevKv: true, startRevision: 1 }));
   world.settle();
-  const failures = sinks.map(({ failure }) => failure);
-  assert.deepEqual(failures, [refusal, refusal, undefined, refusal]);
+  const failures = sinks.map(({ failure }) => failure?.message.includes('watch from there'));
+  assert.deepEqual(failures, [true, true, undefined, true]);
   const seen = sinks.map(({ received }) => received.flatMap((one) => one.response.events).length);
   assert.deepEqual(seen, [9, 9, 18, 9]);
   assert.deepEqual(world.hub.counts, { streams: 1, synced: 1, catchingUp: 0 });
