@@ -9,7 +9,6 @@ import type { PeerDialer } from '../peer/peer-dialer.ts';
 import { decodeMetadata, encodeMetadata } from '../proto/generated/etcdserverpb.ts';
 import type { ConfState, Entry, HardState } from '../proto/generated/raftpb.ts';
 import { formatId } from '../proto/ids.ts';
-import { VerifiedRuns } from '../wal/verified-runs.ts';
 import { type OpenedWal, Wal, type WalOptions } from '../wal/wal.ts';
 import type { DataDir } from './data-dir.ts';
 import { isUntried } from './first-life.ts';
@@ -125,10 +124,9 @@ async function create(
 async function restart(options: BootOptions): Promise<Boot> {
   const { config, dir, disk, state, log } = options;
   checkLearners(config, state.confState.learners.length);
-  const verified = new VerifiedRuns();
-  const markers = await Wal.readSnapshots(dir.wal, state.index, disk, verified);
+  const markers = await Wal.readSnapshots(dir.wal, state.index, disk);
   const marker = markers.findLast(({ index }) => index <= state.index) ?? { index: 0, term: 0 };
-  const opened = await openLog(options, markers, marker, verified);
+  const opened = await openLog(options, markers, marker);
   const { NodeID: memberId, ClusterID: clusterId } = decodeMetadata(opened.metadata);
   log.info('restarting from the data on disk', {
     'member-id': formatId(memberId),
@@ -166,7 +164,6 @@ async function openLog(
   { dir, disk, state, log, walOptions }: BootOptions,
   markers: readonly { readonly index: number }[],
   marker: { readonly index: number; readonly term: number },
-  verified: VerifiedRuns,
 ): Promise<OpenedWal> {
   const newest = markers.at(-1)?.index ?? 0;
   const explain = (reason: string, cause?: unknown): Error =>
@@ -178,7 +175,7 @@ async function openLog(
     );
   let opened: OpenedWal;
   try {
-    opened = await Wal.open(dir.wal, marker, disk, log, walOptions, verified);
+    opened = await Wal.open(dir.wal, marker, disk, log, walOptions);
   } catch (error) {
     if (newest > state.index) throw explain(String(error), error);
     throw error;

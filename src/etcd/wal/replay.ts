@@ -11,7 +11,6 @@ import { lookBehind } from './lost-records.ts';
 import { RecordType } from './record.ts';
 import type { Segment } from './segment.ts';
 import { type Chunk, SegmentReader } from './segment-reader.ts';
-import type { VerifiedRuns } from './verified-runs.ts';
 
 /** The WAL is inconsistent. This is never repaired silently: the operator must know. */
 export class WalCorruptError extends Error {
@@ -65,18 +64,26 @@ export type SegmentEnd = {
   readonly torn: string | undefined;
   /** True if only preallocated zeros follow the last record. */
   readonly isEmptyBehind: boolean;
-  /** The good records as they were read. Any of them may exist only in the page cache. */
-  readonly chunks: readonly Chunk[];
   /** Every block up to this offset has been written before; 0 if unknown. */
   readonly filledBytes: number;
 };
 
 /**
  * How the end of the last segment is treated. `markers` accepts whatever is there. `read` rejects a
- * log that lost records. `open` also collects what is needed to append again. `open-lossy` does the
- * same for a log that was never synced, and tolerates loss.
+ * log that lost records. `lossy` is for a log that was never synced, and tolerates loss.
  */
-export type Purpose = 'markers' | 'read' | 'open' | 'open-lossy';
+export type Purpose = 'markers' | 'read' | 'lossy';
+
+/**
+ * Gets the good records of the last segment as they were read. Any of them may exist only in the
+ * page cache, which the kernel may drop, so a second read need not find the same bytes.
+ */
+export type ChunkSink = {
+  /** If false, a chunk is overwritten after `take` has resolved. */
+  readonly keeps: boolean;
+  /** Never rejects. */
+  take(chunk: Chunk): Promise<void>;
+};
 
 /**
  * The segments needed to read from `index` on: the last one that starts at or before it, and all
@@ -107,12 +114,12 @@ export async function replaySegments(
   segments: readonly Segment[],
   from: Position,
   purpose: Purpose,
-  verified?: VerifiedRuns,
+  sink?: ChunkSink,
 ): Promise<Replayed> {
-  const replay = new Replay(from, verified);
+  const replay = new Replay(from);
   let crc = 0;
   let offset = 0;
-  let end: SegmentEnd = { torn: undefined, isEmptyBehind: true, chunks: [], filledBytes: 0 };
+  let end: SegmentEnd = { torn: undefined, isEmptyBehind: true, filledBytes: 0 };
   for (const segment of segments) {
     const path = `${dir}/${segment.name}`;
     const isLast = segment === segments.at(-1);
@@ -120,18 +127,13 @@ export async function replaySegments(
     try {
       const fileBytes = await file.size();
       const reader = new SegmentReader(file, fileBytes, isLast, crc);
-      const isOpening = isLast && purpose.startsWith('open');
-      if (isOpening) reader.keepChunks();
-      if (purpose === 'markers') reader.reuseBuffer();
-      const torn = await readSegment(reader, path, isLast, replay);
+      const torn = await readSegment(reader, path, isLast, replay, isLast ? sink : undefined);
       ({ crc, offset } = reader);
       if (!isLast || purpose === 'markers') continue;
       const { isEmpty, loss } = await lookBehind(file, offset, fileBytes);
-      if (loss !== undefined && purpose !== 'open-lossy')
-        throw new WalLossError(path, offset, loss);
-      const filledBytes = reader.endsOwn || purpose === 'open-lossy' ? fileBytes : 0;
-      const chunks = isOpening ? reader.chunks() : [];
-      end = { torn, isEmptyBehind: isEmpty, chunks, filledBytes };
+      if (loss !== undefined && purpose !== 'lossy') throw new WalLossError(path, offset, loss);
+      const filledBytes = reader.endsOwn || purpose === 'lossy' ? fileBytes : 0;
+      end = { torn, isEmptyBehind: isEmpty, filledBytes };
     } finally {
       await file.close();
     }
@@ -145,24 +147,34 @@ async function readSegment(
   path: string,
   isLast: boolean,
   replay: Replay,
+  sink: ChunkSink | undefined,
 ): Promise<string | undefined> {
   for (;;) {
     replay.skipApplied(reader);
     const offset = reader.offset;
     const step = reader.next();
-    if (step.kind === 'more') await reader.fill(step.bytes);
-    else if (step.kind === 'end') return undefined;
-    else if (step.kind === 'corrupt') throw new WalCorruptError(path, offset, step.reason);
-    else if (step.kind === 'record') replay.record(step.type, step.data, path, offset);
-    else if (isLast) return step.reason;
-    else throw new WalCorruptError(path, offset, `${step.reason}, and it is not the last file`);
+    if (step.kind === 'record') {
+      replay.record(step.type, step.data, path, offset);
+      continue;
+    }
+    if (step.kind === 'corrupt') throw new WalCorruptError(path, offset, step.reason);
+    if (step.kind === 'torn' && !isLast) {
+      throw new WalCorruptError(path, offset, `${step.reason}, and it is not the last file`);
+    }
+    const chunk = reader.consumed();
+    const taking = chunk.bytes.length > 0 ? sink?.take(chunk) : undefined;
+    try {
+      if (step.kind !== 'more') return step.kind === 'torn' ? step.reason : undefined;
+      await reader.fill(step.bytes, !replay.holdsEntries && sink?.keeps !== true);
+    } finally {
+      await taking;
+    }
   }
 }
 
 /** The accumulated result of the records read so far. */
 class Replay {
   readonly #from: Position;
-  readonly #verified: VerifiedRuns | undefined;
   readonly #entries: Entry[] = [];
   readonly #snapshots: WalSnapshot[] = [];
   /** The term of the log's entry at the position; undefined if it has no such entry. */
@@ -171,14 +183,18 @@ class Replay {
   #hardState: HardState = { term: 0, vote: 0n, commit: 0 };
   #lastIndex = 0;
 
-  constructor(from: Position, verified: VerifiedRuns | undefined) {
-    this.#verified = verified;
+  constructor(from: Position) {
     this.#from = from;
+  }
+
+  /** Entries are the only results that refer to the reader's buffers. */
+  get holdsEntries(): boolean {
+    return this.#entries.length > 0;
   }
 
   /** Has the same effect as passing each of the skipped entries to `record`. */
   skipApplied(reader: SegmentReader): void {
-    const last = reader.skipEntriesBelow(this.#from.index, this.#verified);
+    const last = reader.skipEntriesBelow(this.#from.index);
     if (last === undefined) return;
     this.#lastIndex = last;
     this.#termAtFrom = undefined;

@@ -2,13 +2,15 @@ import { crc32c } from '@node-rs/crc32';
 import { assert } from '../../base/assert.ts';
 import type { DiskFile } from '../io/disk.ts';
 import { decodeRecord } from '../proto/generated/walpb.ts';
+import { ChainCheck } from './chain-check.ts';
 import { LENGTH_FIELD_BYTES, padField, RecordType } from './record.ts';
 import { recordCrc } from './record-crc.ts';
 import { readSyncedMark } from './synced-mark.ts';
-import type { Run, VerifiedRuns } from './verified-runs.ts';
 
 /** The unit in which a disk keeps or loses a write. */
 const SECTOR_BYTES = 512;
+/** A tag and a varint of 49 bits. */
+const FIELD_BYTES_MAX = 8;
 const READ_BYTES = 1024 * 1024;
 
 /**
@@ -29,12 +31,16 @@ export type ReadStep =
 /** Bytes as they were read, with their file offset. */
 export type Chunk = { readonly at: number; readonly bytes: Uint8Array };
 
+/** Consecutive entry records, and the running CRC after them. */
+type Run = { readonly bytes: number; readonly crc: number; readonly lastIndex: number };
+
 const end: ReadStep = { kind: 'end' };
 const noData = new Uint8Array(0);
 
 /**
  * Reads the records of one segment in order, following etcd's rules for torn and corrupt records.
- * Records are views into buffers that are never overwritten, unless `reuseBuffer` was called.
+ * Records are views into buffers that are never overwritten, unless `fill` is told that they may
+ * be.
  */
 export class SegmentReader {
   readonly #file: DiskFile;
@@ -48,11 +54,9 @@ export class SegmentReader {
   #offset = 0;
   #endsOwn = false;
   #isInOwnSave = false;
-  /** The chunks read before the current buffer; undefined unless they are kept. */
-  #chunks: Chunk[] | undefined;
-
-  /** Set by `reuseBuffer`. */
-  #reused: Buffer<ArrayBuffer> | undefined;
+  /** A buffer of `READ_BYTES` that nothing refers to. */
+  #spare: Buffer<ArrayBuffer> | undefined;
+  readonly #chain = new ChainCheck();
   /** Buffer position of `#field`. */
   #cursor = 0;
 
@@ -81,37 +85,21 @@ export class SegmentReader {
     return this.#endsOwn;
   }
 
-  /** Keeps the bytes read, for `chunks`. Call it before reading the first record. */
-  keepChunks(): void {
-    this.#chunks = [];
-  }
-
-  /**
-   * The bytes of all good records. Reading them again would be unsafe: the kernel may have evicted
-   * pages that never reached the disk.
-   */
-  chunks(): readonly Chunk[] {
-    assert(this.#chunks !== undefined, 'the bytes of a segment are kept before they are asked for');
-    return [...this.#chunks, this.#consumed()].filter(({ bytes }) => bytes.length > 0);
-  }
-
-  /** Reads into one buffer throughout. A record's data is then valid only until the next `fill`. */
-  reuseBuffer(): void {
-    this.#reused = Buffer.allocUnsafe(Math.min(this.#fileBytes, READ_BYTES));
-  }
-
-  #consumed(): Chunk {
+  /** The bytes of the good records since the last `fill`. */
+  consumed(): Chunk {
     const bytes = this.#buffer.subarray(0, this.#offset - this.#bufferStart);
     return { at: this.#bufferStart, bytes };
   }
 
-  async fill(bytes: number): Promise<void> {
-    this.#chunks?.push(this.#consumed());
-    const rest = this.#buffer.subarray(this.#offset - this.#bufferStart);
+  /** With `isDoneWith`, the next call may overwrite the records and chunks handed out so far. */
+  async fill(bytes: number, isDoneWith = false): Promise<void> {
+    const old = this.#buffer;
+    const rest = old.subarray(this.#offset - this.#bufferStart);
     const left = this.#fileBytes - this.#offset;
     const size = Math.min(left, Math.max(bytes, READ_BYTES));
-    const reused = size <= READ_BYTES ? this.#reused : undefined;
-    const next = reused?.subarray(0, size) ?? Buffer.allocUnsafe(size);
+    const spare = size <= READ_BYTES ? this.#spare : undefined;
+    const next = spare?.subarray(0, size) ?? Buffer.allocUnsafe(size);
+    this.#spare = isDoneWith && old.length === READ_BYTES ? old : undefined;
     next.set(rest);
     const from = this.#offset + rest.length;
     const count = await this.#file.read(next.subarray(rest.length), from);
@@ -126,24 +114,23 @@ export class SegmentReader {
    * reads is already applied (wal.bench.ts measures this). Stops at any other record, marked or
    * damaged ones included, and leaves it to `next`. Returns the last index skipped, if any.
    */
-  skipEntriesBelow(index: number, verified?: VerifiedRuns): number | undefined {
-    const at = this.#offset - this.#bufferStart;
-    const known = verified?.find(this.#crc, this.#buffer, at, index);
-    const run = known ?? this.#verifyRun(at, index);
+  skipEntriesBelow(index: number): number | undefined {
+    let run = this.#runBelow(index, 'together');
+    if (!this.#chain.holds(this.#buffer, this.#crc)) run = this.#runBelow(index, 'each');
     if (run.bytes === 0) return undefined;
-    if (known === undefined) verified?.add(this.#crc, this.#buffer, at, run);
     this.#noteMark(RecordType.entry, false);
     this.#crc = run.crc;
     this.#offset += run.bytes;
     return run.lastIndex;
   }
 
-  #verifyRun(start: number, index: number): Run {
+  /** The CRCs are either checked `each`, or added to `#chain` to be checked `together`. */
+  #runBelow(index: number, checked: 'each' | 'together'): Run {
+    const start = this.#offset - this.#bufferStart;
     const view = this.#view;
     const { length } = this.#buffer;
     let running = this.#crc;
     let lastIndex = 0;
-    let highestIndex = 0;
     let at = start;
     while (at + LENGTH_FIELD_BYTES <= length) {
       const recordEnd = at + LENGTH_FIELD_BYTES + view.getUint32(at, true);
@@ -154,31 +141,44 @@ export class SegmentReader {
       const crc = this.#field(0x10);
       const size = this.#field(0x1a);
       const dataAt = this.#cursor;
-      if (size < 0 || dataAt + size !== recordEnd) break;
+      if (crc !== crc >>> 0 || size < 0 || dataAt + size !== recordEnd) break;
       this.#field(0x08); // The entry's type is optional.
       const entryIndex = this.#field(0x10) < 0 ? -1 : this.#field(0x18);
       if (entryIndex < 0 || entryIndex >= index || this.#cursor > recordEnd) break;
-      if (recordCrc(view, dataAt, recordEnd, running) !== crc) break;
+      if (checked === 'together') this.#chain.add(dataAt, recordEnd, crc);
+      else if (recordCrc(view, dataAt, recordEnd, running) !== crc) break;
       running = crc;
       lastIndex = entryIndex;
-      highestIndex = Math.max(highestIndex, entryIndex);
       at = recordEnd + pad;
     }
-    return { bytes: at - start, crc: running, lastIndex, highestIndex };
+    return { bytes: at - start, crc: running, lastIndex };
   }
 
   /** Consumes the varint field with this tag at the cursor; -1 if it is absent or too long. */
   #field(tag: number): number {
     const bytes = this.#buffer;
-    if (bytes[this.#cursor] !== tag) return -1;
-    const limit = Math.min(bytes.length, this.#cursor + 8);
+    let at = this.#cursor;
+    if (at + FIELD_BYTES_MAX > bytes.length || bytes[at++] !== tag) return -1;
     let value = 0;
-    for (let at = this.#cursor + 1, scale = 1; at < limit; at += 1, scale *= 0x80) {
-      const byte = bytes[at] as number;
-      value += (byte & 0x7f) * scale;
+    for (let shift = 0; shift < 28; shift += 7) {
+      const byte = bytes[at++] as number;
+      value |= (byte & 0x7f) << shift;
       if (byte >= 0x80) continue;
-      this.#cursor = at + 1;
+      this.#cursor = at;
       return value;
+    }
+    return this.#longField(at, value);
+  }
+
+  /** The rest of a varint whose first 28 bits are `low`. */
+  #longField(start: number, low: number): number {
+    let high = 0;
+    for (let at = start, shift = 0; shift < 21; shift += 7) {
+      const byte = this.#buffer[at++] as number;
+      high |= (byte & 0x7f) << shift;
+      if (byte >= 0x80) continue;
+      this.#cursor = at;
+      return high * 2 ** 28 + low;
     }
     return -1;
   }

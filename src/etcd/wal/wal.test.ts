@@ -8,7 +8,6 @@ import { seededRandom } from '../../base/random.ts';
 import { limits } from '../config/limits.ts';
 import type { Disk } from '../io/disk.ts';
 import type { Entry, HardState } from '../proto/generated/raftpb.ts';
-import { VerifiedRuns } from './verified-runs.ts';
 import { type OpenedWal, Wal, type WalOptions } from './wal.ts';
 
 const DIR = '/member/wal';
@@ -435,34 +434,71 @@ test('damage to an applied entry is judged like damage to any other', async () =
 
 const roomy: WalOptions = { segmentBytes: 65_536 };
 
-/** A log of long runs of entries after a first pass. Entries 70 to 80 are replaced within a run. */
-async function afterFirstPass(): Promise<{ disk: MemoryDisk; verified: VerifiedRuns }> {
+test('skipping applied entries finds the same log from every position', async () => {
   const { disk, wal } = await newWal(roomy);
   await wal.append(entries(1, 40, 1, 100), state(1, 0), true);
+  // Entries 70 to 80 are replaced within one run of records.
   await wal.append([...entries(41, 80, 1, 100), entry(70, 2)], state(2, 40), true);
   await wal.append(entries(71, 120, 2, 100), state(2, 70), true);
   await wal.close();
-  const verified = new VerifiedRuns();
-  await Wal.readSnapshots(DIR, 0, disk, verified);
-  return { disk, verified };
-}
-
-test('a second pass that skips verified runs finds the same log from every position', async (t) => {
-  const { disk, verified } = await afterFirstPass();
-  const find = t.mock.method(verified, 'find');
+  const all = (await Wal.read(DIR, start, disk)).entries;
   for (let index = 1; index <= 120; index += 1) {
-    const from = { index, term: index < 70 ? 1 : 2 };
-    const opened = await Wal.open(DIR, from, disk, silentLog, roomy, verified);
+    const opened = await reopen(disk, { index, term: index < 70 ? 1 : 2 }, roomy);
     await opened.wal.close();
-    assert.deepEqual(opened.entries, (await Wal.read(DIR, from, disk)).entries);
+    assert.deepEqual(opened.entries, all.slice(index));
   }
-  assert.ok(find.mock.calls.some(({ result }) => result !== undefined));
 });
 
-test('bytes that change after the first pass do not count as verified', async () => {
-  const { disk, verified } = await afterFirstPass();
+test('a flipped bit in the data or the CRC of a skipped entry is found', async () => {
+  const { disk, wal } = await newWal(roomy);
+  await wal.append(entries(1, 12, 1, 9), state(1, 12), true);
+  await wal.append([entry(13)], undefined, true);
+  await wal.close();
   const file = await disk.open(`${DIR}/${(await disk.list(DIR))[0]}`, 'write');
-  await file.write(new Uint8Array(512), 1_024);
-  const opening = Wal.open(DIR, { index: 100, term: 2 }, disk, silentLog, roomy, verified);
-  await assert.rejects(opening, /the disk lost records/);
+  const bytes = Buffer.alloc(1_024);
+  await file.read(bytes, 0);
+  const outcome = (index: number): Promise<string> =>
+    Wal.read(DIR, { index, term: Math.min(index, 1) }, disk).then(() => 'read', String);
+  let found = 0;
+  for (
+    let at = bytes.indexOf(entry(2, 1, 9).data);
+    at < bytes.indexOf(entry(11, 1, 9).data);
+    at++
+  ) {
+    await file.write(Uint8Array.of((bytes[at] as number) ^ (1 << (at % 8))), at);
+    // From index 0 on, each record is decoded and verified by itself.
+    const [each, together] = [await outcome(0), await outcome(12)];
+    assert.equal(together, each, `byte ${at}`);
+    if (together.includes('crc mismatch')) found += 1;
+    await file.write(bytes.subarray(at, at + 1), at);
+  }
+  assert.ok(found > 9 * 9, `${found} mismatches`);
+});
+
+test('entries survive the reuse of buffers, and all of a large segment is written again', async () => {
+  const large = { segmentBytes: 8 * 1024 * 1024 };
+  const { disk, wal } = await newWal(large);
+  const written = entries(1, 7_000, 1, 1_000);
+  await wal.append(written, state(1, 7_000), true);
+  await wal.close();
+  const rewritten: [number, number][] = [];
+  const open = disk.open.bind(disk);
+  disk.open = async (path, mode) => {
+    const file = await open(path, mode);
+    const write = file.write.bind(file);
+    file.write = (bytes, at) => {
+      rewritten.push([at, at + bytes.length]);
+      return write(bytes, at);
+    };
+    return file;
+  };
+  for (const index of [3_500, 0]) {
+    const opened = await reopen(disk, { index, term: Math.min(index, 1) }, large);
+    await opened.wal.close();
+    const dataOf = (some: readonly Entry[]): Buffer => Buffer.concat(some.map(({ data }) => data));
+    assert.ok(dataOf(opened.entries).equals(dataOf(written.slice(index))));
+    let end = 0;
+    for (const [from, to] of rewritten.splice(0)) end = from === end ? to : Number.NaN;
+    assert.ok(end > 7_000_000, `rewritten up to ${end}`);
+  }
 });

@@ -16,7 +16,6 @@ import {
   segmentsAmong,
 } from './segment.ts';
 import { openTail } from './tail.ts';
-import type { VerifiedRuns } from './verified-runs.ts';
 
 export type WalOptions = {
   /** A segment that has reached this size is followed by a new one. */
@@ -142,7 +141,6 @@ export class Wal {
     disk: Disk,
     log: Log,
     options: WalOptions = {},
-    verified?: VerifiedRuns,
   ): Promise<OpenedWal> {
     const lock = await disk.lock(`${dir}.lock`);
     try {
@@ -150,18 +148,21 @@ export class Wal {
       for (const name of names.filter(isTemporary)) await disk.remove(`${dir}/${name}`);
       const segments = segmentsAmong(names);
       const needed = segmentsFrom(dir, segments, from.index);
-      const purpose = options.isSynced === false ? 'open-lossy' : 'open';
-      const replayed = await replaySegments(disk, dir, needed, from, purpose, verified);
-      const { metadata, hardState, entries, snapshots, offset, lastIndex } = replayed;
+      const purpose = options.isSynced === false ? 'lossy' : 'read';
       const { name } = needed.at(-1) as Segment;
-      const { file: tail, isFilled } = await openTail(
+      const {
+        replayed,
+        file: tail,
+        isFilled,
+      } = await openTail(
         disk,
         dir,
         name,
-        replayed,
+        (sink) => replaySegments(disk, dir, needed, from, purpose, sink),
         segmentBytesOf(options),
         log,
       );
+      const { metadata, hardState, entries, snapshots, offset, lastIndex } = replayed;
       // A killed process may have renamed the segment or the folder without syncing the name.
       await disk.syncDir(dir);
       await disk.syncDir(parentOf(dir));
@@ -179,19 +180,17 @@ export class Wal {
    * Returns the newest valid snapshot records (up to the last commit index), oldest first, going
    * back at least to one at or before `index` if the log has one. It changes nothing, so a member
    * can use it to choose where to open the log. Only as many trailing segments are read as needed.
-   * Pass the same `verified` to `open`, which then does not repeat this work.
    */
   static async readSnapshots(
     dir: string,
     index: number,
     disk: Disk,
-    verified?: VerifiedRuns,
   ): Promise<readonly WalSnapshot[]> {
     const segments = segmentsAmong(await disk.list(dir));
     const nothing = { index: Number.MAX_SAFE_INTEGER, term: 0 };
     for (let count = 1; ; count *= 2) {
       const newest = segments.slice(-count);
-      const replayed = await replaySegments(disk, dir, newest, nothing, 'markers', verified);
+      const replayed = await replaySegments(disk, dir, newest, nothing, 'markers');
       const { snapshots } = replayed;
       if (count >= segments.length || snapshots.some((s) => s.index <= index)) return snapshots;
     }
