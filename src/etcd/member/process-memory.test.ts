@@ -57,6 +57,16 @@ test('growing buffers are collected young, and watched closely only while they g
   assert.deepEqual(callsWithin(0.1), ['young']);
 });
 
+test('buffers that grow along with the heap are left to its own collections', () => {
+  const { now, memory, clock, callsWithin } = fakeProcess();
+  collectYoungBuffers(memory, clock);
+  now.buffers += 8;
+  now.heap += 4;
+  assert.deepEqual(callsWithin(1), []);
+  now.buffers += 8;
+  assert.deepEqual(callsWithin(1), ['young']);
+});
+
 test('an idle member does not pause to collect a large heap', () => {
   const { now, memory, clock, callsWithin } = fakeProcess();
   now.heap = 150;

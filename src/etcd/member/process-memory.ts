@@ -22,6 +22,8 @@ const SMALL_CONTAINER_BYTES = 512 * MIB;
 const PRESSURE_CHECK_MS = 20;
 /** Growth of the buffers that is worth a young collection, which takes about a millisecond. */
 const YOUNG_BUFFER_BYTES = 4 * MIB;
+/** Buffers that grow more slowly than this, relative to the heap, wait for V8's own collection. */
+const BUFFER_BYTES_PER_HEAP_BYTE = 3;
 /** Buffers are checked often only while they grow, so that an idle member sleeps. */
 const YOUNG_CHECK_MS = { growing: 4, quiet: 100 };
 
@@ -74,17 +76,24 @@ export function releaseWhenIdle(memory: ProcessMemory, clock: Clock): void {
  * Frees short-lived buffers early. V8 starts a young collection when objects fill the young
  * generation, but snapshots, lists and large values make many buffers and few objects. Their growth
  * would start one full collection after another instead, at twenty times the cost.
+ *
+ * A load that makes objects too is left to V8. A forced collection that meets V8's background
+ * marking becomes a full one, which pauses for 15 to 30 ms and discards optimized code.
  */
 export function collectYoungBuffers(memory: ProcessMemory, clock: Clock): void {
   let floorBytes = memory.bufferBytes();
+  let heapFloorBytes = memory.heapBytes();
   let hasCollected = false;
   let stopFastChecks: (() => void) | undefined;
   const check = (): void => {
-    const bytes = memory.bufferBytes();
+    const [bytes, heapBytes] = [memory.bufferBytes(), memory.heapBytes()];
+    heapFloorBytes = Math.min(heapFloorBytes, heapBytes);
     floorBytes = Math.min(floorBytes, bytes);
-    if (bytes - floorBytes < YOUNG_BUFFER_BYTES) return;
+    const allowedBytes = BUFFER_BYTES_PER_HEAP_BYTE * (heapBytes - heapFloorBytes);
+    if (bytes - floorBytes < Math.max(YOUNG_BUFFER_BYTES, allowedBytes)) return;
     memory.collect('young');
     floorBytes = memory.bufferBytes();
+    heapFloorBytes = memory.heapBytes();
     hasCollected = true;
     stopFastChecks ??= clock.every(YOUNG_CHECK_MS.growing, check);
   };
@@ -134,7 +143,9 @@ export function tuneCollector(limitBytes: number): void {
   }
 }
 
-/** The real process. The collector and the C library are bound at first use, to keep starts fast. */
+/**
+ * The real process. The collector and the C library are bound at first use, to keep starts fast.
+ */
 export class NodeMemory implements ProcessMemory {
   #gc: NodeJS.GCFunction | undefined;
   #trim: ((keptBytes: bigint) => unknown) | undefined;
