@@ -69,7 +69,10 @@ const update = new IndexUpdate();
 const authRevisionKey = Buffer.from('authRevision');
 const firstAuthRevision = Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 1);
 
-/** All of etcd's buckets, empty ones too, by name. The transaction must stay pinned while it is used. */
+/**
+ * All of etcd's buckets, empty ones too, by name. The transaction must stay pinned while it is
+ * used.
+ */
 export function exportBuckets(txn: ReadTxn): BucketExport {
   const buckets = sameBuckets.map((name) => ({
     name: name as string,
@@ -179,7 +182,8 @@ export async function importBuckets(
 export class Importer {
   readonly #source: BucketImport;
   readonly #index: KeyIndex;
-  readonly #seen = new SeenKeys();
+  /** Undefined once it has missed a key. */
+  #seen: SeenKeys | undefined = new SeenKeys();
   /** The buckets that are left, the current one first. Unknown buckets are skipped. */
   readonly #names: string[];
   #entries: Iterator<Entry> | undefined;
@@ -196,7 +200,9 @@ export class Importer {
     return this.#names.length === 0;
   }
 
-  step(txn: PointTxn, size: ImportStep): void {
+  /** `isInMemory` says that a lookup in `txn` is too cheap to be worth avoiding. */
+  step(txn: PointTxn, size: ImportStep, isInMemory = false): void {
+    if (isInMemory) this.#seen = undefined;
     const name = this.#names[0] as Bucket | 'key';
     this.#entries ??= this.#source.entries(name)[Symbol.iterator]();
     for (let i = 0, bytes = 0; i < size.records && bytes < size.bytes; i++) {
@@ -277,14 +283,14 @@ function startOf(record: Uint8Array, length: number): Uint8Array {
 function importRecord(
   txn: PointTxn,
   index: KeyIndex,
-  seen: SeenKeys,
+  seen: SeenKeys | undefined,
   revisionKey: Uint8Array,
   keyValue: Uint8Array,
 ): void {
   const { main, sub, tombstone } = parseEtcdRevisionKey(revisionKey);
   const { key, createRevision, version, lease } = parseKeyValue(keyValue);
   const state = update;
-  state.read(key.length === 0 || seen.add(key) ? undefined : index.get(txn, key));
+  state.read(key.length === 0 || seen?.add(key) === true ? undefined : index.get(txn, key));
   const { main: oldMain, sub: oldSub, tombstone: wasTombstone, lease: oldLease } = state;
   state.addVersion(main, sub, -1);
   const bytesMax = historyHeaderBytesMax + keyValue.length;

@@ -61,7 +61,7 @@ export async function fillState<T>(
 async function loadInBulk(importer: Importer, load: BulkLoad, heldBytesMax: number): Promise<void> {
   try {
     while (!importer.isDone && load.heldBytes < heldBytesMax) {
-      importer.step(load, limits.bulkLoadStep);
+      importer.step(load, limits.bulkLoadStep, true);
       await load.flush();
       await yieldToLoop();
     }

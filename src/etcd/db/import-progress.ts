@@ -14,14 +14,18 @@ export function withProgress(
   const total = source.buckets().reduce((sum, name) => sum + file.leafPages(name), 0);
   progress.begin('reading the database', total, 'pages');
   let read = file.leafPagesRead;
-  function* entries(bucket: string): Iterable<readonly [Uint8Array, Uint8Array]> {
-    for (const entry of source.entries(bucket)) {
+  // Not a generator, which would cost a restore several percent.
+  const entries: BucketImport['entries'] = (bucket) => {
+    const inner = source.entries(bucket)[Symbol.iterator]();
+    const next = (): ReturnType<typeof inner.next> => {
+      const step = inner.next();
       const now = file.leafPagesRead;
       if (now !== read) progress.advance(now - read);
       read = now;
-      yield entry;
-    }
-  }
+      return step;
+    };
+    return { [Symbol.iterator]: () => ({ next }) };
+  };
   return { buckets: () => source.buckets(), entries };
 }
 

@@ -231,12 +231,18 @@ class RestoredBuckets implements BucketImport {
     return this.#file.buckets().filter((name) => !name.startsWith('members'));
   }
 
-  *entries(bucket: string): Iterable<readonly [Uint8Array, Uint8Array]> {
-    if (bucket !== 'key') {
-      yield* this.#file.entries(bucket);
-      return;
-    }
+  entries(bucket: string): Iterable<readonly [Uint8Array, Uint8Array]> {
     const saved = this.#file.entries(bucket);
+    if (bucket !== 'key') return saved;
+    if (this.#bump > 0 || this.#history !== undefined) return this.#changedKeys(saved);
+    const [last] = this.#file.last(bucket) ?? [];
+    this.latest = last === undefined ? 0 : parseEtcdRevisionKey(last).main;
+    return saved;
+  }
+
+  *#changedKeys(
+    saved: Iterable<readonly [Uint8Array, Uint8Array]>,
+  ): Iterable<readonly [Uint8Array, Uint8Array]> {
     const history = this.#history;
     for (const entry of history === undefined ? saved : withLaterHistory(saved, history)) {
       this.latest = parseEtcdRevisionKey(entry[0]).main;
