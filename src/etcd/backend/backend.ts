@@ -36,6 +36,9 @@ export const buckets = [
 
 export type Bucket = (typeof buckets)[number];
 
+/** Buckets that can be rebuilt from the history. */
+export const derivedBuckets: readonly Bucket[] = ['index', 'index_long', 'graves', 'lease_keys'];
+
 /** The longest key that every implementation must take; lmdb's own limit is 1978. */
 export const backendKeyBytesMax = 1978;
 
@@ -120,10 +123,10 @@ export interface Backend {
    */
   room(): Promise<void> | undefined;
   /**
-   * Resolves when all earlier writes are committed; rejects if the disk failed. Scans of the whole
-   * store call it because reads are cheapest with few pending writes.
+   * Resolves when all earlier writes, or `only` those of one bucket, are committed; rejects if the
+   * disk failed. Scans call it because reads are cheapest with few pending writes.
    */
-  drain(): Promise<void>;
+  drain(only?: 'history'): Promise<void>;
   /**
    * After it resolves, everything committed before the call survives a power loss. Writes and reads
    * go on meanwhile. Rejects when the disk failed; the member must then stop.
@@ -133,7 +136,10 @@ export interface Backend {
   sizeBytes(): number;
   /** Bytes of the file that are not free pages. Costs a walk over the free list. */
   sizeInUseBytes(): number;
-  /** Bytes that the file grew by since the last checkpoint; pages are reused only across checkpoints. */
+  /**
+   * Bytes that the file grew by since the last checkpoint; pages are reused only across
+   * checkpoints.
+   */
   growthSinceCheckpointBytes(): number;
   /** Checkpoints, then closes. */
   close(): Promise<void>;
@@ -155,8 +161,6 @@ export type PlacedChange = {
 
 export interface Changes {
   readonly count: number;
-  /** An upper bound for the total size of the keys. */
-  readonly keyBytes: number;
   /** Visits the changes in order. The argument of `visit` is reused for the next change. */
   forEach(visit: (change: PlacedChange) => void): void;
 }
@@ -165,10 +169,15 @@ export interface Changes {
 export interface CommittingBackend extends Backend {
   /** The latest committed state, for single calls at any time. */
   readonly latest: ReadTxn;
+  /** True from a call of `checkpoint` until it has chosen its state. */
+  readonly awaitsCheckpoint: boolean;
   /**
-   * Commits all changes in order in one atomic transaction. Until it settles, their bytes must not
-   * change and neither `commit` nor `write` may be called. If it rejects, nothing was committed and
-   * the member must stop.
+   * Commits the parts in order, each as one atomic transaction; no checkpoint falls between them.
+   * Until it settles, their bytes must not change and neither `commit` nor `write` may be called.
+   * If it rejects, the member must stop.
+   *
+   * Without `isWhole` the result is no state that a checkpoint may keep. Such a commit must not
+   * start while `awaitsCheckpoint`, and a whole one must start before the next `checkpoint`.
    */
-  commit(changes: readonly Changes[]): Promise<void>;
+  commit(parts: Iterable<Changes>, isWhole?: boolean): Promise<void>;
 }

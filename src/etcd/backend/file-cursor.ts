@@ -23,6 +23,7 @@ import {
   valueStartAt,
 } from './lmdb-page.ts';
 import { pageBytes } from './prepare-file.ts';
+import type { ScanAhead } from './scan-ahead.ts';
 
 /**
  * Cursors over the commit that `metaPages` describe. They read lmdb's file with read(2) instead of
@@ -31,10 +32,14 @@ import { pageBytes } from './prepare-file.ts';
  * A read transaction no newer than that commit must stay open, so that lmdb reuses none of its
  * pages. `fd` must throw once that transaction is closed.
  */
-export function fileCursors(fd: () => number, metaPages: Buffer): OpenCursor {
+export function fileCursors(fd: () => number, metaPages: Buffer, ahead: ScanAhead): OpenCursor {
+  const read: Read = (target, at, length, position) => {
+    ahead.reading(position, length);
+    return readSync(fd(), target, at, length, position);
+  };
   const { transaction, tables } = newestMeta(metaPages);
   const roots = new Map<string, TreeRoot>();
-  for (const table = new FileCursor(fd, transaction, tables); table.next(); ) {
+  for (const table = new FileCursor(read, transaction, tables); table.next(); ) {
     const root = Buffer.alloc(rootBytes);
     table.copyValue(root, 0, 0, rootBytes);
     roots.set(utf8Text(table.key), readRoot(root, 0));
@@ -43,9 +48,12 @@ export function fileCursors(fd: () => number, metaPages: Buffer): OpenCursor {
     // The binding ends a table's name with a zero byte.
     const root = roots.get(`${bucket}\0`);
     assert(root !== undefined, `the store has a table ${bucket}`);
-    return new FileCursor(fd, transaction, root);
+    return new FileCursor(read, transaction, root);
   };
 }
+
+/** Returns how many bytes it read. */
+type Read = (target: Uint8Array, at: number, length: number, position: number) => number;
 
 /** A page on the path from the root to the current entry. */
 type Level = { readonly page: Buffer; count: number; next: number };
@@ -55,7 +63,7 @@ const aheadPagesMax = 16;
 class FileCursor implements Cursor {
   key: Uint8Array = emptyBytes;
   valueBytes = 0;
-  readonly #fd: () => number;
+  readonly #readSome: Read;
   readonly #transaction: number;
   /** The leaf first, the root last. */
   readonly #path: readonly Level[];
@@ -66,8 +74,8 @@ class FileCursor implements Cursor {
   #node = 0;
   #entriesLeft: number;
 
-  constructor(fd: () => number, transaction: number, root: TreeRoot) {
-    this.#fd = fd;
+  constructor(read: Read, transaction: number, root: TreeRoot) {
+    this.#readSome = read;
     this.#transaction = transaction;
     this.#entriesLeft = root.entries;
     const newLevel = (): Level => ({ page: Buffer.alloc(pageBytes), count: 0, next: 0 });
@@ -133,7 +141,7 @@ class FileCursor implements Cursor {
     if (number < this.#aheadStart || number >= this.#aheadEnd) {
       const wanted = number === this.#aheadEnd ? 2 * (number - this.#aheadStart) : 1;
       const bytes = Math.min(wanted, aheadPagesMax) * pageBytes;
-      const count = readSync(this.#fd(), this.#ahead, 0, bytes, number * pageBytes);
+      const count = this.#readSome(this.#ahead, 0, bytes, number * pageBytes);
       if (count < pageBytes) throw damaged(`page ${number} cannot be read`);
       this.#aheadStart = number;
       this.#aheadEnd = number + Math.floor(count / pageBytes);
@@ -143,7 +151,7 @@ class FileCursor implements Cursor {
 
   #read(target: Uint8Array, at: number, length: number, position: number): void {
     for (let done = 0; done < length; ) {
-      const count = readSync(this.#fd(), target, at + done, length - done, position + done);
+      const count = this.#readSome(target, at + done, length - done, position + done);
       if (count === 0) throw damaged(`the file ends before byte ${position + length}`);
       done += count;
     }

@@ -1,8 +1,8 @@
 import fs, { closeSync, openSync, readSync, statfsSync } from 'node:fs';
 import { chmod } from 'node:fs/promises';
+import { createRequire } from 'node:module';
 import { promisify } from 'node:util';
-import type { RootDatabase, RootDatabaseOptionsWithPath } from 'lmdb';
-import * as lmdb from 'lmdb';
+import type { open, RootDatabase, RootDatabaseOptionsWithPath } from 'lmdb';
 import { assert } from '../../base/assert.ts';
 import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
@@ -35,6 +35,7 @@ import {
   prepareFile,
 } from './prepare-file.ts';
 import type { FileBackend } from './replaceable-backend.ts';
+import { ScanAhead, scanStepBytes } from './scan-ahead.ts';
 
 /** Address space only: the file is mapped sparsely, and the binding grows the map when needed. */
 const mapSizeBytes = 2 ** 37;
@@ -42,7 +43,9 @@ const formatVersion = '1';
 const formatKey = Buffer.from('format');
 const metaPageCount = metaBytes / pageBytes;
 
-const { nativeAddon } = lmdb as unknown as {
+/** The package's CommonJS build is one file, and loads in half the time of its modules. */
+const { open: openLmdb, nativeAddon } = createRequire(import.meta.url)('lmdb') as {
+  open: typeof open;
   nativeAddon: { getAddress(memory: ArrayBufferLike): number; lmdbError(status: number): void };
 };
 const syncFile = (fd: number): Promise<void> => promisify(fs.fdatasync)(fd);
@@ -110,6 +113,9 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
   #committing: Promise<void> | undefined;
   /** A checkpoint that waits for the running commit to end; the next commit waits for it. */
   #pinning: Promise<void> | undefined;
+  /** False after a commit that failed, or that left part of a transaction pending. */
+  #isWhole = true;
+  #isBeforeMoment = false;
   #running: Promise<void> | undefined;
   #next: Promise<void> | undefined;
   /** The running sync of `#flushEarly`. One that failed stays here for good. */
@@ -170,11 +176,25 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
 
   async load(bucket: Bucket, keys: readonly Uint8Array[]): Promise<void> {
     if (keys.length === 0) return;
+    await this.#prefetch((loaded) => this.#dbs[bucket].prefetch(keys, loaded));
+  }
+
+  #prefetch(start: (loaded: () => void) => void): Promise<void> {
     this.#loading = this.#loading.then(async () => {
-      if (this.#isClosing) return;
-      await new Promise<void>((loaded) => this.#dbs[bucket].prefetch(keys, loaded));
+      if (!this.#isClosing) await new Promise<void>(start);
     });
-    await this.#loading;
+    return this.#loading;
+  }
+
+  /** The bytes are dropped, and so is an error: the scan's own read reports it. */
+  #scanAhead(): ScanAhead {
+    let dropped: Buffer | undefined;
+    return new ScanAhead((position) =>
+      this.#prefetch((loaded) => {
+        dropped ??= Buffer.allocUnsafeSlow(scanStepBytes);
+        fs.read(this.#fd, dropped, 0, scanStepBytes, position, () => loaded());
+      }),
+    );
   }
 
   walk(bucket: Bucket, from: Uint8Array, count: number): Uint8Array | undefined {
@@ -194,7 +214,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     const cursors = async (): Promise<OpenCursor> => {
       if (this.#committing !== undefined) await this.#committing;
       assert(begun === this.#writeCount + this.#commitCount, 'cursors directly follow their pin');
-      return fileCursors(fd, readMetaPages(fd()));
+      return fileCursors(fd, readMetaPages(fd()), this.#scanAhead());
     };
     const pinned = closing(new LmdbTxn(this.#dbs, this.#pinLatest()), () => {
       isOpen = false;
@@ -236,27 +256,46 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     return result;
   }
 
-  async commit(changes: readonly Changes[]): Promise<void> {
+  get awaitsCheckpoint(): boolean {
+    return this.#isBeforeMoment || this.#next !== undefined;
+  }
+
+  async commit(parts: Iterable<Changes>, isWhole = true): Promise<void> {
+    assert(isWhole || !this.awaitsCheckpoint, 'a checkpoint finds the store whole');
     while (this.#pinning !== undefined) await this.#pinning;
     if (this.#failure !== undefined) throw this.#failure;
     assert(this.#committing === undefined, 'one commit at a time');
-    const { commitMeter: meter } = this.#options;
-    const startMs = meter?.clock.monotonicMs() ?? 0;
-    const running = this.#batch(changes);
+    const running = this.#commitParts(parts, isWhole);
     this.#committing = running;
     this.#commitCount += 1;
     try {
       await running;
     } catch (error) {
-      throw this.#writeFailure(error);
+      // Some parts may be in the file, so no checkpoint may follow, whatever the cause.
+      const failure = this.#writeFailure(error);
+      this.#failure ??= new Error('a commit failed', { cause: failure });
+      throw failure;
     } finally {
       this.#committing = undefined;
+    }
+  }
+
+  async #commitParts(parts: Iterable<Changes>, isWhole: boolean): Promise<void> {
+    const { commitMeter: meter } = this.#options;
+    this.#isWhole = false;
+    for (const part of parts) {
+      const startMs = meter?.clock.monotonicMs() ?? 0;
+      const status = await this.#commits.run(part);
+      if (status !== 0) nativeAddon.lmdbError(status);
+      // The binding's cached read transaction may predate this commit.
+      (this.#root as unknown as Internals).resetReadTxn();
       this.#knownSizeBytes = undefined;
       this.#knownInUseBytes = undefined;
+      meter?.committed((meter.clock.monotonicMs() - startMs) / 1_000);
+      this.#unflushedChanges += part.count;
+      if (this.#unflushedChanges >= limits.flushedChangesMin) this.#flushEarly();
     }
-    meter?.committed((meter.clock.monotonicMs() - startMs) / 1_000);
-    for (const { count } of changes) this.#unflushedChanges += count;
-    if (this.#unflushedChanges >= limits.flushedChangesMin) this.#flushEarly();
+    this.#isWhole = isWhole;
   }
 
   /**
@@ -272,13 +311,6 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
       this.#flushing = undefined;
     });
     this.#flushing.catch(() => {});
-  }
-
-  async #batch(changes: readonly Changes[]): Promise<void> {
-    const status = await this.#commits.run(changes);
-    if (status !== 0) nativeAddon.lmdbError(status);
-    // The binding's cached read transaction may predate this commit.
-    (this.#root as unknown as Internals).resetReadTxn();
   }
 
   /** Calls during a running checkpoint share the next one, which covers all their commits. */
@@ -389,6 +421,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
   #moment(): Moment {
     if (this.#failure !== undefined) throw this.#failure;
     assert(this.#committing === undefined, 'a checkpoint begins between commits');
+    assert(this.#isWhole, 'a checkpoint holds whole transactions');
     this.#gaps.fillRest(this.#pageCount());
     const pin = this.#pinLatest();
     return { pin, metaPages: readMetaPages(this.#fd), sizeBytes: this.sizeBytes() };
@@ -424,7 +457,9 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
 
   /** The order of these steps is essential; read ADR 0003 before changing it. */
   async #runCheckpoint(): Promise<void> {
+    this.#isBeforeMoment = true;
     const { pin, metaPages, sizeBytes } = await this.#nextMoment();
+    this.#isBeforeMoment = false;
     try {
       const { disk, dir, isSynced = true } = this.#options;
       if (this.#flushing !== undefined) await this.#flushing;
@@ -470,7 +505,7 @@ function openRoot(
   path: string,
   more: { readonly readOnly?: true } = {},
 ): RootDatabase<Uint8Array, Uint8Array> {
-  return lmdb.open<Uint8Array, Uint8Array>({
+  return openLmdb<Uint8Array, Uint8Array>({
     ...more,
     path,
     noSubdir: true,

@@ -14,11 +14,10 @@ test('an empty commit never reaches the binding, which would write out of bounds
     },
     databaseOf: () => 1,
   });
-  assert.equal(await commits.run([]), 0);
-  assert.equal(await commits.run([new PendingWrites(new ChunkPool(0))]), 0);
+  assert.equal(await commits.run(new PendingWrites(new ChunkPool(0))), 0);
   assert.equal(startCount, 0);
   const writes = new PendingWrites(new ChunkPool(0));
   writes.set('index', utf8Bytes('k'), utf8Bytes('v'));
-  assert.equal(await commits.run([writes]), 0);
+  assert.equal(await commits.run(writes), 0);
   assert.equal(startCount, 1);
 });

@@ -18,7 +18,8 @@ const deleteFlags = 13;
 const appendFlag = 0x20000;
 const failedFlag = 0x4000000;
 const headBytes = 12;
-const overheadBytesMax = headBytes + 16 + 8;
+/** With the address, the gap before it, and the terminator. */
+const overheadBytesMax = headBytes + 16 + 8 + 4;
 const memoryBytesMin = 64 * 1024;
 const memoryBytesKept = 4 * 1024 * 1024;
 
@@ -47,9 +48,9 @@ export class CommitInstructions {
   }
 
   /** Resolves with 0 once committed, or with lmdb's error number after a rollback. */
-  async run(changes: readonly Changes[]): Promise<number> {
-    this.#prepare(changes);
-    for (const some of changes) some.forEach((change) => this.#add(change));
+  async run(changes: Changes): Promise<number> {
+    this.#at = 0;
+    changes.forEach((change) => this.#add(change));
     // The thread writes to the word before the terminator; with no changes that is out of bounds.
     if (this.#at === 0) return 0;
     this.#words[this.#at >> 2] = 0;
@@ -62,11 +63,10 @@ export class CommitInstructions {
     return status;
   }
 
-  #prepare(changes: readonly Changes[]): void {
-    let bytes = 8;
-    for (const { count, keyBytes } of changes) bytes += count * overheadBytesMax + keyBytes;
-    if (bytes > this.#bytes.length) this.#allocate(Math.max(2 * bytes, memoryBytesMin));
-    this.#at = 0;
+  #grow(bytesMin: number): void {
+    const written = this.#bytes.subarray(0, this.#at);
+    this.#allocate(Math.max(2 * bytesMin, memoryBytesMin));
+    this.#bytes.set(written);
   }
 
   #allocate(bytes: number): void {
@@ -79,6 +79,8 @@ export class CommitInstructions {
 
   #add(change: PlacedChange): void {
     const { bucket, key, keyStart, keyLength, value } = change;
+    const bytesMax = this.#at + overheadBytesMax + keyLength;
+    if (bytesMax > this.#bytes.length) this.#grow(bytesMax);
     const words = this.#words;
     const first = this.#at >> 2;
     words[first + 1] = this.#thread.databaseOf(bucket);

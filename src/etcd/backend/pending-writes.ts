@@ -6,6 +6,7 @@ import {
   type Changes,
   type PlacedChange,
 } from './backend.ts';
+import { sortByKey } from './key-sort.ts';
 import { type ValuePlace, viewOf } from './value-place.ts';
 
 /*
@@ -140,7 +141,6 @@ export class PendingWrites implements Changes {
   #used = 0;
   #count = 0;
   #bytes = 0;
-  #keyBytes = 0;
   /** Built only when a range asks; the first `#ordered` entries are in it. */
   readonly #orders: (Order | undefined)[] = [];
   #ordered = 0;
@@ -155,10 +155,6 @@ export class PendingWrites implements Changes {
   /** The number of changed keys. */
   get count(): number {
     return this.#count;
-  }
-
-  get keyBytes(): number {
-    return this.#keyBytes;
   }
 
   /** Bytes in memory, including replaced values. */
@@ -365,7 +361,7 @@ export class PendingWrites implements Changes {
     return viewOf(chunk, start, start + (this.#fields[base + 2] as number));
   }
 
-  #compareEntries(a: number, b: number): number {
+  compareEntries(a: number, b: number): number {
     const base = b * stride + Field.keyChunk;
     const chunk = this.#chunks[this.#fields[base] as number] as Buffer;
     return this.#compareAt(
@@ -390,7 +386,6 @@ export class PendingWrites implements Changes {
     fields[base + Field.keyLength] = key.length;
     this.#link(id);
     this.#bytes += entryBytes;
-    this.#keyBytes += key.length;
     return id;
   }
 
@@ -415,7 +410,7 @@ export class PendingWrites implements Changes {
     }
     const { ids, sorted } = order;
     const last = ids[ids.length - 1];
-    if (sorted === ids.length && (last === undefined || this.#compareEntries(last, id) < 0)) {
+    if (sorted === ids.length && (last === undefined || this.compareEntries(last, id) < 0)) {
       order.sorted += 1;
     }
     ids.push(id);
@@ -423,13 +418,13 @@ export class PendingWrites implements Changes {
 
   #sort(order: Order): void {
     const { ids, sorted } = order;
-    const compare = (a: number, b: number): number => this.#compareEntries(a, b);
-    const late = ids.slice(sorted).sort(compare);
+    const late = ids.slice(sorted);
+    sortByKey(late, this);
     const merged: number[] = [];
     let next = 0;
     for (let i = 0; i < sorted; i++) {
       const id = ids[i] as number;
-      while (next < late.length && compare(late[next] as number, id) < 0) {
+      while (next < late.length && this.compareEntries(late[next] as number, id) < 0) {
         merged.push(late[next++] as number);
       }
       merged.push(id);

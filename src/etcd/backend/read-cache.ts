@@ -27,7 +27,7 @@ export class Layer {
 }
 
 /** The cache is split into about this many layers, which keeps lookups short. */
-const layersTarget = 4;
+const layersTarget = 6;
 /** The last commit is kept even if it exceeds the cache, up to this factor. */
 const oversizeMax = 3;
 /** Larger values would evict too many others. */

@@ -22,6 +22,7 @@ import { type Random, seededRandom } from '../../base/random.ts';
 import type { Disk } from '../io/disk.ts';
 import { nodeDisk } from '../io/node-disk.ts';
 import { type Backend, buckets } from './backend.ts';
+import { partialMark } from './commit-parts.ts';
 import { LmdbBackend } from './lmdb-backend.ts';
 import { type FileBackend, ReplaceableBackend } from './replaceable-backend.ts';
 import { WriteBehindBackend } from './write-behind.ts';
@@ -188,6 +189,27 @@ for (const [name, wrap] of [
     assert.equal(await contentsAt(backend.dir), expected);
   });
 }
+
+test('a copy that catches the store between the parts of a commit ends up whole', async () => {
+  let wasPartial = false;
+  const wrap = (below: LmdbBackend): FileBackend => {
+    const copyTo = below.copyTo.bind(below);
+    below.copyTo = async (dir) => {
+      new Scribbler(backend, seededRandom(1)).scribble(5);
+      await backend.drain('history');
+      wasPartial = partialMark(below.latest) !== undefined;
+      await copyTo(dir);
+    };
+    return writtenBehind(below);
+  };
+  const backend: ReplaceableBackend = await openAt(newRoot(), { wrap });
+  await backend.defragment();
+  assert.ok(wasPartial);
+  const twin = await openAt(newRoot());
+  new Scribbler(twin, seededRandom(1)).scribble(5);
+  assert.equal(contents(backend), contents(twin));
+  await Promise.all([backend.close(), twin.close()]);
+});
 
 test('without room for the copy nothing changes', async () => {
   const root = newRoot();

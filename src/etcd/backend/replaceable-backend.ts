@@ -10,6 +10,7 @@ import {
   type ReadTxn,
   type WriteTxn,
 } from './backend.ts';
+import { partialKey } from './commit-parts.ts';
 import { WriteJournal } from './write-journal.ts';
 
 /** A backend that has its own folder and can make a compact copy of itself. */
@@ -108,9 +109,9 @@ export class ReplaceableBackend implements Backend {
     return this.#live.backend.room();
   }
 
-  async drain(): Promise<void> {
+  async drain(only?: 'history'): Promise<void> {
     if (this.#failure !== undefined) throw this.#failure;
-    await this.#live.backend.drain();
+    await this.#live.backend.drain(only);
   }
 
   async checkpoint(): Promise<void> {
@@ -176,6 +177,9 @@ export class ReplaceableBackend implements Backend {
       await old.backend.copyTo(filling);
       const copy = await this.#options.open(filling);
       await this.#following(copy, async () => {
+        // The copy may have caught the store between the parts of a commit. The journal has the
+        // rest.
+        copy.write((txn) => txn.delete('local', partialKey));
         await this.#catchUp(copy, journal);
         // Sync most of the copy now, while it blocks nothing.
         await copy.checkpoint();

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { after, test } from 'node:test';
 import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
@@ -12,6 +12,7 @@ import { type Random, seededRandom } from '../../base/random.ts';
 import { limits } from '../config/limits.ts';
 import { nodeDisk } from '../io/node-disk.ts';
 import type { Bucket, Changes, ReadTxn, WriteTxn } from './backend.ts';
+import { partialMark } from './commit-parts.ts';
 import { LmdbBackend } from './lmdb-backend.ts';
 import { WriteBehindBackend } from './write-behind.ts';
 
@@ -59,13 +60,13 @@ class HeldBackend extends MemoryBackend {
   held: { end: () => Promise<void>; fail: (error: Error) => void } | undefined;
   commits = 0;
 
-  override commit(changes: readonly Changes[]): Promise<void> {
+  override commit(parts: Iterable<Changes>, isWhole = true): Promise<void> {
     assert.equal(this.held, undefined, 'one commit at a time');
     this.commits += 1;
     return new Promise((resolve, reject) => {
       const end = async (): Promise<void> => {
         this.held = undefined;
-        await super.commit(changes);
+        await super.commit(parts, isWhole);
         resolve();
         await turns(2);
       };
@@ -120,10 +121,131 @@ void test('writes are committed after a delay or once enough are pending', async
   assert.equal(below.commits, 1);
   await below.held?.end();
   assert.equal(contents(below.latest), 'meta/a=1');
-  backend.write((txn) => {
-    for (let i = 0; i < limits.pendingWritesMax; i++) txn.put('index', b(`k${i}`), b('v'));
-  });
+  backend.write((txn) => txn.put('index', b('k'), Buffer.alloc(limits.commit.keysBytes)));
   assert.equal(below.commits, 2);
+});
+
+const largeRecord = Buffer.alloc(limits.commit.historyBytes);
+
+/** A transaction with enough history for a commit of its own. */
+function writeLarge(backend: WriteBehindBackend, number: number): void {
+  backend.write((txn) => {
+    txn.append('history', Uint8Array.of(number), largeRecord);
+    txn.put('meta', b('n'), Uint8Array.of(number));
+  });
+}
+
+/** The last history key, the number in `meta`, and the mark of a partial state. */
+function progressOf(txn: ReadTxn): (number | undefined)[] {
+  const [last] = txn.range('history', b(''), undefined, { reverse: true, limit: 1 });
+  return [last?.[0][0], txn.get('meta', b('n'))?.[0], partialMark(txn)?.[0]];
+}
+
+void test('history is committed ahead of the keys, and the store is marked until they follow', async () => {
+  const { below, backend } = setUp();
+  const commit = async (start: () => unknown): Promise<(number | undefined)[]> => {
+    start();
+    await below.held?.end();
+    return progressOf(below.latest);
+  };
+  await commit(() => writeLarge(backend, 1));
+  assert.deepEqual(await commit(() => backend.drain()), [1, 1, undefined]);
+  assert.deepEqual(await commit(() => writeLarge(backend, 2)), [2, 1, 1]);
+  assert.deepEqual(await commit(() => writeLarge(backend, 3)), [3, 1, 1]);
+  assert.deepEqual(backend.read(progressOf).slice(0, 2), [3, 3]);
+  assert.deepEqual(await commit(() => backend.drain()), [3, 3, undefined]);
+});
+
+void test('checkpoints and pins never see part of a transaction, however commits fall', async () => {
+  const seed = testSeed();
+  console.log(`checkpoints seed ${seed}`);
+  const random = seededRandom(seed);
+  const below = await openLmdb();
+  const dir = `${base}/${next - 1}`;
+  const backend = new WriteBehindBackend(below, new ManualClock());
+  const keysEach = limits.commit.partChangesMax + 1;
+  const checkWhole = (txn: ReadTxn): number => {
+    const [history = 0, meta = 0] = progressOf(txn);
+    assert.equal(history, meta);
+    const values = [...txn.range('index', b(''), undefined)].map(([, value]) => value[0]);
+    assert.deepEqual([...new Set(values)], meta === 0 ? [] : [meta]);
+    return meta;
+  };
+  let isWriting = true;
+  let written = 0;
+  const write = async (): Promise<void> => {
+    for (; written < 40; await turns(1 + random.below(20))) {
+      await backend.room();
+      written += 1;
+      backend.write((txn) => {
+        txn.append('history', Uint8Array.of(written), largeRecord);
+        for (let i = 0; i < keysEach; i++) txn.put('index', b(`k${i}`), Uint8Array.of(written));
+        txn.put('meta', b('n'), Uint8Array.of(written));
+      });
+      if (random.below(4) > 0) continue;
+      const pin = backend.pin();
+      assert.equal(checkWhole(pin), written);
+      pin.close();
+    }
+    isWriting = false;
+  };
+  const checkpoints = async (): Promise<void> => {
+    for (let copies = 0; isWriting; copies += 1) {
+      await turns(random.below(60));
+      const promised = written;
+      // The second call falls into the first, and has to wait for it.
+      await Promise.all([backend.checkpoint(), turns(5).then(() => backend.checkpoint())]);
+      const copy = `${dir}-${copies}`;
+      cpSync(dir, copy, { recursive: true, filter: (path) => !path.endsWith('-lock') });
+      const opened = await LmdbBackend.open({ dir: copy, disk: nodeDisk, log: silentLog });
+      assert.equal(partialMark(opened.latest), undefined);
+      assert.ok(checkWhole(opened.latest) >= promised);
+      await opened.close();
+      rmSync(copy, { recursive: true });
+    }
+  };
+  await Promise.all([write(), checkpoints()]);
+  await backend.close();
+});
+
+void test('a large commit goes in bounded parts, with each part of the index in key order', async () => {
+  const below = new MemoryBackend();
+  const parts: string[][] = [];
+  const commit = below.commit.bind(below);
+  below.commit = (given, isWhole) => {
+    function* watched(): Iterable<Changes> {
+      for (const part of given) {
+        const changes: string[] = [];
+        part.forEach(({ bucket, key, keyStart, keyLength }) => {
+          changes.push(`${bucket}/${key.toString('utf8', keyStart, keyStart + keyLength)}`);
+        });
+        parts.push(changes);
+        yield part;
+      }
+    }
+    return commit(watched(), isWhole);
+  };
+  const backend = new WriteBehindBackend(below, new ManualClock());
+  const { partChangesMax } = limits.commit;
+  const keys = Array.from({ length: 2 * partChangesMax }, (_, i) => `k${(i * 7_919) % 10_007}`);
+  backend.write((txn) => {
+    txn.put('meta', b('n'), b('1'));
+    for (const key of keys) txn.put('index', b(key), b(''));
+    txn.append('history', b('h'), b(''));
+  });
+  await backend.drain();
+  const index = keys.toSorted().map((key) => `index/${key}`);
+  assert.deepEqual(parts.flat(), [
+    'local/partial',
+    'history/h',
+    ...index,
+    'meta/n',
+    'local/partial',
+  ]);
+  assert.deepEqual(
+    parts.map(({ length }) => length),
+    [partChangesMax, partChangesMax, 4],
+  );
 });
 
 void test('a range over pending writes triggers an early commit', () => {
@@ -180,9 +302,9 @@ void test('a failed commit refuses writes, room and checkpoints, and reads go on
   assert.equal(contents(below.afterKill().latest), '');
 });
 
-void test('backpressure applies once two commits’ worth of bytes are pending', async () => {
+void test('backpressure applies once too many bytes are pending', async () => {
   const { below, backend } = setUp();
-  const large = Buffer.alloc(limits.pendingWriteBytesMax - 100);
+  const large = Buffer.alloc(limits.pendingBacklogBytesMax / 2 - 100);
   assert.equal(backend.room(), undefined);
   for (let i = 0; i < 3; i++) backend.write((txn) => txn.put('meta', b(`k${i}`), large));
   const room = backend.room();
@@ -316,27 +438,4 @@ void test('values of every size read from lmdb are not overwritten by later read
       result.map((value) => value && Buffer.from(value)),
       values,
     );
-});
-
-void test('commits grow with the index, up to a bound and never in a small container', async (t) => {
-  const mib = new Uint8Array(1024 * 1024);
-  for (const [keys, memoryMib, commitMib] of [
-    [1_000, 0, 8],
-    [500_000, 0, 16],
-    [50_000_000, 0, 32],
-    [50_000_000, 256, 4],
-  ] as const) {
-    const below = await openLmdb();
-    t.mock.method(below.latest, 'count', () => keys);
-    const backend = new WriteBehindBackend(below, new ManualClock(), memoryMib * mib.length);
-    backend.write((txn) => txn.put('meta', b('key'), b('value')));
-    await backend.drain();
-    const commit = t.mock.method(below, 'commit');
-    let written = 0;
-    for (; written < 64 && commit.mock.callCount() === 0; written++) {
-      backend.write((txn) => txn.put('meta', b('key'), mib));
-    }
-    assert.equal(written, commitMib);
-    await backend.close();
-  }
 });

@@ -98,17 +98,21 @@ export const limits = Object.freeze({
   flushedChangesMin: 4_000,
   /** Database file growth that triggers an early checkpoint, which makes freed pages reusable. */
   checkpointGrowthBytesMax: 64 * 1024 * 1024,
-  // compaction
-  /** Changed keys per store commit. Larger batches write fewer pages per change. */
-  pendingWritesMax: 32_000,
-  /** Bytes per store commit. With twice as many pending, applying pauses until a commit ends. */
-  pendingWriteBytesMax: 8 * 1024 * 1024,
-  /** A store with many keys commits more at once, and as much later. */
-  largeCommit: Object.freeze({ bytesPerKey: 32, bytesMax: 32 * 1024 * 1024 }),
-  /** A large store pauses only when an eighth of its size is pending, or this much. */
-  pendingBacklogBytesMax: 40 * 1024 * 1024,
-  /** Longest delay before a commit; bounds what a killed process has to apply again. */
-  pendingWriteMs: 250,
+  // pending writes
+  /**
+   * Pending bytes that start a commit. History fills its pages in any commit, so a small one saves
+   * memory. The more keys a commit has, the more of them share a page. One transaction of lmdb
+   * takes `partChangesMax` changes, each of which may copy a page into memory.
+   */
+  commit: Object.freeze({
+    historyBytes: 1024 * 1024,
+    keysBytes: 8 * 1024 * 1024,
+    partChangesMax: 4_000,
+  }),
+  /** With more than this pending, applying pauses until a commit ends. */
+  pendingBacklogBytesMax: 24 * 1024 * 1024,
+  /** Delay of a commit that nothing else starts. In a member a checkpoint comes earlier. */
+  pendingWriteMs: 2_000,
   /** Cache of recently committed or read records, served without going to lmdb. */
   readCacheBytesMax: 12 * 1024 * 1024,
   /**

@@ -3,6 +3,7 @@ import { messageOf } from '../../base/error-text.ts';
 import type { Progress } from '../../base/progress.ts';
 import { authRecordKey } from '../auth/auth-record.ts';
 import { type Bucket, buckets } from '../backend/backend.ts';
+import { partialMark } from '../backend/commit-parts.ts';
 import { parseConfStateJson, parseMemberJson } from '../membership/member-json.ts';
 import { finishedCompactKey, scheduledCompactKey } from '../mvcc/compaction.ts';
 import { parseEtcdRevisionKey } from '../mvcc/revision.ts';
@@ -36,6 +37,10 @@ export function checkTables(
   for (const name of reads.tables) {
     if ((buckets as readonly string[]).includes(name)) continue;
     findings.waste('table', { table: name }, 'an unknown table');
+  }
+  if (partialMark(reads) !== undefined) {
+    const message = 'a commit is only partly in the file, so the tables need not agree';
+    findings.damage('partial', { table: 'local' }, message);
   }
   const marks = checkMarks(reads, findings);
   const keys = checkKeys(reads, Math.max(marks.scheduled, marks.finished), findings, progress);

@@ -1,7 +1,15 @@
+import { compareBytes } from '../../base/bytes.ts';
 import { messageOf } from '../../base/error-text.ts';
 import type { Progress } from '../../base/progress.ts';
 import { importBuckets } from '../apply/state-transfer.ts';
-import { type Backend, type Bucket, backendKeyBytesMax, buckets } from '../backend/backend.ts';
+import {
+  type Backend,
+  type Bucket,
+  backendKeyBytesMax,
+  buckets,
+  derivedBuckets,
+} from '../backend/backend.ts';
+import { partialKey, partialMark } from '../backend/commit-parts.ts';
 import type { Meta } from '../backend/lmdb-page.ts';
 import { limits } from '../config/limits.ts';
 import { isTombstone, keyValueOf } from '../mvcc/history-record.ts';
@@ -22,9 +30,6 @@ export type Loss = {
 /** Further losses are only counted. */
 const lossesDescribedMax = 100;
 const entriesPerStep = 500;
-
-/** Tables that can be rebuilt from the history. */
-export const derivedTables: readonly Bucket[] = ['index', 'index_long', 'graves', 'lease_keys'];
 
 export type SalvagePlan = {
   /** Tables to leave empty. */
@@ -68,6 +73,8 @@ class Salvage {
   readonly #lostEntries: Record<string, number> = {};
   /** Pages already reported; many lookups can lead to the same one. */
   readonly #knownPages = new Set<number>();
+  /** Set for a partial state, whose later history belongs to entries that the log replays. */
+  readonly #wholeUpTo: Uint8Array | undefined;
   #unreadable = 0;
 
   constructor(
@@ -93,20 +100,25 @@ class Salvage {
         this.#lose({ table, page, message: `${keys}: ${reason}` });
       },
     });
+    this.#wholeUpTo = partialMark(this.#reads);
   }
 
   async run(): Promise<Salvaged> {
     const { cleared, rebuilds } = this.#plan;
-    if (this.#losses.length > 0) {
+    if (this.#losses.some(({ table }) => table !== 'local')) {
       throw new DbRefusal('the table of tables cannot be read; surgery revert-meta may help');
+    }
+    if (this.#wholeUpTo !== undefined && !rebuilds) {
+      throw new DbRefusal('a commit is only partly in the file: run surgery rebuild-derived first');
     }
     this.#beginCounting();
     for (const name of buckets) {
-      if (rebuilds && (name === 'history' || derivedTables.includes(name))) continue;
+      if (rebuilds && (name === 'history' || derivedBuckets.includes(name))) continue;
       if (cleared.includes(name)) this.#clear(name);
       else await this.#copy(name);
     }
     if (rebuilds) await this.#rebuild();
+    this.#backend.write((txn) => txn.delete('local', partialKey));
     await this.#backend.checkpoint();
     return {
       losses: this.#losses,
@@ -118,7 +130,7 @@ class Salvage {
   #beginCounting(): void {
     const { cleared, rebuilds } = this.#plan;
     const copied = buckets.filter((name) => {
-      return !cleared.includes(name) && !(rebuilds && derivedTables.includes(name));
+      return !cleared.includes(name) && !(rebuilds && derivedBuckets.includes(name));
     });
     const total = copied.reduce((sum, name) => sum + (this.#reads.root(name)?.entries ?? 0), 0);
     this.#course.progress.begin('copying', total, 'entries');
@@ -174,6 +186,10 @@ class Salvage {
   *#records(copied: () => void): Iterable<readonly [Uint8Array, Uint8Array]> {
     for (const [key, record] of this.#reads.range('history', new Uint8Array(0), undefined)) {
       this.#course.progress.advance(1);
+      if (this.#wholeUpTo !== undefined && compareBytes(key, this.#wholeUpTo) > 0) {
+        copied();
+        continue;
+      }
       const problem = recordProblem(key, record);
       if (problem === undefined) {
         copied();

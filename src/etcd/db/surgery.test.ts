@@ -14,6 +14,8 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
+import { ManualClock } from '../../../test/support/manual-clock.ts';
+import { StateMachine } from '../../../test/support/member/state-machine.ts';
 import { rounds } from '../../../test/support/rounds.ts';
 import { testSeed } from '../../../test/support/seed.ts';
 import {
@@ -23,8 +25,11 @@ import {
 } from '../../../test/support/storage/sample-state.ts';
 import { seededRandom } from '../../base/random.ts';
 import { exportBuckets } from '../apply/state-transfer.ts';
+import type { Changes } from '../backend/backend.ts';
 import { childAt, isLeaf, keyCountOf, nodeAt } from '../backend/lmdb-page.ts';
 import { pageBytes } from '../backend/prepare-file.ts';
+import { WriteBehindBackend } from '../backend/write-behind.ts';
+import { limits } from '../config/limits.ts';
 import { nodeDisk } from '../io/node-disk.ts';
 import { checkDir } from './check.ts';
 import { runDb } from './db.ts';
@@ -274,6 +279,46 @@ test('revert-meta goes back to the checkpoint', async () => {
   const { code } = await surgery('revert-meta', dir, '--to', 'checkpoint', '--output', output);
   assert.equal(code, 0);
   assert.deepEqual(contents(output), contents(sample));
+});
+
+/** The sample after a kill between the parts of a commit, with its checkpoint file lost. */
+async function killedWithinCommit(partsCommitted: number): Promise<string> {
+  const [dir, killed] = [newDir(), newDir()];
+  cpSync(sample, dir, { recursive: true });
+  const below = await openState(dir);
+  const commit = below.commit.bind(below);
+  below.commit = (parts, isWhole) => {
+    function* watched(): Iterable<Changes> {
+      let count = 0;
+      for (const part of parts) {
+        if (count++ === partsCommitted) cpSync(data(dir), data(killed));
+        yield part;
+      }
+    }
+    return commit(watched(), isWhole);
+  };
+  const backend = new WriteBehindBackend(below, new ManualClock());
+  const machine = new StateMachine(backend);
+  for (let i = 0; i < 1.25 * limits.commit.partChangesMax; i++) {
+    machine.apply({ put: { key: Buffer.from(`key/${String(i).padStart(4, '0')}`), lease: 1n } });
+  }
+  await backend.close();
+  return killed;
+}
+
+test('a commit that is only partly in the file is found, and taken back whole', async () => {
+  for (const partsCommitted of [1, 2]) {
+    const dir = await killedWithinCommit(partsCommitted);
+    assert.equal((await checkDir(dir, '')).findings.counts.get('partial'), 1);
+    const cleared = await surgery('clear-table', dir, 'alarm', '--output', newDir());
+    assert.match(cleared.err, /only partly in the file: run surgery rebuild-derived first/);
+    for (const command of ['rebuild-derived', 'revert-meta']) {
+      const output = newDir();
+      const { code, out, err } = await surgery(command, dir, '--output', output);
+      assert.deepEqual([code, err], [0, ''], out);
+      assert.deepEqual(contents(output), contents(sample));
+    }
+  }
 });
 
 test('wrong arguments are refused with a message', async () => {

@@ -4,6 +4,7 @@ import { yieldToLoop } from '../../base/end-of-turn.ts';
 import { silentLog } from '../../base/log.ts';
 import { type Bucket, buckets } from '../backend/backend.ts';
 import { writeCheckpoint } from '../backend/checkpoint-file.ts';
+import { partialMark } from '../backend/commit-parts.ts';
 import { LmdbBackend } from '../backend/lmdb-backend.ts';
 import type { Meta } from '../backend/lmdb-page.ts';
 import { checkpointName, dataName, metaBytes, pageBytes } from '../backend/prepare-file.ts';
@@ -23,7 +24,7 @@ import {
 } from './command.ts';
 import { Findings } from './findings.ts';
 import type { LmdbFile } from './lmdb-file.ts';
-import type { Cut } from './lmdb-reads.ts';
+import { type Cut, LmdbReads } from './lmdb-reads.ts';
 import { type Salvaged, type SalvagePlan, salvage } from './salvage.ts';
 import {
   metaFlag,
@@ -48,6 +49,8 @@ const skipFlag: DbFlag = {
   summary: 'leave out what cannot be read, instead of refusing',
 };
 
+const rebuilding: SalvagePlan = { cleared: [], cut: undefined, rebuilds: true };
+
 const revertMeta: DbCommand = {
   name: 'surgery revert-meta',
   operands: 'DIR',
@@ -66,6 +69,9 @@ const revertMeta: DbCommand = {
     await operate(call, to === 'checkpoint' ? 'checkpoint' : 'auto', async (file, state) => {
       const meta = to === 'checkpoint' ? file.metas[0] : previousOf(file);
       if (meta === undefined) throw new DbRefusal('no other meta page can be read');
+      if (partialMark(new LmdbReads(file, meta, { onDamage: () => {} })) !== undefined) {
+        return await salvageState(call, file, meta, rebuilding, state);
+      }
       await revertTo(file, meta, state);
       return undefined;
     });
@@ -117,7 +123,7 @@ const rebuildDerived: DbCommand = {
   operandCount: 1,
   flags: [outputFlag, walDirFlag, metaFlag, skipFlag],
   run: async (call) => {
-    await salvageInto(call, { cleared: [], cut: undefined, rebuilds: true });
+    await salvageInto(call, rebuilding);
   },
 };
 
@@ -151,14 +157,7 @@ async function salvageInto(call: DbCall, plan: SalvagePlan): Promise<void> {
     if (cut !== undefined && !(cut.page >= 2 && cut.page <= meta.lastPage)) {
       throw new DbRefusal(`page ${cut.page} is outside the store's pages, 2 to ${meta.lastPage}`);
     }
-    const options = { dir: state, disk: nodeDisk, log: silentLog };
-    const backend = await LmdbBackend.open(options);
-    let salvaged: Salvaged;
-    try {
-      salvaged = await salvage(file, meta, plan, backend, { yieldToLoop, progress: call.progress });
-    } finally {
-      await backend.close();
-    }
+    const salvaged = await salvageState(call, file, meta, plan, state);
     const [first] = salvaged.losses;
     if (cut !== undefined && first === undefined && isEmpty(salvaged.lostEntries)) {
       throw new DbRefusal(`page ${cut.page} holds no table data to clear`);
@@ -170,6 +169,21 @@ async function salvageInto(call: DbCall, plan: SalvagePlan): Promise<void> {
         '--skip-damaged leaves them out',
     );
   });
+}
+
+async function salvageState(
+  { progress }: DbCall,
+  file: LmdbFile,
+  meta: Meta,
+  plan: SalvagePlan,
+  state: string,
+): Promise<Salvaged> {
+  const backend = await LmdbBackend.open({ dir: state, disk: nodeDisk, log: silentLog });
+  try {
+    return await salvage(file, meta, plan, backend, { yieldToLoop, progress });
+  } finally {
+    await backend.close();
+  }
 }
 
 function isEmpty(record: Readonly<Record<string, number>>): boolean {

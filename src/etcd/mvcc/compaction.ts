@@ -1,7 +1,9 @@
+import { assert } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Pace } from '../../base/pace.ts';
 import type { Backend, Entry, ReadTxn, WriteTxn } from '../backend/backend.ts';
 import { limits } from '../config/limits.ts';
+import { type DoomedRecord, DoomedRecords } from './doomed-records.ts';
 import { HashFeed } from './hash-feed.ts';
 import { isNewestAt } from './hash-kv.ts';
 import { isTombstone, keyValueOf, readHistoryHeader } from './history-record.ts';
@@ -21,17 +23,18 @@ import {
 export const finishedCompactKey = Buffer.from('finishedCompactRev');
 export const scheduledCompactKey = Buffer.from('scheduledCompactRev');
 
-/** Records per event-loop turn. Reading is cheaper than deleting. */
-const recordsPerReadStep = 500;
-const recordsPerWriteStep = 200;
+/** Records that one turn of the event loop reads, or deletes. */
+const recordsPerStep = 250;
 /**
  * A step takes at least this many records for each revision written since the previous one, up to a
  * limit, so that compaction outruns the clients of a saturated member.
  */
-const recordsPerWrite = 3;
-const recordsPerStepMax = 1_000;
+const recordsPerWrite = 6;
+const recordsPerStepMax = 2_000;
+/** Records that are found before they are deleted. The more, the fewer pages change twice. */
+const doomedMax = 250_000;
 /** Pages that one commit may change: a checkpoint writes them, and the log waits behind it. */
-const pagesPerCommit = 800;
+const pagesPerCommit = 400;
 const recordsPerPage = 8;
 
 export type CompactionJob = {
@@ -52,7 +55,7 @@ export type CompactionBatch = {
 type CompactionContext = {
   readonly backend: Backend;
   readonly index: KeyIndex;
-  readonly ahead: Pick<ReadAhead, 'records'>;
+  readonly ahead: Pick<ReadAhead, 'records' | 'keysOf'>;
   /** Resolves when the next step may run. False means stop; a restart resumes the job. */
   readonly nextStep: () => Promise<boolean>;
   /** The store's current revision. */
@@ -81,9 +84,10 @@ const stopped: CompactionEnd = { finished: false, hash: undefined };
  * tombstones before `to`. Scanning [from, to] is enough, because each such version is the
  * predecessor of a record in that range; earlier compactions removed the rest.
  *
- * The hash matches etcd's compaction hash, which covers all records up to `to` before deletion. One
- * pass does both, since records are hashed in revision order and deleted only afterwards. Records
- * below `from` are only read.
+ * It alternates between finding such records and deleting them in revision order. The hash matches
+ * etcd's compaction hash, which covers all records up to `to` before deletion: a record is hashed
+ * when the scan passes it, and deleted only afterwards. Records below `from` are read only for
+ * that.
  *
  * After a crash the job is rerun from the start. That finds the remaining work, because a record is
  * deleted only after its predecessor.
@@ -94,112 +98,156 @@ export async function runCompaction(
 ): Promise<CompactionEnd> {
   const { timed } = context;
   const startedMs = timed?.clock.monotonicMs() ?? 0;
-  const deleted = new Deletions();
+  const compaction = new Compaction(context, job);
   try {
-    return await compact(context, job, deleted);
+    return await compaction.run();
   } finally {
-    timed?.meter.ended(timed.clock.monotonicMs() - startedMs, deleted.count);
+    timed?.meter.ended(timed.clock.monotonicMs() - startedMs, compaction.deletedCount);
   }
 }
 
-/** Counts deleted versions, and estimates the pages that the uncommitted deletions change. */
-class Deletions {
-  count = 0;
-  readonly #historyPages = new Set<number>();
-  #indexPages = 0;
+const scratchHead = new IndexHead();
+const scratchKey = historyKey(0, 0);
 
-  ofRecord(txn: WriteTxn, main: number, sub: number): void {
+class Compaction {
+  /** Versions, counted as etcd does. */
+  deletedCount = 0;
+  readonly #context: CompactionContext;
+  readonly #job: CompactionJob;
+  readonly #feed: HashFeed | undefined;
+  readonly #doomed = new DoomedRecords();
+  #seenRevision: number;
+  /** Records deleted since the last sleep. */
+  #batched = 0;
+  /** An estimate of the pages that uncommitted deletions change, and of the last one's number. */
+  #pages = 0;
+  #lastPage = -1;
+
+  constructor(context: CompactionContext, job: CompactionJob) {
+    this.#context = context;
+    this.#job = job;
+    this.#feed = job.wantsHash ? new HashFeed() : undefined;
+    this.#seenRevision = context.revision();
+  }
+
+  async run(): Promise<CompactionEnd> {
+    const { backend } = this.#context;
+    const { from, to } = this.#job;
+    // From here on, writes go after the records to visit and deletions before them.
+    await backend.drain();
+    let next: Uint8Array | undefined = historyKey(this.#job.wantsHash ? 0 : Math.max(from, 0), 0);
+    while (next !== undefined) {
+      if (!(await this.#context.nextStep())) return stopped;
+      next = await this.#scan(next);
+      if (next !== undefined && this.#doomed.size < doomedMax) continue;
+      if (!(await this.#deleteDoomed())) return stopped;
+    }
+    backend.write((txn) => txn.put('meta', finishedCompactKey, etcdRevisionKey(to, 0, false)));
+    return { finished: true, hash: this.#feed?.sum() };
+  }
+
+  #stepSize(): number {
+    const written = this.#context.revision() - this.#seenRevision;
+    this.#seenRevision += written;
+    return Math.min(Math.max(recordsPerStep, recordsPerWrite * written), recordsPerStepMax);
+  }
+
+  /** Reads one step's records. Returns where the next step starts; undefined after the last. */
+  async #scan(start: Uint8Array): Promise<Uint8Array | undefined> {
+    const { backend, index, ahead } = this.#context;
+    const stepMax = Math.min(await ahead.records(start), this.#stepSize());
+    return backend.read((txn) => {
+      const { batch, next } = takeStep(txn, start, historyKey(this.#job.to + 1, 0), stepMax);
+      for (const [key, record] of batch) {
+        if (this.#feed !== undefined) feedRecord(txn, index, this.#job, this.#feed, key, record);
+        this.#noteDoomed(key, record);
+      }
+      return next;
+    });
+  }
+
+  #noteDoomed(key: Uint8Array, record: Uint8Array): void {
+    const { from, to } = this.#job;
+    const main = mainOf(key);
+    if (main < from) return;
+    const { previous, previousIsTombstone, tombstone } = readHistoryHeader(record, main);
+    if (previous !== undefined) {
+      const isNoted = previousIsTombstone && previous.main >= from && previous.main < to;
+      if (!isNoted) this.#doomed.add(previous.main, previous.sub, false);
+      // Tombstones are counted when they are visited, and the previous compaction already removed
+      // the predecessors of records at `from`.
+      if (!previousIsTombstone && main > from) this.deletedCount += 1;
+    }
+    if (!tombstone || main >= to) return;
+    this.#doomed.add(main, subOf(key), true);
+    this.deletedCount += 1;
+  }
+
+  /** Returns false if the job was stopped. */
+  async #deleteDoomed(): Promise<boolean> {
+    const { backend, batch, timed } = this.#context;
+    const batchMax = batch?.recordsMax ?? Number.POSITIVE_INFINITY;
+    const doomed = this.#doomed.take();
+    while (this.#doomed.size > 0) {
+      if (this.#batched >= batchMax) await this.#sleep();
+      await this.#letPagesGo();
+      if (!(await this.#context.nextStep())) return false;
+      const length = Math.min(this.#stepSize(), batchMax - this.#batched, this.#doomed.size);
+      const records = Array.from({ length }, () => doomed.next().value as DoomedRecord);
+      await this.#context.ahead.keysOf(records.filter((record) => record.isTombstone));
+      const beganMs = timed?.clock.monotonicMs() ?? 0;
+      backend.write((txn) => {
+        for (const record of records) this.#delete(txn, record);
+      });
+      timed?.meter.paused(timed.clock.monotonicMs() - beganMs);
+      this.#batched += length;
+    }
+    return true;
+  }
+
+  async #sleep(): Promise<void> {
+    const { batch, pace, signal } = this.#context;
+    this.#batched = 0;
+    const sleep = async (restedMs: number): Promise<void> =>
+      await batch?.rest(signal, restedMs).catch(() => {});
+    await (pace?.pause(sleep) ?? sleep(0));
+  }
+
+  /** Keeps commits small, and the file too: freed pages are reused only across checkpoints. */
+  async #letPagesGo(): Promise<void> {
+    const { backend } = this.#context;
+    if (this.#pages < pagesPerCommit) return;
+    this.#pages = 0;
+    await backend.drain('history');
+    if (backend.growthSinceCheckpointBytes() > limits.compactionGrowthBytesMax) {
+      await backend.checkpoint();
+    }
+  }
+
+  #delete(txn: WriteTxn, doomed: DoomedRecord): void {
+    const { main, sub } = doomed;
     writeHistoryKey(scratchKey, main, sub);
+    if (doomed.isTombstone) this.#forgetKey(txn, doomed);
     txn.delete('history', scratchKey);
     // Neighbours share a page; the factor keeps the pages of large transactions apart.
-    this.#historyPages.add(Math.floor((sub === 0 ? main : 1_024 * main + sub) / recordsPerPage));
+    const page = 1_024 * Math.floor(main / recordsPerPage) + Math.floor(sub / recordsPerPage);
+    if (page !== this.#lastPage) this.#pages += 1;
+    this.#lastPage = page;
   }
 
-  ofKey(txn: WriteTxn, index: KeyIndex, key: Uint8Array): void {
+  /** Removes the tombstone's key from the index, unless it has been written again. */
+  #forgetKey(txn: WriteTxn, { main, sub }: DoomedRecord): void {
+    const { index } = this.#context;
+    const record = txn.get('history', scratchKey);
+    assert(record !== undefined, 'a tombstone is deleted once');
+    const key = keyOf(keyValueOf(record));
+    const indexRecord = index.get(txn, key);
+    if (indexRecord === undefined) return;
+    scratchHead.read(indexRecord);
+    if (scratchHead.main !== main || scratchHead.sub !== sub) return;
     index.delete(txn, key);
-    this.#indexPages += 1;
+    this.#pages += 1;
   }
-
-  async commitIfMany(backend: Backend): Promise<void> {
-    if (this.#historyPages.size + this.#indexPages < pagesPerCommit) return;
-    this.#historyPages.clear();
-    this.#indexPages = 0;
-    await backend.drain();
-  }
-}
-
-/** Returns a function that gives the number of records for each next step. */
-function stepSizes({ revision }: CompactionContext, recordsMin: number): () => number {
-  let seen = revision();
-  return () => {
-    const written = revision() - seen;
-    seen += written;
-    return Math.min(Math.max(recordsMin, recordsPerWrite * written), recordsPerStepMax);
-  };
-}
-
-async function compact(
-  context: CompactionContext,
-  job: CompactionJob,
-  deleted: Deletions,
-): Promise<CompactionEnd> {
-  // From here on, writes go after the records to visit and deletions before them.
-  await context.backend.drain();
-  const feed = job.wantsHash ? new HashFeed() : undefined;
-  const boundary = historyKey(Math.max(job.from, 0), 0);
-  if (feed !== undefined && !(await hashBelow(context, job, feed, boundary))) return stopped;
-  const end = historyKey(job.to + 1, 0);
-  let from: Uint8Array | undefined = boundary;
-  const batchMax = context.batch?.recordsMax ?? Number.POSITIVE_INFINITY;
-  let batched = 0;
-  const nextSize = stepSizes(context, recordsPerWriteStep);
-  while (from !== undefined) {
-    await deleted.commitIfMany(context.backend);
-    if (!(await context.nextStep())) return stopped;
-    const start: Uint8Array = from;
-    const loaded = await context.ahead.records(start);
-    const beganMs = context.timed?.clock.monotonicMs() ?? 0;
-    from = context.backend.write((txn) => {
-      const stepMax = Math.min(nextSize(), batchMax - batched, loaded);
-      const { batch, next } = takeStep(txn, start, end, stepMax);
-      batched += batch.length;
-      for (const [key, record] of batch) {
-        if (feed !== undefined) feedRecord(txn, context.index, job, feed, key, record);
-        deleted.count += deleteSuperseded(txn, context.index, job, key, record, deleted);
-      }
-      if (next === undefined) {
-        txn.put('meta', finishedCompactKey, etcdRevisionKey(job.to, 0, false));
-      }
-      return next;
-    });
-    context.timed?.meter.paused(context.timed.clock.monotonicMs() - beganMs);
-    if (batched < batchMax || from === undefined) continue;
-    batched = 0;
-    const sleep = async (restedMs: number): Promise<void> =>
-      await context.batch?.rest(context.signal, restedMs).catch(() => {});
-    await (context.pace?.pause(sleep) ?? sleep(0));
-  }
-  return { finished: true, hash: feed?.sum() };
-}
-
-async function hashBelow(
-  context: CompactionContext,
-  job: CompactionJob,
-  feed: HashFeed,
-  end: Uint8Array,
-): Promise<boolean> {
-  let from: Uint8Array | undefined = historyKey(0, 0);
-  while (from !== undefined) {
-    if (!(await context.nextStep())) return false;
-    const start: Uint8Array = from;
-    const stepMax = Math.min(recordsPerReadStep, await context.ahead.records(start));
-    from = context.backend.read((txn) => {
-      const { batch, next } = takeStep(txn, start, end, stepMax);
-      for (const [key, record] of batch) feedRecord(txn, context.index, job, feed, key, record);
-      return next;
-    });
-  }
-  return true;
 }
 
 /** `next`: where the following step starts; undefined after the last one. */
@@ -236,36 +284,6 @@ function feedRecord(
     if (tombstone || !isNewestAt(txn, index, keyOf(keyValue), main, sub, to)) return;
   }
   feed.record(main, sub, tombstone, keyValue);
-}
-
-const scratchHead = new IndexHead();
-const scratchKey = historyKey(0, 0);
-
-/** Returns how many versions it deleted. */
-function deleteSuperseded(
-  txn: WriteTxn,
-  index: KeyIndex,
-  { from, to }: CompactionJob,
-  historyKeyBytes: Uint8Array,
-  record: Uint8Array,
-  deletions: Deletions,
-): number {
-  const main = mainOf(historyKeyBytes);
-  const { previous, previousIsTombstone, tombstone } = readHistoryHeader(record, main);
-  // Tombstones are counted when they are visited, and the previous compaction already removed the
-  // predecessors of records at `from`.
-  const isOld = previousIsTombstone || main <= from;
-  const deleted = previous === undefined || isOld ? 0 : 1;
-  if (previous !== undefined) deletions.ofRecord(txn, previous.main, previous.sub);
-  if (!tombstone || main >= to) return deleted;
-  deletions.ofRecord(txn, main, subOf(historyKeyBytes));
-  const key = keyOf(keyValueOf(record));
-  const indexRecord = index.get(txn, key);
-  if (indexRecord === undefined) return deleted + 1;
-  scratchHead.read(indexRecord);
-  if (scratchHead.main === main && scratchHead.sub === subOf(historyKeyBytes))
-    deletions.ofKey(txn, index, key);
-  return deleted + 1;
 }
 
 /** Reads the latest revision and those of the last scheduled and finished compactions. */

@@ -9,7 +9,7 @@ import { type KeyIndex, shortKeyBytesMax } from './key-index.ts';
 import { keyOf } from './key-value.ts';
 import type { RangeQuery } from './read-point.ts';
 import { type KeyRange, keyRange } from './read-point.ts';
-import { historyKey, mainOf } from './revision.ts';
+import { historyKey, mainOf, type Revision } from './revision.ts';
 
 export type ReadAheadOptions = {
   readonly waitsForDisk?: () => boolean;
@@ -102,6 +102,20 @@ export class ReadAhead {
     const wanted = isQuick ? 2 * records.length : records.length >> 2;
     this.#scanRecords = Math.min(Math.max(wanted, limits.slowReadKeysMax), scanRecordsMax);
     return records.length || limits.slowReadKeysMax;
+  }
+
+  /** Prefetches these history records, and the index records of their keys. */
+  async keysOf(revisions: readonly Revision[]): Promise<void> {
+    if (revisions.length === 0 || !this.isWorth) return;
+    const load = async (): Promise<void> => {
+      const keys = revisions.map(({ main, sub }) => historyKey(main, sub));
+      await this.#backend.load('history', keys);
+      const records = this.#backend.read((txn) =>
+        keys.flatMap((key) => txn.get('history', key) ?? []),
+      );
+      await this.#loadIndex(records.map((record) => keyOf(keyValueOf(record))));
+    };
+    await hint(load());
   }
 
   /** Prefetches history for watchers, including previous values once any watcher has used them. */

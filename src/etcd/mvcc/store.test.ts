@@ -5,7 +5,7 @@ import { StateMachine } from '../../../test/support/member/state-machine.ts';
 import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
 import { emptyBytes, utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import { seededRandom } from '../../base/random.ts';
-import type { ReadTxn } from '../backend/backend.ts';
+import type { Bucket, ReadTxn } from '../backend/backend.ts';
 import { decodeRangeRequest } from '../proto/generated/etcdserverpb.ts';
 import { keyValuesIn } from './entry-run.ts';
 import { KeyIndex } from './key-index.ts';
@@ -88,15 +88,12 @@ void test('compaction looks only at what changed since the last one', async () =
   // Skip the hash, which needs a full pass, as a compaction after a restart does.
   machine.apply({ put: { key: b('key-1'), value: b('w') } });
   const job = backend.write((txn) => machine.state.store.scheduleCompaction(txn, 2_002));
-  const write = backend.write.bind(backend);
-  backend.write = (fn) =>
-    write((txn) =>
+  const read = backend.read.bind(backend);
+  backend.read = (fn) =>
+    read((txn) =>
       fn({
-        ...txn,
         get: (bucket, key) => txn.get(bucket, key),
-        put: (bucket, key, value) => txn.put(bucket, key, value),
-        append: (bucket, key, value) => txn.append(bucket, key, value),
-        delete: (bucket, key) => txn.delete(bucket, key),
+        find: (bucket, key, place) => txn.find(bucket, key, place),
         count: (bucket, from, to) => txn.count(bucket, from, to),
         *range(bucket, from, to, options) {
           for (const entry of txn.range(bucket, from, to, options)) {
@@ -107,7 +104,7 @@ void test('compaction looks only at what changed since the last one', async () =
       }),
     );
   await machine.state.store.startCompaction({ ...job, wantsHash: false });
-  assert.ok(reads <= 5, `${reads} records read`);
+  assert.ok(reads > 0 && reads <= 5, `${reads} records read`);
 });
 
 void test('a compaction that a crash interrupts is finished by the next start', async () => {
@@ -132,6 +129,34 @@ void test('a compaction that a crash interrupts is finished by the next start', 
   const hashes = [restarted, whole].map((each) => each.state.store.hashKv(0));
   const [one, two] = await Promise.all(hashes);
   assert.deepEqual(one, two);
+});
+
+void test('a compaction deletes in revision order, and a crash after any step leaves no rest', async () => {
+  const crashes: MemoryBackend[] = [];
+  let onRest = (): void => {};
+  const compactionBatch = { recordsMax: 7, rest: async () => onRest() };
+  const machine = new StateMachine(new MemoryBackend(), { compactionBatch });
+  fill(machine, 300);
+  const backend = machine.state.backend as MemoryBackend;
+  const entriesOf = ({ latest }: MemoryBackend, bucket: Bucket): string[] =>
+    [...latest.range(bucket, b(''), undefined)].map(([key]) => Buffer.from(key).toString('hex'));
+  let before = entriesOf(backend, 'history');
+  const deleted: string[] = [];
+  onRest = () => {
+    const now = entriesOf(backend, 'history');
+    deleted.push(...before.filter((key) => !now.includes(key)));
+    before = now;
+    crashes.push(backend.afterKill());
+  };
+  await machine.apply({ compaction: { revision: 280 } }).compaction?.done;
+  assert.ok(crashes.length > 30);
+  assert.deepEqual(deleted, deleted.toSorted());
+  for (const crashed of crashes) {
+    await new StateMachine(crashed).state.store.resumeCompaction();
+    for (const bucket of ['history', 'index', 'graves'] as const) {
+      assert.deepEqual(entriesOf(crashed, bucket), entriesOf(backend, bucket));
+    }
+  }
 });
 
 void test('while paused nothing is deleted; a stopped store ends its work early', async () => {
@@ -161,8 +186,9 @@ void test('a compaction rests while clients write, and a stopped store does not 
   await turns();
   assert.equal(clock.timerCount, 1);
   assert.equal(historySize(machine), before);
-  // One rest for records below what was compacted, one before the first deletions.
-  for (let i = 0; i < 2; i += 1) {
+  // It rests before each step that looks for records, and before the first deletions.
+  for (let rests = 0; rests < 20 && historySize(machine) === before; rests += 1) {
+    assert.equal(clock.timerCount, 1);
     clock.advance(1);
     await turns();
   }

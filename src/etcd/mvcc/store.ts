@@ -502,10 +502,6 @@ export class MvccStore {
       pace?.begin();
     }
     if (this.#stopped) return false;
-    // Deleting touches pages all over the file, and they are reused only across checkpoints.
-    if (this.#backend.growthSinceCheckpointBytes() > limits.compactionGrowthBytesMax) {
-      await this.#backend.checkpoint();
-    }
     if (pace === undefined) await this.#options.yieldToLoop();
     else await pace.rest(this.#stopping.signal).catch(() => undefined);
     return !this.#stopped;

@@ -26,6 +26,7 @@ export class MemoryBackend implements CommittingBackend {
   #tables: Tables;
   #atCheckpoint: Tables;
   #writing = false;
+  #isWhole = true;
   #closed = false;
 
   constructor(tables?: Tables) {
@@ -53,19 +54,22 @@ export class MemoryBackend implements CommittingBackend {
     return new MemoryTxn(() => this.#tables, undefined);
   }
 
-  async commit(changes: readonly Changes[]): Promise<void> {
+  readonly awaitsCheckpoint = false;
+
+  async commit(parts: Iterable<Changes>, isWhole = true): Promise<void> {
     await Promise.resolve();
-    this.write((txn) => {
-      for (const some of changes) {
-        some.forEach(({ bucket, keyStart, valueStart, isAppend, ...at }) => {
+    for (const part of parts) {
+      this.write((txn) => {
+        part.forEach(({ bucket, keyStart, valueStart, isAppend, ...at }) => {
           const key = at.key.subarray(keyStart, keyStart + at.keyLength);
           const value = at.value?.subarray(valueStart, valueStart + at.valueLength);
           if (value === undefined) txn.delete(bucket, key);
           else if (isAppend) txn.append(bucket, key, value);
           else txn.put(bucket, key, value);
         });
-      }
-    });
+      });
+    }
+    this.#isWhole = isWhole;
   }
 
   pin(): PinnedRead {
@@ -98,6 +102,7 @@ export class MemoryBackend implements CommittingBackend {
   }
 
   async checkpoint(): Promise<void> {
+    assert(this.#isWhole, 'checkpoint of a partial state');
     const reached = this.#share();
     await Promise.resolve();
     this.#atCheckpoint = reached;

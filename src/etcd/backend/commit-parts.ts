@@ -1,0 +1,112 @@
+import { emptyBytes } from '../../base/bytes.ts';
+import {
+  buckets,
+  type Changes,
+  derivedBuckets,
+  type PlacedChange,
+  type ReadTxn,
+} from './backend.ts';
+import { ChunkPool, PendingWrites } from './pending-writes.ts';
+
+/*
+ * A large commit is several of lmdb's transactions, because lmdb keeps a copy of every page that a
+ * transaction changes in memory, in a list whose upkeep grows with the square of its length:
+ *
+ *   history, in the order of writing │ derived buckets, in key order │ all other buckets
+ *
+ * Key order keeps the changes of one page in one part. Only the last part has other buckets, so the
+ * state between parts is the last whole one, with more history and with derived buckets that are
+ * half changed. A mark in the bucket `local` says so. Its value is the whole state's last history
+ * key, from which `etcd-ts db surgery` can bring that state back. A member never opens a marked
+ * state, because checkpoints are taken only of whole ones.
+ */
+export const partialKey = Buffer.from('partial');
+
+/** The last history key of the whole state, if this one is partial. Empty without a history. */
+export function partialMark(txn: Pick<ReadTxn, 'get'>): Uint8Array | undefined {
+  return txn.get('local', partialKey);
+}
+
+export type Commit = {
+  /** Oldest first, like `keys`. */
+  readonly history: readonly PendingWrites[];
+  readonly keys: readonly PendingWrites[];
+  /** False if changes of other buckets stay pending, which leaves the store partial. */
+  readonly isWhole: boolean;
+  readonly partChangesMax: number;
+};
+
+const otherBuckets = buckets.filter((name) => name !== 'history' && !derivedBuckets.includes(name));
+const markPool = new ChunkPool(1);
+
+/** Yields each part once the one before it is committed to `below`. */
+export function* partsOf(commit: Commit, below: ReadTxn): Iterable<Changes> {
+  const { history, keys, isWhole, partChangesMax } = commit;
+  const count = [...history, ...keys].reduce((sum, writes) => sum + writes.count, 0);
+  const isSplit = count > partChangesMax;
+  const wasPartial = partialMark(below) !== undefined;
+  let part = new Part();
+  function* fill(writes: PendingWrites, ids?: readonly number[]): Iterable<Changes> {
+    const end = ids?.length ?? writes.count;
+    for (let at = 0; at < end; ) {
+      if (isSplit && part.count >= partChangesMax) {
+        yield part;
+        part = new Part();
+      }
+      const to = isSplit ? Math.min(end, at + partChangesMax - part.count) : end;
+      part.add(writes, ids, at, to);
+      at = to;
+    }
+  }
+  const [marking, unmarking] = [new PendingWrites(markPool), new PendingWrites(markPool)];
+  if (!wasPartial && (isSplit || !isWhole)) {
+    const [last] = below.range('history', emptyBytes, undefined, { reverse: true, limit: 1 });
+    marking.set('local', partialKey, last?.[0] ?? emptyBytes);
+    part.add(marking);
+  }
+  for (const writes of history) yield* fill(writes);
+  for (const writes of keys) {
+    for (const bucket of derivedBuckets) yield* fill(writes, writes.inOrder(bucket));
+  }
+  for (const writes of keys) {
+    for (const bucket of otherBuckets) part.add(writes, writes.inOrder(bucket));
+  }
+  if (isWhole && (wasPartial || isSplit)) {
+    unmarking.set('local', partialKey, undefined);
+    part.add(unmarking);
+  }
+  yield part;
+  marking.release();
+  unmarking.release();
+}
+
+/** The entries `ids[from]` up to `ids[to]`; without `ids`, the entries with these numbers. */
+type Slice = {
+  readonly writes: PendingWrites;
+  readonly ids: readonly number[] | undefined;
+  readonly from: number;
+  readonly to: number;
+};
+
+class Part implements Changes {
+  count = 0;
+  readonly #slices: Slice[] = [];
+
+  add(
+    writes: PendingWrites,
+    ids?: readonly number[],
+    from = 0,
+    to = ids?.length ?? writes.count,
+  ): void {
+    this.count += to - from;
+    if (from < to) this.#slices.push({ writes, ids, from, to });
+  }
+
+  forEach(visit: (change: PlacedChange) => void): void {
+    for (const { writes, ids, from, to } of this.#slices) {
+      for (let i = from; i < to; i++) {
+        visit(writes.changeOf(ids === undefined ? i : (ids[i] as number)));
+      }
+    }
+  }
+}

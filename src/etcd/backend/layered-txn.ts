@@ -1,0 +1,145 @@
+import { emptyBytes } from '../../base/bytes.ts';
+import {
+  type Bucket,
+  cursorsOf,
+  type Entry,
+  type OpenCursor,
+  type PinnedRead,
+  type RangeOptions,
+  type ReadTxn,
+  type WriteTxn,
+} from './backend.ts';
+import type { LaneView } from './lane.ts';
+import { countMerged, MergedCursor, mergeRange } from './merged-range.ts';
+import { hashKey, type PendingWrites } from './pending-writes.ts';
+import type { Layer, ReadCache } from './read-cache.ts';
+import { ValuePlace } from './value-place.ts';
+
+const scratchPlace = new ValuePlace();
+
+/**
+ * Layers over a store: the newest layer of the bucket's lane that has a key decides, then that
+ * lane's cache. Writes go to the lane's first layer.
+ */
+export class LayeredTxn implements WriteTxn, PinnedRead {
+  readonly #below: ReadTxn;
+  readonly #history: LaneView;
+  readonly #keys: LaneView;
+  readonly #onClose: () => void;
+
+  constructor(
+    below: ReadTxn,
+    history: LaneView,
+    keys: LaneView,
+    onClose: () => void = () => undefined,
+  ) {
+    this.#below = below;
+    this.#history = history;
+    this.#keys = keys;
+    this.#onClose = onClose;
+  }
+
+  get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
+    return this.find(bucket, key, scratchPlace) ? scratchPlace.taken() : undefined;
+  }
+
+  find(bucket: Bucket, key: Uint8Array, place: ValuePlace): boolean {
+    const hash = hashKey(bucket, key);
+    const { layers, cache } = this.#laneOf(bucket);
+    for (const { writes } of layers) {
+      if (writes.count === 0) continue;
+      const id = writes.find(bucket, key, hash);
+      if (id >= 0) return writes.placeOf(id, place);
+    }
+    return cache === undefined
+      ? this.#below.find(bucket, key, place)
+      : this.#findCached(cache, bucket, key, hash, place);
+  }
+
+  /** Whether a lookup can be answered without the underlying store, including for deleted keys. */
+  isInMemory(bucket: Bucket, key: Uint8Array): boolean {
+    const hash = hashKey(bucket, key);
+    const has = ({ writes }: Layer): boolean =>
+      writes.count > 0 && writes.find(bucket, key, hash) >= 0;
+    const { layers, cache } = this.#laneOf(bucket);
+    return layers.some(has) || cache?.layers.some(has) === true;
+  }
+
+  #findCached(
+    cache: ReadCache,
+    bucket: Bucket,
+    key: Uint8Array,
+    hash: number,
+    place: ValuePlace,
+  ): boolean {
+    for (const { writes } of cache.layers) {
+      const id = writes.find(bucket, key, hash);
+      if (id >= 0) return writes.placeOf(id, place);
+    }
+    if (!this.#below.find(bucket, key, place)) return false;
+    cache.fill(bucket, key, place.view());
+    return true;
+  }
+
+  range(
+    bucket: Bucket,
+    from: Uint8Array,
+    to: Uint8Array | undefined,
+    options?: RangeOptions,
+  ): Iterable<Entry> {
+    const pending = options?.isDrained === true ? [] : this.#pendingIn(bucket, from, to);
+    if (pending.length === 0) return this.#below.range(bucket, from, to, options);
+    return mergeRange(this.#below, pending, bucket, from, to, options);
+  }
+
+  count(bucket: Bucket, from: Uint8Array, to: Uint8Array | undefined): number {
+    const pending = this.#pendingIn(bucket, from, to);
+    const below = this.#below.count(bucket, from, to);
+    if (pending.length === 0) return below;
+    return below + countMerged(this.#below, pending, bucket, from, to);
+  }
+
+  async cursors(): Promise<OpenCursor> {
+    const open = await cursorsOf(this.#below);
+    return (bucket) => {
+      const pending = this.#laneOf(bucket).layers.map(({ writes }) => writes);
+      return pending.some((writes) => writes.mayHaveIn(bucket, emptyBytes, undefined))
+        ? new MergedCursor(open(bucket), pending, bucket)
+        : open(bucket);
+    };
+  }
+
+  put(bucket: Bucket, key: Uint8Array, value: Uint8Array): void {
+    this.#activeOf(bucket).set(bucket, key, value);
+  }
+
+  append(bucket: Bucket, key: Uint8Array, value: Uint8Array): void {
+    this.#activeOf(bucket).append(bucket, key, value);
+  }
+
+  delete(bucket: Bucket, key: Uint8Array): void {
+    this.#activeOf(bucket).set(bucket, key, undefined);
+  }
+
+  close(): void {
+    this.#onClose();
+  }
+
+  #laneOf(bucket: Bucket): LaneView {
+    return bucket === 'history' ? this.#history : this.#keys;
+  }
+
+  #activeOf(bucket: Bucket): PendingWrites {
+    return (this.#laneOf(bucket).layers[0] as Layer).writes;
+  }
+
+  #pendingIn(bucket: Bucket, from: Uint8Array, to: Uint8Array | undefined): PendingWrites[] {
+    const pending: PendingWrites[] = [];
+    const lane = this.#laneOf(bucket);
+    for (const { writes } of lane.layers) {
+      if (writes.mayHaveIn(bucket, from, to)) pending.push(writes);
+    }
+    if (pending.length > 0) lane.noteMerged();
+    return pending;
+  }
+}
