@@ -82,7 +82,8 @@ function launched(t: TestContext, system: Record<string, string>, environment = 
 
 test('the launcher gives the heap half of the smallest enclosing memory limit', (t) => {
   const of = (system: Record<string, string>): string => launched(t, system);
-  const small = '--max-old-space-size=128 --max-semi-space-size=4 src/cli.ts server a b 131072';
+  const small =
+    '--max-old-space-size=128 --max-semi-space-size=4 --v8-pool-size=1 src/cli.ts server a b 131072';
   const v2 = { 'proc/self/cgroup': '0::/a/b\n' };
   assert.equal(of({ ...v2, 'sys/fs/cgroup/memory.max': `${256 * MIB}\n` }), small);
   const nested = { ...v2, 'sys/fs/cgroup/a/memory.max': `${256 * MIB}\n` };
@@ -91,12 +92,13 @@ test('the launcher gives the heap half of the smallest enclosing memory limit', 
   const v1 = { 'proc/self/cgroup': '5:cpu,cpuacct:/x\n4:memory:/x\n0::/\n' };
   const v1File = 'sys/fs/cgroup/memory/memory.limit_in_bytes';
   assert.equal(of({ ...v1, [v1File]: `${256 * MIB}\n` }), small);
-  const large = '--max-old-space-size=1024 --max-semi-space-size=8 src/cli.ts server a b 67108864';
+  const large =
+    '--max-old-space-size=1024 --max-semi-space-size=8 --v8-pool-size=1 src/cli.ts server a b 67108864';
   assert.equal(of({ ...v1, [v1File]: `${2048 * MIB}\n` }), large);
 });
 
 test('without a limit the launcher leaves the old generation alone, and NODE_OPTIONS wins', (t) => {
-  const unlimited = '--max-semi-space-size=8 src/cli.ts server a b 67108864';
+  const unlimited = '--max-semi-space-size=8 --v8-pool-size=1 src/cli.ts server a b 67108864';
   assert.equal(launched(t, {}), unlimited);
   const v2 = { 'proc/self/cgroup': '0::/\n', 'sys/fs/cgroup/memory.max': 'max\n' };
   assert.equal(launched(t, v2), unlimited);
@@ -104,6 +106,9 @@ test('without a limit the launcher leaves the old generation alone, and NODE_OPT
   const none = { ...v1, 'sys/fs/cgroup/memory/memory.limit_in_bytes': '9223372036854771712\n' };
   assert.equal(launched(t, none), unlimited);
   const limited = { ...v2, 'sys/fs/cgroup/memory.max': `${256 * MIB}\n` };
-  const environment = { NODE_OPTIONS: '--max_old_space_size=49', MALLOC_TRIM_THRESHOLD_: '7' };
+  const environment = {
+    NODE_OPTIONS: '--max_old_space_size=49 --v8-pool-size=2',
+    MALLOC_TRIM_THRESHOLD_: '7',
+  };
   assert.equal(launched(t, limited, environment), 'src/cli.ts server a b 7');
 });

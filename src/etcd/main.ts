@@ -23,6 +23,7 @@ import {
   collectYoungBuffers,
   NodeMemory,
   releaseWhenIdle,
+  trimAfterGrowth,
   tuneCollector,
 } from './member/process-memory.ts';
 import { RunningMember } from './member/running-member.ts';
@@ -107,8 +108,9 @@ async function serve(config: Config, log: Log): Promise<number> {
     return start.error instanceof StartRefusal ? start.error.exitCode : 1;
   }
   const { member } = start;
-  tuneCollector(process.constrainedMemory());
+  tuneCollector();
   collectYoungBuffers(memory, systemClock);
+  trimAfterGrowth(memory, systemClock);
   const mappings = new ProcessMappings();
   boundMappedStore(mappings, systemClock);
   void systemClock.after(STARTED_MS).then(() => mappings.unmapProgram());

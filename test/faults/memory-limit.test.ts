@@ -178,6 +178,11 @@ test('a member refuses responses beyond its limit and keeps running', { skip }, 
 
 test('a deletion beyond the limit is refused, and its parts run in turn', { skip }, async (t) => {
   const { first, client } = await startLimited(t, 1, 128);
+  const metrics = await (await fetch(`${first.clientUrl}/metrics`)).text();
+  const mibOf = (name: string): number =>
+    Number(new RegExp(`^etcd_ts_memory_${name}_bytes (\\d+)`, 'm').exec(metrics)?.[1]) / 2 ** 20;
+  assert.equal(mibOf('limit'), 128);
+  assert.ok(mibOf('anonymous') > 16 && mibOf('anonymous') < 128);
   const [keys, part] = [180_000, 45_000];
   await loadKeys({ endpoint: first.endpoint, client }, keys, { bytes: 8 });
   const remove = async (from: number, count: number): Promise<number> => {

@@ -1,5 +1,6 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
+import { memoryLimit } from '../../base/memory-share.ts';
 import { systemRandom } from '../../base/random.ts';
 import { servedEtcdVersion } from '../../version.ts';
 import type { Config } from '../config/config.ts';
@@ -14,6 +15,7 @@ import type { StorageWatch } from '../storage/storage-watch.ts';
 import { MemberTiming } from '../timing/request-timing.ts';
 import type { RequestTiming } from '../timing/timing.ts';
 import type { WatchHub } from '../watch/watch-hub.ts';
+import { NodeMemory } from './process-memory.ts';
 
 /** Registers gauges that are sampled at each scrape and cost nothing in between. */
 export function sampleBeforeScrapes(
@@ -98,6 +100,8 @@ function sampleStore(metrics: EtcdMetrics, state: LiveState, hub: WatchHub): voi
 }
 
 function sampleProcess({ server }: EtcdMetrics): void {
+  server.anonymousBytes.set(new NodeMemory().anonymousBytes());
+  server.memoryLimitBytes.set(memoryLimit() ?? 0);
   const files = fileDescriptors();
   if (files === undefined) return;
   server.filesOpen.set(files.used);

@@ -6,6 +6,7 @@ import {
   collectYoungBuffers,
   type ProcessMemory,
   releaseWhenIdle,
+  trimAfterGrowth,
 } from './process-memory.ts';
 
 const MIB = 1024 * 1024;
@@ -60,11 +61,20 @@ test('growing buffers are collected young, and watched closely only while they g
 test('buffers that grow along with the heap are left to its own collections', () => {
   const { now, memory, clock, callsWithin } = fakeProcess();
   collectYoungBuffers(memory, clock);
-  now.buffers += 8;
+  now.buffers += 7;
   now.heap += 4;
   assert.deepEqual(callsWithin(1), []);
   now.buffers += 8;
   assert.deepEqual(callsWithin(1), ['young']);
+});
+
+test('free memory is returned after growth, and not for as long as the size stays', () => {
+  const { now, memory, clock, callsWithin } = fakeProcess();
+  trimAfterGrowth(memory, clock);
+  assert.deepEqual(callsWithin(10), []);
+  now.anonymous += 10;
+  assert.deepEqual(callsWithin(10), ['trim', 'trim']);
+  assert.deepEqual(callsWithin(60), []);
 });
 
 test('an idle member does not pause to collect a large heap', () => {

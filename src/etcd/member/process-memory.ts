@@ -15,6 +15,7 @@ const IDLE_SECONDS = 5;
 const IDLE_MS = 30;
 /** Less growth since the last release is not worth a pause. */
 const RELEASED_BYTES_MIN = 24 * MIB;
+const TRIMMED_GROWTH_BYTES = 4 * MIB;
 /** A forced collection blocks the event loop in proportion to the heap; V8 handles larger heaps. */
 const COLLECTED_HEAP_BYTES_MAX = 64 * MIB;
 /** V8 lets 64 MiB and more of dead buffers accumulate, which smaller containers cannot afford. */
@@ -23,7 +24,7 @@ const PRESSURE_CHECK_MS = 20;
 /** Growth of the buffers that is worth a young collection, which takes about a millisecond. */
 const YOUNG_BUFFER_BYTES = 4 * MIB;
 /** Buffers that grow more slowly than this, relative to the heap, wait for V8's own collection. */
-const BUFFER_BYTES_PER_HEAP_BYTE = 3;
+const BUFFER_BYTES_PER_HEAP_BYTE = 2;
 /** Buffers are checked often only while they grow, so that an idle member sleeps. */
 const YOUNG_CHECK_MS = { growing: 4, quiet: 100 };
 
@@ -73,12 +74,29 @@ export function releaseWhenIdle(memory: ProcessMemory, clock: Clock): void {
 }
 
 /**
+ * Makes the C library return its free pages whenever the process has grown. It would otherwise keep
+ * the peak of every load for as long as the member is busy. Once a second at most, because each
+ * page that is needed again costs a fault.
+ */
+export function trimAfterGrowth(memory: ProcessMemory, clock: Clock): void {
+  let floorBytes = memory.anonymousBytes();
+  clock.every(1_000, () => {
+    const bytes = memory.anonymousBytes();
+    floorBytes = Math.min(floorBytes, bytes);
+    if (bytes - floorBytes < TRIMMED_GROWTH_BYTES) return;
+    memory.trim();
+    // Memory that was in use just now may be free at the next check.
+    floorBytes = Math.min(memory.anonymousBytes(), floorBytes + TRIMMED_GROWTH_BYTES);
+  });
+}
+
+/**
  * Frees short-lived buffers early. V8 starts a young collection when objects fill the young
  * generation, but snapshots, lists and large values make many buffers and few objects. Their growth
  * would start one full collection after another instead, at twenty times the cost.
  *
  * A load that makes objects too is left to V8. A forced collection that meets V8's background
- * marking becomes a full one, which pauses for 15 to 30 ms and discards optimized code.
+ * marking becomes a full one, which pauses longer and discards optimized code.
  */
 export function collectYoungBuffers(memory: ProcessMemory, clock: Clock): void {
   let floorBytes = memory.bufferBytes();
@@ -133,9 +151,9 @@ export function collectUnderPressure(
  * create requests there once it has seen them outlive a collection, where the dead ones hold their
  * buffers. Call it when the program is loaded: V8 rejects cached code after a flag has changed.
  */
-export function tuneCollector(limitBytes: number): void {
+export function tuneCollector(): void {
   setFlagsFromString('--no-allocation-site-pretenuring');
-  setFlagsFromString(`--heap-growing-percent=${isSmall(limitBytes) ? 50 : 100}`);
+  setFlagsFromString('--heap-growing-percent=50');
   // Gives buffers room to grow in proportion to their size. Other versions may not know the flag,
   // and would complain on standard error.
   if (process.version.startsWith('v26.')) {

@@ -93,6 +93,14 @@ function identityMetrics(make: Instruments) {
   return {
     filesOpen: make.gauge('os_fd_used', 'Files and sockets that this process has open.'),
     filesMax: make.gauge('os_fd_limit', 'Files and sockets that this process may have open.'),
+    anonymousBytes: make.gauge(
+      'etcd_ts_memory_anonymous_bytes',
+      "Memory that the kernel cannot reclaim, and that counts against a container's limit.",
+    ),
+    memoryLimitBytes: make.gauge(
+      'etcd_ts_memory_limit_bytes',
+      'The memory limit of the container or unit; 0 without one.',
+    ),
     clientRequests: make.counter(
       'etcd_server_client_requests_total',
       'Requests by the API version their client names.',
