@@ -49,6 +49,8 @@ export type RangeOptions = {
   readonly limit?: number;
   /** The range is unchanged since a `drain`, so pending writes need not be searched. */
   readonly isDrained?: boolean;
+  /** Values may then be empty, which saves reading the pages of large ones. */
+  readonly keysOnly?: boolean;
 };
 
 export interface ReadTxn {

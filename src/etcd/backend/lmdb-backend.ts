@@ -292,6 +292,8 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
       this.#knownSizeBytes = undefined;
       this.#knownInUseBytes = undefined;
       meter?.committed((meter.clock.monotonicMs() - startMs) / 1_000);
+      // The new pages are still in the processor's cache, and the next checkpoint need not wait.
+      if (!this.#gaps.isFarBehind(this.#pageCount())) this.#gaps.fillRest(this.#pageCount());
       this.#unflushedChanges += part.count;
       if (this.#unflushedChanges >= limits.flushedChangesMin) this.#flushEarly();
     }

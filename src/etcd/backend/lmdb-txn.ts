@@ -1,3 +1,4 @@
+import { emptyBytes } from '../../base/bytes.ts';
 import type { Bucket, Entry, PinnedRead, RangeOptions, WriteTxn } from './backend.ts';
 import { assertKey } from './pending-writes.ts';
 import type { ValuePlace } from './value-place.ts';
@@ -53,8 +54,11 @@ export class LmdbTxn implements WriteTxn, PinnedRead {
     to: Uint8Array | undefined,
     options?: RangeOptions,
   ): Iterable<Entry> {
-    const found = this.#dbs[bucket].getRange(this.#rangeOptions(from, to, options));
-    for (const { key, value } of found) yield [key, value];
+    const table = this.#dbs[bucket];
+    const bounds = this.#rangeOptions(from, to, options);
+    if (options?.keysOnly === true)
+      for (const key of table.getKeys(bounds)) yield [key, emptyBytes];
+    else for (const { key, value } of table.getRange(bounds)) yield [key, value];
   }
 
   count(bucket: Bucket, from: Uint8Array, to: Uint8Array | undefined): number {

@@ -17,8 +17,8 @@ import { type ValuePlace, viewOf } from './value-place.ts';
  *   fields   of each entry: hash | bucket | key: chunk, start, length | value: chunk, start, length
  *   slots    hash table of entry numbers + 1, linear probing, at most half full
  *
- * A value's length of −1 says that the key is deleted. Bytes in chunks never change: a new value of
- * the same key goes to a new place.
+ * A value's length of −1 says that the key is deleted. A new value of the same key goes to a new
+ * place, so that it can be rolled back. Later transactions reuse the places of short values.
  */
 const Field = {
   hash: 0,
@@ -44,6 +44,10 @@ const slotsMin = 1024;
 const loopBytesMax = 16;
 /** The most unsorted keys that are scanned linearly instead of being sorted. */
 const unsortedMax = 1024;
+
+/** Values up to this length take a multiple of `placeBytes`, so that their places fit others. */
+const shortBytesMax = 128;
+const placeBytes = 16;
 
 /** Larger keys and values get a chunk of their own. */
 export const chunkBytes = 256 * 1024;
@@ -147,6 +151,8 @@ export class PendingWrites implements Changes {
   /** Undo log: the count at the transaction's start, and each replaced entry's value fields. */
   #mark = 0;
   #replaced: number[] = [];
+  /** Chunk and start of each unused place, by `sizeClassOf`. */
+  readonly #unused: number[][] = Array.from({ length: shortBytesMax / placeBytes + 1 }, () => []);
 
   constructor(pool: ChunkPool) {
     this.#pool = pool;
@@ -165,7 +171,13 @@ export class PendingWrites implements Changes {
   /** Everything from here on is undone by `rollBack`. */
   begin(): void {
     this.#mark = this.#count;
-    this.#replaced.length = 0;
+    const replaced = this.#replaced;
+    for (let at = 0; at < replaced.length; at += 4) {
+      const sizeClass = sizeClassOf(replaced[at + 3] as number);
+      if (sizeClass === 0) continue;
+      this.#unused[sizeClass]?.push(replaced[at + 1] as number, replaced[at + 2] as number);
+    }
+    replaced.length = 0;
   }
 
   rollBack(): void {
@@ -220,9 +232,15 @@ export class PendingWrites implements Changes {
   #setValue(id: number, value: Uint8Array | undefined): void {
     const base = id * stride;
     const length = value === undefined ? 0 : value.length;
-    const start = this.#reserve(length);
-    if (value !== undefined) this.#copy(value, start);
-    this.#fields[base + Field.valueChunk] = this.#chunks.length - 1;
+    const sizeClass = sizeClassOf(length);
+    const unused = this.#unused[sizeClass] as number[];
+    const isReused = unused.length > 0;
+    const start = isReused
+      ? (unused.pop() as number)
+      : this.#reserve(sizeClass * placeBytes || length);
+    const chunk = isReused ? (unused.pop() as number) : this.#chunks.length - 1;
+    if (value !== undefined) copyInto(this.#chunks[chunk] as Buffer, start, value);
+    this.#fields[base + Field.valueChunk] = chunk;
     this.#fields[base + Field.valueStart] = start;
     this.#fields[base + Field.valueLength] = value === undefined ? deleted : length;
   }
@@ -252,7 +270,7 @@ export class PendingWrites implements Changes {
     return this.#view(id, Field.keyChunk);
   }
 
-  /** A view; undefined when the key is deleted. */
+  /** A view that is valid until the next `begin`; undefined when the key is deleted. */
   valueOf(id: number): Buffer | undefined {
     return this.isDeleted(id) ? undefined : this.#view(id, Field.valueChunk);
   }
@@ -376,7 +394,7 @@ export class PendingWrites implements Changes {
     const id = this.#count++;
     if (2 * this.#count > this.#slots.length) this.#grow();
     const start = this.#reserve(key.length);
-    this.#copy(key, start);
+    copyInto(this.#chunk, start, key);
     const base = id * stride;
     const fields = this.#fields;
     fields[base] = hash;
@@ -387,12 +405,6 @@ export class PendingWrites implements Changes {
     this.#link(id);
     this.#bytes += entryBytes;
     return id;
-  }
-
-  #copy(bytes: Uint8Array, start: number): void {
-    const chunk = this.#chunk;
-    if (bytes.length > loopBytesMax) chunk.set(bytes, start);
-    else for (let i = 0; i < bytes.length; i++) chunk[start + i] = bytes[i] as number;
   }
 
   #orderOf(bucket: Bucket): Order | undefined {
@@ -479,4 +491,14 @@ export class PendingWrites implements Changes {
     while (this.#slots[slot] !== 0) slot = (slot + 1) & mask;
     this.#slots[slot] = id + 1;
   }
+}
+
+/** How many times `placeBytes` a short value takes; 0 for any other, and for a deletion. */
+function sizeClassOf(length: number): number {
+  return length > 0 && length <= shortBytesMax ? Math.ceil(length / placeBytes) : 0;
+}
+
+function copyInto(chunk: Buffer, start: number, bytes: Uint8Array): void {
+  if (bytes.length > loopBytesMax) chunk.set(bytes, start);
+  else for (let i = 0; i < bytes.length; i++) chunk[start + i] = bytes[i] as number;
 }

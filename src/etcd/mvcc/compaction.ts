@@ -24,15 +24,13 @@ export const finishedCompactKey = Buffer.from('finishedCompactRev');
 export const scheduledCompactKey = Buffer.from('scheduledCompactRev');
 
 /** Records that one turn of the event loop reads, or deletes. */
-const recordsPerStep = 250;
+const recordsPerStep = 500;
 /**
- * A step takes at least this many records for each revision written since the previous one, up to a
- * limit, so that compaction outruns the clients of a saturated member.
+ * Each revision that clients write lets this many records be read or deleted without a rest, so
+ * that compaction outruns the clients of a saturated member. Unused credit is kept up to a bound.
  */
-const recordsPerWrite = 6;
-const recordsPerStepMax = 2_000;
-/** Records that are found before they are deleted. The more, the fewer pages change twice. */
-const doomedMax = 250_000;
+const creditPerWrite = 4;
+const creditMax = 8 * recordsPerStep;
 /** Pages that one commit may change: a checkpoint writes them, and the log waits behind it. */
 const pagesPerCommit = 400;
 const recordsPerPage = 8;
@@ -55,9 +53,9 @@ export type CompactionBatch = {
 type CompactionContext = {
   readonly backend: Backend;
   readonly index: KeyIndex;
-  readonly ahead: Pick<ReadAhead, 'records' | 'keysOf'>;
+  readonly ahead: Pick<ReadAhead, 'history' | 'indexOf' | 'keysOf'>;
   /** Resolves when the next step may run. False means stop; a restart resumes the job. */
-  readonly nextStep: () => Promise<boolean>;
+  readonly nextStep: (rests: boolean) => Promise<boolean>;
   /** The store's current revision. */
   readonly revision: () => number;
   readonly batch?: CompactionBatch | undefined;
@@ -117,6 +115,7 @@ class Compaction {
   readonly #feed: HashFeed | undefined;
   readonly #doomed = new DoomedRecords();
   #seenRevision: number;
+  #credit = 0;
   /** Records deleted since the last sleep. */
   #batched = 0;
   /** An estimate of the pages that uncommitted deletions change, and of the last one's number. */
@@ -137,33 +136,38 @@ class Compaction {
     await backend.drain();
     let next: Uint8Array | undefined = historyKey(this.#job.wantsHash ? 0 : Math.max(from, 0), 0);
     while (next !== undefined) {
-      if (!(await this.#context.nextStep())) return stopped;
+      if (!(await this.#nextStep())) return stopped;
       next = await this.#scan(next);
-      if (next !== undefined && this.#doomed.size < doomedMax) continue;
+      if (next !== undefined && !this.#doomed.isFull) continue;
       if (!(await this.#deleteDoomed())) return stopped;
     }
     backend.write((txn) => txn.put('meta', finishedCompactKey, etcdRevisionKey(to, 0, false)));
     return { finished: true, hash: this.#feed?.sum() };
   }
 
-  #stepSize(): number {
+  #nextStep(): Promise<boolean> {
     const written = this.#context.revision() - this.#seenRevision;
     this.#seenRevision += written;
-    return Math.min(Math.max(recordsPerStep, recordsPerWrite * written), recordsPerStepMax);
+    this.#credit = Math.min(Math.max(this.#credit, 0) + creditPerWrite * written, creditMax);
+    return this.#context.nextStep(this.#credit < recordsPerStep);
   }
 
   /** Reads one step's records. Returns where the next step starts; undefined after the last. */
   async #scan(start: Uint8Array): Promise<Uint8Array | undefined> {
     const { backend, index, ahead } = this.#context;
-    const stepMax = Math.min(await ahead.records(start), this.#stepSize());
-    return backend.read((txn) => {
-      const { batch, next } = takeStep(txn, start, historyKey(this.#job.to + 1, 0), stepMax);
+    const [job, feed] = [this.#job, this.#feed];
+    const stepMax = Math.min(await ahead.history(start), recordsPerStep);
+    const end = historyKey(job.to + 1, 0);
+    const { batch, next } = backend.read((txn) => takeStep(txn, start, end, stepMax));
+    this.#credit -= batch.length;
+    if (feed !== undefined) await ahead.indexOf(batch.filter(([key]) => mainOf(key) <= job.from));
+    backend.read((txn) => {
       for (const [key, record] of batch) {
-        if (this.#feed !== undefined) feedRecord(txn, index, this.#job, this.#feed, key, record);
+        if (feed !== undefined) feedRecord(txn, index, job, feed, key, record);
         this.#noteDoomed(key, record);
       }
-      return next;
     });
+    return next;
   }
 
   #noteDoomed(key: Uint8Array, record: Uint8Array): void {
@@ -191,8 +195,8 @@ class Compaction {
     while (this.#doomed.size > 0) {
       if (this.#batched >= batchMax) await this.#sleep();
       await this.#letPagesGo();
-      if (!(await this.#context.nextStep())) return false;
-      const length = Math.min(this.#stepSize(), batchMax - this.#batched, this.#doomed.size);
+      if (!(await this.#nextStep())) return false;
+      const length = Math.min(recordsPerStep, batchMax - this.#batched, this.#doomed.size);
       const records = Array.from({ length }, () => doomed.next().value as DoomedRecord);
       await this.#context.ahead.keysOf(records.filter((record) => record.isTombstone));
       const beganMs = timed?.clock.monotonicMs() ?? 0;
@@ -201,6 +205,7 @@ class Compaction {
       });
       timed?.meter.paused(timed.clock.monotonicMs() - beganMs);
       this.#batched += length;
+      this.#credit -= length;
     }
     return true;
   }

@@ -4,6 +4,10 @@ export type DoomedRecord = Revision & { readonly isTombstone: boolean };
 
 /** Revisions of one group are sorted together. */
 const groupMains = 1_024;
+/** The memory of a group, in records. */
+const groupRecords = 24;
+/** About 2 MB. The more records are deleted together, the fewer pages change twice. */
+const recordsMax = 250_000;
 /** A sub revision has 32 bits, and one more marks a tombstone. */
 const subValues = 2 ** 33;
 
@@ -14,6 +18,10 @@ const subValues = 2 ** 33;
 export class DoomedRecords {
   size = 0;
   readonly #groups = new Map<number, number[]>();
+
+  get isFull(): boolean {
+    return this.size + groupRecords * this.#groups.size >= recordsMax;
+  }
 
   add(main: number, sub: number, isTombstone: boolean): void {
     const number = Math.floor(main / groupMains);

@@ -125,8 +125,11 @@ test('hashes, compactions and watchers have the history loaded before they read 
   };
   assert.deepEqual(await loads(() => store.hashKv(0)), [true, true, true]);
   assert.deepEqual(await loads(() => store.changesAhead(2)), [true, false, false]);
-  const compact = () => machine.apply({ compaction: { revision: 95 } }).compaction?.done;
-  assert.deepEqual(await loads(compact), [true, true, true]);
+  const compact = (revision: number) =>
+    machine.apply({ compaction: { revision } }).compaction?.done;
+  assert.deepEqual(await loads(() => compact(95)), [true, true, false]);
+  // The second hash has to ask the index which of the older records still count.
+  assert.deepEqual(await loads(() => compact(96)), [true, true, true]);
 });
 
 test('a scan prefetches more while the disk is fast, and less when it is slow', async () => {

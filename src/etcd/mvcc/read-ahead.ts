@@ -1,4 +1,4 @@
-import { isBefore } from '../../base/bytes.ts';
+import { emptyBytes, isBefore } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Backend, Entry } from '../backend/backend.ts';
 import { attachedKeys, leaseIdBytes } from '../backend/lease-keys.ts';
@@ -9,7 +9,7 @@ import { type KeyIndex, shortKeyBytesMax } from './key-index.ts';
 import { keyOf } from './key-value.ts';
 import type { RangeQuery } from './read-point.ts';
 import { type KeyRange, keyRange } from './read-point.ts';
-import { historyKey, mainOf, type Revision } from './revision.ts';
+import { historyKey, mainOf, type Revision, subOf } from './revision.ts';
 
 export type ReadAheadOptions = {
   readonly waitsForDisk?: () => boolean;
@@ -31,7 +31,7 @@ const quickMs = 2;
  * a compaction would fall behind the writes, however fast the disk.
  */
 const scanPrefetchMs = 40;
-const scanRecordsMax = 256;
+const scanRecordsMax = 512;
 
 /**
  * Prefetches data from disk while the event loop does other work. It is only a hint: if the data
@@ -44,6 +44,8 @@ export class ReadAhead {
   readonly #waiters: Waiter[] = [];
   #wantsPrevious = false;
   #isLoading = false;
+  /** In the part of the history that was prefetched last. */
+  #changesPerRevision = 1;
   #scanRecords: number = limits.slowReadKeysMax;
 
   constructor(backend: Backend, index: KeyIndex, options: ReadAheadOptions) {
@@ -87,21 +89,29 @@ export class ReadAhead {
     return hint(this.#all(keys, valued, ranges, leases));
   }
 
-  /**
-   * Prefetches history records starting at `from`, and their index records. Returns how many can
-   * then be read.
-   */
-  async records(from: Uint8Array): Promise<number> {
+  /** Prefetches history records starting at `from`. Returns how many can then be read. */
+  async history(from: Uint8Array): Promise<number> {
     if (!this.isWorth) return Number.POSITIVE_INFINITY;
     const startMs = this.#nowMs();
-    const records = await this.#records(from, this.#scanRecords).catch(() => []);
-    const load = async (): Promise<void> =>
-      await this.#loadIndex(records.map(([, record]) => keyOf(keyValueOf(record))));
-    await hint(load());
+    const count = await this.#loadHistory(from, this.#scanRecords).catch(() => 0);
     const isQuick = this.#nowMs() - startMs < scanPrefetchMs;
-    const wanted = isQuick ? 2 * records.length : records.length >> 2;
+    const wanted = isQuick ? 2 * count : count >> 2;
     this.#scanRecords = Math.min(Math.max(wanted, limits.slowReadKeysMax), scanRecordsMax);
-    return records.length || limits.slowReadKeysMax;
+    return count || limits.slowReadKeysMax;
+  }
+
+  /** `history`, with the index records of the keys. */
+  async records(from: Uint8Array): Promise<number> {
+    const count = await this.history(from);
+    const load = async (): Promise<void> => await this.indexOf(this.#read(from, count));
+    if (Number.isFinite(count)) await hint(load());
+    return count;
+  }
+
+  /** Prefetches the index records for the keys of these history records. */
+  async indexOf(records: readonly Entry[]): Promise<void> {
+    if (records.length === 0 || !this.isWorth) return;
+    await hint(this.#loadIndex(records.map(([, record]) => keyOf(keyValueOf(record)))));
   }
 
   /** Prefetches these history records, and the index records of their keys. */
@@ -111,9 +121,9 @@ export class ReadAhead {
       const keys = revisions.map(({ main, sub }) => historyKey(main, sub));
       await this.#backend.load('history', keys);
       const records = this.#backend.read((txn) =>
-        keys.flatMap((key) => txn.get('history', key) ?? []),
+        keys.map((key): Entry => [key, txn.get('history', key) ?? emptyBytes]),
       );
-      await this.#loadIndex(records.map((record) => keyOf(keyValueOf(record))));
+      await this.indexOf(records);
     };
     await hint(load());
   }
@@ -121,8 +131,9 @@ export class ReadAhead {
   /** Prefetches history for watchers, including previous values once any watcher has used them. */
   async changes(from: Uint8Array): Promise<number> {
     const replaced = async (): Promise<void> => {
-      const records = await this.#records(from, limits.slowReadKeysMax);
-      if (this.#wantsPrevious) await this.#backend.load('history', records.flatMap(previousOf));
+      const count = await this.#loadHistory(from, limits.slowReadKeysMax);
+      if (!this.#wantsPrevious) return;
+      await this.#backend.load('history', this.#read(from, count).flatMap(previousOf));
     };
     await hint(replaced());
     return limits.slowReadKeysMax;
@@ -137,20 +148,41 @@ export class ReadAhead {
     return this.#options.clock?.monotonicMs() ?? 0;
   }
 
-  async #records(from: Uint8Array, limit: number): Promise<readonly Entry[]> {
-    // Most revisions have one change, and any further ones are stored next to it.
-    const likely = Array.from({ length: limit }, (_, i) => historyKey(mainOf(from) + i, 0));
-    await this.#backend.load('history', [from, ...likely]);
+  /**
+   * Only known keys can be prefetched. Guessed ones bring in the leaves, which name the real keys;
+   * a second round brings in the large values that the guess has missed. Returns their number.
+   */
+  async #loadHistory(from: Uint8Array, limit: number): Promise<number> {
+    const first = mainOf(from);
+    const mains = Math.ceil(limit / this.#changesPerRevision);
+    const guessed = Array.from({ length: mains }, (_, i) => historyKey(first + i, 0));
+    await this.#backend.load('history', [from, ...guessed]);
+    const keys = this.#backend.read((txn) => {
+      const found: Uint8Array[] = [];
+      const startMs = this.#nowMs();
+      const options = { limit, keysOnly: true, isDrained: true };
+      for (const [key] of txn.range('history', from, undefined, options)) {
+        found.push(key);
+        // A leaf that the guess has missed blocks the event loop.
+        if (found.length >= limits.slowReadKeysMax && this.#nowMs() - startMs > quickMs) break;
+      }
+      return found;
+    });
+    const revisions = mainOf(keys.at(-1) ?? from) - first + 1;
+    this.#changesPerRevision = Math.max(1, keys.length / revisions);
+    const missed = keys.filter((key) => subOf(key) > 0 || mainOf(key) >= first + mains);
+    await this.#backend.load('history', missed);
+    return keys.length;
+  }
+
+  #read(from: Uint8Array, limit: number): readonly Entry[] {
     return this.#backend.read((txn) => {
       const records: Entry[] = [];
-      const startMs = this.#nowMs();
       let bytes = 0;
       for (const entry of txn.range('history', from, undefined, { limit })) {
         records.push(entry);
         bytes += entry[1].length;
         if (bytes >= limits.watchCatchUpBytesTarget) break;
-        // A record that the guess has missed blocks the event loop.
-        if (records.length >= limits.slowReadKeysMax && this.#nowMs() - startMs > quickMs) break;
       }
       return records;
     });

@@ -199,6 +199,19 @@ void test('a compaction rests while clients write, and a stopped store does not 
   assert.equal(clock.timerCount, 0);
 });
 
+void test('a compaction does not rest while clients write faster than it works', async () => {
+  const yieldToLoop = async (): Promise<void> => fill(machine, 150);
+  // This clock never ends a rest.
+  const clock = new ManualClock();
+  const machine: StateMachine = new StateMachine(new MemoryBackend(), { clock, yieldToLoop });
+  fill(machine, 1_500);
+  let isDone = false;
+  const { compaction } = machine.apply({ compaction: { revision: 1_400 } });
+  void compaction?.done.then(() => (isDone = true));
+  await turns();
+  assert.ok(isDone);
+});
+
 void test('HashKV hashes the state at its start while keys change', async () => {
   const machine = new StateMachine(new MemoryBackend());
   fill(machine, 1_200);

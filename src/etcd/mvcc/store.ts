@@ -472,7 +472,7 @@ export class MvccStore {
       backend: this.#backend,
       index: this.#index,
       ahead: this.ahead,
-      nextStep: () => this.#nextStep(pace),
+      nextStep: (rests: boolean) => this.#nextStep(pace, rests),
       revision: () => this.#currentRevision,
       batch: this.#options.compactionBatch,
       pace,
@@ -496,14 +496,15 @@ export class MvccStore {
     return new Pace({ clock, yieldToLoop, writes, ...limits.compactionPace });
   }
 
-  async #nextStep(pace: Pace | undefined): Promise<boolean> {
+  async #nextStep(pace: Pace | undefined, rests: boolean): Promise<boolean> {
     while (this.#pauses > 0 && !this.#stopped) {
       await new Promise<void>((resolve) => this.#resume.push(resolve));
       pace?.begin();
     }
     if (this.#stopped) return false;
-    if (pace === undefined) await this.#options.yieldToLoop();
-    else await pace.rest(this.#stopping.signal).catch(() => undefined);
+    if (rests && pace !== undefined) await pace.rest(this.#stopping.signal).catch(() => undefined);
+    else await this.#options.yieldToLoop();
+    pace?.begin();
     return !this.#stopped;
   }
 }
