@@ -309,7 +309,7 @@ export const limits = Object.freeze({
    * A snapshot yields to clients after every chunk. While they write it also rests after each slice
    * of time, which leaves a core to the threads that sync and commit.
    */
-  snapshotPace: Object.freeze({ sliceMs: 4, restPerWork: 0.25, restMsMax: 4 }),
+  snapshotPace: Object.freeze({ sliceMs: 12, restPerWork: 0.08, restMsMax: 4 }),
   // defragmentation
   /** Total size of the keys written while the store is copied; beyond it the copy is aborted. */
   defragmentJournalBytesMax: 64 * 1024 * 1024,
