@@ -35,7 +35,10 @@ export async function prepareFile({ dir, disk, log }: StoreFile): Promise<Checkp
   const checkpoint = await readCheckpoint(disk, `${dir}/${checkpointName}`);
   const hasData = await disk.exists(path);
   if (checkpoint === undefined && hasData) {
-    throw new Error(`${dir} has a ${dataName} but no ${checkpointName} file`);
+    throw new Error(
+      `${dir} has a ${dataName} but no ${checkpointName} file: bring it back, or make a copy ` +
+        'with `etcd-ts db surgery rebuild-derived`',
+    );
   }
   if (checkpoint?.metaPages === undefined) {
     // Never checkpointed: the log still has everything, so an empty store loses nothing.

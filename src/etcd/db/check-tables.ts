@@ -39,7 +39,9 @@ export function checkTables(
     findings.waste('table', { table: name }, 'an unknown table');
   }
   if (partialMark(reads) !== undefined) {
-    const message = 'a commit is only partly in the file, so the tables need not agree';
+    const message =
+      'a commit is only partly in the file, which explains any findings on the index; ' +
+      'that is normal after a kill, unless the checkpoint is lost too';
     findings.damage('partial', { table: 'local' }, message);
   }
   const marks = checkMarks(reads, findings);

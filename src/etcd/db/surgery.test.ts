@@ -321,6 +321,17 @@ test('a commit that is only partly in the file is found, and taken back whole', 
   }
 });
 
+test('taking a partial commit back refuses to drop unreadable history', async () => {
+  const dir = await killedWithinCommit(2);
+  const bytes = readFileSync(data(dir));
+  const top = bytes.subarray(rootOf(dir, 'history') * pageBytes);
+  const page = childAt(top, nodeAt(top, 0));
+  writeFileSync(data(dir), bytes.fill(0, page * pageBytes, (page + 1) * pageBytes));
+  const { code, err } = await surgery('revert-meta', dir, '--output', newDir());
+  assert.equal(code, 1);
+  assert.match(err, /cannot be read .*: surgery rebuild-derived --skip-damaged leaves them out/);
+});
+
 test('wrong arguments are refused with a message', async () => {
   const rows: readonly [string[], RegExp][] = [
     [['clear-table', sample, 'keys', '--output', 'x'], /TABLE is one of meta, lease/],

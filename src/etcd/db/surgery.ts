@@ -70,7 +70,8 @@ const revertMeta: DbCommand = {
       const meta = to === 'checkpoint' ? file.metas[0] : previousOf(file);
       if (meta === undefined) throw new DbRefusal('no other meta page can be read');
       if (partialMark(new LmdbReads(file, meta, { onDamage: () => {} })) !== undefined) {
-        return await salvageState(call, file, meta, rebuilding, state);
+        const salvaged = await salvageState(call, file, meta, rebuilding, state);
+        return withoutSilentLoss(salvaged, false, 'surgery rebuild-derived --skip-damaged');
       }
       await revertTo(file, meta, state);
       return undefined;
@@ -149,7 +150,6 @@ function wholeNumber(name: string, text: string): number {
 }
 
 async function salvageInto(call: DbCall, plan: SalvagePlan): Promise<void> {
-  const skips = call.flags.isOn('skip-damaged');
   await operate(call, parseMetaChoice(call.flags.text('meta')), async (file, state) => {
     const [meta] = file.metas;
     if (meta === undefined) throw new DbRefusal('no meta page can be read');
@@ -162,13 +162,17 @@ async function salvageInto(call: DbCall, plan: SalvagePlan): Promise<void> {
     if (cut !== undefined && first === undefined && isEmpty(salvaged.lostEntries)) {
       throw new DbRefusal(`page ${cut.page} holds no table data to clear`);
     }
-    if (salvaged.unreadable === 0 || skips) return salvaged;
-    const where = first === undefined ? '' : ` (table ${first.table}, page ${first.page})`;
-    throw new DbRefusal(
-      `${salvaged.unreadable} pages or records cannot be read${where}: ` +
-        '--skip-damaged leaves them out',
-    );
+    return withoutSilentLoss(salvaged, call.flags.isOn('skip-damaged'), '--skip-damaged');
   });
+}
+
+function withoutSilentLoss(salvaged: Salvaged, skips: boolean, howToSkip: string): Salvaged {
+  if (salvaged.unreadable === 0 || skips) return salvaged;
+  const [first] = salvaged.losses;
+  const where = first === undefined ? '' : ` (table ${first.table}, page ${first.page})`;
+  throw new DbRefusal(
+    `${salvaged.unreadable} pages or records cannot be read${where}: ${howToSkip} leaves them out`,
+  );
 }
 
 async function salvageState(
