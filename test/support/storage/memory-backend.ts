@@ -19,14 +19,15 @@ type Table = Entry[];
 type Tables = Record<Bucket, Table>;
 
 /**
- * A simple reference backend made of sorted arrays. Simulated crashes keep what real ones do:
- * `afterKill` everything committed, `afterPowerLoss` the last checkpoint.
+ * A simple reference backend made of sorted arrays. After a simulated crash,
+ * `afterPowerLoss` has the last checkpoint, and `afterKill` the newest state that could be one.
  */
 export class MemoryBackend implements CommittingBackend {
   #tables: Tables;
   #atCheckpoint: Tables;
   #writing = false;
-  #isWhole = true;
+  /** The state of the last whole commit, while a partial one has followed it. */
+  #lastWhole: Tables | undefined;
   #closed = false;
 
   constructor(tables?: Tables) {
@@ -58,6 +59,7 @@ export class MemoryBackend implements CommittingBackend {
 
   async commit(parts: Iterable<Changes>, isWhole = true): Promise<void> {
     await Promise.resolve();
+    const lastWhole = this.#lastWhole ?? this.#share();
     for (const part of parts) {
       this.write((txn) => {
         part.forEach(({ bucket, keyStart, valueStart, isAppend, ...at }) => {
@@ -69,7 +71,7 @@ export class MemoryBackend implements CommittingBackend {
         });
       });
     }
-    this.#isWhole = isWhole;
+    this.#lastWhole = isWhole ? undefined : lastWhole;
   }
 
   pin(): PinnedRead {
@@ -102,7 +104,7 @@ export class MemoryBackend implements CommittingBackend {
   }
 
   async checkpoint(): Promise<void> {
-    assert(this.#isWhole, 'checkpoint of a partial state');
+    assert(this.#lastWhole === undefined, 'checkpoint of a partial state');
     const reached = this.#share();
     await Promise.resolve();
     this.#atCheckpoint = reached;
@@ -134,7 +136,7 @@ export class MemoryBackend implements CommittingBackend {
   }
 
   afterKill(): MemoryBackend {
-    return new MemoryBackend(this.#share());
+    return new MemoryBackend({ ...(this.#lastWhole ?? this.#tables) });
   }
 
   afterPowerLoss(): MemoryBackend {
