@@ -47,8 +47,6 @@ export type Entry = readonly [key: Uint8Array, value: Uint8Array];
 export type RangeOptions = {
   readonly reverse?: boolean;
   readonly limit?: number;
-  /** The range is unchanged since a `drain`, so pending writes need not be searched. */
-  readonly isDrained?: boolean;
   /** Values may then be empty, which saves reading the pages of large ones. */
   readonly keysOnly?: boolean;
 };

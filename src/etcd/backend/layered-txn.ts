@@ -87,7 +87,7 @@ export class LayeredTxn implements WriteTxn, PinnedRead {
     to: Uint8Array | undefined,
     options?: RangeOptions,
   ): Iterable<Entry> {
-    const pending = options?.isDrained === true ? [] : this.#pendingIn(bucket, from, to);
+    const pending = this.#pendingIn(bucket, from, to);
     if (pending.length === 0) return this.#below.range(bucket, from, to, options);
     return mergeRange(this.#below, pending, bucket, from, to, options);
   }

@@ -18,9 +18,8 @@ export function* mergeRange(
   const reverse = options?.reverse === true;
   const walk = new PendingWalk(pending, bucket, from, to, reverse);
   let left = options?.limit ?? Number.POSITIVE_INFINITY;
-  const stored = below
-    .range(bucket, from, to, reverse ? { reverse } : undefined)
-    [Symbol.iterator]();
+  const keysOnly = options?.keysOnly === true;
+  const stored = below.range(bucket, from, to, { reverse, keysOnly })[Symbol.iterator]();
   try {
     let next = stored.next();
     while (left > 0) {

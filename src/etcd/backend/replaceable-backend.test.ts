@@ -12,6 +12,7 @@ import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { after, test } from 'node:test';
 import { turns } from '../../../test/support/manual-clock.ts';
+import { StateMachine } from '../../../test/support/member/state-machine.ts';
 import { testSeed } from '../../../test/support/seed.ts';
 import { backendContract } from '../../../test/support/storage/backend-contract.ts';
 import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
@@ -209,6 +210,29 @@ test('a copy that catches the store between the parts of a commit ends up whole'
   new Scribbler(twin, seededRandom(1)).scribble(5);
   assert.equal(contents(backend), contents(twin));
   await Promise.all([backend.close(), twin.close()]);
+});
+
+test('a compaction that begins during the swap misses no record', async () => {
+  let compacted: Promise<void> | undefined;
+  const rename = async (from: string, to: string): Promise<void> => {
+    if (to.endsWith('-00000001')) {
+      for (let i = 0; i < 10; i++) machine.apply({ put: { key: utf8Bytes('k') } });
+      compacted = machine.apply({ compaction: { revision: 11 } }).compaction?.done;
+      await backend.drain();
+    }
+    await nodeDisk.rename(from, to);
+  };
+  const backend = await openAt(newRoot(), { wrap: writtenBehind, disk: { ...nodeDisk, rename } });
+  const machine = new StateMachine(backend);
+  const resume = machine.state.store.pauseCompaction();
+  await backend.defragment();
+  resume();
+  await compacted;
+  assert.equal(
+    backend.read((txn) => txn.count('history', new Uint8Array(0), undefined)),
+    1,
+  );
+  await backend.close();
 });
 
 test('without room for the copy nothing changes', async () => {

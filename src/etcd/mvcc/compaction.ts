@@ -132,7 +132,7 @@ class Compaction {
   async run(): Promise<CompactionEnd> {
     const { backend } = this.#context;
     const { from, to } = this.#job;
-    // From here on, writes go after the records to visit and deletions before them.
+    // Later writes go after the records to visit and deletions before them, so scans rarely merge.
     await backend.drain();
     let next: Uint8Array | undefined = historyKey(this.#job.wantsHash ? 0 : Math.max(from, 0), 0);
     while (next !== undefined) {
@@ -264,7 +264,7 @@ function takeStep(
 ): { batch: readonly Entry[]; next: Uint8Array | undefined } {
   const batch: Entry[] = [];
   let bytes = 0;
-  for (const entry of txn.range('history', from, to, { limit: limit + 1, isDrained: true })) {
+  for (const entry of txn.range('history', from, to, { limit: limit + 1 })) {
     const isFull = batch.length === limit || bytes > limits.compactionStepBytesMax;
     if (isFull) return { batch, next: entry[0] };
     batch.push(entry);

@@ -160,7 +160,7 @@ export class ReadAhead {
     const keys = this.#backend.read((txn) => {
       const found: Uint8Array[] = [];
       const startMs = this.#nowMs();
-      const options = { limit, keysOnly: true, isDrained: true };
+      const options = { limit, keysOnly: true };
       for (const [key] of txn.range('history', from, undefined, options)) {
         found.push(key);
         // A leaf that the guess has missed blocks the event loop.
