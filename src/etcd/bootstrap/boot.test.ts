@@ -8,10 +8,11 @@ import { silentLog } from '../../base/log.ts';
 import { seededRandom } from '../../base/random.ts';
 import type { Config } from '../config/config.ts';
 import { parseServerCommand } from '../config/server-command.ts';
-import type { Disk } from '../io/disk.ts';
+import { type Disk, readWholeFile } from '../io/disk.ts';
 import { plainPeers } from '../peer/peer-dialer.ts';
 import { encodeMetadata } from '../proto/generated/etcdserverpb.ts';
 import { type Entry, EntryType } from '../proto/generated/raftpb.ts';
+import { encodeSnapshot } from '../proto/generated/walpb.ts';
 import { Wal } from '../wal/wal.ts';
 import type { Boot } from './boot.ts';
 import { boot, type StatePosition } from './boot.ts';
@@ -167,4 +168,32 @@ test('the newest marker that the state has reached decides where the log is read
   // Power failed after the second marker, and the recovered state is older than that marker.
   const again = await start(disk, stateAt(6, 2));
   assert.deepEqual([again.snapshotIndex, indexesOf(again)], [4, '5@2 6@2 7@2 8@2 9@2']);
+});
+
+test('a marker beyond the commit index is not started from, although it is the newest', async () => {
+  const disk = await newDisk();
+  const first = await start(disk);
+  await first.wal.append(entriesOf(2, 2, 9), { term: 2, vote: 1n, commit: 5 }, true);
+  await first.wal.saveSnapshot({ index: 4, term: 2, confState: noConfState });
+  await first.wal.saveSnapshot({ index: 8, term: 2, confState: noConfState });
+  await first.wal.close();
+  const again = await start(disk, stateAt(8, 2));
+  assert.deepEqual([again.snapshotIndex, indexesOf(again)], [4, '5@2 6@2 7@2 8@2 9@2']);
+});
+
+test('a damaged marker is reported with its file and offset, whatever its index has become', async () => {
+  const disk = await newDisk();
+  const first = await start(disk);
+  const marker = { index: 8, term: 2, confState: noConfState };
+  await first.wal.append(entriesOf(2, 2, 9), { term: 2, vote: 1n, commit: 9 }, true);
+  await first.wal.saveSnapshot(marker);
+  await first.wal.close();
+  const [name] = (await disk.list(dir.wal)).filter((found) => found.endsWith('.wal'));
+  const path = `${dir.wal}/${name}`;
+  const at = Buffer.from(await readWholeFile(disk, path)).lastIndexOf(encodeSnapshot(marker));
+  const file = await disk.open(path, 'write');
+  for (const index of [0, 3, 9, 0x7f, 0xff]) {
+    await file.write(Uint8Array.of(index), at + 1);
+    await assert.rejects(start(disk, stateAt(9, 2)), /\.wal at offset \d+: crc mismatch/);
+  }
 });

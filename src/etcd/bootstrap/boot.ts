@@ -9,6 +9,8 @@ import type { PeerDialer } from '../peer/peer-dialer.ts';
 import { decodeMetadata, encodeMetadata } from '../proto/generated/etcdserverpb.ts';
 import type { ConfState, Entry, HardState } from '../proto/generated/raftpb.ts';
 import { formatId } from '../proto/ids.ts';
+import type { Position } from '../wal/replay.ts';
+import { skimMarkers } from '../wal/skim-markers.ts';
 import { type OpenedWal, Wal, type WalOptions } from '../wal/wal.ts';
 import type { DataDir } from './data-dir.ts';
 import { isUntried } from './first-life.ts';
@@ -122,11 +124,9 @@ async function create(
 }
 
 async function restart(options: BootOptions): Promise<Boot> {
-  const { config, dir, disk, state, log } = options;
+  const { config, state, log } = options;
   checkLearners(config, state.confState.learners.length);
-  const markers = await Wal.readSnapshots(dir.wal, state.index, disk);
-  const marker = markers.findLast(({ index }) => index <= state.index) ?? { index: 0, term: 0 };
-  const opened = await openLog(options, markers, marker);
+  const { opened, marker } = (await maybeOpenAtGuess(options)) ?? (await openLog(options));
   const { NodeID: memberId, ClusterID: clusterId } = decodeMetadata(opened.metadata);
   log.info('restarting from the data on disk', {
     'member-id': formatId(memberId),
@@ -155,16 +155,38 @@ async function restart(options: BootOptions): Promise<Boot> {
   return { ...base, hardState, entries, snapshotIndex: marker.index, snapshotTerm: marker.term };
 }
 
+type LogAtMarker = { readonly opened: OpenedWal; readonly marker: Position };
+
 /**
- * Opens the WAL at `marker`. Markers are written only for durable states, so a marker beyond the
- * state means that the state was lost or replaced by an older one. Replay can rebuild it only if
- * the WAL has every entry since, with no received snapshot or released segment in between.
+ * The usual start, which verifies the log only once: it guesses the newest marker, and the replay
+ * confirms it. Anything unusual is left to `openLog`, which also names the cause of a failure.
  */
-async function openLog(
-  { dir, disk, state, log, walOptions }: BootOptions,
-  markers: readonly { readonly index: number }[],
-  marker: { readonly index: number; readonly term: number },
-): Promise<OpenedWal> {
+async function maybeOpenAtGuess(options: BootOptions): Promise<LogAtMarker | undefined> {
+  const { dir, disk, state, log, walOptions } = options;
+  let guessed: LogAtMarker;
+  try {
+    const marker = (await skimMarkers(dir.wal, state.index, disk)).at(-1);
+    if (marker === undefined || marker.index > state.index) return undefined;
+    guessed = { marker, opened: await Wal.open(dir.wal, marker, disk, log, walOptions) };
+  } catch (error) {
+    // A failing disk ends the start: a second sync could succeed without having written anything.
+    if (/^E[A-Z]+$/.test((error as NodeJS.ErrnoException).code ?? '')) throw error;
+    return undefined;
+  }
+  if (guessed.opened.snapshots.at(-1)?.index === guessed.marker.index) return guessed;
+  await guessed.opened.wal.close();
+  return undefined;
+}
+
+/**
+ * Opens the WAL at the newest marker that the state has reached. Markers are written only for
+ * durable states, so a marker beyond the state means that the state was lost or replaced by an
+ * older one. Replay can rebuild it only if the WAL has every entry since, with no received snapshot
+ * or released segment in between.
+ */
+async function openLog({ dir, disk, state, log, walOptions }: BootOptions): Promise<LogAtMarker> {
+  const markers = await Wal.readSnapshots(dir.wal, state.index, disk);
+  const marker = markers.findLast(({ index }) => index <= state.index) ?? { index: 0, term: 0 };
   const newest = markers.at(-1)?.index ?? 0;
   const explain = (reason: string, cause?: unknown): Error =>
     new Error(
@@ -185,7 +207,7 @@ async function openLog(
     await opened.wal.close();
     throw explain(`its entries before that end at ${lastIndex}`);
   }
-  return opened;
+  return { opened, marker };
 }
 
 /** Also checked when joining: a lower learner limit would reject changes that the others accept. */

@@ -24,6 +24,14 @@ function setUp(options: { snapshotCount?: number; failAt?: string } = {}) {
       raft.firstIndex = to + 1;
     },
   };
+  const wal = {
+    commitIndex: 0,
+    append: async (_: unknown, hardState?: { commit: number }) => {
+      wal.commitIndex = hardState?.commit ?? wal.commitIndex;
+    },
+    saveSnapshot: ({ index }: { index: number }) => step(`marker ${index}`),
+    releaseBefore: (index: number) => step(`release ${index}`),
+  };
   const policy = new SnapshotPolicy(
     {
       clock,
@@ -36,11 +44,7 @@ function setUp(options: { snapshotCount?: number; failAt?: string } = {}) {
         },
         growthSinceCheckpointBytes: () => state.growthBytes,
       },
-      wal: {
-        append: async () => {},
-        saveSnapshot: ({ index }) => step(`marker ${index}`),
-        releaseBefore: (index) => step(`release ${index}`),
-      },
+      wal,
       raft,
       config: { snapshotCount: options.snapshotCount ?? 100, snapshotCatchUpEntries: 5_000 },
       owner: {
@@ -62,7 +66,7 @@ function setUp(options: { snapshotCount?: number; failAt?: string } = {}) {
     state.index = index;
     policy.applied(index, mib * 2 ** 20);
   };
-  return { clock, raft, policy, done, state, applied, holdCheckpoints };
+  return { clock, raft, wal, policy, done, state, applied, holdCheckpoints };
 }
 
 test('state is synced, then the marker, then old segments go', async () => {
@@ -70,6 +74,17 @@ test('state is synced, then the marker, then old segments go', async () => {
   applied(100);
   await turns(2);
   assert.deepEqual(done, ['checkpoint 100', 'marker 100', 'release 100']);
+});
+
+test('a marker raises the log’s commit index to its own, and never lowers it', async () => {
+  const { applied, wal, done } = setUp();
+  applied(100);
+  await turns(2);
+  assert.equal(wal.commitIndex, 100);
+  applied(200);
+  wal.commitIndex = 250;
+  await turns(2);
+  assert.deepEqual([done.at(-2), wal.commitIndex], ['marker 200', 250]);
 });
 
 test('a checkpoint runs every second, without writing a marker each time', async () => {

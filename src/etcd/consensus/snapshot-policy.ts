@@ -12,7 +12,7 @@ type PolicyOptions = {
   readonly owner: { fail(error: Error): void };
   readonly state: Pick<LiveState, 'position' | 'checkpoint' | 'growthSinceCheckpointBytes'>;
   readonly raft: Pick<Raft, 'firstIndex' | 'replicatedIndex' | 'compactLog' | 'hardState'>;
-  readonly wal: Pick<Wal, 'append' | 'saveSnapshot' | 'releaseBefore'>;
+  readonly wal: Pick<Wal, 'append' | 'commitIndex' | 'saveSnapshot' | 'releaseBefore'>;
   readonly config: Pick<Config, 'snapshotCount' | 'snapshotCatchUpEntries'>;
   readonly clock: Clock;
   readonly log: Log;
@@ -55,8 +55,6 @@ export class SnapshotPolicy {
   #appliedBefore = 0;
   readonly #logBytes = new LogBytes();
   #running: Promise<void> | undefined;
-  /** The highest commit index written with a marker. */
-  #markedCommit = 0;
   #bytesSinceMarker = 0;
   readonly #logBytesMax = memoryShare(limits.logBytesMax, 1 / 16);
   readonly #heldBytesMax = memoryShare(limits.snapshotHoldBytesMax, 1 / 4);
@@ -101,9 +99,8 @@ export class SnapshotPolicy {
   async saveMarker(position: AppliedPosition): Promise<void> {
     const { raft, wal } = this.#options;
     const { term, vote } = raft.hardState();
-    // The commit index must not go back when a checkpoint races with a snapshot from the leader.
-    this.#markedCommit = Math.max(this.#markedCommit, position.index);
-    await wal.append([], { term, vote, commit: this.#markedCommit }, false);
+    // The log has usually advanced during the checkpoint, and its commit index must not go back.
+    await wal.append([], { term, vote, commit: Math.max(wal.commitIndex, position.index) }, false);
     await wal.saveSnapshot(position);
   }
 

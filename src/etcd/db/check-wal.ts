@@ -50,9 +50,10 @@ async function readSegment(
   findings: Findings,
 ): Promise<number> {
   const file = await disk.open(path, 'read');
+  let reader: SegmentReader | undefined;
   try {
     const fileBytes = await file.size();
-    const reader = new SegmentReader(file, fileBytes, isLast, crc);
+    reader = new SegmentReader(file, fileBytes, isLast, crc);
     for (;;) {
       const { offset } = reader;
       const step = reader.next();
@@ -71,6 +72,7 @@ async function readSegment(
       }
     }
   } finally {
+    await reader?.finish();
     await file.close();
   }
 }

@@ -149,26 +149,29 @@ async function readSegment(
   replay: Replay,
   sink: ChunkSink | undefined,
 ): Promise<string | undefined> {
-  for (;;) {
-    replay.skipApplied(reader);
-    const offset = reader.offset;
-    const step = reader.next();
-    if (step.kind === 'record') {
-      replay.record(step.type, step.data, path, offset);
-      continue;
-    }
-    if (step.kind === 'corrupt') throw new WalCorruptError(path, offset, step.reason);
-    if (step.kind === 'torn' && !isLast) {
-      throw new WalCorruptError(path, offset, `${step.reason}, and it is not the last file`);
-    }
-    const chunk = reader.consumed();
-    const taking = chunk.bytes.length > 0 ? sink?.take(chunk) : undefined;
-    try {
+  let taking: Promise<void> | undefined;
+  try {
+    for (;;) {
+      replay.plainEntries(reader, path);
+      const offset = reader.offset;
+      const step = reader.next();
+      if (step.kind === 'record') {
+        replay.record(step.type, step.data, path, offset);
+        continue;
+      }
+      if (step.kind === 'corrupt') throw new WalCorruptError(path, offset, step.reason);
+      if (step.kind === 'torn' && !isLast) {
+        throw new WalCorruptError(path, offset, `${step.reason}, and it is not the last file`);
+      }
+      // The previous chunk must be taken before `fill` may overwrite it.
+      await taking;
+      const chunk = reader.consumed();
+      taking = chunk.bytes.length > 0 ? sink?.take(chunk) : undefined;
       if (step.kind !== 'more') return step.kind === 'torn' ? step.reason : undefined;
       await reader.fill(step.bytes, !replay.holdsEntries && sink?.keeps !== true);
-    } finally {
-      await taking;
     }
+  } finally {
+    await Promise.all([taking, reader.finish()]);
   }
 }
 
@@ -192,13 +195,15 @@ class Replay {
     return this.#entries.length > 0;
   }
 
-  /** Has the same effect as passing each of the skipped entries to `record`. */
-  skipApplied(reader: SegmentReader): void {
+  /** Takes the unmarked entries that come next, as `record` would, but much faster. */
+  plainEntries(reader: SegmentReader, path: string): void {
     const last = reader.skipEntriesBelow(this.#from.index);
-    if (last === undefined) return;
-    this.#lastIndex = last;
-    this.#termAtFrom = undefined;
-    this.#entries.length = 0;
+    if (last !== undefined) {
+      this.#lastIndex = last;
+      this.#termAtFrom = undefined;
+      this.#entries.length = 0;
+    }
+    reader.takeEntries((data, offset) => this.record(RecordType.entry, data, path, offset));
   }
 
   record(type: number, data: Uint8Array, path: string, offset: number): void {

@@ -1,8 +1,8 @@
 import { crc32c } from '@node-rs/crc32';
-import { assert } from '../../base/assert.ts';
 import type { DiskFile } from '../io/disk.ts';
 import { decodeRecord } from '../proto/generated/walpb.ts';
 import { ChainCheck } from './chain-check.ts';
+import { ChunkReader } from './chunk-reader.ts';
 import { LENGTH_FIELD_BYTES, padField, RecordType } from './record.ts';
 import { recordCrc } from './record-crc.ts';
 import { readSyncedMark } from './synced-mark.ts';
@@ -11,7 +11,6 @@ import { readSyncedMark } from './synced-mark.ts';
 const SECTOR_BYTES = 512;
 /** A tag and a varint of 49 bits. */
 const FIELD_BYTES_MAX = 8;
-const READ_BYTES = 1024 * 1024;
 
 /**
  * The result of reading at the reader's offset:
@@ -43,25 +42,23 @@ const noData = new Uint8Array(0);
  * be.
  */
 export class SegmentReader {
-  readonly #file: DiskFile;
+  readonly #chunks: ChunkReader;
   readonly #fileBytes: number;
   readonly #isLast: boolean;
   #crc: number;
-  #buffer = Buffer.alloc(0);
-  #view = new DataView(new ArrayBuffer(0));
+  #buffer: Buffer = Buffer.alloc(0);
+  #view: DataView = new DataView(new ArrayBuffer(0));
   /** File offset of the first byte of the buffer. */
   #bufferStart = 0;
   #offset = 0;
   #endsOwn = false;
   #isInOwnSave = false;
-  /** A buffer of `READ_BYTES` that nothing refers to. */
-  #spare: Buffer<ArrayBuffer> | undefined;
   readonly #chain = new ChainCheck();
   /** Buffer position of `#field`. */
   #cursor = 0;
 
   constructor(file: DiskFile, fileBytes: number, isLast: boolean, crc: number) {
-    this.#file = file;
+    this.#chunks = new ChunkReader(file, fileBytes);
     this.#fileBytes = fileBytes;
     this.#isLast = isLast;
     this.#crc = crc;
@@ -93,20 +90,16 @@ export class SegmentReader {
 
   /** With `isDoneWith`, the next call may overwrite the records and chunks handed out so far. */
   async fill(bytes: number, isDoneWith = false): Promise<void> {
-    const old = this.#buffer;
-    const rest = old.subarray(this.#offset - this.#bufferStart);
-    const left = this.#fileBytes - this.#offset;
-    const size = Math.min(left, Math.max(bytes, READ_BYTES));
-    const spare = size <= READ_BYTES ? this.#spare : undefined;
-    const next = spare?.subarray(0, size) ?? Buffer.allocUnsafe(size);
-    this.#spare = isDoneWith && old.length === READ_BYTES ? old : undefined;
-    next.set(rest);
-    const from = this.#offset + rest.length;
-    const count = await this.#file.read(next.subarray(rest.length), from);
-    assert(count === next.length - rest.length, 'a WAL segment shrank while it was being read');
+    const rest = this.#buffer.subarray(this.#offset - this.#bufferStart);
+    const next = await this.#chunks.next(rest, bytes, isDoneWith);
     this.#buffer = next;
     this.#view = new DataView(next.buffer, next.byteOffset, next.length);
     this.#bufferStart = this.#offset;
+  }
+
+  /** Call it before closing the file. */
+  finish(): Promise<void> {
+    return this.#chunks.finish();
   }
 
   /**
@@ -115,17 +108,36 @@ export class SegmentReader {
    * damaged ones included, and leaves it to `next`. Returns the last index skipped, if any.
    */
   skipEntriesBelow(index: number): number | undefined {
-    let run = this.#runBelow(index, 'together');
-    if (!this.#chain.holds(this.#buffer, this.#crc)) run = this.#runBelow(index, 'each');
-    if (run.bytes === 0) return undefined;
-    this.#noteMark(RecordType.entry, false);
+    const run = this.#takeRun(index, undefined);
+    return run.bytes === 0 ? undefined : run.lastIndex;
+  }
+
+  /** Like `skipEntriesBelow`, but hands over each entry's data, with its record's offset. */
+  takeEntries(visit: (data: Uint8Array, offset: number) => void): void {
+    const places: number[] = [];
+    if (this.#takeRun(Number.POSITIVE_INFINITY, places).bytes === 0) return;
+    const { buffer, byteOffset } = this.#buffer;
+    for (let i = 0; i < places.length; i += 3) {
+      const data = new Uint8Array(buffer, byteOffset + (places[i + 1] as number), places[i + 2]);
+      visit(data, this.#bufferStart + (places[i] as number));
+    }
+  }
+
+  /** `places` gets the start of each record, and the start and size of its data. */
+  #takeRun(index: number, places: number[] | undefined): Run {
+    let run = this.#runBelow(index, 'together', places);
+    if (!this.#chain.holds(this.#buffer, this.#crc)) {
+      places?.splice(0);
+      run = this.#runBelow(index, 'each', places);
+    }
+    if (run.bytes > 0) this.#noteMark(RecordType.entry, false);
     this.#crc = run.crc;
     this.#offset += run.bytes;
-    return run.lastIndex;
+    return run;
   }
 
   /** The CRCs are either checked `each`, or added to `#chain` to be checked `together`. */
-  #runBelow(index: number, checked: 'each' | 'together'): Run {
+  #runBelow(index: number, checked: 'each' | 'together', places: number[] | undefined): Run {
     const start = this.#offset - this.#bufferStart;
     const view = this.#view;
     const { length } = this.#buffer;
@@ -147,6 +159,7 @@ export class SegmentReader {
       if (entryIndex < 0 || entryIndex >= index || this.#cursor > recordEnd) break;
       if (checked === 'together') this.#chain.add(dataAt, recordEnd, crc);
       else if (recordCrc(view, dataAt, recordEnd, running) !== crc) break;
+      places?.push(at, dataAt, size);
       running = crc;
       lastIndex = entryIndex;
       at = recordEnd + pad;

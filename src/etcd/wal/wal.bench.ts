@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { silentLog } from '../../base/log.ts';
 import { nodeDisk } from '../io/node-disk.ts';
 import { RecordEncoder } from './record.ts';
+import { skimMarkers } from './skim-markers.ts';
 import { Wal } from './wal.ts';
 
 const dir = mkdtempSync(join(process.argv[2] ?? tmpdir(), 'wal-bench-'));
@@ -54,7 +55,7 @@ report(`open and read ${opened.entries.length} entries`, [performance.now() - st
 await opened.wal.close();
 
 const restarted = performance.now();
-await Wal.readSnapshots(join(dir, 'wal'), index, nodeDisk);
+await skimMarkers(join(dir, 'wal'), index, nodeDisk);
 const reopened = await Wal.open(join(dir, 'wal'), { index, term: 1 }, nodeDisk, silentLog);
 report('restart with every entry applied', [performance.now() - restarted]);
 await reopened.wal.close();

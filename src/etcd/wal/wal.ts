@@ -82,6 +82,7 @@ export class Wal {
   /** Index of the last entry or snapshot written: names the next segment. */
   #lastIndex: number;
   #hardState: HardState;
+  #commitIndex: number;
   /** The last segment is durable up to this offset. */
   #syncedOffset: number;
   readonly #isSyncing: boolean;
@@ -219,6 +220,7 @@ export class Wal {
     this.#offset = state.offset;
     this.#lastIndex = state.lastIndex;
     this.#hardState = state.hardState;
+    this.#commitIndex = state.hardState.commit;
     this.#syncedOffset = state.offset;
     this.#isSyncing = options.isSynced !== false;
     this.#marksSyncs = this.#isSyncing && state.isFilled;
@@ -242,7 +244,13 @@ export class Wal {
     mustSync: boolean,
   ): Promise<void> {
     const state = hardState === undefined || isEmpty(hardState) ? undefined : hardState;
+    this.#commitIndex = state?.commit ?? this.#commitIndex;
     return this.#enqueue(entries, state, undefined, mustSync);
+  }
+
+  /** The commit index of the last hard state, waiting appends included. */
+  get commitIndex(): number {
+    return this.#commitIndex;
   }
 
   /** Notes, durably, that a snapshot of this index exists: replay may start from it. */

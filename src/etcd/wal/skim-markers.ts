@@ -1,0 +1,60 @@
+import type { Disk, DiskFile } from '../io/disk.ts';
+import { decodeRecord, decodeSnapshot, type Snapshot } from '../proto/generated/walpb.ts';
+import { LENGTH_FIELD_BYTES, RecordType } from './record.ts';
+import { segmentsAmong } from './segment.ts';
+import { SYNCED_MARK_BYTES } from './synced-mark.ts';
+
+const READ_BYTES = 512 * 1024;
+/** A marker holds a position and the members' ids. A record of this size is never split by a read. */
+const MARKER_BYTES_MAX = 4096;
+const TYPE_TAG = 0x08;
+
+/**
+ * Guesses the markers of the newest segments, oldest first, back to one at or before `index`. It
+ * follows the records' lengths and verifies nothing, which takes a fifth of the time of a replay.
+ * Damage can make it throw, or return markers that a replay rejects.
+ */
+export async function skimMarkers(dir: string, index: number, disk: Disk): Promise<Snapshot[]> {
+  const buffer = Buffer.allocUnsafeSlow(READ_BYTES);
+  const markers: Snapshot[] = [];
+  for (const { name } of segmentsAmong(await disk.list(dir)).toReversed()) {
+    const file = await disk.open(`${dir}/${name}`, 'read');
+    try {
+      markers.unshift(...(await skimSegment(file, buffer)));
+    } finally {
+      await file.close();
+    }
+    if (markers.some((marker) => marker.index <= index)) break;
+  }
+  return markers;
+}
+
+async function skimSegment(file: DiskFile, buffer: Buffer): Promise<Snapshot[]> {
+  const found: Snapshot[] = [];
+  for (let offset = 0; ; ) {
+    const count = await file.read(buffer, offset);
+    const isLast = count < buffer.length;
+    const end = count - (isLast ? LENGTH_FIELD_BYTES : MARKER_BYTES_MAX);
+    const next = skimRecords(buffer, end, found);
+    if (isLast || next < end) return found;
+    offset += next;
+  }
+}
+
+/** Adds the markers that start before `end`. Returns where the next record or the zeros start. */
+function skimRecords(bytes: Buffer, end: number, found: Snapshot[]): number {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  let at = 0;
+  while (at < end) {
+    const size = view.getUint32(at, true);
+    if (size === 0) break;
+    const start = at + LENGTH_FIELD_BYTES;
+    const tagAt = bytes[start] === TYPE_TAG ? start : start + SYNCED_MARK_BYTES;
+    if (bytes[tagAt + 1] === RecordType.snapshot) {
+      const { data } = decodeRecord(bytes.subarray(start, start + size));
+      found.push(decodeSnapshot(data ?? new Uint8Array(0)));
+    }
+    at = start + size + (-size & 7);
+  }
+  return at;
+}
