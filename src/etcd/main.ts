@@ -14,6 +14,7 @@ import type { Config } from './config/config.ts';
 import { machineHost } from './config/default-host.ts';
 import { parseServerCommand } from './config/server-command.ts';
 import { flagUsage } from './config/usage.ts';
+import { readIfThere } from './io/read-if-there.ts';
 import { openLogOutputs } from './logging/log-outputs.ts';
 import { notifyReady } from './logging/notify-ready.ts';
 import { readBitnamiHabits, withOwnerAdvice } from './member/container-habits.ts';
@@ -27,7 +28,6 @@ import {
   tuneCollector,
 } from './member/process-memory.ts';
 import { RunningMember } from './member/running-member.ts';
-import { readIfThere } from './storage/storage-facts.ts';
 
 /** Set by supervisors that give the process a pipe as its standard input and hold the other end. */
 const stopWithStdinVariable = 'ETCDTS_STOP_WITH_STDIN';

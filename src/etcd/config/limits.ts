@@ -78,7 +78,7 @@ export const limits = Object.freeze({
     otherBytes: 80 * 1024 * 1024,
   }),
   /** Entries prefetched and applied at a time while pages have to be read from disk. */
-  slowApplyEntriesMax: 32,
+  slowApplyEntries: Object.freeze({ min: 32, max: 256, quickMs: 20 }),
   /** Reads waiting for a quorum at the leader. Members batch theirs, so few are ever needed. */
   raftPendingReadsMax: 4_096,
   /** etcd's `--snapshot-catchup-entries`. */
@@ -133,8 +133,17 @@ export const limits = Object.freeze({
   readSlice: Object.freeze({ keysMax: 1_000, bytesMax: 1024 * 1024 }),
   /** Keys prefetched and read at a time while pages have to be read from disk. */
   slowReadKeysMax: 16,
-  /** The store counts as disk-bound for up to `keptMs` after a sample with `faultsMin` faults. */
-  pageWaits: Object.freeze({ sampleMs: 50, faultsMin: 2, keptMs: 3_000, keptMsPerFault: 40 }),
+  /**
+   * The store counts as disk-bound for up to `keptMs` after a sample with `faultsMin` faults. If it
+   * fits into memory, the first such sample must also have blocked the event loop for `blockedMs`.
+   */
+  pageWaits: Object.freeze({
+    sampleMs: 50,
+    faultsMin: 2,
+    blockedMs: 25,
+    keptMs: 3_000,
+    keptMsPerFault: 40,
+  }),
   /** Concurrent reads of more than one slice. Each holds its partial result in memory. */
   longListsMax: 4,
   /**

@@ -95,7 +95,7 @@ test('a leader whose entries wait for pages from the disk keeps leading and appl
   leader.loading = new Promise((resolve) => {
     loaded = resolve;
   });
-  const keys = Array.from({ length: 3 * limits.slowApplyEntriesMax }, (_, i) => `k${i}`);
+  const keys = Array.from({ length: 3 * limits.slowApplyEntries.min }, (_, i) => `k${i}`);
   const answers = keys.map((key) => watched(leader.loop.propose(put(key))));
   await cluster.beats(30);
   assert.equal(cluster.of(2n).loop.status().leader, 1n);

@@ -1,6 +1,7 @@
 import type { Clock } from '../../base/clock.ts';
 import { atEndOfTurn, yieldToLoop } from '../../base/end-of-turn.ts';
 import type { Log } from '../../base/log.ts';
+import { StepSize } from '../../base/step-size.ts';
 import type { DecodedRequest } from '../apply/applier.ts';
 import { limits } from '../config/limits.ts';
 import { EtcdError, type EtcdErrorName } from '../errors.ts';
@@ -95,6 +96,7 @@ export class ConsensusLoop implements Consensus {
   readonly #listeners = new Set<() => void>();
   readonly #held: HeldProposals;
   readonly #stopping = new AbortController();
+  readonly #slowApply = new StepSize(limits.slowApplyEntries);
   #commitBroadcastScheduled = false;
   #retryIsDue = false;
   #queued: Proposal[] = [];
@@ -544,10 +546,15 @@ export class ConsensusLoop implements Consensus {
    * each batch after its pages were prefetched, so that heartbeats still go out.
    */
   #apply(entries: readonly Entry[]): void {
-    const batch = entries.slice(0, limits.slowApplyEntriesMax);
-    const loading = this.#options.machine.readAhead(batch);
-    if (loading === undefined) this.#applyBatch(entries, entries);
-    else this.#resumeApply(loading, entries, () => this.#applyBatch(batch, entries));
+    const { machine, clock } = this.#options;
+    const batch = entries.slice(0, this.#slowApply.count);
+    const loading = machine.readAhead(batch);
+    if (loading === undefined) return this.#applyBatch(entries, entries);
+    const startMs = clock.monotonicMs();
+    this.#resumeApply(loading, entries, () => {
+      this.#slowApply.took(batch.length, clock.monotonicMs() - startMs);
+      this.#applyBatch(batch, entries);
+    });
   }
 
   /** Applies `batch`, the start of `entries`, as far as the state machine takes it. */

@@ -7,7 +7,7 @@ import { statSync } from 'node:fs';
 import { withCLibrary } from '../../base/c-library.ts';
 import type { Clock } from '../../base/clock.ts';
 import { dataName } from '../backend/prepare-file.ts';
-import { readIfThere } from '../storage/storage-facts.ts';
+import { readIfThere } from '../io/read-if-there.ts';
 
 const MIB = 1024 * 1024;
 /** The store is unmapped when the mapped pages have grown by this much. */

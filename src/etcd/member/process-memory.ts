@@ -7,7 +7,7 @@ import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { withCLibrary } from '../../base/c-library.ts';
 import type { Clock } from '../../base/clock.ts';
-import { readIfThere } from '../storage/storage-facts.ts';
+import { readIfThere } from '../io/read-if-there.ts';
 
 const MIB = 1024 * 1024;
 /** A member is idle after this many seconds in which its event loop worked less than `IDLE_MS`. */

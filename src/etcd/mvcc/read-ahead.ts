@@ -1,5 +1,6 @@
 import { emptyBytes, isBefore } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
+import { StepSize } from '../../base/step-size.ts';
 import type { Backend, Entry } from '../backend/backend.ts';
 import { attachedKeys, leaseIdBytes } from '../backend/lease-keys.ts';
 import { limits } from '../config/limits.ts';
@@ -26,12 +27,8 @@ type Waiter = { readonly key: Uint8Array; readonly loaded: () => void };
 const scratchHead = new IndexHead();
 /** A step faster than this was served from memory. */
 const quickMs = 2;
-/**
- * A scan of the history doubles its prefetch while each takes less than this. At the smallest size
- * a compaction would fall behind the writes, however fast the disk.
- */
-const scanPrefetchMs = 40;
-const scanRecordsMax = 512;
+/** At the smallest prefetch a compaction would fall behind the writes, however fast the disk. */
+const scanSteps = { min: limits.slowReadKeysMax, max: 512, quickMs: 40 };
 
 /**
  * Prefetches data from disk while the event loop does other work. It is only a hint: if the data
@@ -46,7 +43,7 @@ export class ReadAhead {
   #isLoading = false;
   /** In the part of the history that was prefetched last. */
   #changesPerRevision = 1;
-  #scanRecords: number = limits.slowReadKeysMax;
+  readonly #scanRecords = new StepSize(scanSteps);
 
   constructor(backend: Backend, index: KeyIndex, options: ReadAheadOptions) {
     this.#backend = backend;
@@ -93,10 +90,8 @@ export class ReadAhead {
   async history(from: Uint8Array): Promise<number> {
     if (!this.isWorth) return Number.POSITIVE_INFINITY;
     const startMs = this.#nowMs();
-    const count = await this.#loadHistory(from, this.#scanRecords).catch(() => 0);
-    const isQuick = this.#nowMs() - startMs < scanPrefetchMs;
-    const wanted = isQuick ? 2 * count : count >> 2;
-    this.#scanRecords = Math.min(Math.max(wanted, limits.slowReadKeysMax), scanRecordsMax);
+    const count = await this.#loadHistory(from, this.#scanRecords.count).catch(() => 0);
+    this.#scanRecords.took(count, this.#nowMs() - startMs);
     return count || limits.slowReadKeysMax;
   }
 

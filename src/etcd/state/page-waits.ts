@@ -1,9 +1,12 @@
 import type { Clock } from '../../base/clock.ts';
 import { rewrittenBytes } from '../backend/prepare-file.ts';
 import { limits } from '../config/limits.ts';
+import { readIfThere } from '../io/read-if-there.ts';
 
 type PageFacts = {
   readonly faultCount: () => number;
+  /** The total time that the event loop had work but was waiting, for the disk or a lock. */
+  readonly blockedMs: () => number;
   readonly storeBytes: () => number;
   readonly freeMemoryBytes: () => number;
 };
@@ -12,8 +15,15 @@ export function processPageFacts(storeBytes: () => number): PageFacts {
   return {
     storeBytes,
     faultCount: () => process.resourceUsage().majorPageFault,
+    blockedMs,
     freeMemoryBytes: () => process.availableMemory(),
   };
+}
+
+/** Without Linux's count of the time spent running and waiting for a core, all work is a wait. */
+function blockedMs(): number {
+  const [runNs = 0, queuedNs = 0] = (readIfThere('/proc/thread-self/schedstat') ?? '').split(' ');
+  return performance.eventLoopUtilization().active - (Number(runNs) + Number(queuedNs)) / 1e6;
 }
 
 /**
@@ -25,6 +35,7 @@ export class PageWaits {
   readonly #clock: Clock;
   readonly #facts: PageFacts;
   #seen: number;
+  #seenBlockedMs: number;
   #sampledMs: number;
   #slowUntilMs: number;
 
@@ -32,6 +43,7 @@ export class PageWaits {
     this.#clock = clock;
     this.#facts = facts;
     this.#seen = facts.faultCount();
+    this.#seenBlockedMs = facts.blockedMs();
     this.#sampledMs = clock.monotonicMs();
     const isRead = facts.storeBytes() <= rewrittenBytes;
     this.#slowUntilMs = this.#sampledMs + (isRead ? 0 : limits.pageWaits.keptMs);
@@ -45,17 +57,23 @@ export class PageWaits {
   }
 
   /**
-   * The count includes pages of the program itself. Where the store fits into memory, a few faults
-   * therefore buy only a moment of prefetching, which halves the rate of writes.
+   * Prefetching costs a third of the rate of writes. Where the store fits into memory, faults are
+   * passing, or concern the program's own pages. They then start it only if they have held up the
+   * event loop, which a fast disk does not, and each buys only a moment.
    */
   #sample(nowMs: number): void {
     const { faultsMin, keptMs, keptMsPerFault } = limits.pageWaits;
-    const { faultCount, storeBytes, freeMemoryBytes } = this.#facts;
+    const { faultCount, blockedMs, storeBytes, freeMemoryBytes } = this.#facts;
     const faults = faultCount() - this.#seen;
+    const blocked = blockedMs() - this.#seenBlockedMs;
+    const wasSlow = this.#sampledMs < this.#slowUntilMs;
     this.#seen += faults;
+    this.#seenBlockedMs += blocked;
     this.#sampledMs = nowMs;
     if (faults < faultsMin) return;
-    const moreMs = storeBytes() < freeMemoryBytes() ? faults * keptMsPerFault : keptMs;
+    const fits = storeBytes() < freeMemoryBytes();
+    if (fits && !wasSlow && blocked < limits.pageWaits.blockedMs) return;
+    const moreMs = fits ? faults * keptMsPerFault : keptMs;
     this.#slowUntilMs = Math.min(Math.max(this.#slowUntilMs, nowMs) + moreMs, nowMs + keptMs);
   }
 }

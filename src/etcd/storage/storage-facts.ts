@@ -1,7 +1,8 @@
-import { closeSync, openSync, readFileSync, readlinkSync, readSync, realpathSync } from 'node:fs';
+import { closeSync, openSync, readlinkSync, readSync, realpathSync } from 'node:fs';
 import { statfs } from 'node:fs/promises';
 import { release } from 'node:os';
 import { basename } from 'node:path';
+import { readIfThere } from '../io/read-if-there.ts';
 import { mountOf, parseMounts } from './mounts.ts';
 
 /** Facts about the file system that holds a folder. Some are visible only to root. */
@@ -77,12 +78,4 @@ function fastCommitInSuperblock(device: string): StorageFacts['fastCommit'] {
   }
   if (bytes.readUInt16LE(ext4.magicAt) !== ext4.magic) return 'unknown';
   return (bytes.readUInt32LE(ext4.featuresAt) & fastCommitFeature) === 0 ? 'off' : 'on';
-}
-
-export function readIfThere(path: string): string | undefined {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch {
-    return undefined;
-  }
 }

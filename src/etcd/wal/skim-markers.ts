@@ -5,7 +5,7 @@ import { segmentsAmong } from './segment.ts';
 import { SYNCED_MARK_BYTES } from './synced-mark.ts';
 
 const READ_BYTES = 512 * 1024;
-/** A marker holds a position and the members' ids. A record of this size is never split by a read. */
+/** A marker holds a position and the members' ids. No read splits a record up to this size. */
 const MARKER_BYTES_MAX = 4096;
 const TYPE_TAG = 0x08;
 
