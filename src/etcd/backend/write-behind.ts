@@ -51,9 +51,10 @@ export class WriteBehindBackend implements FileBackend {
     this.#partChangesMax = memoryShare(partChangesMax, 1 / 16 / pageBytes, memoryBytes);
     this.#backlogBytes = memoryShare(limits.pendingBacklogBytesMax, 1 / 32, memoryBytes);
     const pool = new ChunkPool(this.#backlogBytes / 4 / chunkBytes);
-    const cacheBytes = memoryShare(limits.readCacheBytesMax, 1 / 32, memoryBytes) / 2;
-    this.#history = new Lane(pool, historyBytes, cacheBytes);
-    this.#keys = new Lane(pool, memoryShare(keysBytes, 1 / 64, memoryBytes), cacheBytes);
+    const cacheBytes = memoryShare(limits.readCacheBytesMax, 1 / 32, memoryBytes);
+    // A key's record in the history is several times as large as the one in the index.
+    this.#history = new Lane(pool, historyBytes, (2 * cacheBytes) / 3);
+    this.#keys = new Lane(pool, memoryShare(keysBytes, 1 / 64, memoryBytes), cacheBytes / 3);
     this.#below = below;
     this.#clock = clock;
     this.#view = new LayeredTxn(below.latest, this.#history, this.#keys);

@@ -114,7 +114,7 @@ export const limits = Object.freeze({
   /** Delay of a commit that nothing else starts. In a member a checkpoint comes earlier. */
   pendingWriteMs: 2_000,
   /** Cache of recently committed or read records, served without going to lmdb. */
-  readCacheBytesMax: 12 * 1024 * 1024,
+  readCacheBytesMax: 9 * 1024 * 1024,
   /**
    * Read views pinned at once by snapshots, hashes and long lists. lmdb's reader table has a fixed
    * size, so a request for one more fails with "too many requests".
