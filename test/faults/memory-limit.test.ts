@@ -1,8 +1,10 @@
 /**
  * Installed members under memory limits that the kernel enforces, each in its own control group.
- * SOAK_SECONDS=86400 runs the small cluster for a day.
+ * SOAK_SECONDS=86400 runs the small cluster for a day. With SOAK_SPEED=48 that is a day of the
+ * members' clocks, which libfaketime speeds up, with 1,000 writes every two minutes of it.
  */
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import {
   existsSync,
   mkdirSync,
@@ -15,12 +17,15 @@ import {
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { setTimeout } from 'node:timers/promises';
 import {
   decodeCompactionResponse,
   decodeDeleteRangeResponse,
   decodeTxnResponse,
   encodeCompactionRequest,
   encodeDeleteRangeRequest,
+  encodeLeaseGrantRequest,
+  encodeLeaseRevokeRequest,
   encodeTxnRequest,
   type RequestOpInit,
 } from '../../src/etcd/proto/generated/etcdserverpb.ts';
@@ -37,7 +42,9 @@ import { repositoryRoot } from '../support/processes/peers.ts';
 import { until } from '../support/until.ts';
 
 const deletePath = '/etcdserverpb.KV/DeleteRange';
-const soakMs = 1_000 * Number(process.env['SOAK_SECONDS'] ?? 0);
+const soakSpeed = Number(process.env['SOAK_SPEED'] ?? 1);
+const soakMs = (1_000 * Number(process.env['SOAK_SECONDS'] ?? 0)) / soakSpeed;
+const roundMs = soakSpeed === 1 ? 0 : 120_000 / soakSpeed;
 const [groups, limitFile] = existsSync('/sys/fs/cgroup/cgroup.controllers')
   ? ['/sys/fs/cgroup', 'memory.max']
   : ['/sys/fs/cgroup/memory', 'memory.limit_in_bytes'];
@@ -55,7 +62,22 @@ function canLimitMemory(): boolean {
   }
 }
 
-async function startLimited(t: TestContext, size: number, limitMib: number) {
+/** On a fast clock everything takes long. */
+const spedUpFlags = [
+  '--election-timeout=50000',
+  '--heartbeat-interval=1000',
+  '--warning-apply-duration=1h',
+  '--warning-unary-request-duration=1h',
+];
+
+/** The start of a command whose clocks and timers run `speed` times as fast. */
+function spedUp(speed: number): string[] {
+  if (speed === 1) return [];
+  const library = execFileSync('faketime', ['-m', '-f', '+0', 'printenv', 'LD_PRELOAD']);
+  return ['env', `LD_PRELOAD=${library.toString().trim()}`, `FAKETIME=+0 x${speed}`];
+}
+
+async function startLimited(t: TestContext, size: number, limitMib: number, speed = 1) {
   installed ??= install('etcd-ts', repositoryRoot);
   const folder = mkdtempSync(join(tmpdir(), 'memory-limit-'));
   const members: MemberProcess[] = [];
@@ -72,8 +94,8 @@ async function startLimited(t: TestContext, size: number, limitMib: number) {
       clientPort: await freePort(),
       peerPort: await freePort(),
       // A slow machine must cause neither an election nor a request timeout.
-      flags: [`--election-timeout=${size === 1 ? 20_000 : 3_000}`],
-      runBy: ['sh', '-c', `echo $$ >${group}/cgroup.procs && exec "$0" "$@"`],
+      flags: speed === 1 ? [`--election-timeout=${size === 1 ? 20_000 : 3_000}`] : spedUpFlags,
+      runBy: ['sh', '-c', `echo $$ >${group}/cgroup.procs && exec "$0" "$@"`, ...spedUp(speed)],
     });
     members.push(member);
     t.after(async () => {
@@ -98,6 +120,21 @@ async function startLimited(t: TestContext, size: number, limitMib: number) {
 function anonymousMib({ pid }: MemberProcess): number {
   const status = readFileSync(`/proc/${pid}/status`, 'utf8');
   return Math.round(Number(/^RssAnon:\s+(\d+)/m.exec(status)?.[1]) / 1024);
+}
+
+async function makeLeader(chosen: MemberProcess, members: readonly MemberProcess[]): Promise<void> {
+  const clients = members.map(({ endpoint }) => new EtcdClient(endpoint));
+  const statuses = await Promise.all(clients.map((client) => client.status()));
+  const id = statuses[members.indexOf(chosen)]?.header?.memberId ?? 0n;
+  const leading = statuses.findIndex(({ leader, header }) => leader === header?.memberId);
+  await clients[leading]?.moveLeader(id);
+  for (const client of clients) client.close();
+}
+
+async function clockHours(member: MemberProcess): Promise<number> {
+  const response = await fetch(`${member.clientUrl}/version`);
+  await response.text();
+  return Date.parse(response.headers.get('date') ?? '') / 3_600_000;
 }
 
 async function fetchOk(member: MemberProcess, path: string, init?: RequestInit): Promise<void> {
@@ -196,17 +233,43 @@ test('a deletion beyond the limit is refused, and its parts run in turn', { skip
   t.diagnostic(`${anonymousMib(first)} MiB after the deletions`);
 });
 
+test('a lease that has taken all the keys it can ends within the limit', { skip }, async (t) => {
+  const { first, client } = await startLimited(t, 1, 128);
+  const grant = encodeLeaseGrantRequest({ ID: 7n, TTL: 600 });
+  await client.call('/etcdserverpb.Lease/LeaseGrant', grant, () => undefined);
+  let keys = 0;
+  const fill = async (): Promise<void> => {
+    for (; keys < 200_000; keys += 128) {
+      const success = Array.from({ length: 128 }, (_, i) => ({
+        requestPut: { key: keyAt(keys + i), lease: 7n },
+      }));
+      await client.call(txnPath, encodeTxnRequest({ success }), decodeTxnResponse);
+    }
+  };
+  await assert.rejects(fill(), /no memory to end lease 0{15}7 with more than 47\d{3} keys/);
+  const all = { key: keyAt(0), rangeEnd: keyAt(200_000), countOnly: true };
+  assert.equal((await client.range(all)).count, keys);
+  const revocation = encodeLeaseRevokeRequest({ ID: 7n });
+  await client.call('/etcdserverpb.Lease/LeaseRevoke', revocation, () => undefined);
+  assert.equal((await client.range(all)).count, 0);
+  t.diagnostic(`${anonymousMib(first)} MiB after the end of a lease with ${keys} keys`);
+});
+
 test('three members limited to 128 MiB each serve with flat memory', { skip }, async (t) => {
-  const { members, first, client } = await startLimited(t, 3, 128);
+  const { members, first, client } = await startLimited(t, 3, 128, soakSpeed);
   const keys = 1_000;
   const all = { key: keyAt(0), rangeEnd: keyAt(keys) };
   const watchers = new Watchers(first.endpoint, [[[{ ...all, prevKv: true }]]]);
   t.after(() => watchers.close());
   await watchers.created(1);
-  const endpoints = members.map(({ endpoint }) => endpoint);
+  // On a fast clock the peers' streams time out, and a follower's proposals would be lost.
+  const endpoints = (soakSpeed === 1 ? members : [first]).map(({ endpoint }) => endpoint);
+  if (soakSpeed !== 1) await makeLeader(first, members);
   const puts = putRequests(keys, { value: valueAt(0, 2_000) });
   const samples: number[] = [];
-  const endMs = performance.now() + soakMs;
+  const startHours = await clockHours(first);
+  const startMs = performance.now();
+  const endMs = startMs + soakMs;
   for (let round = 1; round <= 21 || performance.now() < endMs; round += 1) {
     await runUnaryLoad(endpoints, putPath, { connections: 3, streams: 20 }, keys, puts);
     await watchers.delivered(round * keys);
@@ -219,11 +282,14 @@ test('three members limited to 128 MiB each serve with flat memory', { skip }, a
     await client.call('/etcdserverpb.KV/Compact', compaction, decodeCompactionResponse);
     await Promise.all(members.map((member) => fetchOk(member, '/metrics')));
     samples.push(Math.max(...members.map(anonymousMib)));
+    await setTimeout(Math.max(0, startMs + round * roundMs - performance.now()));
   }
   // The first third is the warm-up, in which caches fill.
   const third = Math.floor(samples.length / 3);
   const [middle, last] = [median(samples.slice(third, -third)), median(samples.slice(-third))];
   t.diagnostic(`${samples.length * keys} writes; median MiB ${middle}, then ${last}`);
+  const hours = (await clockHours(first)) - startHours;
+  t.diagnostic(`a member's clock has advanced by ${hours.toFixed(1)} hours`);
   t.diagnostic(`MiB in the last rounds: ${samples.slice(-30).join(' ')}`);
   assert.ok(last < middle + 16, `memory grew from ${middle} to ${last} MiB`);
 });

@@ -31,6 +31,21 @@ export function attachedKeys(txn: ReadTxn, lease: bigint): Uint8Array[] {
   return sorted ? keys : keys.sort(compareBytes);
 }
 
+export function isAttached(txn: ReadTxn, lease: bigint, key: Uint8Array): boolean {
+  return txn.get('lease_keys', entryKey(lease, key)) !== undefined;
+}
+
+/** The lease's keys with their places in the bucket, from the place `from` on. */
+export function* attachments(
+  txn: ReadTxn,
+  lease: bigint,
+  from: Uint8Array = leaseIdBytes(lease),
+): Iterable<{ readonly key: Uint8Array; readonly place: Uint8Array }> {
+  for (const [place, value] of txn.range('lease_keys', from, afterLease(lease))) {
+    yield { key: value.length > 0 ? value : place.subarray(idBytes), place };
+  }
+}
+
 /** Encodes a lease id as in etcd's `lease` bucket. */
 export function leaseIdBytes(lease: bigint): Buffer {
   const bytes = Buffer.allocUnsafe(idBytes);

@@ -77,7 +77,9 @@ type LoopOptions = {
 
 /** etcd retries an unanswered ReadIndex after this time. */
 const READ_INDEX_RETRY_MS = 500;
-/** A leader that handled a tick within so many heartbeats is taken to be awake (etcd issue 15247). */
+/**
+ * A leader that handled a tick within so many heartbeats is taken to be awake (etcd issue 15247).
+ */
 const AWAKE_HEARTBEATS = 3;
 
 /**

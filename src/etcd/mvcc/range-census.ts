@@ -4,13 +4,21 @@ import { isTombstoneRecord } from './index-record.ts';
 import type { KeyIndex } from './key-index.ts';
 import type { KeyRange } from './read-point.ts';
 
+/** A count of keys that is taken in steps, between other work. */
+export interface Census {
+  readonly keys: number;
+  /** The sum of the keys' weights. */
+  readonly weight: number;
+  readonly isComplete: boolean;
+  step(txn: ReadTxn, index: KeyIndex, recordsMax: number): void;
+}
+
 /**
  * Counts the live keys of some ranges in steps, each key once even if ranges overlap. Steps may see
  * different revisions, so beside writes the result is an estimate.
  */
-export class RangeCensus {
+export class RangeCensus implements Census {
   keys = 0;
-  /** The sum of `weigh` over the keys. */
   weight = 0;
   readonly #weigh: (key: Uint8Array) => number;
   /** The unfinished ranges, lowest last. */

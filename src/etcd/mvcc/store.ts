@@ -3,6 +3,7 @@ import { emptyBytes } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
 import { Pace } from '../../base/pace.ts';
 import type { Backend, PinnedRead, WriteTxn } from '../backend/backend.ts';
+import { isAttached } from '../backend/lease-keys.ts';
 import { limits } from '../config/limits.ts';
 import { EtcdError } from '../errors.ts';
 import { BlockCache, type BlockCacheBounds } from './block-cache.ts';
@@ -18,7 +19,7 @@ import {
 import { type HashKvAnswer, type HashKvResult, hashKvOf } from './hash-kv.ts';
 import { keyValueOf, readHistoryHeader } from './history-record.ts';
 import { KeyIndex } from './key-index.ts';
-import type { RangeCensus } from './range-census.ts';
+import type { Census } from './range-census.ts';
 import { ReadAhead } from './read-ahead.ts';
 import type { AnswerRoom, RangeQuery, ReadPoint } from './read-point.ts';
 import { isPointRead, type RangeResult, readKey, readRange } from './read-view.ts';
@@ -197,8 +198,13 @@ export class MvccStore {
     return read.isComplete ? this.#resultOf(read) : this.#finish(read, steps, reader);
   }
 
+  isAttached(lease: bigint, key: Uint8Array): boolean {
+    this.#checkOpen();
+    return this.#backend.read((txn) => isAttached(txn, lease, key));
+  }
+
   /** Counts one slice of keys. Throws Stopped if the store is closed. */
-  advanceCensus(census: RangeCensus): void {
+  advanceCensus(census: Census): void {
     this.#checkOpen();
     this.#backend.read((txn) => census.step(txn, this.#index, limits.readSlice.keysMax));
   }

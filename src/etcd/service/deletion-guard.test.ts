@@ -6,6 +6,7 @@ import { limits } from '../config/limits.ts';
 import {
   decodeDeleteRangeResponse,
   encodeDeleteRangeRequest,
+  encodePutRequest,
   encodeTxnRequest,
   type TxnRequestInit,
 } from '../proto/generated/etcdserverpb.ts';
@@ -66,4 +67,24 @@ test('a client without permission does not learn that a range is large', async (
   member.machine.apply({ authUserGrantRole: { user: 'root', role: 'root' } });
   member.machine.apply({ authEnable: {} });
   assert.equal(await remove(0), '3 etcdserver: user name is empty');
+});
+
+test('a lease takes keys until its end would not fit, and again once some have gone', async () => {
+  const { member, remove, txn } = setUp();
+  for (const ID of [7n, 8n]) member.machine.apply({ leaseGrant: { ID, TTL: 600 } });
+  const put = (index: number, lease: bigint) =>
+    member.call('/etcdserverpb.KV/Put', encodePutRequest({ key: keyAt(index), lease }), () => 'ok');
+  let attached = 0;
+  while (attached < 3_000 && (await put(attached, 7n)) === 'ok') attached += 1;
+  assert.ok(attached >= 1_500 && attached < 1_650, `${attached} keys were attached`);
+  const full = /^8 .* no memory to end lease 0{15}7 with more than 1500 keys .* was changed$/;
+  const further = await Promise.all([2_000, 2_001, 2_002, 9_000].map((index) => put(index, 7n)));
+  for (const answer of further) assert.match(answer, full);
+  const nested = { failure: [{ requestPut: { key: keyAt(2_003), lease: 7n } }] };
+  assert.match(await txn({ success: [{ requestTxn: nested }] }), full);
+  assert.equal(member.consensus.proposed.length, attached);
+  const others = [await put(0, 7n), await put(2_000, 8n), await put(2_001, 0n)];
+  assert.deepEqual(others, ['ok', 'ok', 'ok']);
+  assert.equal(await remove(0, 200), '200');
+  assert.equal(await put(2_002, 7n), 'ok');
 });

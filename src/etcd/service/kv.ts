@@ -77,8 +77,12 @@ export class KvService {
     const refusal = this.#options.space.ensureSpace(putCost(request));
     if (refusal !== undefined) return failLater(refusal, caller);
     checkPut(request);
+    const { access, deletions } = this.#options;
     const decoded = { put: request };
-    this.#options.access.proposeFor(decoded, call, caller, decoded);
+    const admitted =
+      request.lease === 0n ? undefined : deletions.admit({ requestPut: request }, call);
+    if (admitted === undefined) return access.proposeFor(decoded, call, caller, decoded);
+    failLater(this.#proposeAfter(admitted, decoded, call, caller), caller);
   }
 
   deleteRange(request: DeleteRangeRequest, call: ServiceCall, caller: Caller<Answer>): void {
@@ -99,8 +103,7 @@ export class KvService {
       const decoded = { txn: request };
       const admitted = deletions.admit({ requestTxn: request }, call);
       if (admitted === undefined) return access.proposeFor(decoded, call, caller, decoded);
-      const proposed = admitted.then(() => access.proposeFor(decoded, call, caller, decoded));
-      return failLater(proposed, caller);
+      return failLater(this.#proposeAfter(admitted, decoded, call, caller), caller);
     }
     const timed = new TimedTxn(caller, request, this.#timing);
     const read = (): void => timed.attempt(() => this.#readTxn(request, call, timed));
@@ -113,6 +116,16 @@ export class KvService {
     const answer = await this.#options.consensus.propose({ compaction: request }, signal);
     if (request.physical) await this.#options.compactionDone(request.revision);
     return { body: answer.body, revision: this.#options.store().currentRevision };
+  }
+
+  async #proposeAfter(
+    admitted: Promise<void>,
+    decoded: { readonly put: PutRequest } | { readonly txn: TxnRequest },
+    call: ServiceCall,
+    caller: Caller<Answer>,
+  ): Promise<void> {
+    await admitted;
+    this.#options.access.proposeFor(decoded, call, caller, decoded);
   }
 
   #readTxn(request: TxnRequest, call: ServiceCall, caller: Caller<TxnAnswer>): void {
