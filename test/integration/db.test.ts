@@ -172,6 +172,11 @@ test("an export equals the running member's snapshot", { skip }, async (t) => {
     readdirSync(world.folder).filter((name) => name.startsWith('out')),
     ['out.db'],
   );
+  const states = join(dataDir, 'member/state');
+  const state = join(states, readdirSync(states)[0] ?? '');
+  rmSync(join(state, 'checkpoint'));
+  const { stderr } = await world.try('etcd-ts', 'db', 'export', dataDir, 'other.db');
+  assert.ok(stderr.includes(`${state} has a state.lmdb but no checkpoint`), stderr);
 });
 
 test('a killed Go etcd member is imported with its identity', { skip }, async (t) => {

@@ -22,6 +22,8 @@ const scratchPlace = new ValuePlace();
  * lane's cache. Writes go to the lane's first layer.
  */
 export class LayeredTxn implements WriteTxn, PinnedRead {
+  /** False during a write, which usually replaces what it has read. */
+  fillsCache = true;
   readonly #below: ReadTxn;
   readonly #history: LaneView;
   readonly #keys: LaneView;
@@ -77,7 +79,7 @@ export class LayeredTxn implements WriteTxn, PinnedRead {
       if (id >= 0) return writes.placeOf(id, place);
     }
     if (!this.#below.find(bucket, key, place)) return false;
-    cache.fill(bucket, key, place.view());
+    if (this.fillsCache) cache.fill(bucket, key, place.view());
     return true;
   }
 

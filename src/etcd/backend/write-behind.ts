@@ -93,6 +93,7 @@ export class WriteBehindBackend implements FileBackend {
     const keys = this.#keys.active;
     history.begin();
     keys.begin();
+    this.#view.fillsCache = false;
     try {
       return fn(this.#view);
     } catch (error) {
@@ -100,6 +101,7 @@ export class WriteBehindBackend implements FileBackend {
       keys.rollBack();
       throw error;
     } finally {
+      this.#view.fillsCache = true;
       this.#afterWrite();
     }
   }

@@ -97,7 +97,11 @@ async function inCopy<T>(
       if (!(await disk.exists(join(path, name)))) continue;
       await copyFile(join(path, name), join(copy, name), constants.COPYFILE_FICLONE);
     }
-    const backend = await LmdbBackend.open({ dir: copy, disk, log });
+    const backend = await LmdbBackend.open({ dir: copy, disk, log }).catch((error: unknown) => {
+      // The fault is the original's, and the copy will be gone.
+      if (error instanceof Error) error.message = error.message.replaceAll(copy, path);
+      throw error;
+    });
     try {
       const tail = await readTail(dir.wal, readApplied(backend.latest), disk);
       await replayLog(backend, tail, leaseTtlSecondsMin(electionTimeoutMsDefault));

@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { cpus } from 'node:os';
 import { join } from 'node:path';
@@ -13,6 +14,9 @@ export function writeMarkedSection(document: string, name: string, content: stri
     path,
     text.replace(marked, (_, begin, end) => `${begin}\n${content}\n${end}`),
   );
+  execFileSync(join(repositoryRoot, 'node_modules/.bin/biome'), ['format', '--write', path], {
+    cwd: repositoryRoot,
+  });
   console.log(`wrote ${document}`);
 }
 
