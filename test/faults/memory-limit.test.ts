@@ -233,26 +233,37 @@ test('a deletion beyond the limit is refused, and its parts run in turn', { skip
   t.diagnostic(`${anonymousMib(first)} MiB after the deletions`);
 });
 
-test('a lease that has taken all the keys it can ends within the limit', { skip }, async (t) => {
+test('leases that a burst has filled end together within the limit', { skip }, async (t) => {
   const { first, client } = await startLimited(t, 1, 128);
-  const grant = encodeLeaseGrantRequest({ ID: 7n, TTL: 600 });
-  await client.call('/etcdserverpb.Lease/LeaseGrant', grant, () => undefined);
-  let keys = 0;
-  const fill = async (): Promise<void> => {
-    for (; keys < 200_000; keys += 128) {
-      const success = Array.from({ length: 128 }, (_, i) => ({
-        requestPut: { key: keyAt(keys + i), lease: 7n },
-      }));
-      await client.call(txnPath, encodeTxnRequest({ success }), decodeTxnResponse);
-    }
+  const leases = [1n, 2n, 3n, 4n];
+  const call = (method: string, request: Uint8Array) =>
+    client.call(`/etcdserverpb.Lease/${method}`, request, () => undefined);
+  let [nextKey, accepted] = [0, 0];
+  const attach = async (lease: bigint): Promise<void> => {
+    const success = Array.from({ length: 128 }, () => ({
+      requestPut: { key: keyAt(nextKey++), lease },
+    }));
+    await client.call(txnPath, encodeTxnRequest({ success }), decodeTxnResponse);
+    accepted += success.length;
   };
-  await assert.rejects(fill(), /no memory to end lease 0{15}7 with more than 47\d{3} keys/);
-  const all = { key: keyAt(0), rangeEnd: keyAt(200_000), countOnly: true };
-  assert.equal((await client.range(all)).count, keys);
-  const revocation = encodeLeaseRevokeRequest({ ID: 7n });
-  await client.call('/etcdserverpb.Lease/LeaseRevoke', revocation, () => undefined);
+  for (const lease of leases) {
+    const before = accepted;
+    await call('LeaseGrant', encodeLeaseGrantRequest({ ID: lease, TTL: 600 }));
+    const fill = async (): Promise<void> => {
+      while (accepted - before < 100_000) await attach(lease);
+    };
+    const full = /lease 0{15}\d is full: it takes about 1\d{4} such keys/;
+    await Promise.all(Array.from({ length: 400 }, () => assert.rejects(fill(), full)));
+    await assert.rejects(fill(), full);
+    const keys = accepted - before;
+    t.diagnostic(`lease ${lease} took ${keys} keys`);
+    assert.ok(keys > 18_000 && keys < 32_000, `${keys} keys`);
+  }
+  const all = { key: keyAt(0), rangeEnd: keyAt(nextKey), countOnly: true };
+  assert.equal((await client.range(all)).count, accepted);
+  await Promise.all(leases.map((ID) => call('LeaseRevoke', encodeLeaseRevokeRequest({ ID }))));
   assert.equal((await client.range(all)).count, 0);
-  t.diagnostic(`${anonymousMib(first)} MiB after the end of a lease with ${keys} keys`);
+  t.diagnostic(`${anonymousMib(first)} MiB after the leases' end`);
 });
 
 test('three members limited to 128 MiB each serve with flat memory', { skip }, async (t) => {

@@ -233,11 +233,17 @@ function wasNotFounded({ hardState }: OpenedWal, state: StatePosition): boolean 
 }
 
 /**
- * Recovers from a crash between installing a leader's snapshot and writing its marker. Everything
- * in the state was committed, so the log continues after it.
+ * Recovers from a crash between installing a leader's snapshot and writing its marker, or from the
+ * loss of the log's end. Everything in the state was committed, so the log continues after it.
  */
 async function behindState(options: BootOptions, opened: OpenedWal, base: BootBase): Promise<Boot> {
   const { index, term, confState } = options.state;
+  options.log.warn(
+    'the log ends before the state and continues from it. That is normal after a crash while ' +
+      'catching up with a leader; otherwise the end of the log was lost, with any later writes ' +
+      'that no other member has',
+    { 'applied-index': index, 'commit-index': opened.hardState.commit },
+  );
   const { term: votedTerm, vote } = opened.hardState;
   const hardState = {
     term: Math.max(votedTerm, term),

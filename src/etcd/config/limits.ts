@@ -76,8 +76,11 @@ export const limits = Object.freeze({
     /** Few such keys fit a page, so pages are emptier and trees deeper. */
     longKey: Object.freeze({ bytesMin: 700, copies: 16 }),
     otherBytes: 80 * 1024 * 1024,
-    /** How often a lease is counted while it fills. It can pass its limit by the gap. */
-    leaseCounts: 64,
+    /**
+     * A lease gets a `share` of that memory, because leases can end together and at a busy moment.
+     * It is counted about `samples` times while it fills.
+     */
+    lease: Object.freeze({ share: 0.4, samples: 64 }),
   }),
   /** Entries prefetched and applied at a time while pages have to be read from disk. */
   slowApplyEntries: Object.freeze({ min: 32, max: 256, quickMs: 20 }),

@@ -76,8 +76,8 @@ test('a lease takes keys until its end would not fit, and again once some have g
     member.call('/etcdserverpb.KV/Put', encodePutRequest({ key: keyAt(index), lease }), () => 'ok');
   let attached = 0;
   while (attached < 3_000 && (await put(attached, 7n)) === 'ok') attached += 1;
-  assert.ok(attached >= 1_500 && attached < 1_650, `${attached} keys were attached`);
-  const full = /^8 .* no memory to end lease 0{15}7 with more than 1500 keys .* was changed$/;
+  assert.ok(attached >= 600 && attached < 660, `${attached} keys were attached`);
+  const full = /^8 .* lease 0{15}7 is full: it takes about 600 such keys, .* was changed$/;
   const further = await Promise.all([2_000, 2_001, 2_002, 9_000].map((index) => put(index, 7n)));
   for (const answer of further) assert.match(answer, full);
   const nested = { failure: [{ requestPut: { key: keyAt(2_003), lease: 7n } }] };

@@ -1,6 +1,6 @@
 import { putCost, txnCost } from '../alarm/quota.ts';
 import { checkRangeAllowed, checkTxnAllowed } from '../auth/request-permission.ts';
-import type { Caller, Cancelable } from '../consensus/caller.ts';
+import { type Caller, type Cancelable, promised } from '../consensus/caller.ts';
 import type { Answer, Consensus } from '../consensus/consensus.ts';
 import type { Leaving, RangeResult, ReadSteps } from '../mvcc/store.ts';
 import type {
@@ -12,7 +12,7 @@ import type {
 } from '../proto/generated/etcdserverpb.ts';
 import { type RequestTiming, untimed } from '../timing/timing.ts';
 import type { Access, ServiceCall } from './access.ts';
-import type { DeletionGuard } from './deletion-guard.ts';
+import type { DeletionGuard, Release } from './deletion-guard.ts';
 import type { SpaceGuard } from './space-guard.ts';
 import { checkDeleteRange, checkPut, checkRange, checkTxn } from './txn-check.ts';
 import {
@@ -119,13 +119,17 @@ export class KvService {
   }
 
   async #proposeAfter(
-    admitted: Promise<void>,
+    admitted: Promise<Release>,
     decoded: { readonly put: PutRequest } | { readonly txn: TxnRequest },
     call: ServiceCall,
     caller: Caller<Answer>,
   ): Promise<void> {
-    await admitted;
-    this.#options.access.proposeFor(decoded, call, caller, decoded);
+    const release = await admitted;
+    const { access } = this.#options;
+    const answer = promised<Answer>(call.signal, (to) =>
+      access.proposeFor(decoded, call, to, decoded),
+    );
+    caller.answered(await answer.finally(release));
   }
 
   #readTxn(request: TxnRequest, call: ServiceCall, caller: Caller<TxnAnswer>): void {

@@ -58,7 +58,7 @@ export class PageWaits {
 
   /**
    * Prefetching costs a third of the rate of writes. Where the store fits into memory, faults are
-   * passing, or concern the program's own pages. They then start it only if they have held up the
+   * transient, or concern the program's own pages. They then start it only if they have held up the
    * event loop, which a fast disk does not, and each buys only a moment.
    */
   #sample(nowMs: number): void {

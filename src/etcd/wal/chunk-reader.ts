@@ -12,7 +12,7 @@ export class ChunkReader {
   /** Where the next read starts. */
   #position = 0;
   #ahead: Promise<Buffer> | undefined;
-  /** The memory of the last chunk, and memory that nothing refers to any more. */
+  /** The memory of the chunk in use, and memory that nothing refers to any more. */
   #current: ArrayBufferLike | undefined;
   #spare: ArrayBufferLike | undefined;
 
@@ -22,8 +22,8 @@ export class ChunkReader {
   }
 
   /**
-   * Returns `rest`, the end of the last chunk, followed by the next bytes: at least `bytesMin`
-   * together. With `isDoneWith`, the call after this one may overwrite the last chunk.
+   * Returns `rest`, the end of the previous chunk, followed by the next bytes: at least `bytesMin`
+   * together. With `isDoneWith`, the call after this one may overwrite that previous chunk.
    */
   async next(rest: Buffer, bytesMin: number, isDoneWith: boolean): Promise<Buffer> {
     const read = await (this.#ahead ?? this.#readNext());
@@ -37,6 +37,7 @@ export class ChunkReader {
       this.#spare = read.buffer;
       await this.#readInto(chunk.subarray(bytes));
     }
+    // The read takes the spare memory at once, before it is replaced below.
     this.#ahead = this.#readNext();
     this.#ahead.catch(() => {}); // The next call reports it.
     this.#spare = isDoneWith ? this.#current : undefined;
