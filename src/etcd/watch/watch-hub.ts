@@ -57,13 +57,11 @@ export class WatchHub {
     return this.#revision;
   }
 
-  /** For metrics: watchers that wait for new events, and those that still read history. */
+  /** For metrics. `catchingUp` includes the watchers that wait for a client that does not read. */
   get counts(): { readonly streams: number; readonly synced: number; readonly catchingUp: number } {
-    return {
-      streams: this.#streams.size,
-      synced: this.#synced.size,
-      catchingUp: this.#catchUp.size,
-    };
+    let catchingUp = this.#catchUp.size;
+    for (const stream of this.#streams) catchingUp += stream.waitingCount;
+    return { streams: this.#streams.size, synced: this.#synced.size, catchingUp };
   }
 
   openStream(sink: WatchSink): WatchStream {

@@ -176,6 +176,10 @@ export class WatchStream {
     this.#waiting.add(watcher);
   }
 
+  get waitingCount(): number {
+    return this.#waiting.size;
+  }
+
   stopWaiting(watcher: Watcher): void {
     this.#waiting.delete(watcher);
   }

@@ -4,7 +4,7 @@
  * connection serves one method, of which many calls may be open at once.
  *
  * Requests are written once per event-loop turn and never beyond the server's windows. Our own
- * windows are as large as the protocol allows; only the connection's is ever refilled.
+ * windows are as large as the protocol allows. Those of unary calls are never refilled.
  */
 import { connect, type Socket } from 'node:net';
 import { HpackDecoder } from '../../../src/etcd/transport/http2/hpack-decoder.ts';
@@ -48,6 +48,8 @@ export class GrpcConnection {
   #sendWindow = 65_535;
   #streamWindow = 65_535;
   #unrefilled = 0;
+  /** The same for each open-ended call. */
+  readonly #streamsUnrefilled = new Map<number, number>();
   /** What the next flush sends: whole buffers, and one that is being filled. */
   #full: Buffer[] = [];
   #out = Buffer.allocUnsafe(outBytes);
@@ -92,6 +94,7 @@ export class GrpcConnection {
     const isFirst = streamId === 1;
     const block = isFirst ? firstHeaders(this.#path, this.#authority) : laterHeaders;
     this.#frame(1, 0x4, streamId, block);
+    if (!half) this.#streamsUnrefilled.set(streamId, 0);
     this.send(streamId, message, half);
     return streamId;
   }
@@ -259,6 +262,7 @@ export class GrpcConnection {
       this.#frame(8, 0, 0, windowUpdate(this.#unrefilled));
       this.#unrefilled = 0;
     }
+    if (this.#streamsUnrefilled.size > 0) this.#refillStream(streamId, end - from);
     const partial = this.#partial.get(streamId);
     let at = partial === undefined ? from : this.#gather(streamId, partial, bytes, from, end);
     while (end - at >= 5) {
@@ -272,6 +276,14 @@ export class GrpcConnection {
     const kept = { bytes: this.#takeSpare(whole), have: 0 };
     kept.have = bytes.copy(kept.bytes, 0, at, end);
     this.#partial.set(streamId, kept);
+  }
+
+  #refillStream(streamId: number, bytes: number): void {
+    const before = this.#streamsUnrefilled.get(streamId);
+    if (before === undefined) return;
+    const isDue = before + bytes >= refillBytes;
+    if (isDue) this.#frame(8, 0, streamId, windowUpdate(before + bytes));
+    this.#streamsUnrefilled.set(streamId, isDue ? 0 : before + bytes);
   }
 
   /** Fills the message that had arrived in part; returns where the next one starts. */

@@ -80,8 +80,7 @@ test('a watcher that does not read misses nothing and does not delay twenty othe
     );
     for (const { revisions } of fast) assert.deepEqual(revisions, wanted);
     assert.ok((slow?.revisions.length ?? puts) < puts, 'it does not read');
-    // The slow watcher is in neither group, and nothing is buffered beyond its stream's capacity.
-    assert.deepEqual(member.hub.counts, { streams: 21, synced: 20, catchingUp: 0 });
+    assert.deepEqual(member.hub.counts, { streams: 21, synced: 20, catchingUp: 1 });
     slow?.resume();
     await until('it has read all', () => (slow?.revisions.length ?? 0) >= puts);
     assert.deepEqual(slow?.revisions, wanted);
