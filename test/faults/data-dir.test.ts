@@ -116,7 +116,9 @@ test('lost state whose beginning is no longer in the log is refused with a helpf
 
 test('a member with an older log than its state continues after the state', async (t) => {
   await withCluster(t, { size: 3, flags: ['--snapshot-count=20'] }, async (cluster) => {
-    const member = cluster.members.find((m) => m !== cluster.member(0)) as MemberProcess;
+    // A leader that stops hands over, and acknowledges its successor's entry without applying it.
+    const leader = await cluster.leader();
+    const member = cluster.members.find((m) => m !== leader) as MemberProcess;
     await putMany(cluster, member, 'a', 30);
     await member.kill('SIGKILL');
     const older = join(cluster.folder, 'older');

@@ -78,6 +78,9 @@ test('a lease kept alive at the new leader survives the old one waking up (etcd 
 test('a paused operator does not declare a healthy leader dead', async () => {
   const up = await UpCluster.start({ size: 3 });
   try {
+    // While three members start at once on a busy machine, the first leader can really be silent.
+    const forgettings = () => up.outputTail(1_000).match(/.*LeaderForgotten.*/g);
+    const atStart = forgettings();
     for (let round = 0; round < 5 * faultRounds; round += 1) {
       process.kill(up.pid ?? 0, 'SIGSTOP');
       // Longer than the silence that counts as death; the members' messages queue up unread.
@@ -85,7 +88,7 @@ test('a paused operator does not declare a healthy leader dead', async () => {
       process.kill(up.pid ?? 0, 'SIGCONT');
       await sleep(500);
     }
-    assert.doesNotMatch(up.outputTail(1_000), /LeaderForgotten/);
+    assert.deepEqual(forgettings(), atStart);
   } finally {
     await up.close();
   }
