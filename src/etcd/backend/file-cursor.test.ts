@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { type TestContext, test } from 'node:test';
@@ -76,12 +77,14 @@ test('a cursor shows the pinned moment, whatever is pending, committing or writt
 
 test('a cursor fails on a damaged page, and reads nothing once its pin is closed', async (t) => {
   const { backend, path } = await openStore(t);
-  backend.write((txn) => txn.put('history', Buffer.from('key'), Buffer.from('a marker')));
+  // Unused parts of pages hold old memory, which can include any text of this file.
+  const marker = randomBytes(16);
+  backend.write((txn) => txn.put('history', Buffer.from('key'), marker));
   await backend.drain();
   const pin = backend.pin();
   const open = await cursorsOf(pin);
   const file = readFileSync(path);
-  const page = Math.floor(file.indexOf('a marker') / pageBytes);
+  const page = Math.floor(file.indexOf(marker) / pageBytes);
   writeFileSync(path, file.fill(0, page * pageBytes, (page + 1) * pageBytes), { flag: 'r+' });
   assert.throws(() => readAll(open('history')), new RegExp(`damaged: page ${page}:`));
   pin.close();
