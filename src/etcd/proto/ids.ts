@@ -13,6 +13,11 @@ export function formatId(id: bigint): string {
   return BigInt.asUintN(64, id).toString(16);
 }
 
+/** With all sixteen digits, as etcd prints a lease's id. */
+export function formatPaddedId(id: bigint): string {
+  return formatId(id).padStart(16, '0');
+}
+
 /** The unsigned id, or undefined when the text is not one to sixteen hexadecimal digits. */
 export function maybeParseId(text: string): bigint | undefined {
   return hexId.test(text) ? BigInt(`0x${text}`) : undefined;

@@ -8,6 +8,7 @@ import { type Census, RangeCensus } from '../mvcc/range-census.ts';
 import { type KeyRange, keyRange } from '../mvcc/read-point.ts';
 import type { MvccStore } from '../mvcc/store.ts';
 import type { PutRequest, RequestOp } from '../proto/generated/etcdserverpb.ts';
+import { formatPaddedId } from '../proto/ids.ts';
 import type { Access, ServiceCall } from './access.ts';
 import { LeaseRoom } from './lease-room.ts';
 
@@ -118,7 +119,7 @@ export class DeletionGuard {
     const wasFull = this.#leases.isFull(lease);
     const release = await this.#leases.take(lease, keys);
     if (release !== undefined) return release;
-    const id = leaseText(lease);
+    const id = formatPaddedId(lease);
     const keysMax = Math.floor(this.#leaseWeightMax / deletionBytes(keys[0] as Uint8Array));
     if (!wasFull) this.#warn('refused a key to a full lease', keysMax, { 'lease-id': id });
     await this.#checkAllowed(request, call);
@@ -155,11 +156,6 @@ export class DeletionGuard {
     const { access } = this.#options;
     if (access.isEnabled) checkOpAllowed(await access.asking(call), request);
   }
-}
-
-/** As etcdctl prints it. */
-function leaseText(lease: bigint): string {
-  return BigInt.asUintN(64, lease).toString(16).padStart(16, '0');
 }
 
 function deletionBytes({ length }: Uint8Array): number {

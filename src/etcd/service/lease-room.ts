@@ -26,8 +26,8 @@ const FULL_LEASES_MAX = 1_000;
 /**
  * Decides whether a lease has room for more keys, without keeping a figure for every lease. A
  * sample of the new keys has its lease counted, and each of them stands for the unsampled keys that
- * are under way with it. A lease can therefore end up about a tenth fuller or emptier than its
- * limit.
+ * are under way with it. A burst can therefore leave a lease about a quarter above or below
+ * its limit.
  */
 export class LeaseRoom {
   readonly #options: LeaseRoomOptions;

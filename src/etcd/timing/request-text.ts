@@ -6,6 +6,7 @@ import type {
   RequestOp,
   TxnRequest,
 } from '../proto/generated/etcdserverpb.ts';
+import { formatPaddedId } from '../proto/ids.ts';
 
 /**
  * Formats requests as etcd's log does: one line of protobuf text, without values or passwords. This
@@ -78,10 +79,10 @@ export function entryText(request: InternalRaftRequest): string {
   if (request.txn !== undefined) return `${head} txn:<${txnText(request.txn)}>`;
   if (request.leaseGrant !== undefined) {
     const { TTL, ID } = request.leaseGrant;
-    return `${head} lease_grant:<ttl:${TTL}-second id:${leaseText(ID)}>`;
+    return `${head} lease_grant:<ttl:${TTL}-second id:${formatPaddedId(ID)}>`;
   }
   if (request.leaseRevoke !== undefined) {
-    return `${head} lease_revoke:<id:${leaseText(request.leaseRevoke.ID)}>`;
+    return `${head} lease_revoke:<id:${formatPaddedId(request.leaseRevoke.ID)}>`;
   }
   if (request.authenticate !== undefined) {
     // Unlike etcd we omit the token, because a reader of the log could use it.
@@ -98,10 +99,6 @@ export function entryText(request: InternalRaftRequest): string {
 
 function joined(parts: readonly string[]): string {
   return parts.filter((part) => part !== '').join(' ');
-}
-
-function leaseText(id: bigint): string {
-  return BigInt.asUintN(64, id).toString(16).padStart(16, '0');
 }
 
 function enumText(type: string, value: unknown): string {
