@@ -20,8 +20,12 @@ const banner =
   "import { createRequire as requireOfBundle } from 'node:module';\n" +
   'const require = requireOfBundle(import.meta.url);';
 
+/** Programs and threads. */
+const entries = ['start', 'cli', 'embedded', 'embedded-member', 'etcd/snap/trailer-thread'];
+
 const { metafile } = await build({
-  entryPoints: ['start', 'cli', 'embedded', 'embedded-member'].map((name) => `src/${name}.ts`),
+  entryPoints: entries.map((name) => `src/${name}.ts`),
+  entryNames: '[name]',
   outdir: folder,
   bundle: true,
   splitting: true,

@@ -40,8 +40,64 @@ export class IterableCursor implements Cursor {
   }
 }
 
+/**
+ * Steps through entries where they lie in a larger buffer, each value directly after its key. The
+ * bytes are valid until `next`.
+ */
+export interface PlacedCursor {
+  next(): boolean;
+  readonly bytes: Uint8Array;
+  readonly keyStart: number;
+  readonly valueStart: number;
+  readonly end: number;
+}
+
+/** Places each entry by copying it. */
+export class CopyingCursor implements PlacedCursor {
+  bytes = Buffer.alloc(0);
+  readonly keyStart = 0;
+  valueStart = 0;
+  end = 0;
+  readonly #entries: Iterator<Entry>;
+
+  constructor(entries: Iterable<Entry>) {
+    this.#entries = entries[Symbol.iterator]();
+  }
+
+  next(): boolean {
+    const step = this.#entries.next();
+    if (step.done === true) return false;
+    const [key, value] = step.value;
+    this.valueStart = key.length;
+    this.end = key.length + value.length;
+    if (this.end > this.bytes.length) this.bytes = Buffer.allocUnsafeSlow(2 * this.end);
+    this.bytes.set(key);
+    this.bytes.set(value, key.length);
+    return true;
+  }
+}
+
+/** Compares two stretches of bytes, as `compareBytes` compares whole arrays. */
+export function comparePlaced(
+  a: Uint8Array,
+  aStart: number,
+  aLength: number,
+  b: Uint8Array,
+  bStart: number,
+  bLength: number,
+): number {
+  const length = Math.min(aLength, bLength);
+  for (let i = 0; i < length; i++) {
+    const difference = (a[aStart + i] as number) - (b[bStart + i] as number);
+    if (difference !== 0) return difference;
+  }
+  return aLength - bLength;
+}
+
 /** Up to this length a loop is faster than a call into the runtime. */
 const loopBytesMax = 32;
+// oxlint-disable-next-line typescript/unbound-method -- It is called on a source.
+const copyNatively: Buffer['copy'] = Buffer.prototype.copy;
 
 export function copyBytes(
   source: Uint8Array,
@@ -56,6 +112,6 @@ export function copyBytes(
   } else if (length === source.length) {
     target.set(source, at);
   } else {
-    Buffer.prototype.copy.call(source, target, at, start, end);
+    copyNatively.call(source, target, at, start, end);
   }
 }

@@ -39,7 +39,8 @@ import { decodeKeyValue, type KeyValue } from '../proto/generated/mvccpb.ts';
 import type { Entry } from '../proto/generated/raftpb.ts';
 import { bytesOf, rangeResponse } from '../proto/kv-response.ts';
 import type { AppliedEntry, OwnRequest } from './applier.ts';
-import { exportBuckets, importBuckets } from './state-transfer.ts';
+import { importBuckets } from './state-import.ts';
+import { exportBuckets } from './state-transfer.ts';
 
 const long = 'L'.repeat(1900);
 /** Includes the lowest and highest bytes, and lengths around the limit for short keys. */

@@ -93,7 +93,7 @@ export interface WriteTxn extends ReadTxn {
 }
 
 /** The operations on single keys, which are all that an import needs. */
-export type PointTxn = Pick<WriteTxn, 'get' | 'put' | 'append' | 'delete'>;
+export type PointTxn = Pick<WriteTxn, 'get' | 'put' | 'delete'>;
 
 /** A fixed view for long-running work (snapshots, hashes). It retains old pages until closed. */
 export interface PinnedRead extends ReadTxn {

@@ -1,9 +1,8 @@
 import { assert } from '../../base/assert.ts';
-import { compareBytes } from '../../base/bytes.ts';
-import { copyBytes } from '../../base/cursor.ts';
 import { type Disk, type DiskFile, readWholeFile } from '../io/disk.ts';
 import { type Bucket, buckets, type PointTxn } from './backend.ts';
 import { writeCheckpoint } from './checkpoint-file.ts';
+import { HeldIndex } from './held-index.ts';
 import {
   keyCountOf,
   type Meta,
@@ -16,7 +15,7 @@ import {
   writeLastPage,
   writeRoot,
 } from './lmdb-page.ts';
-import { assertKey, ChunkPool, hashKey, PendingWrites } from './pending-writes.ts';
+import { ChunkPool, hashKey, PendingWrites } from './pending-writes.ts';
 import { checkpointName, dataName, metaBytes, pageBytes } from './prepare-file.ts';
 import { NewPages, TreeBuilder } from './tree-builder.ts';
 
@@ -26,10 +25,13 @@ const leafFill = { history: 1, others: 7 / 8 };
 
 /**
  * Fills a new, closed store by writing its pages directly: each page once, in file order, while the
- * next ones are being laid out. History goes straight to the file. The other buckets stay in memory
- * until `finish`, so the caller must watch `heldBytes`. A crash leaves a useless store.
+ * next ones are being laid out. `history` goes straight to the file. `index` and the other buckets
+ * stay in memory until `finish`, so the caller must watch `heldBytes`. A crash leaves a useless
+ * store.
  */
 export class BulkLoad implements PointTxn {
+  readonly history: TreeBuilder;
+  readonly index: HeldIndex;
   readonly #disk: Disk;
   readonly #dir: string;
   readonly #file: DiskFile;
@@ -37,31 +39,31 @@ export class BulkLoad implements PointTxn {
   readonly #head: Buffer;
   readonly #meta: Meta;
   readonly #pages: NewPages;
-  readonly #history: TreeBuilder;
   readonly #held = new PendingWrites(new ChunkPool(0));
-  #lastKey = Buffer.alloc(0);
   #writing = Promise.resolve();
 
-  static async open(disk: Disk, dir: string): Promise<BulkLoad> {
+  static async open(disk: Disk, dir: string, indexBytesMax: number): Promise<BulkLoad> {
+    const index = new HeldIndex(indexBytesMax);
     const head = Buffer.from(await readWholeFile(disk, `${dir}/${dataName}`));
-    return new BulkLoad(disk, dir, await disk.open(`${dir}/${dataName}`, 'write'), head);
+    return new BulkLoad(disk, dir, await disk.open(`${dir}/${dataName}`, 'write'), head, index);
   }
 
-  private constructor(disk: Disk, dir: string, file: DiskFile, head: Buffer) {
+  private constructor(disk: Disk, dir: string, file: DiskFile, head: Buffer, index: HeldIndex) {
+    this.index = index;
     this.#disk = disk;
     this.#dir = dir;
     this.#file = file;
     this.#meta = newestMeta(head);
     this.#head = head.subarray(0, (this.#meta.lastPage + 1) * pageBytes);
     this.#pages = new NewPages(this.#meta.lastPage + 1, this.#meta.transaction);
-    this.#history = new TreeBuilder(this.#pages, leafFill.history);
+    this.history = new TreeBuilder(this.#pages, leafFill.history);
   }
 
   get heldBytes(): number {
-    return this.#held.bytes;
+    return this.index.bytes + this.#held.bytes;
   }
 
-  /** History cannot be read back. */
+  /** This, `put` and `delete` are for the other buckets. */
   get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
     const id = this.#held.find(bucket, key, hashKey(bucket, key));
     return id < 0 ? undefined : this.#held.valueOf(id);
@@ -75,15 +77,6 @@ export class BulkLoad implements PointTxn {
     this.#held.set(bucket, key, undefined);
   }
 
-  append(bucket: Bucket, key: Uint8Array, value: Uint8Array): void {
-    assert(bucket === 'history', 'a bulk load appends to the history');
-    assertKey(key);
-    if (compareBytes(this.#lastKey, key) >= 0) throw new Error('the revisions do not ascend');
-    if (this.#lastKey.length !== key.length) this.#lastKey = Buffer.alloc(key.length);
-    copyBytes(key, 0, key.length, this.#lastKey, 0);
-    this.#history.add(key, 0, key.length, value, 0, value.length);
-  }
-
   /** Waits for the previous write and starts the next one, if enough pages are ready. */
   async flush(bytesMin = writeBytesMin): Promise<void> {
     if (this.#pages.filledBytes < bytesMin) return;
@@ -95,7 +88,8 @@ export class BulkLoad implements PointTxn {
 
   /** Leaves a durable store with a checkpoint. */
   async finish(): Promise<void> {
-    this.#setRoot('history', this.#history.finish());
+    this.#setRoot('history', this.history.finish());
+    this.#setRoot('index', await this.#buildIndex());
     for (const bucket of buckets) this.#setRoot(bucket, await this.#buildHeld(bucket));
     await this.flush(1);
     await this.#writing;
@@ -112,11 +106,29 @@ export class BulkLoad implements PointTxn {
     await this.#file.close();
   }
 
+  async #buildIndex(): Promise<TreeRoot> {
+    const tree = new TreeBuilder(this.#pages, leafFill.others);
+    const ids = this.index.inOrder();
+    for (let next = 0; next < ids.length; await this.flush())
+      next = this.#addIndex(tree, ids, next);
+    return tree.finish();
+  }
+
+  /** Adds entries until a write is due, and returns the next one's position. */
+  #addIndex(tree: TreeBuilder, ids: readonly number[], from: number): number {
+    let next = from;
+    while (next < ids.length && this.#pages.filledBytes < writeBytesMin) {
+      this.index.addTo(tree, ids[next++] as number);
+    }
+    return next;
+  }
+
   async #buildHeld(bucket: Bucket): Promise<TreeRoot> {
     const tree = new TreeBuilder(this.#pages, leafFill.others);
     for (const id of this.#held.inOrder(bucket)) {
       const { key, keyStart, keyLength, value, valueStart, valueLength } = this.#held.changeOf(id);
-      if (value !== undefined) tree.add(key, keyStart, keyLength, value, valueStart, valueLength);
+      if (value !== undefined)
+        tree.add(key, keyStart, keyLength, value, valueStart, valueStart + valueLength);
       if (this.#pages.filledBytes >= writeBytesMin) await this.flush();
     }
     return tree.finish();

@@ -15,7 +15,7 @@ test('keys sort bytewise, whatever prefixes, lengths and last zeros they have', 
     const writes = new PendingWrites(new ChunkPool(0));
     const keys = new Set<string>();
     // The second batch is merged into the sorted first one.
-    for (const count of [random.below(400), random.below(40)]) {
+    for (const count of [random.below(1_200), random.below(40)]) {
       for (let i = 0; i < count; i++) {
         let key = prefixes[random.below(1 + (round % prefixes.length))] as string;
         for (let n = random.below(24); n >= 0; n--) key += alphabet[random.below(alphabet.length)];

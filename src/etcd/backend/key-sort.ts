@@ -9,6 +9,8 @@ export type NumberedKeys = {
 /** Up to this many keys are sorted by comparing them. */
 const comparedMax = 8;
 const wordBytes = 4;
+/** From this many keys on, four passes that count bytes are faster than comparing numbers. */
+const countedMin = 256;
 
 /**
  * Sorts distinct keys bytewise, in place. It skips the prefix that a group of keys shares, sorts
@@ -20,27 +22,84 @@ export function sortByKey(ids: number[], keys: NumberedKeys): void {
   // Each pair is an id and, as its upper half on a little-endian machine, four bytes of the key.
   const pairs = new BigUint64Array(ids.length);
   const halves = new Uint32Array(pairs.buffer);
-  const groups = [{ from: 0, to: ids.length, depth: 0 }];
+  const groups: Group[] = [{ from: 0, to: ids.length, depth: 0 }];
+  // Each loop over the keys is a function, so that V8 optimizes one without having seen the next.
   for (let group = groups.pop(); group !== undefined; group = groups.pop()) {
     const { from, to } = group;
-    const depth = sharedBytes(ids, from, to, group.depth, keys);
-    let lengthMax = 0;
-    for (let i = from; i < to; i++) {
-      const { key, keyStart, keyLength } = keys.changeOf(ids[i] as number);
-      halves[2 * i] = ids[i] as number;
-      halves[2 * i + 1] = wordAt(key, keyStart + depth, keyStart + keyLength);
-      lengthMax = Math.max(lengthMax, keyLength);
-    }
-    pairs.subarray(from, to).sort();
-    for (let start = from, i = from; i < to; i++) {
-      ids[i] = halves[2 * i] as number;
-      if (i + 1 < to && halves[2 * i + 3] === halves[2 * i + 1]) continue;
+    group.depth = sharedBytes(ids, from, to, group.depth, keys);
+    const isOver = readWords(ids, group, keys, halves) <= group.depth;
+    if (to - from < countedMin) pairs.subarray(from, to).sort();
+    else sortByCounting(halves.subarray(2 * from, 2 * to));
+    for (let start = from; start < to; ) {
+      const end = takeTies(ids, start, to, halves);
       // Keys that tie to their ends differ only in the number of their last zero bytes.
-      if (i - start < comparedMax || depth >= lengthMax) sortFew(ids, start, i + 1, keys);
-      else groups.push({ from: start, to: i + 1, depth: depth + wordBytes });
-      start = i + 1;
+      if (end - start <= comparedMax || isOver) sortFew(ids, start, end, keys);
+      else groups.push({ from: start, to: end, depth: group.depth + wordBytes });
+      start = end;
     }
   }
+}
+
+/** The keys from `from` up to `to` share their first `depth` bytes. */
+type Group = { readonly from: number; readonly to: number; depth: number };
+
+/** Fills the group's pairs, and returns the length of its longest key. */
+function readWords(
+  ids: readonly number[],
+  { from, to, depth }: Group,
+  keys: NumberedKeys,
+  halves: Uint32Array,
+): number {
+  let lengthMax = 0;
+  for (let i = from; i < to; i++) {
+    const { key, keyStart, keyLength } = keys.changeOf(ids[i] as number);
+    halves[2 * i] = ids[i] as number;
+    halves[2 * i + 1] = wordAt(key, keyStart + depth, keyStart + keyLength);
+    lengthMax = Math.max(lengthMax, keyLength);
+  }
+  return lengthMax;
+}
+
+/** Copies back the ids of the sorted pairs that tie with the one at `from`. Returns their end. */
+function takeTies(ids: number[], from: number, to: number, halves: Uint32Array): number {
+  let i = from;
+  for (; i < to && halves[2 * i + 1] === halves[2 * from + 1]; i++)
+    ids[i] = halves[2 * i] as number;
+  return i;
+}
+
+/** Sorts pairs by their upper halves, a byte at a time from the lowest. */
+function sortByCounting(halves: Uint32Array): void {
+  let [source, target]: [Uint32Array, Uint32Array] = [halves, new Uint32Array(halves.length)];
+  for (let shift = 0; shift < 32; shift += 8) {
+    if (moveByByte(source, target, shift)) [source, target] = [target, source];
+  }
+  if (source !== halves) halves.set(source);
+}
+
+const byteStarts = new Int32Array(256);
+
+/** Keeps the order of ties. Returns false, and moves nothing, if all pairs have the same byte. */
+function moveByByte(source: Uint32Array, target: Uint32Array, shift: number): boolean {
+  const starts = byteStarts.fill(0);
+  for (let at = 1; at < source.length; at += 2) {
+    (starts[((source[at] as number) >>> shift) & 0xff] as number) += 2;
+  }
+  for (let byte = 0, start = 0; byte < starts.length; byte++) {
+    const size = starts[byte] as number;
+    if (size === source.length) return false;
+    starts[byte] = start;
+    start += size;
+  }
+  for (let at = 0; at < source.length; at += 2) {
+    const word = source[at + 1] as number;
+    const byte = (word >>> shift) & 0xff;
+    const to = starts[byte] as number;
+    starts[byte] = to + 2;
+    target[to] = source[at] as number;
+    target[to + 1] = word;
+  }
+  return true;
 }
 
 /** The length of the group's common prefix, which is known to be at least `known`. */

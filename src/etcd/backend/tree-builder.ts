@@ -116,23 +116,28 @@ export class TreeBuilder {
     this.#leafBytesMax = Math.floor(bodyBytes * fill);
   }
 
-  /** Copies an entry out of larger buffers. Keys must ascend. */
+  /** Copies an entry out of larger buffers. Keys must ascend. The value may get a `head`. */
   add(
     key: Uint8Array,
     keyStart: number,
     keyBytes: number,
     value: Uint8Array,
     valueStart: number,
-    valueBytes: number,
+    valueEnd: number,
+    head: Uint8Array = emptyBytes,
+    headBytes = 0,
   ): void {
     const leaf = this.#leaf;
+    const valueBytes = headBytes + valueEnd - valueStart;
     const isBig = nodeHeadBytes + keyBytes + valueBytes > nodeBytesMax;
     const storedBytes = isBig ? overflowRefBytes : valueBytes;
     if (leaf.usedBytes + roomFor(keyBytes + storedBytes) > this.#leafBytesMax) this.#endLeaf();
-    const at = leaf.addNode(valueBytes, isBig ? nodeFlag.bigData : 0, keyBytes, storedBytes);
-    copyBytes(key, keyStart, keyStart + keyBytes, leaf.bytes, at);
-    if (isBig) this.#overflow(value.subarray(valueStart, valueStart + valueBytes), at + keyBytes);
-    else copyBytes(value, valueStart, valueStart + valueBytes, leaf.bytes, at + keyBytes);
+    const start = leaf.addNode(valueBytes, isBig ? nodeFlag.bigData : 0, keyBytes, storedBytes);
+    copyBytes(key, keyStart, keyStart + keyBytes, leaf.bytes, start);
+    const target = isBig ? this.#overflow(valueBytes, start + keyBytes) : leaf.bytes;
+    const at = isBig ? headerBytes : start + keyBytes;
+    copyBytes(head, 0, headBytes, target, at);
+    copyBytes(value, valueStart, valueEnd, target, at + headBytes);
     this.#counts.entries += 1;
   }
 
@@ -146,16 +151,17 @@ export class TreeBuilder {
     return { ...this.#counts, depth: this.#levels.length, page };
   }
 
-  #overflow(value: Uint8Array, refAt: number): void {
-    const count = overflowPagesFor(value.length);
+  /** Returns pages with room for the value after their header. */
+  #overflow(valueBytes: number, refAt: number): Buffer {
+    const count = overflowPagesFor(valueBytes);
     writeU64(this.#leaf.bytes, refAt, this.#pages.nextPage);
     writeU64(this.#leaf.bytes, refAt + 8, this.#pages.transaction);
     writeU64(this.#leaf.bytes, refAt + 16, count);
     const page = this.#pages.add(pageFlag.overflow, count);
     page.writeUInt32LE(count, 20);
-    page.set(value, headerBytes);
-    page.fill(0, headerBytes + value.length);
+    page.fill(0, headerBytes + valueBytes);
     this.#counts.overflowPages += count;
+    return page;
   }
 
   #endLeaf(): void {

@@ -11,10 +11,12 @@ import { emptyBytes, utf8Bytes } from '../../base/bytes.ts';
 import { yieldToLoop } from '../../base/end-of-turn.ts';
 import { silentLog } from '../../base/log.ts';
 import { seededRandom } from '../../base/random.ts';
-import { type BucketImport, exportBuckets, importBuckets } from '../apply/state-transfer.ts';
+import { type BucketImport, importBuckets } from '../apply/state-import.ts';
+import { exportBuckets } from '../apply/state-transfer.ts';
 import { type Backend, backendKeyBytesMax, buckets, type Entry } from '../backend/backend.ts';
 import { BulkLoad } from '../backend/bulk-load.ts';
 import { dataName } from '../backend/prepare-file.ts';
+import { ValuePlace } from '../backend/value-place.ts';
 import type { Disk } from '../io/disk.ts';
 import { nodeDisk } from '../io/node-disk.ts';
 import { etcdRevisionKey } from '../mvcc/revision.ts';
@@ -79,7 +81,7 @@ test('a store is the same wherever the bulk load runs out of memory', async () =
   const exported = exportBuckets(sample.latest).buckets;
   const source = sourceOf(Object.fromEntries(exported.map((b) => [b.name, [...b.entries()]])));
   await sample.close();
-  for (const heldBytesMax of [0, 1, 5_000, Infinity]) {
+  for (const heldBytesMax of [0, 1, 20_000, 2 ** 26]) {
     const { findings } = await checkDir(await assertLikeImported(source, heldBytesMax), '');
     assert.deepEqual(findings.described, [], `seed ${seed}`);
   }
@@ -128,8 +130,11 @@ test('lmdb finds, changes and deletes the entries of loaded trees of any shape',
     });
     const dir = newDir();
     await (await openState(dir)).close();
-    const load = await BulkLoad.open(nodeDisk, dir);
-    for (const [key, value] of entries) load.put('index', key, value);
+    const load = await BulkLoad.open(nodeDisk, dir, 2 ** 22);
+    for (const [key, value] of entries) {
+      load.index.find(key, 0, key.length, new ValuePlace());
+      load.index.set(key, 0, key.length, value);
+    }
     await load.finish();
     await load.close();
     assertSoundTrees(dir);

@@ -3,8 +3,9 @@ import { yieldToLoop } from '../../base/end-of-turn.ts';
 import type { Log } from '../../base/log.ts';
 import { memoryShare } from '../../base/memory-share.ts';
 import { type Applied, writeApplied } from '../apply/applied-index.ts';
+import { BulkTarget } from '../apply/import-target.ts';
 import { loadState } from '../apply/state.ts';
-import { type BucketImport, Importer } from '../apply/state-transfer.ts';
+import { type BucketImport, Importer } from '../apply/state-import.ts';
 import { SimpleTokens } from '../auth/simple-token.ts';
 import type { WriteTxn } from '../backend/backend.ts';
 import { BulkLoad } from '../backend/bulk-load.ts';
@@ -16,12 +17,17 @@ import { confStateJson } from '../membership/member-json.ts';
 import { confStateKey } from '../membership/membership.ts';
 import type { ConfState } from '../proto/generated/raftpb.ts';
 
+/** The most that a step adds to a bulk load's index: a key with its record takes below 5 KiB. */
+const stepBytesMax = limits.bulkLoadStep.records * 5 * 1024;
+
 export type FillOptions = {
   readonly path: string;
   readonly disk: Disk;
   readonly log: Log;
   /** Defaults to the value in limits.ts, or less in a small container. */
   readonly heldBytesMax?: number;
+  /** Ends the work with its reason. */
+  readonly signal?: AbortSignal | undefined;
 };
 
 /**
@@ -30,7 +36,13 @@ export type FillOptions = {
  * store is reopened: a partial store is useless anyway.
  */
 export async function fillState<T>(
-  { path, disk, log, heldBytesMax = memoryShare(limits.bulkLoadBytesMax, 1 / 16) }: FillOptions,
+  {
+    path,
+    disk,
+    log,
+    signal,
+    heldBytesMax = memoryShare(limits.bulkLoadBytesMax, 1 / 16),
+  }: FillOptions,
   source: BucketImport,
   change: (backend: LmdbBackend) => Promise<T> | T,
 ): Promise<T> {
@@ -39,11 +51,16 @@ export async function fillState<T>(
   const empty = await LmdbBackend.open(unsynced);
   const importer = new Importer(empty, source);
   await empty.close();
-  await loadInBulk(importer, await BulkLoad.open(disk, path), heldBytesMax);
+  const pause = async (): Promise<void> => {
+    await yieldToLoop();
+    signal?.throwIfAborted();
+  };
+  const load = await BulkLoad.open(disk, path, heldBytesMax + stepBytesMax);
+  await loadInBulk(importer, load, heldBytesMax, pause);
   if (!importer.isDone) {
     const filling = await LmdbBackend.open(unsynced);
     try {
-      await importer.finish(filling, limits.importStepAlone, yieldToLoop);
+      await importer.finish(filling, limits.importStepAlone, pause);
     } finally {
       await filling.close();
     }
@@ -58,12 +75,18 @@ export async function fillState<T>(
   }
 }
 
-async function loadInBulk(importer: Importer, load: BulkLoad, heldBytesMax: number): Promise<void> {
+async function loadInBulk(
+  importer: Importer,
+  load: BulkLoad,
+  heldBytesMax: number,
+  pause: () => Promise<void>,
+): Promise<void> {
+  const target = new BulkTarget(load, importer.index);
   try {
     while (!importer.isDone && load.heldBytes < heldBytesMax) {
-      importer.step(load, limits.bulkLoadStep, true);
+      importer.step(target, limits.bulkLoadStep);
       await load.flush();
-      await yieldToLoop();
+      await pause();
     }
     await load.finish();
   } finally {

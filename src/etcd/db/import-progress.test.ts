@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { byteSourceOf } from '../../../test/support/storage/byte-source.ts';
 import { type ProgressState, shownProgress } from '../../base/progress.ts';
+import { placedEntries } from '../apply/state-import.ts';
 import { BboltFile } from '../snap/bbolt-reader.ts';
 import { planBbolt, streamBbolt } from '../snap/bbolt-writer.ts';
 import { withProgress } from './import-progress.ts';
@@ -36,7 +37,9 @@ test('progress ends at the announced total, for trees of every height', () => {
     const progress = shownProgress(clock, { ...view, hide: () => {} });
     const source = withProgress(file, file, progress);
     let entries = 0;
-    for (const name of source.buckets()) for (const _ of source.entries(name)) entries += 1;
+    for (const name of source.buckets()) {
+      for (const cursor = placedEntries(source, name); cursor.next(); ) entries += 1;
+    }
     assert.equal(
       entries,
       Object.values(buckets).reduce((sum, one) => sum + one, 0),

@@ -1,10 +1,11 @@
 import type { Clock } from '../../base/clock.ts';
+import type { PlacedCursor } from '../../base/cursor.ts';
 import type { Log } from '../../base/log.ts';
 import { type Progress, shownProgress } from '../../base/progress.ts';
-import type { BucketImport } from '../apply/state-transfer.ts';
+import { type BucketImport, placedEntries } from '../apply/state-import.ts';
 import type { BboltFile } from '../snap/bbolt-reader.ts';
 
-/** Wraps the buckets so that reading them reports progress, in pages of the file. */
+/** Wraps the buckets so that importing them reports progress, in pages of the file. */
 export function withProgress(
   file: BboltFile,
   source: BucketImport,
@@ -13,20 +14,47 @@ export function withProgress(
   if (!progress.isShown) return source;
   const total = source.buckets().reduce((sum, name) => sum + file.leafPages(name), 0);
   progress.begin('reading the database', total, 'pages');
-  let read = file.leafPagesRead;
-  // Not a generator, which would cost a restore several percent.
-  const entries: BucketImport['entries'] = (bucket) => {
-    const inner = source.entries(bucket)[Symbol.iterator]();
-    const next = (): ReturnType<typeof inner.next> => {
-      const step = inner.next();
-      const now = file.leafPagesRead;
-      if (now !== read) progress.advance(now - read);
-      read = now;
-      return step;
-    };
-    return { [Symbol.iterator]: () => ({ next }) };
+  return {
+    buckets: () => source.buckets(),
+    entries: (bucket) => source.entries(bucket),
+    placed: (bucket) => new ReportingCursor(placedEntries(source, bucket), file, progress),
   };
-  return { buckets: () => source.buckets(), entries };
+}
+
+class ReportingCursor implements PlacedCursor {
+  readonly #inner: PlacedCursor;
+  readonly #file: BboltFile;
+  readonly #progress: Progress;
+
+  constructor(inner: PlacedCursor, file: BboltFile, progress: Progress) {
+    this.#inner = inner;
+    this.#file = file;
+    this.#progress = progress;
+  }
+
+  get bytes(): Uint8Array {
+    return this.#inner.bytes;
+  }
+
+  get keyStart(): number {
+    return this.#inner.keyStart;
+  }
+
+  get valueStart(): number {
+    return this.#inner.valueStart;
+  }
+
+  get end(): number {
+    return this.#inner.end;
+  }
+
+  next(): boolean {
+    const before = this.#file.leafPagesRead;
+    const hasEntry = this.#inner.next();
+    const pages = this.#file.leafPagesRead - before;
+    if (pages > 0) this.#progress.advance(pages);
+    return hasEntry;
+  }
 }
 
 /** Reports progress in the member's log every few seconds. */

@@ -8,15 +8,16 @@ import { Membership } from '../membership/membership.ts';
 import { encodeMetadata } from '../proto/generated/etcdserverpb.ts';
 import type { ConfState } from '../proto/generated/raftpb.ts';
 import { formatId } from '../proto/ids.ts';
+import type { BboltFile } from '../snap/bbolt-reader.ts';
 import { Wal } from '../wal/wal.ts';
 import { DbRefusal } from './command.ts';
 import { assertFile, withBbolt } from './database.ts';
 import { newestRevision, positionOf } from './file-position.ts';
 import { fillState, writePosition } from './fill-state.ts';
+import { withHashCheck } from './hash-check.ts';
 import type { Imported } from './import-etcd.ts';
 import { withProgress } from './import-progress.ts';
 import type { NewDataDir } from './new-data-dir.ts';
-import { checkHash } from './restore.ts';
 
 export type SnapshotSource = {
   readonly path: string;
@@ -43,18 +44,20 @@ type Found = {
  */
 export async function importSnapshot(source: SnapshotSource, dir: NewDataDir): Promise<Imported> {
   await assertFile(source.path);
-  if (!source.skipsHashCheck) await checkHash(source.path, source.progress);
-  const { position, found } = await withBbolt(source.path, async (file) => {
+  const fill = async (file: BboltFile, signal: AbortSignal | undefined) => {
     const { index, term } = positionOf(file);
     const at = { index, term: Math.max(term, 1) };
     if (at.index === 0) {
       throw new DbRefusal(`${source.path} does not say where in the log it was taken: restore it`);
     }
-    const options = { path: dir.statePath(at.index), disk: nodeDisk, log: source.log };
+    const options = { path: dir.statePath(at.index), disk: nodeDisk, log: source.log, signal };
     const change = (backend: LmdbBackend): Found => identify(source, backend, at);
     const buckets = withProgress(file, file, source.progress);
     return { position: at, found: await fillState(options, buckets, change) };
-  });
+  };
+  const { position, found } = await withHashCheck(source, (signal) =>
+    withBbolt(source.path, (file) => fill(file, signal)),
+  );
   await makeLog(dir, position, found);
   const { memberId, clusterId, revision } = found;
   return { memberId, clusterId, revision, appliedIndex: position.index };

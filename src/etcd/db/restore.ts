@@ -1,6 +1,6 @@
 import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
-import type { Progress } from '../../base/progress.ts';
-import type { BucketImport } from '../apply/state-transfer.ts';
+import { CopyingCursor, type PlacedCursor } from '../../base/cursor.ts';
+import type { BucketImport } from '../apply/state-import.ts';
 import type { LmdbBackend } from '../backend/lmdb-backend.ts';
 import { foundingLog, type Identity, newClusterIdentity } from '../bootstrap/new-cluster.ts';
 import { newClusterProblem, resolveUrl } from '../config/bootstrap-checks.ts';
@@ -14,7 +14,6 @@ import { etcdRevisionKey, parseEtcdRevisionKey } from '../mvcc/revision.ts';
 import { encodeMetadata } from '../proto/generated/etcdserverpb.ts';
 import type { ConfState } from '../proto/generated/raftpb.ts';
 import type { BboltFile } from '../snap/bbolt-reader.ts';
-import { checkTrailer } from '../snap/snapshot-file.ts';
 import { Wal } from '../wal/wal.ts';
 import {
   type DbCall,
@@ -28,6 +27,7 @@ import {
 } from './command.ts';
 import { assertFile, withBbolt } from './database.ts';
 import { fillState, writePosition } from './fill-state.ts';
+import { withHashCheck } from './hash-check.ts';
 import { withProgress } from './import-progress.ts';
 import { grantLeases, type LaterHistory, withLaterHistory } from './later-history.ts';
 import { NewDataDir } from './new-data-dir.ts';
@@ -79,9 +79,11 @@ export async function restoreSnapshot(call: DbCall, history?: LaterHistory): Pro
   const dir = await NewDataDir.begin(nodeDisk, wanted.dataDir, wanted.walDir);
   try {
     await assertFile(path);
-    if (!wanted.skipsHashCheck) await checkHash(path, call.progress);
+    const file = { path, skipsHashCheck: wanted.skipsHashCheck, progress: call.progress };
+    const revision = await withHashCheck(file, (signal) =>
+      fill(call, dir, identity, { bump: wanted.bump, history }, signal),
+    );
     const hasFormerIds = await hasMemberOf(path, identity);
-    const revision = await fill(call, dir, path, identity, { bump: wanted.bump, history });
     await makeLog(dir, identity);
     await dir.finish();
     if (hasFormerIds) {
@@ -167,33 +169,19 @@ async function hasMemberOf(path: string, { members }: Identity): Promise<boolean
   );
 }
 
-/** Rejects a file with a missing or wrong hash, using etcdutl's messages. */
-export async function checkHash(path: string, progress: Progress): Promise<void> {
-  const check = await checkTrailer(nodeDisk, path, progress);
-  switch (check.kind) {
-    case 'right':
-      return;
-    case 'no-trailer':
-      throw new DbRefusal('snapshot missing hash but --skip-hash-check=false');
-    case 'wrong': {
-      const [expected, found] = [goBytes(check.expected), goBytes(check.found)];
-      throw new DbRefusal(`expected sha256 ${expected}, got ${found}`);
-    }
-  }
-}
-
 type KeyChanges = { readonly bump: number; readonly history: LaterHistory | undefined };
 
 /** Returns the revision that the new cluster begins with. */
 async function fill(
-  { log, progress }: DbCall,
+  call: DbCall,
   dir: NewDataDir,
-  path: string,
   { members }: Identity,
   changes: KeyChanges,
+  signal: AbortSignal | undefined,
 ): Promise<number> {
+  const { log, progress } = call;
   const index = members.length;
-  return await withBbolt(path, async (file) => {
+  return await withBbolt(operand(call, 0), async (file) => {
     const source = new RestoredBuckets(file, changes);
     const change = (backend: LmdbBackend): number => {
       backend.write((txn) => {
@@ -208,7 +196,7 @@ async function fill(
       });
       return source.latest;
     };
-    const options = { path: dir.statePath(index), disk: nodeDisk, log };
+    const options = { path: dir.statePath(index), disk: nodeDisk, log, signal };
     return await fillState(options, withProgress(file, source, progress), change);
   });
 }
@@ -225,6 +213,8 @@ class RestoredBuckets implements BucketImport {
     this.#file = file;
     this.#bump = bump;
     this.#history = history;
+    const [last] = this.#isChanged('key') ? [] : (file.last('key') ?? []);
+    if (last !== undefined) this.latest = parseEtcdRevisionKey(last).main;
   }
 
   buckets(): readonly string[] {
@@ -233,11 +223,17 @@ class RestoredBuckets implements BucketImport {
 
   entries(bucket: string): Iterable<readonly [Uint8Array, Uint8Array]> {
     const saved = this.#file.entries(bucket);
-    if (bucket !== 'key') return saved;
-    if (this.#bump > 0 || this.#history !== undefined) return this.#changedKeys(saved);
-    const [last] = this.#file.last(bucket) ?? [];
-    this.latest = last === undefined ? 0 : parseEtcdRevisionKey(last).main;
-    return saved;
+    return this.#isChanged(bucket) ? this.#changedKeys(saved) : saved;
+  }
+
+  placed(bucket: string): PlacedCursor {
+    return this.#isChanged(bucket)
+      ? new CopyingCursor(this.entries(bucket))
+      : this.#file.placed(bucket);
+  }
+
+  #isChanged(bucket: string): boolean {
+    return bucket === 'key' && (this.#bump > 0 || this.#history !== undefined);
   }
 
   *#changedKeys(
@@ -277,9 +273,4 @@ async function makeLog(dir: NewDataDir, identity: Identity): Promise<void> {
 function confStateOf(members: Identity['members']): ConfState {
   const voters = members.map(({ id }) => id);
   return { voters, learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
-}
-
-/** Formats bytes as Go prints a byte slice. */
-function goBytes(hex: string): string {
-  return `[${[...Buffer.from(hex, 'hex')].join(' ')}]`;
 }

@@ -1,7 +1,7 @@
 import { compareBytes } from '../../base/bytes.ts';
 import { messageOf } from '../../base/error-text.ts';
 import type { Progress } from '../../base/progress.ts';
-import { importBuckets } from '../apply/state-transfer.ts';
+import { importBuckets } from '../apply/state-import.ts';
 import {
   type Backend,
   type Bucket,

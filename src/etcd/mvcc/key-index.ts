@@ -46,9 +46,7 @@ export class KeyIndex {
       return;
     }
     txn.put('index', key, record);
-    const isTombstone = isTombstoneRecord(record);
-    if (isTombstone && !wasTombstone) txn.put('graves', key, emptyBytes);
-    else if (wasTombstone && !isTombstone) txn.delete('graves', key);
+    if (isTombstoneRecord(record) !== wasTombstone) putGrave(txn, key, !wasTombstone);
   }
 
   /** Forgets a deleted key. */
@@ -73,6 +71,12 @@ export class KeyIndex {
     if (!this.#hasLongKeys) return shorts;
     return shorts + longRange(txn, from, to).filter(([, rec]) => !isTombstoneRecord(rec)).length;
   }
+}
+
+/** Notes that a short key was deleted, or lives again. */
+export function putGrave(txn: PointTxn, key: Uint8Array, isDeleted: boolean): void {
+  if (isDeleted) txn.put('graves', key, emptyBytes);
+  else txn.delete('graves', key);
 }
 
 /** No short key sorts strictly between a long key's prefix and the key itself. */

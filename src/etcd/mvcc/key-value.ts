@@ -87,58 +87,79 @@ export type KeyValueFields = {
 
 const scratchReader = new VarintReader();
 
-/** Reads a message that this or another etcd member wrote. */
-export function parseKeyValue(message: Uint8Array): KeyValueFields {
-  const fields: KeyValueFields = {
-    key: emptyBytes,
-    value: emptyBytes,
-    createRevision: 0,
-    modRevision: 0,
-    version: 0,
-    lease: 0n,
-  };
-  scratchReader.start(message, 0);
-  while (scratchReader.at < message.length) {
-    const tag = message[scratchReader.at++] as number;
-    switch (tag) {
-      case keyTag:
-        fields.key = takeBytes(message);
-        break;
-      case createTag:
-        fields.createRevision = scratchReader.next();
-        break;
-      case modTag:
-        fields.modRevision = scratchReader.next();
-        break;
-      case versionTag:
-        fields.version = scratchReader.next();
-        break;
-      case valueTag:
-        fields.value = takeBytes(message);
-        break;
-      case leaseTag:
-        fields.lease = takeLease(message);
-        break;
-      default:
-        throw new Error(`a stored KeyValue has the unknown field tag ${tag}`);
+/** Reads a message that this or another etcd member wrote, where it lies. It can be reused. */
+export class KeyValuePlaces {
+  keyStart = 0;
+  keyEnd = 0;
+  valueStart = 0;
+  valueEnd = 0;
+  createRevision = 0;
+  modRevision = 0;
+  version = 0;
+  lease = 0n;
+
+  read(bytes: Uint8Array, start: number, end: number): void {
+    this.keyStart = this.keyEnd = this.valueStart = this.valueEnd = start;
+    this.createRevision = this.modRevision = this.version = 0;
+    this.lease = 0n;
+    scratchReader.start(bytes, start);
+    while (scratchReader.at < end) {
+      const tag = bytes[scratchReader.at++] as number;
+      switch (tag) {
+        case keyTag:
+          this.keyStart = skipBytes();
+          this.keyEnd = scratchReader.at;
+          break;
+        case createTag:
+          this.createRevision = scratchReader.next();
+          break;
+        case modTag:
+          this.modRevision = scratchReader.next();
+          break;
+        case versionTag:
+          this.version = scratchReader.next();
+          break;
+        case valueTag:
+          this.valueStart = skipBytes();
+          this.valueEnd = scratchReader.at;
+          break;
+        case leaseTag:
+          this.lease = takeLease(bytes);
+          break;
+        default:
+          throw new Error(`a stored KeyValue has the unknown field tag ${tag}`);
+      }
     }
+    if (scratchReader.at > end) throw new Error('a stored KeyValue is cut short');
   }
-  return fields;
+}
+
+const scratchPlaces = new KeyValuePlaces();
+
+export function parseKeyValue(message: Uint8Array): KeyValueFields {
+  scratchPlaces.read(message, 0, message.length);
+  const { keyStart, keyEnd, valueStart, valueEnd, createRevision, modRevision, version, lease } =
+    scratchPlaces;
+  const key = keyEnd === 0 ? emptyBytes : message.subarray(keyStart, keyEnd);
+  const value = valueEnd === 0 ? emptyBytes : message.subarray(valueStart, valueEnd);
+  return { key, value, createRevision, modRevision, version, lease };
 }
 
 /** A view of the key alone: it is the first field. */
 export function keyOf(message: Uint8Array): Uint8Array {
   if (message[0] !== keyTag) return emptyBytes;
   scratchReader.start(message, 1);
-  return takeBytes(message);
+  const start = skipBytes();
+  if (scratchReader.at > message.length) throw new Error('a stored KeyValue is cut short');
+  return message.subarray(start, scratchReader.at);
 }
 
-function takeBytes(message: Uint8Array): Uint8Array {
+/** Moves past a length and that many bytes, perhaps beyond the end. Returns where they start. */
+function skipBytes(): number {
   const length = scratchReader.next();
-  const view = message.subarray(scratchReader.at, scratchReader.at + length);
-  if (view.length !== length) throw new Error('a stored KeyValue is cut short');
+  const start = scratchReader.at;
   scratchReader.at += length;
-  return view;
+  return start;
 }
 
 /** Lease ids use all 64 bits, so they are read as bigints. */

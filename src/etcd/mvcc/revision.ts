@@ -69,14 +69,20 @@ export function writeEtcdRevisionKey(
 export type EtcdRevision = Revision & { readonly tombstone: boolean };
 
 /** Parses a key of etcd's `key` bucket or a compaction mark; throws on anything else. */
-export function parseEtcdRevisionKey(key: Uint8Array): EtcdRevision {
-  const tombstone = key.length === etcdKeyBytes + 1;
-  const wellFormed = (key.length === etcdKeyBytes || tombstone) && key[8] === 0x5f;
-  if (!wellFormed || (tombstone && key[etcdKeyBytes] !== 0x74)) {
-    throw new Error(`not a revision key: ${Buffer.from(key).toString('hex')}`);
+export function parseEtcdRevisionKey(
+  bytes: Uint8Array,
+  start = 0,
+  end = bytes.length,
+): EtcdRevision {
+  const tombstone = end - start === etcdKeyBytes + 1;
+  const wellFormed = (end - start === etcdKeyBytes || tombstone) && bytes[start + 8] === 0x5f;
+  if (!wellFormed || (tombstone && bytes[start + etcdKeyBytes] !== 0x74)) {
+    throw new Error(
+      `not a revision key: ${Buffer.from(bytes.subarray(start, end)).toString('hex')}`,
+    );
   }
-  const main = mainOf(key);
-  const sub = uint32At(key, 9) * TWO_32 + uint32At(key, 13);
+  const main = uint32At(bytes, start) * TWO_32 + uint32At(bytes, start + 4);
+  const sub = uint32At(bytes, start + 9) * TWO_32 + uint32At(bytes, start + 13);
   if (!Number.isSafeInteger(main)) throw broken(`revision ${main} is beyond 2^53`);
   if (sub >= TWO_32) throw new Error(`sub revision ${sub} is beyond 2^32`);
   return { main, sub, tombstone };

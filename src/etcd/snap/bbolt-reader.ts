@@ -1,4 +1,5 @@
-import { compareBytes, utf8Text } from '../../base/bytes.ts';
+import { emptyBytes, utf8Text } from '../../base/bytes.ts';
+import { comparePlaced, copyBytes, type PlacedCursor } from '../../base/cursor.ts';
 import { limits } from '../config/limits.ts';
 import { type ByteSource, openFileSource } from '../io/file-source.ts';
 import {
@@ -26,19 +27,20 @@ export class BboltFile {
   readonly #source: ByteSource;
   readonly #meta: Meta;
   readonly #buckets = new Map<string, Buffer>();
-  #chunk = Buffer.alloc(0);
-  #chunkPosition = 0;
+  readonly #reads: ChunkedReads;
   /** Counted across all walks, for progress reports. */
   leafPagesRead = 0;
 
   constructor(source: ByteSource) {
     this.#source = source;
     this.#meta = readMeta(source);
-    for (const item of this.#rootItems()) {
-      const name = utf8Text(item.key);
-      if (item.flags !== BUCKET_ELEMENT) throw corrupt(`the root holds ${name}, not a bucket`);
-      if (item.value.length < BUCKET_HEADER_BYTES) throw corrupt(`bucket ${name} has no header`);
-      this.#buckets.set(name, Buffer.from(item.value));
+    this.#reads = new ChunkedReads(source, this.sizeBytes, 'kept');
+    for (const root = new LeafCursor(this.#leaves(this.#meta.root, this.#reads)); root.next(); ) {
+      const [key, value] = root.views();
+      const name = utf8Text(key);
+      if (root.flags !== BUCKET_ELEMENT) throw corrupt(`the root holds ${name}, not a bucket`);
+      if (value.length < BUCKET_HEADER_BYTES) throw corrupt(`bucket ${name} has no header`);
+      this.#buckets.set(name, Buffer.from(value));
     }
   }
 
@@ -54,20 +56,12 @@ export class BboltFile {
 
   /** Entries in key order; none for a bucket that does not exist. The views stay valid. */
   *entries(bucket: string): Iterable<readonly [Uint8Array, Uint8Array]> {
-    const value = this.#buckets.get(bucket);
-    if (value === undefined) return;
-    const root = Number(value.readBigUInt64LE(0));
-    const leaves =
-      root === 0 ? [inlineLeaf(bucket, value.subarray(BUCKET_HEADER_BYTES))] : this.#leaves(root);
-    const order = new KeyOrder();
-    for (const leaf of leaves) {
-      for (let i = 0; i < leaf.count; i += 1) {
-        const { key, value: bytes, flags } = leaf.item(i);
-        order.check(key, leaf.where);
-        if (flags !== 0) throw corrupt(`bucket ${bucket} holds a bucket of its own`);
-        yield [key, bytes];
-      }
-    }
+    for (const cursor = this.#cursor(bucket, this.#reads); cursor.next(); ) yield cursor.views();
+  }
+
+  /** The same entries without a view for each, all through one buffer. */
+  placed(bucket: string): PlacedCursor {
+    return this.#cursor(bucket, new ChunkedReads(this.#source, this.sizeBytes, 'reused'));
   }
 
   /** The entry with the greatest key, without reading the others; undefined in an empty bucket. */
@@ -80,8 +74,9 @@ export class BboltFile {
       const where = `page ${id}`;
       if (count === 0) return undefined;
       if (flags !== PageFlag.branch) {
-        const { key, value } = new Leaf(page, count, where).item(count - 1);
-        return [key, value];
+        const cursor = new LeafCursor([{ page, count, where }]);
+        while (cursor.next());
+        return cursor.views();
       }
       id = branchChild(page, count - 1, count, where);
     }
@@ -105,23 +100,20 @@ export class BboltFile {
     this.#source.close();
   }
 
-  *#rootItems(): Iterable<LeafItem> {
-    const order = new KeyOrder();
-    for (const leaf of this.#leaves(this.#meta.root)) {
-      for (let i = 0; i < leaf.count; i += 1) {
-        const item = leaf.item(i);
-        order.check(item.key, leaf.where);
-        yield item;
-      }
-    }
+  #cursor(bucket: string, reads: ChunkedReads): LeafCursor {
+    const value = this.#buckets.get(bucket);
+    if (value === undefined) return new LeafCursor([]);
+    const root = Number(value.readBigUInt64LE(0));
+    if (root !== 0) return new LeafCursor(this.#leaves(root, reads), bucket);
+    return new LeafCursor([inlineLeaf(bucket, value.subarray(BUCKET_HEADER_BYTES))], bucket);
   }
 
   /** All leaves below a page, depth first, with an explicit stack of half-read branch pages. */
-  *#leaves(root: number): Iterable<Leaf> {
+  *#leaves(root: number, reads: ChunkedReads): Iterable<Leaf> {
     const visited = new Uint8Array(Math.ceil(this.#meta.highWater / 8));
     const stack: number[] = [root];
     for (let id = stack.pop(); id !== undefined; id = stack.pop()) {
-      const { page, flags, count } = this.#page(id, visited);
+      const { page, flags, count } = this.#page(id, visited, reads);
       const where = `page ${id}`;
       if (flags === PageFlag.branch) {
         if (count === 0) throw corrupt(`${where} is a branch without children`);
@@ -130,17 +122,21 @@ export class BboltFile {
       }
       if (flags !== PageFlag.leaf) throw corrupt(`${where} is neither branch nor leaf (${flags})`);
       this.leafPagesRead += 1;
-      yield new Leaf(page, count, where);
+      yield { page, count, where };
     }
   }
 
-  #page(id: number, visited: Uint8Array): { page: Buffer; flags: number; count: number } {
+  #page(
+    id: number,
+    visited: Uint8Array,
+    reads = this.#reads,
+  ): { page: Buffer; flags: number; count: number } {
     const { pageBytes, highWater } = this.#meta;
     if (id < META_PAGES || id >= highWater) throw corrupt(`page ${id} is out of bounds`);
     const bit = 1 << (id & 7);
     if (((visited[id >> 3] as number) & bit) !== 0) throw corrupt(`page ${id} is reached twice`);
     visited[id >> 3] = (visited[id >> 3] as number) | bit;
-    const first = this.#read(id * pageBytes, pageBytes);
+    const first = reads.read(id * pageBytes, pageBytes);
     const header = readPageHeader(first);
     if (header.id !== id) throw corrupt(`page ${id} says it is page ${header.id}`);
     if (id + header.overflow >= highWater) throw corrupt(`page ${id} overflows out of bounds`);
@@ -148,21 +144,42 @@ export class BboltFile {
       throw corrupt(`page ${id} claims ${header.overflow} further pages`);
     }
     if (header.overflow === 0) return { page: first, flags: header.flags, count: header.count };
-    const page = this.#read(id * pageBytes, (header.overflow + 1) * pageBytes);
+    const page = reads.read(id * pageBytes, (header.overflow + 1) * pageBytes);
     return { page, flags: header.flags, count: header.count };
   }
+}
 
-  /** Reads further ahead the longer the reads are sequential. Returned views stay valid. */
-  #read(position: number, bytes: number): Buffer {
+/** Reads further ahead the longer the reads are sequential. */
+class ChunkedReads {
+  readonly #source: ByteSource;
+  readonly #sizeBytes: number;
+  /** Undefined if each chunk gets a buffer of its own, so that views stay valid. */
+  #reused: Buffer | undefined;
+  #chunk: Buffer = Buffer.alloc(0);
+  #chunkPosition = 0;
+
+  constructor(source: ByteSource, sizeBytes: number, buffers: 'kept' | 'reused') {
+    this.#source = source;
+    this.#sizeBytes = sizeBytes;
+    this.#reused = buffers === 'reused' ? this.#chunk : undefined;
+  }
+
+  read(position: number, bytes: number): Buffer {
     const at = position - this.#chunkPosition;
     const { length } = this.#chunk;
     if (at >= 0 && at + bytes <= length) return this.#chunk.subarray(at, at + bytes);
     const ahead = at >= 0 && at <= length ? Math.min(2 * length, limits.bboltChunkBytes) : 0;
-    const chunk = Buffer.allocUnsafe(Math.min(Math.max(bytes, ahead), this.sizeBytes - position));
+    const chunk = this.#buffer(Math.min(Math.max(bytes, ahead), this.#sizeBytes - position));
     this.#source.read(chunk, position);
     this.#chunk = chunk;
     this.#chunkPosition = position;
     return chunk.subarray(0, bytes);
+  }
+
+  #buffer(bytes: number): Buffer {
+    if (this.#reused === undefined) return Buffer.allocUnsafe(bytes);
+    if (this.#reused.length < bytes) this.#reused = Buffer.allocUnsafeSlow(bytes);
+    return this.#reused.subarray(0, bytes);
   }
 }
 
@@ -176,40 +193,97 @@ export function openBbolt(path: string): BboltFile {
   }
 }
 
-type LeafItem = { readonly key: Uint8Array; readonly value: Uint8Array; readonly flags: number };
+/** `where` is the page's name in errors. */
+type Leaf = { readonly page: Buffer; readonly count: number; readonly where: string };
 
-class Leaf {
-  readonly count: number;
-  /** The page's name in errors. */
-  readonly where: string;
-  readonly #page: Buffer;
-  /** Cached, because asking a view for its memory costs as much as making a view. */
-  readonly #memory: ArrayBufferLike;
-  readonly #fields: DataView;
+/** Steps through the elements of leaves, and checks that their keys ascend. */
+class LeafCursor implements PlacedCursor {
+  bytes: Buffer = Buffer.alloc(0);
+  keyStart = 0;
+  valueStart = 0;
+  end = 0;
+  flags = 0;
+  readonly #leaves: Iterator<Leaf>;
+  readonly #bucket: string | undefined;
+  #where = '';
+  /** The offsets of the leaf's next element and of the end of its elements. */
+  #element = 0;
+  #elementsEnd = 0;
+  /** A copy of the previous leaf's last key, since the next leaf may overwrite it. */
+  #keyBefore: Uint8Array = emptyBytes;
 
-  constructor(page: Buffer, count: number, where: string) {
-    this.count = count;
-    this.where = where;
-    this.#page = page;
-    this.#memory = page.buffer;
-    this.#fields = new DataView(this.#memory, page.byteOffset, page.length);
+  /** Only the root, which has no `bucket` name, may hold buckets. */
+  constructor(leaves: Iterable<Leaf>, bucket?: string) {
+    this.#leaves = leaves[Symbol.iterator]();
+    this.#bucket = bucket;
   }
 
-  item(i: number): LeafItem {
-    const { length, byteOffset } = this.#page;
-    const element = elementOffset(this.#page, i, this.count, this.where);
-    const start = element + this.#fields.getUint32(element + 4, true);
-    const keyBytes = this.#fields.getUint32(element + 8, true);
-    const valueBytes = this.#fields.getUint32(element + 12, true);
-    if (start + keyBytes + valueBytes > length) {
-      throw corrupt(`${this.where}: element ${i} ends out of bounds`);
+  next(): boolean {
+    const isFirst = this.#element === this.#elementsEnd;
+    if (isFirst && !this.#nextLeaf()) return false;
+    const { bytes } = this;
+    const element = this.#element;
+    this.#element += ELEMENT_BYTES;
+    const start = element + uint32LeAt(bytes, element + 4);
+    const keyBytes = uint32LeAt(bytes, element + 8);
+    const end = start + keyBytes + uint32LeAt(bytes, element + 12);
+    if (end > bytes.length) {
+      const i = (element - PAGE_HEADER_BYTES) / ELEMENT_BYTES;
+      throw corrupt(`${this.#where}: element ${i} ends out of bounds`);
     }
-    return {
-      key: new Uint8Array(this.#memory, byteOffset + start, keyBytes),
-      value: new Uint8Array(this.#memory, byteOffset + start + keyBytes, valueBytes),
-      flags: this.#fields.getUint32(element, true),
-    };
+    if (keyBytes === 0) throw corrupt(`${this.#where} holds an empty key`);
+    const order = isFirst
+      ? comparePlaced(this.#keyBefore, 0, this.#keyBefore.length, bytes, start, keyBytes)
+      : comparePlaced(
+          bytes,
+          this.keyStart,
+          this.valueStart - this.keyStart,
+          bytes,
+          start,
+          keyBytes,
+        );
+    if (order >= 0) throw corrupt(`${this.#where}: keys do not ascend`);
+    this.flags = uint32LeAt(bytes, element);
+    if (this.flags !== 0 && this.#bucket !== undefined) {
+      throw corrupt(`bucket ${this.#bucket} holds a bucket of its own`);
+    }
+    this.keyStart = start;
+    this.valueStart = start + keyBytes;
+    this.end = end;
+    return true;
   }
+
+  /** The current key and value; after the end, the last ones. */
+  views(): readonly [Uint8Array, Uint8Array] {
+    const { bytes, keyStart, valueStart, end } = this;
+    const { buffer, byteOffset } = bytes;
+    return [
+      new Uint8Array(buffer, byteOffset + keyStart, valueStart - keyStart),
+      new Uint8Array(buffer, byteOffset + valueStart, end - valueStart),
+    ];
+  }
+
+  #nextLeaf(): boolean {
+    const keyBytes = this.valueStart - this.keyStart;
+    if (this.#keyBefore.length !== keyBytes) this.#keyBefore = new Uint8Array(keyBytes);
+    copyBytes(this.bytes, this.keyStart, this.valueStart, this.#keyBefore, 0);
+    for (let step = this.#leaves.next(); step.done !== true; step = this.#leaves.next()) {
+      const { page, count, where } = step.value;
+      if (count === 0) continue;
+      this.#elementsEnd = elementOffset(page, count, count, where);
+      this.#element = PAGE_HEADER_BYTES;
+      this.#where = where;
+      this.bytes = page;
+      return true;
+    }
+    return false;
+  }
+}
+
+/** Without the argument checks of Buffer's method. */
+function uint32LeAt(bytes: Uint8Array, at: number): number {
+  const low = (bytes[at] as number) | ((bytes[at + 1] as number) << 8);
+  return (low | ((bytes[at + 2] as number) << 16) | ((bytes[at + 3] as number) << 24)) >>> 0;
 }
 
 function inlineLeaf(bucket: string, image: Buffer): Leaf {
@@ -217,7 +291,7 @@ function inlineLeaf(bucket: string, image: Buffer): Leaf {
   if (image.length < PAGE_HEADER_BYTES) throw corrupt(`${where} has no page`);
   const { flags, count } = readPageHeader(image);
   if (flags !== PageFlag.leaf) throw corrupt(`${where} is not a leaf`);
-  return new Leaf(image, count, where);
+  return { page: image, count, where };
 }
 
 function branchChild(page: Buffer, i: number, count: number, where: string): number {
@@ -230,19 +304,6 @@ function elementOffset(page: Buffer, i: number, count: number, where: string): n
     throw corrupt(`${where}: ${count} elements do not fit`);
   }
   return PAGE_HEADER_BYTES + i * ELEMENT_BYTES;
-}
-
-/** Keys ascend through the whole bucket. */
-class KeyOrder {
-  #last: Uint8Array | undefined;
-
-  check(key: Uint8Array, where: string): void {
-    if (key.length === 0) throw corrupt(`${where} holds an empty key`);
-    if (this.#last !== undefined && compareBytes(this.#last, key) >= 0) {
-      throw corrupt(`${where}: keys do not ascend`);
-    }
-    this.#last = key;
-  }
 }
 
 /** The valid meta with the higher txid. Page 1 must be found even when page 0 cannot be read. */

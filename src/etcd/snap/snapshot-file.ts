@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { once } from 'node:events';
 import { dirname } from 'node:path';
 import { equalBytes } from '../../base/bytes.ts';
 import { noProgress } from '../../base/progress.ts';
@@ -109,4 +110,14 @@ export async function checkTrailer(
   } finally {
     await file.close();
   }
+}
+
+/** Runs `checkTrailer` on a thread of its own, which takes 30 ms to start and about 15 MB. */
+export async function checkTrailerAside(path: string): Promise<SnapshotCheck> {
+  const { Worker } = process.getBuiltinModule('node:worker_threads');
+  // The thread's file has this file's extension: .ts in a checkout, .js in the bundle.
+  const file = `./trailer-thread.${import.meta.url.endsWith('.ts') ? 'ts' : 'js'}`;
+  const thread = new Worker(new URL(file, import.meta.url), { workerData: path });
+  const [check] = await once(thread, 'message');
+  return check as SnapshotCheck;
 }

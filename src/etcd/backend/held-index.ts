@@ -1,0 +1,168 @@
+import { assert } from '../../base/assert.ts';
+import { comparePlaced, copyBytes } from '../../base/cursor.ts';
+import { type NumberedKeys, sortByKey } from './key-sort.ts';
+import type { TreeBuilder } from './tree-builder.ts';
+import type { ValuePlace } from './value-place.ts';
+
+/*
+ * The index of a bulk load. Its time goes into cache misses and page faults, so unlike
+ * `PendingWrites` it keeps an entry in one piece, and a slot rules out most other keys by itself.
+ *
+ *   entry   hash u32 | key length u16 | value length u16 | room for the value u16 | key | value
+ *   slot    seven bits of the hash | the entry's id, which is its offset in units of eight bytes
+ *
+ * A value that outgrows its room moves to the end with its key. The old entry stays, as `moved`.
+ */
+const Field = { keyLength: 4, valueLength: 6, room: 8, key: 10 } as const;
+const unitBytes = 8;
+const idMask = 0xff_ffff;
+const tagMask = 0x7f00_0000;
+const moved = 0xffff;
+
+/** Short values by key. A key is looked up with `find`, and then `set` gives it a value. */
+export class HeldIndex implements NumberedKeys {
+  readonly #bytes: Buffer;
+  readonly #fields: DataView;
+  /** At most half full. An empty slot is 0, so no entry starts there. */
+  #slots = new Int32Array(2048);
+  #used = unitBytes;
+  #count = 0;
+  /** What the last `find` found. */
+  #slot = 0;
+  #hash = 0;
+  readonly #place: { readonly key: Buffer; keyStart: number; keyLength: number };
+
+  /** The memory is reserved at once, but taken from the system only as it fills. */
+  constructor(bytesMax: number) {
+    assert(bytesMax <= idMask * unitBytes, 'every entry of a held index has an id');
+    this.#bytes = Buffer.allocUnsafeSlow(bytesMax);
+    this.#fields = new DataView(this.#bytes.buffer);
+    this.#place = { key: this.#bytes, keyStart: 0, keyLength: 0 };
+  }
+
+  /** Includes the 24 bytes a key that sorting will take. */
+  get bytes(): number {
+    return this.#used + this.#slots.byteLength + 24 * this.#count;
+  }
+
+  /** The value is valid until the next `set`. */
+  find(key: Uint8Array, start: number, end: number, value: ValuePlace): boolean {
+    if (2 * this.#count >= this.#slots.length) this.#grow();
+    const slots = this.#slots;
+    const mask = slots.length - 1;
+    const hash = hashOf(key, start, end);
+    this.#hash = hash;
+    for (let slot = hash & mask; ; slot = (slot + 1) & mask) {
+      const found = slots[slot] as number;
+      this.#slot = slot;
+      if (found === 0) return false;
+      if (((found ^ hash) & tagMask) !== 0) continue;
+      const at = (found & idMask) * unitBytes;
+      const length = this.#u16(at + Field.keyLength);
+      if (comparePlaced(this.#bytes, at + Field.key, length, key, start, end - start) !== 0)
+        continue;
+      const valueStart = at + Field.key + length;
+      return value.at(this.#bytes, valueStart, valueStart + this.#u16(at + Field.valueLength));
+    }
+  }
+
+  /** The key must be that of the last `find`. */
+  set(key: Uint8Array, start: number, end: number, value: Uint8Array): void {
+    let at = ((this.#slots[this.#slot] as number) & idMask) * unitBytes;
+    if (at === 0) {
+      at = this.#add(key, start, end, value.length);
+      this.#count += 1;
+    } else if (value.length > this.#u16(at + Field.room)) {
+      this.#fields.setUint16(at + Field.valueLength, moved, true);
+      at = this.#add(key, start, end, 2 * value.length);
+    }
+    this.#fields.setUint16(at + Field.valueLength, value.length, true);
+    copyBytes(value, 0, value.length, this.#bytes, at + Field.key + end - start);
+  }
+
+  /** The entries' ids by key. */
+  inOrder(): number[] {
+    const ids: number[] = [];
+    for (
+      let at = this.#liveFrom(unitBytes);
+      at < this.#used;
+      at = this.#liveFrom(this.#endOf(at))
+    ) {
+      ids.push(at / unitBytes);
+    }
+    sortByKey(ids, this);
+    return ids;
+  }
+
+  addTo(tree: TreeBuilder, id: number): void {
+    const { key, keyStart, keyLength } = this.changeOf(id);
+    const start = keyStart + keyLength;
+    const end = start + this.#u16(id * unitBytes + Field.valueLength);
+    tree.add(key, keyStart, keyLength, key, start, end);
+  }
+
+  changeOf(id: number): ReturnType<NumberedKeys['changeOf']> {
+    this.#place.keyStart = id * unitBytes + Field.key;
+    this.#place.keyLength = this.#u16(id * unitBytes + Field.keyLength);
+    return this.#place;
+  }
+
+  compareEntries(a: number, b: number): number {
+    const { key, keyStart, keyLength } = this.changeOf(a);
+    const other = this.changeOf(b);
+    return comparePlaced(key, keyStart, keyLength, key, other.keyStart, other.keyLength);
+  }
+
+  #add(key: Uint8Array, start: number, end: number, roomMin: number): number {
+    const at = this.#used;
+    const valueStart = at + Field.key + end - start;
+    this.#used = (valueStart + roomMin + unitBytes - 1) & -unitBytes;
+    assert(this.#used <= this.#bytes.length, 'a held index stays within its memory');
+    assert(this.#used - valueStart < moved, 'the values of a held index are short');
+    this.#fields.setInt32(at, this.#hash, true);
+    this.#fields.setUint16(at + Field.keyLength, end - start, true);
+    this.#fields.setUint16(at + Field.room, this.#used - valueStart, true);
+    copyBytes(key, start, end, this.#bytes, at + Field.key);
+    this.#slots[this.#slot] = (this.#hash & tagMask) | (at / unitBytes);
+    return at;
+  }
+
+  #grow(): void {
+    const slots = new Int32Array(4 * this.#slots.length);
+    const mask = slots.length - 1;
+    for (
+      let at = this.#liveFrom(unitBytes);
+      at < this.#used;
+      at = this.#liveFrom(this.#endOf(at))
+    ) {
+      const hash = this.#fields.getInt32(at, true);
+      let slot = hash & mask;
+      while (slots[slot] !== 0) slot = (slot + 1) & mask;
+      slots[slot] = (hash & tagMask) | (at / unitBytes);
+    }
+    this.#slots = slots;
+  }
+
+  /** The first entry from this one on that has not moved, or the end. */
+  #liveFrom(start: number): number {
+    let at = start;
+    while (at < this.#used && this.#u16(at + Field.valueLength) === moved) at = this.#endOf(at);
+    return at;
+  }
+
+  #endOf(at: number): number {
+    return at + Field.key + this.#u16(at + Field.keyLength) + this.#u16(at + Field.room);
+  }
+
+  #u16(at: number): number {
+    return this.#fields.getUint16(at, true);
+  }
+}
+
+/** FNV-1a with a final mix, because the low bits select the slot and the high ones are the tag. */
+function hashOf(key: Uint8Array, start: number, end: number): number {
+  let hash = 0x811c9dc5 | 0;
+  for (let at = start; at < end; at++) hash = Math.imul(hash ^ (key[at] as number), 0x01000193);
+  hash = Math.imul(hash ^ (hash >>> 15), 0x2c1b3c6d);
+  return hash ^ (hash >>> 13);
+}

@@ -1,0 +1,56 @@
+import { statSync } from 'node:fs';
+import { memoryLimit } from '../../base/memory-share.ts';
+import type { Progress } from '../../base/progress.ts';
+import { nodeDisk } from '../io/node-disk.ts';
+import { checkTrailer, checkTrailerAside, type SnapshotCheck } from '../snap/snapshot-file.ts';
+import { DbRefusal } from './command.ts';
+
+/** A smaller file is hashed before a thread would have started. */
+const asideFileBytesMin = 32 * 1024 * 1024;
+const asideMemoryBytesMin = 256 * 1024 * 1024;
+
+export type HashedFile = {
+  readonly path: string;
+  readonly skipsHashCheck: boolean;
+  readonly progress: Progress;
+};
+
+/**
+ * Runs `read` on a snapshot, and rejects if the file's hash is missing or wrong. A large file is
+ * hashed meanwhile, so what `read` has made counts only once this resolves. A wrong hash aborts the
+ * signal, and is reported instead of whatever the damage did to `read`.
+ */
+export async function withHashCheck<T>(
+  { path, skipsHashCheck, progress }: HashedFile,
+  read: (signal?: AbortSignal) => Promise<T>,
+): Promise<T> {
+  if (skipsHashCheck) return await read();
+  const hasMemory = (memoryLimit() ?? Infinity) >= asideMemoryBytesMin;
+  if (!hasMemory || statSync(path).size < asideFileBytesMin) {
+    refuseWrong(await checkTrailer(nodeDisk, path, progress));
+    return await read();
+  }
+  const stop = new AbortController();
+  const checking = checkTrailerAside(path).then(refuseWrong);
+  checking.catch((error: unknown) => stop.abort(error));
+  try {
+    return await read(stop.signal);
+  } finally {
+    await checking;
+  }
+}
+
+/** The messages are etcdutl's. */
+function refuseWrong(check: SnapshotCheck): void {
+  if (check.kind === 'no-trailer') {
+    throw new DbRefusal('snapshot missing hash but --skip-hash-check=false');
+  }
+  if (check.kind === 'wrong') {
+    throw new DbRefusal(`expected sha256 ${goBytes(check.expected)}, got ${goBytes(check.found)}`);
+  }
+}
+
+/** Formats bytes as Go prints a byte slice. */
+function goBytes(hex: string): string {
+  return `[${[...Buffer.from(hex, 'hex')].join(' ')}]`;
+}

@@ -1,0 +1,6 @@
+/** The thread of `checkTrailerAside`. A failure to read ends it with that error. */
+import { parentPort, workerData } from 'node:worker_threads';
+import { nodeDisk } from '../io/node-disk.ts';
+import { checkTrailer } from './snapshot-file.ts';
+
+parentPort?.postMessage(await checkTrailer(nodeDisk, workerData as string), []);
