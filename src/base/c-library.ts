@@ -6,14 +6,23 @@ import type * as Ffi from 'node:ffi';
  */
 export function withCLibrary<T>(use: (ffi: typeof Ffi) => T): T | undefined {
   if (process.platform !== 'linux') return undefined;
-  // Node would warn on standard error, amid the log, that the interface is experimental.
-  const emit = process.emitWarning.bind(process);
-  process.emitWarning = () => {};
   try {
-    const ffi = process.getBuiltinModule('node:ffi') as typeof Ffi | undefined;
-    return ffi === undefined ? undefined : use(ffi);
+    return withoutWarnings(() => {
+      const ffi = process.getBuiltinModule('node:ffi') as typeof Ffi | undefined;
+      return ffi === undefined ? undefined : use(ffi);
+    });
   } catch {
     return undefined;
+  }
+}
+
+/** Node would warn on standard error, amid the log, that an interface is experimental. */
+export function withoutWarnings<T>(use: () => T): T {
+  // oxlint-disable-next-line typescript/unbound-method -- It is put back, not called.
+  const emit = process.emitWarning;
+  process.emitWarning = () => {};
+  try {
+    return use();
   } finally {
     process.emitWarning = emit;
   }

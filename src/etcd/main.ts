@@ -20,6 +20,7 @@ import { notifyReady } from './logging/notify-ready.ts';
 import { readBitnamiHabits, withOwnerAdvice } from './member/container-habits.ts';
 import { boundMappedStore, ProcessMappings } from './member/mapped-pages.ts';
 import {
+  collectAfterGrowth,
   collectUnderPressure,
   collectYoungBuffers,
   NodeMemory,
@@ -110,6 +111,7 @@ async function serve(config: Config, log: Log): Promise<number> {
   const { member } = start;
   tuneCollector();
   collectYoungBuffers(memory, systemClock);
+  collectAfterGrowth(memory, systemClock);
   trimAfterGrowth(memory, systemClock);
   const mappings = new ProcessMappings();
   boundMappedStore(mappings, systemClock);

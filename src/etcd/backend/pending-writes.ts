@@ -472,7 +472,7 @@ export class PendingWrites implements Changes {
   }
 
   #grow(): void {
-    const table = this.#pool.takeTable(Math.max(slotsMin, 4 * this.#slots.length));
+    const table = this.#pool.takeTable(Math.max(slotsMin, 2 * this.#slots.length));
     table.fields.set(this.#fields);
     this.#use(table);
     // The caller links the entry that is being added.

@@ -30,7 +30,7 @@ test('a sweep follows growth, stays within the store and its time, and spares a 
     return unmapped.splice(0);
   };
   boundMappedStore(files, clock);
-  now.resident = 35;
+  now.resident = 33;
   assert.deepEqual(nextCheck(), []);
   now.resident = 70;
   assert.deepEqual(nextCheck(), ['100+16', '116+16']);

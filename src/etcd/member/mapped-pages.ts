@@ -11,7 +11,7 @@ import { readIfThere } from '../io/read-if-there.ts';
 
 const MIB = 1024 * 1024;
 /** The store is unmapped when the mapped pages have grown by this much. */
-const GROWTH_BYTES_MAX = 8 * MIB;
+const GROWTH_BYTES_MAX = 4 * MIB;
 const CHECK_MS = 250;
 /** Each check unmaps slices for this long at most, so a large working set stays mostly mapped. */
 const WORK_MS = 1;

@@ -2,8 +2,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
 import {
+  collectAfterGrowth,
   collectUnderPressure,
   collectYoungBuffers,
+  NodeMemory,
   type ProcessMemory,
   releaseWhenIdle,
   trimAfterGrowth,
@@ -17,9 +19,17 @@ function fakeProcess() {
   const memory: ProcessMemory = {
     anonymousBytes: () => now.anonymous * MIB,
     heapBytes: () => now.heap * MIB,
+    oldBytes: () => now.heap * MIB,
     bufferBytes: () => now.buffers * MIB,
     activeMs: () => now.activeMs,
     collect: (mode) => void calls.push(mode),
+    collectBeside: (done) => {
+      calls.push('beside');
+      const stop = clock.every(600, () => {
+        stop();
+        done();
+      });
+    },
     trim: () => void calls.push('trim'),
   };
   const clock = new ManualClock();
@@ -75,6 +85,35 @@ test('free memory is returned after growth, and not for as long as the size stay
   now.anonymous += 10;
   assert.deepEqual(callsWithin(10), ['trim', 'trim']);
   assert.deepEqual(callsWithin(60), []);
+});
+
+test('a grown heap is collected once it has settled, and then left alone', () => {
+  const { now, memory, clock, callsWithin } = fakeProcess();
+  collectAfterGrowth(memory, clock);
+  now.buffers += 20;
+  assert.deepEqual(callsWithin(0.25), [], 'buffers seen once may be young');
+  now.buffers -= 15;
+  assert.deepEqual(callsWithin(10), []);
+  const stopGrowth = clock.every(250, () => (now.heap += 1.5));
+  assert.deepEqual(callsWithin(1.5), [], 'a heap that still grows is left to V8');
+  stopGrowth();
+  assert.deepEqual(callsWithin(1), ['beside']);
+  assert.deepEqual(callsWithin(60), ['trim', 'beside', 'trim']);
+  now.heap = 60;
+  assert.deepEqual(callsWithin(60), [], 'a large heap is left to V8');
+});
+
+test('a real collection beside the event loop ends, and frees old garbage', async () => {
+  const memory = new NodeMemory();
+  const garbage = [Array.from({ length: 500_000 }, (_, i) => ({ i }))];
+  memory.collect('plain');
+  const before = memory.oldBytes();
+  garbage.pop();
+  // Nothing else keeps a test's event loop alive meanwhile.
+  const timer = setInterval(() => {}, 10);
+  await new Promise<void>((resolve) => memory.collectBeside(resolve));
+  clearInterval(timer);
+  assert.ok(memory.oldBytes() < before - 8 * MIB);
 });
 
 test('an idle member does not pause to collect a large heap', () => {

@@ -3,9 +3,9 @@
  * ignores a container's limit for buffers; the C library keeps what V8 frees. bin/etcd-ts has the
  * settings that must be in place before Node starts.
  */
-import { getHeapStatistics, setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
-import { withCLibrary } from '../../base/c-library.ts';
+import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { measureMemory, runInNewContext } from 'node:vm';
+import { withCLibrary, withoutWarnings } from '../../base/c-library.ts';
 import type { Clock } from '../../base/clock.ts';
 import { readIfThere } from '../io/read-if-there.ts';
 
@@ -20,6 +20,13 @@ const TRIMMED_GROWTH_BYTES = 4 * MIB;
 const COLLECTED_HEAP_BYTES_MAX = 64 * MIB;
 /** V8 lets 64 MiB and more of dead buffers accumulate, which smaller containers cannot afford. */
 const SMALL_CONTAINER_BYTES = 512 * MIB;
+/** Marking a larger heap for so little would cost too much processor time. */
+const OLD_GARBAGE = {
+  checkMs: 250,
+  growthBytes: 6 * MIB,
+  settledBytes: MIB,
+  heapBytesMax: 48 * MIB,
+};
 const PRESSURE_CHECK_MS = 20;
 /** Growth of the buffers that is worth a young collection, which takes about a millisecond. */
 const YOUNG_BUFFER_BYTES = 4 * MIB;
@@ -32,12 +39,16 @@ export interface ProcessMemory {
   /** Resident memory that no file backs, which the kernel cannot reclaim. */
   anonymousBytes(): number;
   heapBytes(): number;
+  /** The heap without its young generation. */
+  oldBytes(): number;
   /** Buffers outside the heap, dead ones included. */
   bufferBytes(): number;
   /** The total time that the event loop has worked. */
   activeMs(): number;
   /** `plain` is a full collection; `shrink` also gives up the heap's spare pages. */
   collect(mode: 'young' | 'plain' | 'shrink'): void;
+  /** A full collection that marks beside the event loop, as V8's own do. */
+  collectBeside(done: () => void): void;
   /** Makes the C library return its free pages. */
   trim(): void;
 }
@@ -87,6 +98,38 @@ export function trimAfterGrowth(memory: ProcessMemory, clock: Clock): void {
     memory.trim();
     // Memory that was in use just now may be free at the next check.
     floorBytes = Math.min(memory.anonymousBytes(), floorBytes + TRIMMED_GROWTH_BYTES);
+  });
+}
+
+/**
+ * Collects a small old generation when it has grown, buffers included, and then settled. A new load
+ * promotes many requests until its code is optimized, and almost none after that, so V8 would keep
+ * them and their buffers for minutes.
+ */
+export function collectAfterGrowth(memory: ProcessMemory, clock: Clock): void {
+  const { checkMs, growthBytes, settledBytes, heapBytesMax } = OLD_GARBAGE;
+  let lastOldBytes = memory.oldBytes();
+  let lastBytes = lastOldBytes + memory.bufferBytes();
+  let floorBytes = lastBytes;
+  let phase: 'watching' | 'collecting' | 'collected' = 'watching';
+  clock.every(checkMs, () => {
+    if (phase === 'collecting') return;
+    const oldBytes = memory.oldBytes();
+    const bytes = oldBytes + memory.bufferBytes();
+    if (phase === 'collected') {
+      phase = 'watching';
+      memory.trim();
+      // A collection keeps what was made while it ran, so a much larger result gets another one.
+      floorBytes += growthBytes;
+    }
+    floorBytes = Math.min(floorBytes, bytes);
+    // Young buffers come and go between two checks.
+    const hasGrown = Math.min(bytes, lastBytes) - floorBytes >= growthBytes;
+    const isSettled = Math.abs(oldBytes - lastOldBytes) < settledBytes;
+    [lastBytes, lastOldBytes] = [bytes, oldBytes];
+    if (!hasGrown || !isSettled || oldBytes > heapBytesMax) return;
+    phase = 'collecting';
+    memory.collectBeside(() => (phase = 'collected'));
   });
 }
 
@@ -177,6 +220,11 @@ export class NodeMemory implements ProcessMemory {
     return getHeapStatistics().used_heap_size;
   }
 
+  oldBytes(): number {
+    const spaces = getHeapSpaceStatistics().filter((space) => !space.space_name.startsWith('new'));
+    return spaces.reduce((sum, space) => sum + space.space_used_size, 0);
+  }
+
   bufferBytes(): number {
     return getHeapStatistics().external_memory;
   }
@@ -195,6 +243,11 @@ export class NodeMemory implements ProcessMemory {
     if (mode === 'plain') this.#gc();
     else if (mode === 'young') this.#gc({ type: 'minor' });
     else this.#gc({ type: 'major', execution: 'sync', flavor: 'last-resort' });
+  }
+
+  /** Measuring is the only way to start such a collection; its result is of no use here. */
+  collectBeside(done: () => void): void {
+    withoutWarnings(() => measureMemory({ execution: 'eager' })).then(done, done);
   }
 
   /** Does nothing without glibc or before Node.js 26. */

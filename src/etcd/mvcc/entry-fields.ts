@@ -4,6 +4,7 @@ import { VarintReader } from '../proto/fields.ts';
 export type EntryFields = {
   /** The entry is `bytes` from `start` to `end`; its message starts at `message`. */
   readonly bytes: Buffer;
+  readonly memory: ChunkMemory;
   readonly start: number;
   readonly message: number;
   readonly end: number;
@@ -16,15 +17,19 @@ export type EntryFields = {
   valueEnd: number;
 };
 
+/** Where `bytes` lie. Asking an array for that is a call into the runtime. */
+type ChunkMemory = { readonly buffer: ArrayBufferLike; readonly offset: number };
+
 const scratchReader = new VarintReader();
 
 /** Parses the entries of encoded chunks, in order. */
 export function entriesIn(chunks: readonly Uint8Array[]): EntryFields[] {
   const found: EntryFields[] = [];
   for (const chunk of chunks) {
-    const bytes = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length);
+    const memory = { buffer: chunk.buffer, offset: chunk.byteOffset };
+    const bytes = Buffer.from(memory.buffer, memory.offset, chunk.length);
     for (let at = 0; at < bytes.length; ) {
-      const entry = entryAt(bytes, at);
+      const entry = entryAt(bytes, memory, at);
       found.push(entry);
       at = entry.end;
     }
@@ -32,7 +37,7 @@ export function entriesIn(chunks: readonly Uint8Array[]): EntryFields[] {
   return found;
 }
 
-function entryAt(bytes: Buffer, start: number): EntryFields {
+function entryAt(bytes: Buffer, memory: ChunkMemory, start: number): EntryFields {
   scratchReader.start(bytes, start + 1);
   const length = scratchReader.next();
   const message = scratchReader.at;
@@ -43,6 +48,7 @@ function entryAt(bytes: Buffer, start: number): EntryFields {
   const keyEnd = keyStart + keyBytes;
   const fields: EntryFields = {
     bytes,
+    memory,
     start,
     message,
     end,

@@ -1,3 +1,4 @@
+import { sizeOf } from '../../base/bytes.ts';
 import { EtcdError } from '../errors.ts';
 import {
   RangeRequest_SortOrder,
@@ -31,8 +32,34 @@ export function arrange(
   const { length } = entries;
   // Values were read for sorting and must now be removed from a `keys_only` response.
   const dropsValues = query.keysOnly && query.sortTarget === RangeRequest_SortTarget.VALUE;
-  if (!dropsValues) allocating?.(shortBytes(entries));
-  return { chunks: dropsValues ? entries.map(keyOnly) : together(entries), length, isCut };
+  if (dropsValues) return { chunks: entries.map(keyOnly), length, isCut };
+  allocating?.(shortBytes(entries));
+  return {
+    chunks: suitsViews(entries, chunks) ? viewsOf(entries) : together(entries),
+    length,
+    isCut,
+  };
+}
+
+/**
+ * Views die young, while a copy of each response leaves tens of megabytes for a full collection.
+ * But a view takes heap and keeps its whole chunk alive, so it must stand for enough bytes.
+ */
+const viewed = { entriesMax: 10_000, entryBytesMin: 128, shareMin: 0.5 };
+
+function suitsViews(entries: readonly EntryFields[], chunks: readonly Uint8Array[]): boolean {
+  if (entries.length > viewed.entriesMax) return false;
+  const bytesMin = Math.max(
+    viewed.entryBytesMin * entries.length,
+    viewed.shareMin * sizeOf(chunks),
+  );
+  return shortBytes(entries) >= bytesMin;
+}
+
+function viewsOf(entries: readonly EntryFields[]): Uint8Array[] {
+  return entries.map(
+    ({ memory, start, end }) => new Uint8Array(memory.buffer, memory.offset + start, end - start),
+  );
 }
 
 export function hasFilters(query: RangeQuery): boolean {

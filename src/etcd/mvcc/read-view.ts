@@ -25,7 +25,7 @@ export type RangeResult = {
 
 const UNBOUNDED = Number.POSITIVE_INFINITY;
 /** What the heap holds for each entry while a list is sorted or filtered. */
-const SORTED_ENTRY_BYTES = 160;
+const SORTED_ENTRY_BYTES = 168;
 
 /** Reads a whole range synchronously. */
 export function readRange(point: ReadPoint, query: RangeQuery, bytesMax: number): RangeResult {

@@ -290,9 +290,8 @@ export class Sender {
     while (left > 0) {
       const chunk = queue.chunks[queue.chunksSent] as Uint8Array;
       const taken = Math.min(chunk.length - queue.offset, left);
-      const part = viewOf(chunk, queue.offset, taken);
-      if (taken < COPIED_BYTES_MAX) output.append(part);
-      else output.reference(part);
+      if (taken >= COPIED_BYTES_MAX) output.reference(viewOf(chunk, queue.offset, taken));
+      else output.append(taken === chunk.length ? chunk : viewOf(chunk, queue.offset, taken));
       left -= taken;
       queue.offset += taken;
       if (queue.offset < chunk.length) break;
@@ -300,7 +299,7 @@ export class Sender {
       queue.chunksSent++;
     }
     // Drop sent chunks occasionally, so that a long-lived queue does not retain them.
-    if (queue.chunksSent >= 64) {
+    if (queue.chunksSent >= Math.max(64, queue.chunks.length / 8)) {
       queue.chunks.splice(0, queue.chunksSent);
       queue.chunksSent = 0;
     }
