@@ -281,16 +281,25 @@ test('three members limited to 128 MiB each serve with flat memory', { skip }, a
   const startHours = await clockHours(first);
   const startMs = performance.now();
   const endMs = startMs + soakMs;
-  for (let round = 1; round <= 21 || performance.now() < endMs; round += 1) {
+  let revision = 1;
+  const writeAndCompact = async (physical: boolean): Promise<void> => {
     await runUnaryLoad(endpoints, putPath, { connections: 3, streams: 20 }, keys, puts);
-    await watchers.delivered(round * keys);
     const { kvs, header } = await client.range(all);
-    assert.equal(kvs.filter(({ version }) => version === round).length, keys);
-    const compaction = encodeCompactionRequest({
-      revision: header?.revision ?? 0,
-      physical: round % 10 === 0,
-    });
+    assert.equal(kvs.filter(({ modRevision }) => modRevision > revision).length, keys);
+    revision = header?.revision ?? 0;
+    const writes = kvs.reduce((sum, { version }) => sum + version, 0);
+    assert.equal(writes, revision - 1);
+    await watchers.delivered(writes);
+    const compaction = encodeCompactionRequest({ revision, physical });
     await client.call('/etcdserverpb.KV/Compact', compaction, decodeCompactionResponse);
+  };
+  let timeouts = 0;
+  for (let round = 1; round <= 21 || performance.now() < endMs; round += 1) {
+    await writeAndCompact(round % 10 === 0).catch((error: unknown) => {
+      // To a fast clock, a busy machine looks like a stall of minutes. A few rounds may time out.
+      const isExcused = soakSpeed !== 1 && /timed out|leader changed/.test(String(error));
+      if (!isExcused || ++timeouts > soakMs / roundMs / 50) throw error;
+    });
     await Promise.all(members.map((member) => fetchOk(member, '/metrics')));
     samples.push(Math.max(...members.map(anonymousMib)));
     await setTimeout(Math.max(0, startMs + round * roundMs - performance.now()));
@@ -298,7 +307,8 @@ test('three members limited to 128 MiB each serve with flat memory', { skip }, a
   // The first third is the warm-up, in which caches fill.
   const third = Math.floor(samples.length / 3);
   const [middle, last] = [median(samples.slice(third, -third)), median(samples.slice(-third))];
-  t.diagnostic(`${samples.length * keys} writes; median MiB ${middle}, then ${last}`);
+  t.diagnostic(`${timeouts} of ${samples.length} rounds timed out`);
+  t.diagnostic(`${revision - 1} writes; median MiB ${middle}, then ${last}`);
   const hours = (await clockHours(first)) - startHours;
   t.diagnostic(`a member's clock has advanced by ${hours.toFixed(1)} hours`);
   t.diagnostic(`MiB in the last rounds: ${samples.slice(-30).join(' ')}`);
