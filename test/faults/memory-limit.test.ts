@@ -233,6 +233,32 @@ test('a deletion beyond the limit is refused, and its parts run in turn', { skip
   t.diagnostic(`${anonymousMib(first)} MiB after the deletions`);
 });
 
+test('long keys with a common start are written and deleted within the limit', {
+  skip,
+}, async (t) => {
+  const { first, client } = await startLimited(t, 1, 256);
+  const [txns, puts] = [4, 100];
+  const longKey = (i: number): Buffer =>
+    Buffer.concat([Buffer.alloc(2_000, 'k'), keyAt(i), valueAt(i, 4_000)]);
+  const write = (n: number) => {
+    const success = Array.from({ length: puts }, (_, i) => ({
+      requestPut: { key: longKey(n * puts + i) },
+    }));
+    return client.call(txnPath, encodeTxnRequest({ success }), decodeTxnResponse);
+  };
+  await Promise.all(Array.from({ length: txns }, (_, n) => write(n)));
+  const all = encodeDeleteRangeRequest({ key: longKey(0), rangeEnd: longKey(txns * puts) });
+  const { deleted, header } = await client.call(deletePath, all, decodeDeleteRangeResponse);
+  assert.equal(deleted, txns * puts);
+  await write(0);
+  const compaction = encodeCompactionRequest({
+    revision: (header?.revision ?? 0) + 1,
+    physical: true,
+  });
+  await client.call('/etcdserverpb.KV/Compact', compaction, decodeCompactionResponse);
+  t.diagnostic(`${anonymousMib(first)} MiB afterwards`);
+});
+
 test('leases that a burst has filled end together within the limit', { skip }, async (t) => {
   const { first, client } = await startLimited(t, 1, 128);
   const leases = [1n, 2n, 3n, 4n];

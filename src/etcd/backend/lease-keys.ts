@@ -22,13 +22,8 @@ export function detachKey(txn: PointTxn, lease: bigint, key: Uint8Array): void {
 
 /** Returns the lease's keys in byte order. */
 export function attachedKeys(txn: ReadTxn, lease: bigint): Uint8Array[] {
-  const keys: Uint8Array[] = [];
-  let sorted = true;
-  for (const [key, value] of txn.range('lease_keys', leaseIdBytes(lease), afterLease(lease))) {
-    if (value.length > 0) sorted = false;
-    keys.push(value.length > 0 ? value : key.subarray(idBytes));
-  }
-  return sorted ? keys : keys.sort(compareBytes);
+  const keys = Array.from(attachments(txn, lease), ({ key }) => key);
+  return keys.some(({ length }) => length > plainKeyBytesMax) ? keys.sort(compareBytes) : keys;
 }
 
 export function isAttached(txn: ReadTxn, lease: bigint, key: Uint8Array): boolean {

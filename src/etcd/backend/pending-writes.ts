@@ -18,7 +18,9 @@ import { type ValuePlace, viewOf } from './value-place.ts';
  *   slots    hash table of entry numbers + 1, linear probing, at most half full
  *
  * A value's length of −1 says that the key is deleted. A new value of the same key goes to a new
- * place, so that it can be rolled back. Later transactions reuse the places of short values.
+ * place, so that it can be rolled back. Later transactions reuse the places of short values. A long
+ * value that replaces another gets a chunk of its own, which is dropped as soon as no rollback needs
+ * it: one transaction may rewrite a list of long keys thousands of times.
  */
 const Field = {
   hash: 0,
@@ -49,7 +51,9 @@ const unsortedMax = 1024;
 const shortBytesMax = 128;
 const placeBytes = 16;
 
-/** Larger keys and values get a chunk of their own. */
+const longBytesMin = 4 * 1024;
+
+/** Values of this size and more get a chunk of their own. */
 export const chunkBytes = 256 * 1024;
 
 /** Entries of one bucket: the first `sorted` of them are in key order. */
@@ -82,8 +86,7 @@ export class ChunkPool {
     this.#chunksMax = chunksMax;
   }
 
-  take(bytes: number): Buffer {
-    if (bytes > chunkBytes) return Buffer.allocUnsafeSlow(bytes);
+  take(): Buffer {
     return this.#free.pop() ?? Buffer.allocUnsafeSlow(chunkBytes);
   }
 
@@ -140,17 +143,21 @@ export class PendingWrites implements Changes {
   #slots = noTable.slots;
   #fields = noTable.fields;
   readonly #chunks: Buffer[] = [];
-  /** The last chunk, and how much of it is filled. */
+  /** The shared chunk that is being filled, its number, and how much of it is filled. */
   #chunk: Buffer = noBytes;
+  #chunkNumber = 0;
   #used = 0;
   #count = 0;
   #bytes = 0;
   /** Built only when a range asks; the first `#ordered` entries are in it. */
   readonly #orders: (Order | undefined)[] = [];
   #ordered = 0;
-  /** Undo log: the count at the transaction's start, and each replaced entry's value fields. */
+  /** Undo log: the counts at the transaction's start, and each replaced entry's value fields. */
   #mark = 0;
-  #replaced: number[] = [];
+  #chunksMark = 0;
+  readonly #replaced: number[] = [];
+  /** Setting the array's length instead would give up its memory in every transaction. */
+  #replacedEnd = 0;
   /** Chunk and start of each unused place, by `sizeClassOf`. */
   readonly #unused: number[][] = Array.from({ length: shortBytesMax / placeBytes + 1 }, () => []);
 
@@ -163,7 +170,7 @@ export class PendingWrites implements Changes {
     return this.#count;
   }
 
-  /** Bytes in memory, including replaced values. */
+  /** Bytes in memory, including replaced values in shared chunks. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -171,23 +178,26 @@ export class PendingWrites implements Changes {
   /** Everything from here on is undone by `rollBack`. */
   begin(): void {
     this.#mark = this.#count;
+    this.#chunksMark = this.#chunks.length;
     const replaced = this.#replaced;
-    for (let at = 0; at < replaced.length; at += 4) {
-      const sizeClass = sizeClassOf(replaced[at + 3] as number);
-      if (sizeClass === 0) continue;
-      this.#unused[sizeClass]?.push(replaced[at + 1] as number, replaced[at + 2] as number);
+    for (let at = 0; at < this.#replacedEnd; at += 4) {
+      const chunk = replaced[at + 1] as number;
+      const length = replaced[at + 3] as number;
+      const sizeClass = sizeClassOf(length);
+      if (sizeClass === 0) this.#dropOwnChunk(chunk, length);
+      else this.#unused[sizeClass]?.push(chunk, replaced[at + 2] as number);
     }
-    replaced.length = 0;
+    this.#replacedEnd = 0;
   }
 
   rollBack(): void {
-    for (let at = this.#replaced.length - 4; at >= 0; at -= 4) {
+    for (let at = this.#replacedEnd - 4; at >= 0; at -= 4) {
       const base = (this.#replaced[at] as number) * stride;
       this.#fields[base + Field.valueChunk] = this.#replaced[at + 1] as number;
       this.#fields[base + Field.valueStart] = this.#replaced[at + 2] as number;
       this.#fields[base + Field.valueLength] = this.#replaced[at + 3] as number;
     }
-    this.#replaced.length = 0;
+    this.#replacedEnd = 0;
     this.#count = this.#mark;
     this.#ordered = Math.min(this.#ordered, this.#mark);
     for (const order of this.#orders) {
@@ -215,10 +225,10 @@ export class PendingWrites implements Changes {
   }
 
   #set(bucket: Bucket, key: Uint8Array, hash: number, value: Uint8Array | undefined): void {
-    let id = this.find(bucket, key, hash);
-    if (id < 0) id = this.#add(bucket, key, hash);
-    else this.#replace(id);
-    this.#setValue(id, value);
+    const id = this.find(bucket, key, hash);
+    if (id < 0) return this.#setValue(this.#add(bucket, key, hash), value, chunkBytes);
+    this.#replace(id);
+    this.#setValue(id, value, longBytesMin);
   }
 
   /** Like `set` of a key that has no entry. */
@@ -226,19 +236,27 @@ export class PendingWrites implements Changes {
     assertKey(key);
     const id = this.#add(bucket, key, hashKey(bucket, key));
     this.#fields[id * stride + Field.bucket] = bucketNumber(bucket) | appendMark;
-    this.#setValue(id, value);
+    this.#setValue(id, value, chunkBytes);
   }
 
-  #setValue(id: number, value: Uint8Array | undefined): void {
+  /** A value of `ownBytesMin` or more gets a chunk of its own. */
+  #setValue(id: number, value: Uint8Array | undefined, ownBytesMin: number): void {
     const base = id * stride;
     const length = value === undefined ? 0 : value.length;
     const sizeClass = sizeClassOf(length);
     const unused = this.#unused[sizeClass] as number[];
-    const isReused = unused.length > 0;
-    const start = isReused
-      ? (unused.pop() as number)
-      : this.#reserve(sizeClass * placeBytes || length);
-    const chunk = isReused ? (unused.pop() as number) : this.#chunks.length - 1;
+    let start = 0;
+    let chunk: number;
+    if (length >= ownBytesMin) {
+      chunk = this.#chunks.push(Buffer.allocUnsafeSlow(length)) - 1;
+      this.#bytes += length;
+    } else if (unused.length > 0) {
+      start = unused.pop() as number;
+      chunk = unused.pop() as number;
+    } else {
+      start = this.#reserve(sizeClass * placeBytes || length);
+      chunk = this.#chunkNumber;
+    }
     if (value !== undefined) copyInto(this.#chunks[chunk] as Buffer, start, value);
     this.#fields[base + Field.valueChunk] = chunk;
     this.#fields[base + Field.valueStart] = start;
@@ -399,7 +417,7 @@ export class PendingWrites implements Changes {
     const fields = this.#fields;
     fields[base] = hash;
     fields[base + Field.bucket] = bucketNumber(bucket);
-    fields[base + Field.keyChunk] = this.#chunks.length - 1;
+    fields[base + Field.keyChunk] = this.#chunkNumber;
     fields[base + Field.keyStart] = start;
     fields[base + Field.keyLength] = key.length;
     this.#link(id);
@@ -449,20 +467,30 @@ export class PendingWrites implements Changes {
   #replace(id: number): void {
     const base = id * stride;
     (this.#fields[base + Field.bucket] as number) &= bucketMask;
+    const chunk = this.#fields[base + Field.valueChunk] as number;
+    const length = this.#fields[base + Field.valueLength] as number;
+    if (chunk >= this.#chunksMark) this.#dropOwnChunk(chunk, length);
     if (id >= this.#mark) return;
-    this.#replaced.push(
-      id,
-      this.#fields[base + Field.valueChunk] as number,
-      this.#fields[base + Field.valueStart] as number,
-      this.#fields[base + Field.valueLength] as number,
-    );
+    const at = this.#replacedEnd;
+    this.#replacedEnd += 4;
+    this.#replaced[at] = id;
+    this.#replaced[at + 1] = chunk;
+    this.#replaced[at + 2] = this.#fields[base + Field.valueStart] as number;
+    this.#replaced[at + 3] = length;
   }
 
-  /** Reserves space in the last chunk and returns its offset. */
+  /** Does nothing if the value of this length shares its chunk. */
+  #dropOwnChunk(chunk: number, length: number): void {
+    if (length < longBytesMin || this.#chunks[chunk]?.length !== length) return;
+    this.#chunks[chunk] = noBytes;
+    this.#bytes -= length;
+  }
+
+  /** Reserves space in the shared chunk and returns its offset. */
   #reserve(length: number): number {
     if (this.#used + length > this.#chunk.length) {
-      this.#chunk = this.#pool.take(length);
-      this.#chunks.push(this.#chunk);
+      this.#chunk = this.#pool.take();
+      this.#chunkNumber = this.#chunks.push(this.#chunk) - 1;
       this.#used = 0;
     }
     const start = this.#used;
