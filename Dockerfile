@@ -32,7 +32,7 @@ COPY --from=app /image/links /usr/local/bin
 COPY --from=app --chown=65532:65532 /image/data /var/lib/etcd
 COPY --from=app --chown=65532:65532 /image/data /etcd-data
 COPY --from=app --chown=65532:65532 /image/data /bitnami/etcd
-ENV NODE_ENV=production PATH=/app/bin:/usr/local/bin:/usr/bin:/bin
+ENV NODE_ENV=production NODE_COMPILE_CACHE_PORTABLE=1 PATH=/app/bin:/usr/local/bin:/usr/bin:/bin
 # Numeric, so that Kubernetes can verify runAsNonRoot without a user database.
 USER 65532:65532
 WORKDIR /var/lib/etcd

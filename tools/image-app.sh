@@ -24,6 +24,12 @@ rm "$folder/app/dist/embedded.d.ts"
   find . -name '*.map' -o -name '*.d.ts' -o -name '*.d.cts' -o -name '*.musl.node' -o -name '*.abi*.node' |
     while read -r file; do rm "$file"; done
 )
+# The image is read-only, so it brings the server's compiled code. Node.js keeps it by its version
+# and the processor's features, and compiles as usual where they differ.
+if [ "$cpu" = "$(node -p process.arch)" ]; then
+  NODE_COMPILE_CACHE_PORTABLE=1 "$folder/app/bin/etcd-ts" server --help >/dev/null
+  chmod -R a+rX "$folder/app/node_modules/.cache"
+fi
 for name in etcd etcdctl; do
   ln -s etcd-ts "$folder/app/bin/$name"
   ln -s /app/bin/etcd-ts "$folder/links/$name"

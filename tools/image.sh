@@ -85,6 +85,10 @@ trap 'buildah rm "$container" >/dev/null' EXIT
 for program in server operator; do
   buildah run "$container" -- /app/bin/etcd-ts "$program" --help >/dev/null
 done
+if [ "$arch" = "$own_arch" ]; then
+  said=$(buildah run --env NODE_DEBUG_NATIVE=COMPILE_CACHE "$container" -- /app/bin/etcd-ts server --help 2>&1)
+  grep -q 'lmdb.* was accepted' <<<"$said" || { echo "image: its compiled code is not used" >&2; exit 1; }
+fi
 buildah rmi --prune >/dev/null 2>&1 || true
 rm -f "$out"
 buildah push --quiet "$name" "docker-archive:$out:$name"
