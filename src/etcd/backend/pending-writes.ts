@@ -19,8 +19,8 @@ import { type ValuePlace, viewOf } from './value-place.ts';
  *
  * A value's length of −1 says that the key is deleted. A new value of the same key goes to a new
  * place, so that it can be rolled back. Later transactions reuse the places of short values. A long
- * value that replaces another gets a chunk of its own, which is dropped as soon as no rollback needs
- * it: one transaction may rewrite a list of long keys thousands of times.
+ * value that replaces another gets a chunk of its own, which is dropped as soon as no rollback
+ * needs it: one transaction may rewrite a list of long keys thousands of times.
  */
 const Field = {
   hash: 0,

@@ -119,7 +119,8 @@ function voteText(core: Core, m: Message, what: string): string {
   const name = m.type === MessageType.MsgPreVote ? 'MsgPreVote' : 'MsgVote';
   const own = `logterm: ${core.log.lastTerm}, index: ${core.log.lastIndex}`;
   return (
-    `${idText(core.id)} [${own}, vote: ${idText(core.vote)}] ${what} ${name} from ` +
-    `${idText(m.from)} [logterm: ${m.logTerm}, index: ${m.index}] at term ${core.term}`
+    `${idText(core.id)} [${own}, vote: ${idText(core.vote)}] ${what} ${name} ` +
+    `${what === 'cast' ? 'for' : 'from'} ${idText(m.from)} ` +
+    `[logterm: ${m.logTerm}, index: ${m.index}] at term ${core.term}`
   );
 }
