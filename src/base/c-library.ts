@@ -18,7 +18,7 @@ export function withCLibrary<T>(use: (ffi: typeof Ffi) => T): T | undefined {
 
 /** Node would warn on standard error, amid the log, that an interface is experimental. */
 export function withoutWarnings<T>(use: () => T): T {
-  // oxlint-disable-next-line typescript/unbound-method -- It is put back, not called.
+  // oxlint-disable-next-line typescript/unbound-method -- It is only saved, to be restored.
   const emit = process.emitWarning;
   process.emitWarning = () => {};
   try {

@@ -96,7 +96,8 @@ export function comparePlaced(
 
 /** Up to this length a loop is faster than a call into the runtime. */
 const loopBytesMax = 32;
-// oxlint-disable-next-line typescript/unbound-method -- It is called on a source.
+// Looked up once, because the global `Buffer` is a getter that would run for every copy.
+// oxlint-disable-next-line typescript/unbound-method -- `copyBytes` passes the source as `this`.
 const copyNatively: Buffer['copy'] = Buffer.prototype.copy;
 
 export function copyBytes(

@@ -6,7 +6,7 @@ import { ValuePlace, viewOf } from '../backend/value-place.ts';
 import { type IndexUpdate, isTombstoneRecord } from '../mvcc/index-record.ts';
 import { type KeyIndex, putGrave, shortKeyBytesMax } from '../mvcc/key-index.ts';
 
-/** Where an import writes. Keys and values are given as places, since views cost as much as the rest. */
+/** Where an import writes. Keys and values come as places, which saves a view for each. */
 export interface ImportTarget {
   /** For every bucket but the history and the index. */
   readonly txn: PointTxn;

@@ -1,4 +1,5 @@
 import { broken } from '../../base/assert.ts';
+import { comparePlaced } from '../../base/cursor.ts';
 import {
   type Bucket,
   backendKeyBytesMax,
@@ -366,12 +367,7 @@ export class PendingWrites implements Changes {
     const bytes = this.#chunks[this.#fields[base + Field.keyChunk] as number] as Buffer;
     const start = this.#fields[base + Field.keyStart] as number;
     const length = this.#fields[base + Field.keyLength] as number;
-    const end = Math.min(length, keyLength);
-    for (let i = 0; i < end; i++) {
-      const difference = (bytes[start + i] as number) - (key[keyStart + i] as number);
-      if (difference !== 0) return difference;
-    }
-    return length - keyLength;
+    return comparePlaced(bytes, start, length, key, keyStart, keyLength);
   }
 
   /** Returns the chunks to the pool, which invalidates all views. */

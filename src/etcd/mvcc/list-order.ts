@@ -33,12 +33,10 @@ export function arrange(
   // Values were read for sorting and must now be removed from a `keys_only` response.
   const dropsValues = query.keysOnly && query.sortTarget === RangeRequest_SortTarget.VALUE;
   if (dropsValues) return { chunks: entries.map(keyOnly), length, isCut };
-  allocating?.(shortBytes(entries));
-  return {
-    chunks: suitsViews(entries, chunks) ? viewsOf(entries) : together(entries),
-    length,
-    isCut,
-  };
+  const bytes = shortBytes(entries);
+  allocating?.(bytes);
+  const isViewed = suitsViews(length, bytes, sizeOf(chunks));
+  return { chunks: isViewed ? viewsOf(entries) : together(entries), length, isCut };
 }
 
 /**
@@ -47,13 +45,9 @@ export function arrange(
  */
 const viewed = { entriesMax: 10_000, entryBytesMin: 128, shareMin: 0.5 };
 
-function suitsViews(entries: readonly EntryFields[], chunks: readonly Uint8Array[]): boolean {
-  if (entries.length > viewed.entriesMax) return false;
-  const bytesMin = Math.max(
-    viewed.entryBytesMin * entries.length,
-    viewed.shareMin * sizeOf(chunks),
-  );
-  return shortBytes(entries) >= bytesMin;
+function suitsViews(count: number, bytes: number, listBytes: number): boolean {
+  const bytesMin = Math.max(viewed.entryBytesMin * count, viewed.shareMin * listBytes);
+  return count <= viewed.entriesMax && bytes >= bytesMin;
 }
 
 function viewsOf(entries: readonly EntryFields[]): Uint8Array[] {
