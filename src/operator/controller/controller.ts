@@ -1,5 +1,4 @@
 import type { Clock } from '../../base/clock.ts';
-import { whenAllIsRead } from '../../base/end-of-turn.ts';
 import { messageOf } from '../../base/error-text.ts';
 import type { Log } from '../../base/log.ts';
 import { mentions } from '../../etcd/errors.ts';
@@ -146,7 +145,7 @@ export class Controller {
     this.#backups.start(signal);
     const stopVigil = clock.every(VIGIL_MS, () => {
       for (const [key, tended] of this.#tended) {
-        this.#guarded(key, () => tended.isUneasy && this.#lookForDeadLeader(key, tended));
+        this.#whenCaughtUp(key, tended, () => tended.isUneasy && this.#failOver(tended));
       }
     });
     await aborted(signal);
@@ -412,9 +411,15 @@ export class Controller {
   #lookForDeadLeader(key: string, tended: TendedCluster): void {
     if (tended.isLookedAt) return;
     tended.isLookedAt = true;
-    whenAllIsRead(() => {
+    this.#whenCaughtUp(key, tended, () => {
       tended.isLookedAt = false;
-      if (this.#tended.get(key) === tended) this.#guarded(key, () => this.#failOver(tended));
+      this.#failOver(tended);
+    });
+  }
+
+  #whenCaughtUp(key: string, tended: TendedCluster, work: () => unknown): void {
+    tended.connections.whenCaughtUp(() => {
+      if (this.#tended.get(key) === tended) this.#guarded(key, work);
     });
   }
 

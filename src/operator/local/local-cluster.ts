@@ -204,6 +204,11 @@ export class LocalCluster {
     await this.#security.askForUsers();
   }
 
+  /** Runs `work` once the members' pending reports are read. */
+  whenCaughtUp(work: () => void): void {
+    this.#streams.whenCaughtUp(work);
+  }
+
   observe(): Observed {
     const instances = [...this.#supervisors.values()].map((supervisor) => {
       const one = supervisor.observed();

@@ -2,7 +2,6 @@ import { existsSync, mkdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { destination } from 'pino';
 import { systemClock } from '../../base/clock.ts';
-import { whenAllIsRead } from '../../base/end-of-turn.ts';
 import { messageOf } from '../../base/error-text.ts';
 import { jsonLog } from '../../base/log.ts';
 import { printable, printableLines } from '../../base/printable.ts';
@@ -413,7 +412,7 @@ class Up {
   #lookForDeadLeader(): void {
     if (this.#isLookedAt) return;
     this.#isLookedAt = true;
-    whenAllIsRead(() => {
+    this.#local.whenCaughtUp(() => {
       this.#isLookedAt = false;
       this.#failOver();
     });

@@ -147,21 +147,28 @@ test('closed streams neither reconnect nor report changes', async () => {
   assert.deepEqual([opened.length, changes.count, streams.observed().length], [1, before, 0]);
 });
 
-test('a member is silent only while the operator runs', () => {
+test('a member is silent only for the time in which the operator ran and read its input', async () => {
   const { streams, clock, last } = setUp();
   const silenceMs = (): number => {
     const report = streams.observed()[0]?.last;
     return clock.wallMs() - (report?.receivedMs ?? NaN);
   };
+  const catchUp = (): Promise<void> => new Promise((resolve) => streams.whenCaughtUp(resolve));
   streams.setTargets([target('1')]);
   last().report(9n, 2);
   for (let looks = 0; looks < 7; looks += 1) {
     clock.advance(100);
+    await catchUp();
     assert.equal(silenceMs(), (looks + 1) * 100);
   }
   last().report(9n, 2);
-  clock.advance(20_000);
-  assert.ok(silenceMs() < 200, 'the process was stopped: what came meanwhile is not read yet');
+  const beganBefore = catchUp();
+  clock.standStill(20_000);
+  assert.equal(silenceMs(), 0, 'a pass goes on before anything is read');
+  await beganBefore;
+  assert.equal(silenceMs(), 0, 'the stall came after the sockets were read');
+  await catchUp();
+  assert.equal(silenceMs(), 150);
 });
 
 test('a stream that needs a login reconnects soon after logins work again', async () => {

@@ -1,4 +1,5 @@
 import type { Clock } from '../../base/clock.ts';
+import { whenAllIsRead } from '../../base/end-of-turn.ts';
 import type { ObserveResponse } from '../../etcd/proto/generated/etcdtspb.ts';
 import type { FailoverReport, ObservedStream } from '../model/observed.ts';
 import { asksForUser, isAuthRefusal } from './guarded-member.ts';
@@ -48,6 +49,8 @@ export class FailoverStreams {
   readonly #onChange: () => void;
   readonly #streams = new Map<string, Stream>();
   readonly #running: RunningTime;
+  /** Every report that arrived before this running time has been read. */
+  #caughtUpMs = 0;
 
   constructor(
     clock: Clock,
@@ -75,18 +78,25 @@ export class FailoverStreams {
   }
 
   /**
-   * Returns the streams' state; call it ten times a second. Reports age only while the operator
-   * runs: after a stall, timers fire before pending reports are read, and a healthy leader would
-   * otherwise look silent.
+   * Runs `work` once the reports that have arrived are read; call it ten times a second. Reports
+   * age only here. After a stall, timers and passes run before pending reports are read, and a
+   * healthy leader would otherwise look silent to them.
    */
+  whenCaughtUp(work: () => void): void {
+    const runningMs = this.#running.read();
+    whenAllIsRead(() => {
+      this.#caughtUpMs = runningMs;
+      work();
+    });
+  }
+
   observed(): readonly ObservedStream[] {
     const nowMs = this.#clock.wallMs();
-    const runningMs = this.#running.read();
     return [...this.#streams.values()].map(({ target, state, last }) => {
       const { memberName, instanceUid } = target;
       if (last === undefined) return { memberName, instanceUid, state, last };
       const { heardMs, ...report } = last;
-      const receivedMs = nowMs - (runningMs - heardMs);
+      const receivedMs = nowMs - Math.max(0, this.#caughtUpMs - heardMs);
       return { memberName, instanceUid, state, last: { ...report, receivedMs } };
     });
   }

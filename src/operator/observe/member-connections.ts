@@ -50,6 +50,10 @@ export class MemberConnections {
     return this.#streams.observed();
   }
 
+  whenCaughtUp(work: () => void): void {
+    this.#streams.whenCaughtUp(work);
+  }
+
   setTargets(targets: readonly StreamTarget[]): void {
     this.#targets = targets;
     this.#streams.setTargets(targets);
