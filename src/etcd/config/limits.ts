@@ -268,8 +268,10 @@ export const limits = Object.freeze({
   /** Longest wait between two attempts to dial a stream, milliseconds (etcd's rate limit). */
   peerRedialMsMax: 100,
   // write-ahead log
-  /** etcd's segment size. It also bounds the time to read one file at startup. */
-  walSegmentBytes: 64_000_000,
+  /** A quarter of etcd's segment, because every start verifies and rewrites the last one. */
+  walSegmentBytes: 16_000_000,
+  /** The size to which earlier versions filled a segment. */
+  walFormerSegmentBytes: 64_000_000,
   /** etcd's `--max-wals`: obsolete segments kept for inspection. */
   walSegmentsKeptDefault: 5,
   /** Zeros written per fsync when preallocating a segment; bounds the delay for an append. */

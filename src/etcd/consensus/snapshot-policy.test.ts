@@ -222,3 +222,18 @@ test('a few large entries get a marker, so that a restart does not load them all
   assert.deepEqual(markers(), ['marker 2', 'marker 4'], 'a burst does not wait for the timer');
   await policy.stop();
 });
+
+test('a stop leaves a marker only behind a long log that every member has', async () => {
+  const stepsOfStop = async (replicatedIndex: number | undefined, mib: number, failAt = '') => {
+    const { applied, done, raft, policy } = setUp({ failAt });
+    applied(7, mib);
+    raft.replicatedIndex = replicatedIndex;
+    await policy.stop();
+    return done;
+  };
+  assert.deepEqual(await stepsOfStop(7, 5), ['checkpoint 7', 'marker 7']);
+  assert.deepEqual(await stepsOfStop(6, 5), [], 'a member lags');
+  assert.deepEqual(await stepsOfStop(undefined, 5), [], 'a follower cannot know');
+  assert.deepEqual(await stepsOfStop(7, 1), [], 'a new member can still join by the log');
+  assert.deepEqual(await stepsOfStop(7, 5, 'checkpoint 7'), ['checkpoint 7']);
+});

@@ -73,10 +73,23 @@ export class SnapshotPolicy {
     this.#stopStep = this.#options.clock.every(CHECKPOINT_STEP_MS, () => this.#step());
   }
 
-  /** Waits for a running checkpoint, so that the state can be closed. */
+  /**
+   * Waits for a running checkpoint, so that the state can be closed. Entries that every member has
+   * get a marker, because the next start would load them for nothing.
+   */
   async stop(): Promise<void> {
     this.#stopStep?.();
     await this.#running;
+    const { raft, state, log } = this.#options;
+    const position = state.position();
+    const isUnneeded = (raft.replicatedIndex ?? 0) >= position.index;
+    if (!isUnneeded || this.#bytesSinceMarker < REPLICATED_BYTES_MAX) return;
+    try {
+      await state.checkpoint();
+      await this.saveMarker(position);
+    } catch (error) {
+      log.warn('failed to save a last snapshot; the next start reads more of the log', { error });
+    }
   }
 
   /** Called after each batch; `bytes` is what its entries hold in memory. */

@@ -3,7 +3,7 @@ import type { DiskFile } from '../io/disk.ts';
 
 const READ_BYTES = 1024 * 1024;
 /** Room in front of each read, for the start of a record that the previous chunk has cut. */
-const HEAD_BYTES = 16 * 1024;
+const HEAD_BYTES = 128 * 1024;
 
 /** Reads each byte of a file once, in order. One read runs while the previous chunk is in use. */
 export class ChunkReader {

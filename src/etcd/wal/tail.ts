@@ -66,9 +66,10 @@ function isWhole({ end }: Replayed): boolean {
 }
 
 function canStay(replayed: Replayed, segmentBytes: number): boolean {
+  const { filledBytes } = replayed.end;
+  const madeBytes = filledBytes === limits.walFormerSegmentBytes ? filledBytes : segmentBytes;
   // The last write may have gone beyond the size that the file was filled to.
-  const isFilled = replayed.offset <= segmentBytes && segmentBytes <= replayed.end.filledBytes;
-  return isFilled && isWhole(replayed);
+  return replayed.offset <= madeBytes && madeBytes <= filledBytes && isWhole(replayed);
 }
 
 async function maybeRewriteAsRead(

@@ -502,3 +502,19 @@ test('entries survive the reuse of buffers, and all of a large segment is writte
     assert.ok(end > 7_000_000, `rewritten up to ${end}`);
   }
 });
+
+test("an earlier version's longer segment is opened in place and cut at the next write", async () => {
+  const { disk, wal } = await newWal({ segmentBytes: limits.walFormerSegmentBytes });
+  await wal.append(entries(1, 30, 1, 100), state(1, 30), true);
+  await wal.close();
+  const lines: string[] = [];
+  const opened = await reopen(loggingDisk(disk, lines));
+  assert.doesNotMatch(lines.join('\n'), /\.tmp/, 'a copy would have to fit into memory');
+  await opened.wal.append([entry(31)], undefined, true);
+  await opened.wal.append([entry(32)], undefined, true);
+  await opened.wal.close();
+  const [first, second] = (await disk.list(DIR)).filter((name) => name.endsWith('.wal'));
+  assert.equal(second, '0000000000000001-0000000000000020.wal');
+  assert.ok((await (await disk.open(`${DIR}/${first}`, 'read')).size()) < 8_192);
+  assert.equal((await reopen(disk)).entries.length, 32);
+});

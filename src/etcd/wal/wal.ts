@@ -88,6 +88,8 @@ export class Wal {
   readonly #isSyncing: boolean;
   /** Marks imply that the file was zero-filled, so an unfilled file gets no marks. */
   #marksSyncs: boolean;
+  /** The last segment was found at the start, so it may be longer than a segment. */
+  #isTailFound = true;
   #waiting: Append[] = [];
   #flushing: Promise<void> | undefined;
   #releasing: Promise<void> = Promise.resolve();
@@ -385,14 +387,16 @@ export class Wal {
   }
 
   /**
-   * Rotates to the next segment. The old one is truncated and synced first, because only the last
-   * file may end torn. The new one is renamed once its header is durable, so every named segment
-   * starts intact. A crash in between leaves a `.tmp` file and the old tail.
+   * Rotates to the next segment. The old one must end with its last record and be synced first,
+   * because only the last file may end torn. The new one is renamed once its header is durable, so
+   * every named segment starts intact. A crash in between leaves a `.tmp` file and the old tail.
+   * Appends wait meanwhile, and each step costs them a turn of the event loop.
    */
   async #cut(): Promise<void> {
     const old = this.#tail;
-    await old.truncate(this.#offset);
-    await this.#sync(old);
+    if (this.#isTailFound) await old.truncate(this.#offset);
+    if (this.#isTailFound || !this.#isSynced()) await this.#sync(old);
+    this.#isTailFound = false;
     const segment = segmentOf(this.#nextSeq(), this.#lastIndex + 1);
     const { file, path } = await this.#pipeline.take(segment.seq);
     this.#marksSyncs = this.#isSyncing;
@@ -407,7 +411,8 @@ export class Wal {
     await this.#disk.rename(path, `${this.#dir}/${segment.name}`);
     await this.#disk.syncDir(this.#dir);
     this.#segments.push(segment);
-    await old.close();
+    // Its bytes are durable, so a failure to close it changes nothing.
+    this.#releasing = this.#releasing.then(() => old.close()).catch(() => {});
   }
 
   #nextSeq(): number {

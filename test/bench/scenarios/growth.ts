@@ -1,4 +1,4 @@
-import { closeSync, openSync, readdirSync, readSync } from 'node:fs';
+import { closeSync, fstatSync, openSync, readdirSync, readSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { keyAt, putPath, putRequests, runWrites, valueAt } from '../keyspace.ts';
@@ -19,8 +19,8 @@ import {
 import type { Target } from '../target.ts';
 import { measureRange } from './range.ts';
 
-/** Nine tenths of a log segment, which has 64 MB on both servers. */
-const fullSegmentBytes = 57_600_000;
+/** The share of a log segment that counts as full. Go etcd's has 64 MB, ours 16. */
+const fullShare = 0.9;
 const idleMs = 7_000;
 
 /** Memory and size on disk are read right after the restart. */
@@ -40,20 +40,20 @@ async function restartOnFullSegment(target: Target, scale: Scale): Promise<Figur
   const requests = putRequests(keys, { value: valueAt(0, 100) });
   const write = (n: number) => runWrites(target, [target.endpoint], putPath, crowd, n, requests);
   await write(keys);
-  for (let rounds = 0; !lastSegmentReaches(target, keysAt(scale, fullSegmentBytes)); rounds += 1) {
-    if (rounds === 50) throw new Error('the last log segment does not fill');
-    await write(10_000);
+  for (let rounds = 0; !scale.isQuick && !isLastSegmentFull(target); rounds += 1) {
+    if (rounds === 100) throw new Error('the last log segment does not fill');
+    await write(5_000);
   }
   return await restart(target);
 }
 
 /** Segments are preallocated with zeros, so a file's size does not show how full it is. */
-function lastSegmentReaches(target: Target, offset: number): boolean {
+function isLastSegmentFull(target: Target): boolean {
   const folder = join(target.folder, 'm1/member/wal');
   const names = readdirSync(folder).filter((name) => name.endsWith('.wal'));
   const file = openSync(join(folder, names.sort().at(-1) ?? ''), 'r');
   const sample = Buffer.alloc(8_192);
-  readSync(file, sample, { position: offset });
+  readSync(file, sample, { position: Math.floor(fullShare * fstatSync(file).size) });
   closeSync(file);
   return sample.some((byte) => byte !== 0);
 }
