@@ -4,8 +4,8 @@
  *   node tools/bundle.ts [FOLDER]     default: dist
  */
 import { copyFileSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { build, type Metafile } from 'esbuild';
+import { basename, join, resolve } from 'node:path';
+import { build, type Metafile, type Plugin } from 'esbuild';
 
 const folder = process.argv[2] ?? 'dist';
 
@@ -23,31 +23,81 @@ const banner =
 /** Programs and threads. */
 const entries = ['start', 'cli', 'embedded', 'embedded-member', 'etcd/snap/trailer-thread'];
 
-const { metafile } = await build({
-  entryPoints: entries.map((name) => `src/${name}.ts`),
-  entryNames: '[name]',
-  outdir: folder,
-  bundle: true,
-  splitting: true,
-  format: 'esm',
-  platform: 'node',
-  target: 'node22.13',
-  legalComments: 'none',
-  logLevel: 'warning',
-  metafile: true,
-  external,
-  banner: { js: banner },
-});
-writeFileSync(join(folder, 'licenses.txt'), licensesOf(metafile));
+/**
+ * Loads some of Node's modules at their first use instead of at their import. A restart needs none
+ * of them, and they would take a seventh of its time until the first line of the program runs.
+ */
+const lazyBuiltins: Plugin = {
+  name: 'lazy-builtins',
+  setup(bundler) {
+    const filter = /^node:(crypto|zlib|child_process|dns\/promises|util)$/;
+    bundler.onResolve({ filter }, ({ path, importer, kind }) => {
+      const isOurs = importer.startsWith(resolve('src'));
+      return isOurs && kind === 'import-statement' ? { path, namespace: 'lazy' } : undefined;
+    });
+    bundler.onLoad({ filter, namespace: 'lazy' }, ({ path }) => ({
+      contents: `for (const name of ${JSON.stringify(Object.keys(process.getBuiltinModule(path) ?? {}))}) {
+        const get = () => process.getBuiltinModule('${path}')[name];
+        Object.defineProperty(exports, name, { get, enumerable: true });
+      }`,
+    }));
+  },
+};
+
+/** Points the command line at the server's own bundle. */
+const serverApart: Plugin = {
+  name: 'server-apart',
+  setup(bundler) {
+    const filter = /^\.\/etcd\/main\.ts$/;
+    bundler.onResolve({ filter }, () => ({ path: './server.js', external: true }));
+  },
+};
+
+async function bundle(entryPoints: Record<string, string>, plugins: Plugin[]): Promise<Metafile> {
+  const { metafile } = await build({
+    entryPoints,
+    outdir: folder,
+    bundle: true,
+    splitting: true,
+    format: 'esm',
+    platform: 'node',
+    target: 'node22.13',
+    legalComments: 'none',
+    logLevel: 'warning',
+    metafile: true,
+    external,
+    plugins,
+    banner: { js: banner },
+  });
+  return metafile;
+}
+
+const programs = Object.fromEntries(entries.map((name) => [basename(name), `src/${name}.ts`]));
+// Code shared with the other programs would split the server into two dozen files.
+const bundles = [
+  await bundle(programs, [serverApart]),
+  await bundle({ server: 'src/etcd/main.ts' }, [lazyBuiltins]),
+];
+for (const path of bundles.flatMap(({ outputs }) => Object.keys(outputs))) keepToAscii(path);
+writeFileSync(join(folder, 'licenses.txt'), licensesOf(bundles));
 copyFileSync('src/embedded-api.ts', join(folder, 'embedded.d.ts'));
+
+/**
+ * Escapes what esbuild leaves in comments and regular expressions. V8 keeps a file's source, and
+ * one character beyond Latin-1 makes it take two bytes for each.
+ */
+function keepToAscii(path: string): void {
+  const escaped = (char: string): string => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`;
+  writeFileSync(path, readFileSync(path, 'utf8').replaceAll(/[\u0080-\uffff]/g, escaped));
+}
 
 /**
  * Collects the licences of the bundled packages, which must ship with every copy. Identical texts
  * appear once.
  */
-function licensesOf({ inputs }: Metafile): string {
+function licensesOf(built: readonly Metafile[]): string {
   const packages = new Set<string>();
-  for (const path of Object.keys(inputs)) {
+  for (const path of built.flatMap(({ inputs }) => Object.keys(inputs))) {
     const found = /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path);
     if (found !== null) packages.add(found[0]);
   }

@@ -10,6 +10,11 @@ export const systemRandom: Random = {
   below: (limit) => Math.floor((randomBytes(4).readUInt32LE(0) / 0x1_0000_0000) * limit),
 };
 
+/** For timeouts, which need no secrecy. It spares a start the loading of `node:crypto`. */
+export const plainRandom: Random = {
+  below: (limit) => Math.floor(Math.random() * limit),
+};
+
 /** Mulberry32: small, fast and the same on every machine. For simulation and tests, not for secrets. */
 export function seededRandom(seed: number): Random {
   let state = seed >>> 0;

@@ -74,7 +74,7 @@ export class LayeredTxn implements WriteTxn, PinnedRead {
     hash: number,
     place: ValuePlace,
   ): boolean {
-    for (const { writes } of cache.layers) {
+    for (const { writes } of cache.consult()) {
       const id = writes.find(bucket, key, hash);
       if (id >= 0) return writes.placeOf(id, place);
     }

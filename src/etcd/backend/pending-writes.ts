@@ -105,6 +105,12 @@ export class ChunkPool {
     if (table.slots.length <= pooledSlotsMax) this.#tables.set(table.slots.length, table);
   }
 
+  /** Leaves all that is free to the garbage collector. */
+  clear(): void {
+    this.#free.length = 0;
+    this.#tables.clear();
+  }
+
   give(chunks: readonly Buffer[]): void {
     for (const chunk of chunks) {
       if (chunk.length === chunkBytes && this.#free.length < this.#chunksMax)

@@ -44,10 +44,18 @@ export class ReadCache {
   readonly #bytesMax: number;
   /** Whether the first layer is writable. Layers adopted from commits are frozen. */
   #isOpen = false;
+  /** Bytes committed since the last lookup. */
+  #unreadBytes = 0;
 
   constructor(pool: ChunkPool, bytesMax: number) {
     this.#pool = pool;
     this.#bytesMax = bytesMax;
+  }
+
+  /** Returns the layers for a lookup, which shows that the cache is of use. */
+  consult(): readonly Layer[] {
+    this.#unreadBytes = 0;
+    return this.layers;
   }
 
   /** Adds a value read from the store. The key must be neither cached nor pending. */
@@ -58,7 +66,10 @@ export class ReadCache {
   /** Must be called for every commit, in order. */
   committed(layer: Layer): void {
     const { writes } = layer;
-    if (writes.bytes > oversizeMax * this.#bytesMax) {
+    // A load that only writes would fill the cache for nothing.
+    const isUnused = this.#unreadBytes > this.#bytesMax;
+    this.#unreadBytes += writes.bytes;
+    if (isUnused || writes.bytes > oversizeMax * this.#bytesMax) {
       // Every cached value may be outdated by this commit.
       for (const dropped of this.layers.splice(0)) dropped.release();
       return;

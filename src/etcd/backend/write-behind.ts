@@ -32,6 +32,7 @@ export class WriteBehindBackend implements FileBackend {
   readonly #clock: Clock;
   readonly #partChangesMax: number;
   readonly #backlogBytes: number;
+  readonly #pool: ChunkPool;
   readonly #history: Lane;
   readonly #keys: Lane;
   readonly #view: LayeredTxn;
@@ -55,6 +56,7 @@ export class WriteBehindBackend implements FileBackend {
     // A key's record in the history is several times as large as the one in the index.
     this.#history = new Lane(pool, historyBytes, (2 * cacheBytes) / 3);
     this.#keys = new Lane(pool, memoryShare(keysBytes, 1 / 64, memoryBytes), cacheBytes / 3);
+    this.#pool = pool;
     this.#below = below;
     this.#clock = clock;
     this.#view = new LayeredTxn(below.latest, this.#history, this.#keys);
@@ -188,6 +190,7 @@ export class WriteBehindBackend implements FileBackend {
       await this.#clock.after(limits.pendingWriteMs, this.#closing.signal);
       if (wholeCommits === this.#wholeCommits) await this.drain();
       this.#isTimed = false;
+      if (this.#history.isEmpty && this.#keys.isEmpty) this.#pool.clear();
       this.#afterWrite();
     } catch {
       // Either `close` takes over the commit, or the failure has been stored.

@@ -389,7 +389,7 @@ export const limits = Object.freeze({
    * Pool of free 64 KiB output blocks: up to `max` under load (a thousand watchers of a busy key),
    * and `kept` when idle.
    */
-  http2FreeBlocks: { max: 256, kept: 64 },
+  http2FreeBlocks: { max: 256, kept: 16 },
   /** A connection with this much unsent and no progress for `http2StalledMs` is closed. */
   http2StalledBytes: 1024 * 1024,
   http2StalledMs: 300_000,

@@ -3,7 +3,7 @@ import type { Clock } from '../../base/clock.ts';
 import { humanBytes } from '../../base/human-bytes.ts';
 import type { Log } from '../../base/log.ts';
 import { memoryShare } from '../../base/memory-share.ts';
-import { systemRandom } from '../../base/random.ts';
+import { plainRandom } from '../../base/random.ts';
 import type { Boot } from '../bootstrap/boot.ts';
 import { type Config, requestTimeoutMs } from '../config/config.ts';
 import { limits } from '../config/limits.ts';
@@ -210,7 +210,7 @@ function createRaft(config: Config, boot: Boot, applied: AppliedPosition): Raft 
     electionTicks: config.electionTimeoutTicks,
     heartbeatTicks: 1,
     preVote: config.preVote,
-    random: systemRandom,
+    random: plainRandom,
   });
   return new Raft(
     { ...settings, tellsCommitAtOnce: false },
