@@ -87,7 +87,8 @@ copyFileSync('src/embedded-api.ts', join(folder, 'embedded.d.ts'));
  * one character beyond Latin-1 makes it take two bytes for each.
  */
 function keepToAscii(path: string): void {
-  const escaped = (char: string): string => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`;
+  const escaped = (char: string): string =>
+    `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`;
   writeFileSync(path, readFileSync(path, 'utf8').replaceAll(/[\u0080-\uffff]/g, escaped));
 }
 

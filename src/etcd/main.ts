@@ -35,7 +35,7 @@ const stopWithStdinVariable = 'ETCDTS_STOP_WITH_STDIN';
 /** Timeout for stopping after a failure; the failed component may never close. */
 const FAILED_STOP_MS = 5_000;
 /** By this time the work that only a start does is over. */
-const STARTED_MS = 3_000;
+const STARTED_MS = 1_000;
 
 /** `etcd-ts server`: flags, signals and exit codes; nothing else. Returns the exit code. */
 export async function runServer(argv: readonly string[]): Promise<number> {

@@ -156,13 +156,13 @@ export class Applier {
     timing: Pick<RequestTiming, 'applied'> = untimed,
   ): readonly AppliedEntry[] {
     if (entries.length === 0) return [];
-    const { backend, store } = this.#state;
+    const { store } = this.#state;
     const sizeBytes = this.#sizeForQuota(entries);
     const applied: AppliedEntry[] = [];
     const scheduled: Scheduled[] = [];
     let { index, term } = this.#applied;
     let changes = 0;
-    backend.write((txn) => {
+    store.write((txn) => {
       const { answerBytesMax = limits.answerBytesMax } = this.#options;
       const context = new ApplyContext(this.#state, store.begin(txn), nowMs, answerBytesMax);
       const batch = { context, isAwaited, ownRequest, sizeBytes, timing, scheduled };

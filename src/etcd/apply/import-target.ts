@@ -4,7 +4,8 @@ import type { BulkLoad } from '../backend/bulk-load.ts';
 import { hashKey } from '../backend/pending-writes.ts';
 import { ValuePlace, viewOf } from '../backend/value-place.ts';
 import { type IndexUpdate, isTombstoneRecord } from '../mvcc/index-record.ts';
-import { type KeyIndex, putGrave, shortKeyBytesMax } from '../mvcc/key-index.ts';
+import { type KeyIndex, putGrave } from '../mvcc/key-index.ts';
+import { shortKeyBytesMax } from '../mvcc/long-keys.ts';
 
 /** Where an import writes. Keys and values come as places, which saves a view for each. */
 export interface ImportTarget {

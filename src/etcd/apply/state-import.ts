@@ -69,6 +69,10 @@ export class Importer {
   }
 
   step(target: ImportTarget, size: ImportStep): void {
+    this.index.gathering(target.txn, () => this.#step(target, size));
+  }
+
+  #step(target: ImportTarget, size: ImportStep): void {
     const name = this.#names[0] as Bucket | 'key';
     this.#entries ??= placedEntries(this.#source, name);
     const entry = this.#entries;

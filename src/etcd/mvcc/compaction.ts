@@ -162,10 +162,12 @@ class Compaction {
     this.#credit -= batch.length;
     if (feed !== undefined) await ahead.indexOf(batch.filter(([key]) => mainOf(key) <= job.from));
     backend.read((txn) => {
-      for (const [key, record] of batch) {
-        if (feed !== undefined) feedRecord(txn, index, job, feed, key, record);
-        this.#noteDoomed(key, record);
-      }
+      index.gathering(txn, () => {
+        for (const [key, record] of batch) {
+          if (feed !== undefined) feedRecord(txn, index, job, feed, key, record);
+          this.#noteDoomed(key, record);
+        }
+      });
     });
     return next;
   }
@@ -189,7 +191,7 @@ class Compaction {
 
   /** Returns false if the job was stopped. */
   async #deleteDoomed(): Promise<boolean> {
-    const { backend, batch, timed } = this.#context;
+    const { backend, index, batch, timed } = this.#context;
     const batchMax = batch?.recordsMax ?? Number.POSITIVE_INFINITY;
     const doomed = this.#doomed.take();
     while (this.#doomed.size > 0) {
@@ -201,7 +203,9 @@ class Compaction {
       await this.#context.ahead.keysOf(records.filter((record) => record.isTombstone));
       const beganMs = timed?.clock.monotonicMs() ?? 0;
       backend.write((txn) => {
-        for (const record of records) this.#delete(txn, record);
+        index.gathering(txn, () => {
+          for (const record of records) this.#delete(txn, record);
+        });
       });
       timed?.meter.paused(timed.clock.monotonicMs() - beganMs);
       this.#batched += length;

@@ -54,17 +54,12 @@ async function hashPass(
   const feed = new HashFeed();
   const end = historyKey(Math.max(revision + 1, 0), 0);
   let anyAlive = false;
-  let from: Uint8Array | undefined = historyKey(0, 0);
-  while (from !== undefined) {
-    let next: Uint8Array | undefined;
-    const stepMax = Math.min(recordsPerStep, await ahead.records(from));
+  /** Returns where the next step starts; undefined after the last. */
+  const step = (start: Uint8Array, stepMax: number): Uint8Array | undefined => {
     let seen = 0;
     let bytes = 0;
-    for (const [key, record] of pin.range('history', from, end)) {
-      if (seen === stepMax || bytes > bytesPerStep) {
-        next = key;
-        break;
-      }
+    for (const [key, record] of pin.range('history', start, end)) {
+      if (seen === stepMax || bytes > bytesPerStep) return key;
       seen += 1;
       bytes += record.length;
       const main = mainOf(key);
@@ -80,7 +75,13 @@ async function hashPass(
       if (main <= compactRevision && onlyAlive && !alive) continue;
       feed.record(main, sub, tombstone, keyValue);
     }
-    from = next;
+    return undefined;
+  };
+  let from: Uint8Array | undefined = historyKey(0, 0);
+  while (from !== undefined) {
+    const start: Uint8Array = from;
+    const stepMax = Math.min(recordsPerStep, await ahead.records(start));
+    from = index.gathering(pin, () => step(start, stepMax));
     await yieldToLoop();
   }
   return { hash: feed.sum(), anyAlive };

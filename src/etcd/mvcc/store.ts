@@ -307,6 +307,11 @@ export class MvccStore {
 
   // The applier's side: inside a backend transaction.
 
+  /** Runs `work` as one backend transaction. */
+  write(work: (txn: WriteTxn) => void): void {
+    this.#backend.write((txn) => this.#index.gathering(txn, () => work(txn)));
+  }
+
   /** Returns the writer for one backend transaction. Call its `next` before each request. */
   begin(txn: WriteTxn): MvccWriteTxn {
     return new MvccWriteTxn(txn, this.#index, this);
