@@ -24,8 +24,8 @@ const banner =
 const entries = ['start', 'cli', 'embedded', 'embedded-member', 'etcd/snap/trailer-thread'];
 
 /**
- * Loads some of Node's modules at their first use instead of at their import. A restart needs none
- * of them, and they would take a seventh of its time until the first line of the program runs.
+ * Loads some of Node's modules at their first use instead of at their import. They are slow to
+ * load, and a restart needs none of them for its first answer.
  */
 const lazyBuiltins: Plugin = {
   name: 'lazy-builtins',
@@ -35,12 +35,14 @@ const lazyBuiltins: Plugin = {
       const isOurs = importer.startsWith(resolve('src'));
       return isOurs && kind === 'import-statement' ? { path, namespace: 'lazy' } : undefined;
     });
-    bundler.onLoad({ filter, namespace: 'lazy' }, ({ path }) => ({
-      contents: `for (const name of ${JSON.stringify(Object.keys(process.getBuiltinModule(path) ?? {}))}) {
+    bundler.onLoad({ filter, namespace: 'lazy' }, ({ path }) => {
+      const names = Object.keys(process.getBuiltinModule(path) ?? {});
+      const contents = `for (const name of ${JSON.stringify(names)}) {
         const get = () => process.getBuiltinModule('${path}')[name];
         Object.defineProperty(exports, name, { get, enumerable: true });
-      }`,
-    }));
+      }`;
+      return { contents };
+    });
   },
 };
 

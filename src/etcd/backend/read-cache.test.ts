@@ -11,7 +11,7 @@ const bytesMax = 20_000;
 /** Returns undefined on a cache miss. */
 function found(cache: ReadCache, key: Uint8Array): string | undefined {
   const hash = hashKey('index', key);
-  for (const { writes } of cache.layers) {
+  for (const { writes } of cache.consult()) {
     const id = writes.find('index', key, hash);
     if (id < 0) continue;
     const value = writes.valueOf(id);
@@ -78,4 +78,23 @@ void test('a commit far larger than the cache is not kept, and leaves no outdate
   assert.equal(found(cache, utf8Bytes('k')), undefined);
   cache.fill('index', utf8Bytes('k'), utf8Bytes('new'));
   assert.equal(found(cache, utf8Bytes('k')), 'new');
+});
+
+void test('a cache that is not read stays empty, and never returns a replaced value', () => {
+  const pool = new ChunkPool(8);
+  const cache = new ReadCache(pool, bytesMax);
+  const key = utf8Bytes('key');
+  const commit = (value: string): void => {
+    const layer = new Layer(pool);
+    layer.writes.set('index', key, utf8Bytes(value));
+    layer.writes.set('index', utf8Bytes('filler'), new Uint8Array(bytesMax / 4));
+    layer.committed = true;
+    cache.committed(layer);
+    layer.freeWhenUnused();
+  };
+  for (let i = 0; i < 10; i++) commit(`unread ${i}`);
+  assert.equal(bytesOf(cache), 0);
+  assert.equal(found(cache, key), undefined);
+  commit('wanted');
+  assert.equal(found(cache, key), 'wanted');
 });

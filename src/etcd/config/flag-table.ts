@@ -41,7 +41,7 @@ export const flagTable: readonly Flag[] = [
     'HTTP-only URLs; listen-client-urls then serve only gRPC.',
   ),
   member('enable-grpc-gateway', 'bool', 'true', 'Serve the JSON gateway, /v3/.'),
-  member('max-wals', 'uint', '5', 'WAL files to keep, 0 for all of them.'),
+  member('max-wals', 'uint', '5', 'WAL files of 16 MB to keep, 0 for all of them.'),
   member(
     'quota-backend-bytes',
     'int',
