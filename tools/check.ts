@@ -1,4 +1,7 @@
-/** `npm run check`: runs and times every required check, showing output only for failures. */
+/**
+ * `npm run check`: runs and times every required check, showing output only for failures.
+ * `--without-tests` leaves the unit tests to `npm test`.
+ */
 import { spawn } from 'node:child_process';
 
 type Step = { readonly name: string; readonly command: readonly string[] };
@@ -12,7 +15,9 @@ const lanes: readonly (readonly Step[])[] = [
     { name: 'lint', command: ['oxlint'] },
     { name: 'types', command: ['tsc', '-p', '.'] },
   ],
-  [{ name: 'unit tests', command: ['node', 'tools/unit.ts'] }],
+  process.argv.includes('--without-tests')
+    ? []
+    : [{ name: 'unit tests', command: ['node', 'tools/unit.ts'] }],
 ];
 
 const failed: string[] = [];

@@ -121,11 +121,20 @@ step('most volumes are gone: the status says so, and what to type', async (t) =>
   const names = [...leader, ...members.filter(({ isLeader }) => !isLeader)].map(({ name }) => name);
   const beganMs = performance.now();
   await loseVolumes(namespace, names.slice(0, 2));
-  const [typed = ''] = await advice('QuorumLost');
+  await advice('QuorumLost');
   printTime(t, 'from the loss to the command in the status', beganMs);
   assert.equal((await statusOf())?.phase, 'QuorumLost');
   const typedMs = performance.now();
-  await command('sh', '-c', typed);
+  // A command holds for the facts that it was printed with, and those may still be settling.
+  await until('the recovery begins', async () => {
+    const { recovery } = (await statusOf()) ?? {};
+    const phase = recovery?.quorumLoss?.phase;
+    if (phase === undefined) return recovery?.dataLoss !== undefined;
+    if (phase !== 'WaitingForConfirmation') return true;
+    const typed = /kubectl annotate .*$/.exec((await conditionOf('QuorumLost'))?.message ?? '');
+    if (typed !== null) await command('sh', '-c', typed[0]);
+    return false;
+  });
   // Kill the operators in the middle of the recovery; their successors must finish it.
   await kubectl('delete', 'pods', '--all', '-n', operatorNamespace, '--grace-period=0', '--force');
   await until('a leader again', async () => (await statusOf())?.recovery?.dataLoss !== undefined);

@@ -170,6 +170,11 @@ step(
       return (found?.count ?? 0) > (failover?.count ?? 0) && found;
     });
     assert.equal(now.leader, leaderID);
+    // The failover is recorded before a pass has seen that the member is down.
+    await until('the killed member serves again', async () => {
+      const client = await clientOf(pod, 5_000);
+      return await writer.ledger.complaints(client).finally(() => client.close());
+    });
     await settled(3);
   },
   nodeShell.length > 0,
