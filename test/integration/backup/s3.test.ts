@@ -109,8 +109,11 @@ const isSecondPart = (url = ''): boolean => url.includes('partNumber=2');
 
 function refuse(answer: ServerResponse, status: number, code: string): true {
   const words = `<Code>${code}</Code><Message>no more</Message>`;
-  answer.writeHead(status, { 'content-type': 'application/xml', connection: 'close' });
-  answer.end(`<?xml version="1.0"?><Error>${words}</Error>`);
+  // Closing with an unread body resets the connection, which may overtake the answer.
+  answer.req.resume().once('end', () => {
+    answer.writeHead(status, { 'content-type': 'application/xml', connection: 'close' });
+    answer.end(`<?xml version="1.0"?><Error>${words}</Error>`);
+  });
   return true;
 }
 
