@@ -88,7 +88,7 @@ export class Wal {
   readonly #isSyncing: boolean;
   /** Marks imply that the file was zero-filled, so an unfilled file gets no marks. */
   #marksSyncs: boolean;
-  /** The last segment was found at the start, so it may be longer than a segment. */
+  /** True until the first rotation: a segment from before may be longer than ours are. */
   #isTailFound = true;
   #waiting: Append[] = [];
   #flushing: Promise<void> | undefined;
