@@ -1,4 +1,4 @@
-import { compareBytes, concatBytes, emptyBytes } from '../../base/bytes.ts';
+import { compareBytes, concatBytes, emptyBytes, latin1Text } from '../../base/bytes.ts';
 import { EtcdError } from '../errors.ts';
 import { encodeWatchResponse, type WatchResponseInit } from '../proto/generated/etcdserverpb.ts';
 import type { EventRun, RunPart } from './event-run.ts';
@@ -265,12 +265,9 @@ export class WatchStream {
 /** etcd's range rules for watches: an empty key means the smallest key, `\0` as end means no end. */
 function watchTarget(key: Uint8Array, rangeEnd: Uint8Array): WatchTarget | undefined {
   const from = key.length === 0 ? Uint8Array.of(0) : key;
-  if (rangeEnd.length === 0) return { kind: 'key', key: from };
-  if (rangeEnd.length === 1 && rangeEnd[0] === 0) {
-    return { kind: 'range', range: { from, to: undefined } };
-  }
-  if (compareBytes(from, rangeEnd) >= 0) return undefined;
-  return { kind: 'range', range: { from, to: rangeEnd } };
+  if (rangeEnd.length === 0) return latin1Text(from);
+  if (rangeEnd.length === 1 && rangeEnd[0] === 0) return { from, to: undefined };
+  return compareBytes(from, rangeEnd) < 0 ? { from, to: rangeEnd } : undefined;
 }
 
 /** Follows the watch id in every fragment but the last. */

@@ -4,7 +4,8 @@ import type { Watcher } from './watcher.ts';
 
 /** The synced watchers, found by the key of a change: a map for single keys, a tree for ranges. */
 export class WatcherGroup {
-  readonly #byKey = new Map<string, Set<Watcher>>();
+  /** Most keys have one watcher, and a set would be larger than that. */
+  readonly #byKey = new Map<string, Watcher | Set<Watcher>>();
   readonly #byRange = new RangeTree<Watcher>();
   #size = 0;
 
@@ -14,33 +15,28 @@ export class WatcherGroup {
 
   add(watcher: Watcher): void {
     this.#size += 1;
-    if (watcher.target.kind === 'range') {
-      this.#byRange.add(watcher.target.range, watcher);
-      return;
-    }
-    const key = latin1Text(watcher.target.key);
-    const watchers = this.#byKey.get(key);
-    if (watchers === undefined) this.#byKey.set(key, new Set([watcher]));
-    else watchers.add(watcher);
+    const { target } = watcher;
+    if (typeof target !== 'string') return this.#byRange.add(target, watcher);
+    const found = this.#byKey.get(target);
+    if (found instanceof Set) found.add(watcher);
+    else this.#byKey.set(target, found === undefined ? watcher : new Set([found, watcher]));
   }
 
   remove(watcher: Watcher): void {
     this.#size -= 1;
-    if (watcher.target.kind === 'range') {
-      this.#byRange.remove(watcher.target.range, watcher);
-      return;
-    }
-    const key = latin1Text(watcher.target.key);
-    const watchers = this.#byKey.get(key);
-    watchers?.delete(watcher);
-    if (watchers?.size === 0) this.#byKey.delete(key);
+    const { target } = watcher;
+    if (typeof target !== 'string') return this.#byRange.remove(target, watcher);
+    const found = this.#byKey.get(target);
+    if (found instanceof Set) found.delete(watcher);
+    if (found instanceof Set ? found.size === 0 : found === watcher) this.#byKey.delete(target);
   }
 
   /** Visits every watcher that covers the key. The group must not change meanwhile. */
   visitCovering(key: Uint8Array, visit: (watcher: Watcher) => void): void {
     if (this.#byKey.size > 0) {
-      const watchers = this.#byKey.get(latin1Text(key));
-      if (watchers !== undefined) for (const watcher of watchers) visit(watcher);
+      const found = this.#byKey.get(latin1Text(key));
+      if (found instanceof Set) for (const watcher of found) visit(watcher);
+      else if (found !== undefined) visit(found);
     }
     if (!this.#byRange.isEmpty) this.#byRange.visitContaining(key, visit);
   }

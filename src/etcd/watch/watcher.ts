@@ -4,10 +4,8 @@ import type { KeyRange } from './range-tree.ts';
 import type { WatchedChange } from './watch-store.ts';
 import type { WatchStream } from './watch-stream.ts';
 
-/** The key or range being watched. */
-export type WatchTarget =
-  | { readonly kind: 'key'; readonly key: Uint8Array }
-  | { readonly kind: 'range'; readonly range: KeyRange };
+/** A range, or one key as Latin-1 text, which takes a fraction of a byte array's memory. */
+export type WatchTarget = KeyRange | string;
 
 export type WatcherOptions = {
   readonly prevKv: boolean;
@@ -29,6 +27,16 @@ export type WatcherOptions = {
  * - waiting: as catching-up, but its stream cannot take more; it costs nothing meanwhile.
  */
 export type WatcherState = 'synced' | 'catching-up' | 'waiting' | 'gone';
+
+/** Every stream counts its ids up from 0, so the first ones share their encodings. */
+const sharedIdFields = Array.from<Uint8Array | undefined>({ length: 1_024 });
+
+function idFieldOf(id: bigint): Uint8Array {
+  // Copied, because a long-lived view would keep the encoder's whole slab alive.
+  const encode = (): Uint8Array => encodeWatchResponse({ watchId: id }).slice();
+  if (id < 0n || id >= sharedIdFields.length) return encode();
+  return (sharedIdFields[Number(id)] ??= encode());
+}
 
 export class Watcher {
   readonly id: bigint;
@@ -56,16 +64,16 @@ export class Watcher {
     target: WatchTarget,
     startRevision: number,
     nextRevision: number,
-    options: WatcherOptions,
+    { prevKv, noPut, noDelete, progressNotify, fragment }: WatcherOptions,
   ) {
     this.id = id;
-    // Copied, because a long-lived view would keep the encoder's whole slab alive.
-    this.idField = encodeWatchResponse({ watchId: id }).slice();
+    this.idField = idFieldOf(id);
     this.stream = stream;
     this.target = target;
     this.startRevision = startRevision;
     this.nextRevision = nextRevision;
-    this.options = options;
+    // The argument is the whole request, with its keys' buffers.
+    this.options = { prevKv, noPut, noDelete, progressNotify, fragment };
   }
 
   /** Whether its filters let the change through. */
