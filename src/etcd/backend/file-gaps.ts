@@ -20,8 +20,8 @@ export class FileGaps {
   readonly #fd: number;
   /** Pages below this number were written at least once. */
   #wholePages: number;
-  /** The buffer for `fillSome`, reused until `fillRest` ends the pass. */
-  #pages: Buffer | undefined;
+  /** The buffer for `fillSome`. A new one for every checkpoint would start full collections. */
+  #pages: WeakRef<Buffer> | undefined;
 
   constructor(fd: number, wholePages: number) {
     this.#fd = fd;
@@ -38,9 +38,9 @@ export class FileGaps {
    * transactions, which cannot be held back; if one ran, the pages are read again.
    */
   async fillSome(writes: () => number): Promise<void> {
-    this.#pages ??= Buffer.alloc(pagesAtOnce * pageBytes);
     // Pages past the end of the file are gaps too.
-    const pages = this.#pages.fill(0);
+    const pages = this.#pages?.deref()?.fill(0) ?? Buffer.alloc(pagesAtOnce * pageBytes);
+    this.#pages = new WeakRef(pages);
     const before = writes();
     const at = this.#wholePages * pageBytes;
     await readFile(this.#fd, pages, 0, pages.length, at);
@@ -50,7 +50,6 @@ export class FileGaps {
 
   /** Fills all remaining gaps synchronously. */
   fillRest(pageCount: number): void {
-    this.#pages = undefined;
     while (this.#wholePages < pageCount) {
       const pages = scratch.subarray(0, (pageCount - this.#wholePages) * pageBytes).fill(0);
       readSync(this.#fd, pages, 0, pages.length, this.#wholePages * pageBytes);

@@ -45,3 +45,14 @@ test('a long value that is rewritten again and again is held only a few times', 
     assert.ok(writes.bytes < 4 * value.length, `${writes.bytes} bytes after ${i} writes`);
   }
 });
+
+test('a trim drops the chunks that nothing took since the last one', () => {
+  const pool = new ChunkPool(4);
+  const chunks = [pool.take(), pool.take(), pool.take()];
+  pool.give(chunks);
+  pool.trim();
+  pool.give([pool.take(), pool.take()]);
+  pool.trim();
+  const reused = [pool.take(), pool.take(), pool.take()].map((chunk) => chunks.includes(chunk));
+  assert.deepEqual(reused, [true, true, false]);
+});

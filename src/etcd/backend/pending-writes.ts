@@ -80,6 +80,8 @@ const noTable: Table = { slots: new Int32Array(1), fields: new Int32Array(0) };
 export class ChunkPool {
   readonly #free: Buffer[] = [];
   readonly #chunksMax: number;
+  /** The number of chunks that have stayed free since the last `trim`. */
+  #spare = 0;
   /** One free table of each size. */
   readonly #tables = new Map<number, Table>();
 
@@ -88,7 +90,9 @@ export class ChunkPool {
   }
 
   take(): Buffer {
-    return this.#free.pop() ?? Buffer.allocUnsafeSlow(chunkBytes);
+    const chunk = this.#free.pop();
+    this.#spare = Math.min(this.#spare, this.#free.length);
+    return chunk ?? Buffer.allocUnsafeSlow(chunkBytes);
   }
 
   takeTable(slotCount: number): Table {
@@ -105,9 +109,16 @@ export class ChunkPool {
     if (table.slots.length <= pooledSlotsMax) this.#tables.set(table.slots.length, table);
   }
 
+  /** Leaves the chunks that were unused since the last call to the garbage collector. */
+  trim(): void {
+    this.#free.splice(0, this.#spare);
+    this.#spare = this.#free.length;
+  }
+
   /** Leaves all that is free to the garbage collector. */
   clear(): void {
     this.#free.length = 0;
+    this.#spare = 0;
     this.#tables.clear();
   }
 

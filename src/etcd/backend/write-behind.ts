@@ -191,6 +191,7 @@ export class WriteBehindBackend implements FileBackend {
       if (wholeCommits === this.#wholeCommits) await this.drain();
       this.#isTimed = false;
       if (this.#history.isEmpty && this.#keys.isEmpty) this.#pool.clear();
+      else this.#pool.trim();
       this.#afterWrite();
     } catch {
       // Either `close` takes over the commit, or the failure has been stored.

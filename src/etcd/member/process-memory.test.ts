@@ -14,12 +14,13 @@ import {
 const MIB = 1024 * 1024;
 
 function fakeProcess() {
-  const now = { anonymous: 200, heap: 20, buffers: 10, activeMs: 0 };
+  const now = { anonymous: 200, heap: 20, gaps: 2, buffers: 10, activeMs: 0 };
   const calls: string[] = [];
   const memory: ProcessMemory = {
     anonymousBytes: () => now.anonymous * MIB,
     heapBytes: () => now.heap * MIB,
     oldBytes: () => now.heap * MIB,
+    gapBytes: () => now.gaps * MIB,
     bufferBytes: () => now.buffers * MIB,
     activeMs: () => now.activeMs,
     collect: (mode) => void calls.push(mode),
@@ -101,6 +102,18 @@ test('a grown heap is collected once it has settled, and then left alone', () =>
   assert.deepEqual(callsWithin(60), ['trim', 'beside', 'trim']);
   now.heap = 60;
   assert.deepEqual(callsWithin(60), [], 'a large heap is left to V8');
+});
+
+test('a sparse heap is collected once, even if its gaps stay', () => {
+  const { now, memory, clock, callsWithin } = fakeProcess();
+  collectAfterGrowth(memory, clock);
+  assert.deepEqual(callsWithin(10), []);
+  now.gaps = 20;
+  assert.deepEqual(callsWithin(60), ['beside', 'trim']);
+  now.gaps = 2;
+  assert.deepEqual(callsWithin(10), []);
+  now.gaps = 20;
+  assert.deepEqual(callsWithin(60), ['beside', 'trim']);
 });
 
 test('a real collection beside the event loop ends, and frees old garbage', async () => {

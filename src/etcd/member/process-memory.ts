@@ -25,6 +25,7 @@ const OLD_GARBAGE = {
   checkMs: 250,
   growthBytes: 6 * MIB,
   settledBytes: MIB,
+  gapBytes: 12 * MIB,
   heapBytesMax: 48 * MIB,
 };
 const PRESSURE_CHECK_MS = 20;
@@ -41,6 +42,8 @@ export interface ProcessMemory {
   heapBytes(): number;
   /** The heap without its young generation. */
   oldBytes(): number;
+  /** The free parts of the old generation's pages. */
+  gapBytes(): number;
   /** Buffers outside the heap, dead ones included. */
   bufferBytes(): number;
   /** The total time that the event loop has worked. */
@@ -104,13 +107,15 @@ export function trimAfterGrowth(memory: ProcessMemory, clock: Clock): void {
 /**
  * Collects a small old generation when it has grown, buffers included, and then settled. A new load
  * promotes many requests until its code is optimized, and almost none after that, so V8 would keep
- * them and their buffers for minutes.
+ * them and their buffers for minutes. A collection that leaves large gaps is followed by another,
+ * because V8 compacts only the pages that it knew to be sparse beforehand.
  */
 export function collectAfterGrowth(memory: ProcessMemory, clock: Clock): void {
-  const { checkMs, growthBytes, settledBytes, heapBytesMax } = OLD_GARBAGE;
+  const { checkMs, growthBytes, settledBytes, gapBytes, heapBytesMax } = OLD_GARBAGE;
   let lastOldBytes = memory.oldBytes();
   let lastBytes = lastOldBytes + memory.bufferBytes();
   let floorBytes = lastBytes;
+  let gapFloorBytes = 0;
   let phase: 'watching' | 'collecting' | 'collected' = 'watching';
   clock.every(checkMs, () => {
     if (phase === 'collecting') return;
@@ -127,7 +132,11 @@ export function collectAfterGrowth(memory: ProcessMemory, clock: Clock): void {
     const hasGrown = Math.min(bytes, lastBytes) - floorBytes >= growthBytes;
     const isSettled = Math.abs(oldBytes - lastOldBytes) < settledBytes;
     [lastBytes, lastOldBytes] = [bytes, oldBytes];
-    if (!hasGrown || !isSettled || oldBytes > heapBytesMax) return;
+    const gaps = memory.gapBytes();
+    gapFloorBytes = Math.min(gapFloorBytes, gaps);
+    const isSparse = gaps - gapFloorBytes >= gapBytes;
+    if (!(hasGrown || isSparse) || !isSettled || oldBytes > heapBytesMax) return;
+    gapFloorBytes = gaps;
     phase = 'collecting';
     memory.collectBeside(() => (phase = 'collected'));
   });
@@ -197,11 +206,12 @@ export function collectUnderPressure(
 export function tuneCollector(): void {
   setFlagsFromString('--no-allocation-site-pretenuring');
   setFlagsFromString('--heap-growing-percent=50');
-  // Gives buffers room to grow in proportion to their size. Other versions may not know the flag,
-  // and would complain on standard error.
-  if (process.version.startsWith('v26.')) {
-    setFlagsFromString('--external-memory-accounted-in-global-limit');
-  }
+  // Other versions may not know the following flags, and would complain on standard error.
+  if (!process.version.startsWith('v26.')) return;
+  // Gives buffers room to grow in proportion to their size.
+  setFlagsFromString('--external-memory-accounted-in-global-limit');
+  // Returns the heap's empty pages to the system after a second instead of eight.
+  setFlagsFromString('--memory-pool-timeout=1');
 }
 
 /**
@@ -223,6 +233,11 @@ export class NodeMemory implements ProcessMemory {
   oldBytes(): number {
     const spaces = getHeapSpaceStatistics().filter((space) => !space.space_name.startsWith('new'));
     return spaces.reduce((sum, space) => sum + space.space_used_size, 0);
+  }
+
+  gapBytes(): number {
+    const old = getHeapSpaceStatistics().find((space) => space.space_name === 'old_space');
+    return old === undefined ? 0 : old.physical_space_size - old.space_used_size;
   }
 
   bufferBytes(): number {
