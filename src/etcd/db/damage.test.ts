@@ -104,3 +104,15 @@ test('a snapshot whose hash is wrong or missing is refused in etcdutl’s words'
   assert.equal(missing.err, 'Error: snapshot missing hash but --skip-hash-check=false\n');
   assert.deepEqual(readdirSync(dir).sort(), ['bare.db', 'wrong.db']);
 });
+
+test('a snapshot that was cut says so, wherever the cut is', async (t) => {
+  const dir = folder(t);
+  const cut = join(dir, 'cut.db');
+  // The second length looks like a whole file with its hash.
+  for (const length of [snapshot.length - 33, 2 * 4096 + 32, 2 * 4096]) {
+    writeFileSync(cut, snapshot.subarray(0, length));
+    const { err } = await db('restore', cut, `--data-dir=${join(dir, 'data')}`);
+    assert.match(err, /^Error: (snapshot missing hash|expected sha256) .*: the file is cut\n$/);
+  }
+  assert.deepEqual(readdirSync(dir), ['cut.db']);
+});

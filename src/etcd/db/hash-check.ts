@@ -2,6 +2,7 @@ import { statSync } from 'node:fs';
 import { memoryLimit } from '../../base/memory-share.ts';
 import type { Progress } from '../../base/progress.ts';
 import { nodeDisk } from '../io/node-disk.ts';
+import { openBbolt } from '../snap/bbolt-reader.ts';
 import { checkTrailer, checkTrailerAside, type SnapshotCheck } from '../snap/snapshot-file.ts';
 import { DbRefusal } from './command.ts';
 
@@ -27,11 +28,11 @@ export async function withHashCheck<T>(
   if (skipsHashCheck) return await read();
   const hasMemory = (memoryLimit() ?? Infinity) >= asideMemoryBytesMin;
   if (!hasMemory || statSync(path).size < asideFileBytesMin) {
-    refuseWrong(await checkTrailer(nodeDisk, path, progress));
+    refuseWrong(path, await checkTrailer(nodeDisk, path, progress));
     return await read();
   }
   const stop = new AbortController();
-  const checking = checkTrailerAside(path).then(refuseWrong);
+  const checking = checkTrailerAside(path).then((check) => refuseWrong(path, check));
   checking.catch((error: unknown) => stop.abort(error));
   try {
     return await read(stop.signal);
@@ -40,13 +41,24 @@ export async function withHashCheck<T>(
   }
 }
 
-/** The messages are etcdutl's. */
-function refuseWrong(check: SnapshotCheck): void {
+/** The messages are etcdutl's. A cut file adds that cause, because skipping the check cannot help. */
+function refuseWrong(path: string, check: SnapshotCheck): void {
   if (check.kind === 'no-trailer') {
-    throw new DbRefusal('snapshot missing hash but --skip-hash-check=false');
+    throw new DbRefusal('snapshot missing hash but --skip-hash-check=false', damageOf(path));
   }
   if (check.kind === 'wrong') {
-    throw new DbRefusal(`expected sha256 ${goBytes(check.expected)}, got ${goBytes(check.found)}`);
+    const message = `expected sha256 ${goBytes(check.expected)}, got ${goBytes(check.found)}`;
+    throw new DbRefusal(message, damageOf(path));
+  }
+}
+
+/** Why the file does not open as a database, if it does not. */
+function damageOf(path: string): ErrorOptions {
+  try {
+    openBbolt(path).close();
+    return {};
+  } catch (cause) {
+    return { cause };
   }
 }
 
