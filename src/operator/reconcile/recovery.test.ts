@@ -137,7 +137,11 @@ test('the status reports the possible data loss until a user accepts it', () => 
 
 test('an old confirmation does not apply to a later loss', () => {
   const annotations = { [recoverAnnotation]: wordOf(pass(two)) };
-  assert.match(doing(pass(two, { annotations, lastIndex: 701 })), /^wait: no quorum/);
+  const later = pass(two, { annotations, lastIndex: 701 });
+  assert.match(doing(later), /^wait: no quorum/);
+  assert.match(messageOf(later, 'QuorumLost'), /The code in the annotation is not that of main-1/);
+  assert.ok(messageOf(later, 'QuorumLost').endsWith(`=${wordOf(later)}`));
+  assert.doesNotMatch(messageOf(pass(two), 'QuorumLost'), /code in the annotation/);
 });
 
 test('the policy starts a recovery after the grace window, or disables it', () => {

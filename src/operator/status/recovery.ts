@@ -93,7 +93,12 @@ function lossAdvice({ cluster, picture }: PlanInput, loss: QuorumLossStatus): st
   if (cluster.spec.recovery?.quorumLoss.policy === 'Disabled') {
     return `${what}. spec.recovery.quorumLoss.policy is Disabled: the cluster is not recovered from ${rest}`;
   }
-  return `${what}. To go on with ${rest}: ${annotate(cluster, recoverAnnotation, confirmation)}`;
+  const stale =
+    cluster.metadata.annotations[recoverAnnotation] === undefined
+      ? ''
+      : ` The code in the annotation is not that of ${survivor}'s present log.`;
+  const command = annotate(cluster, recoverAnnotation, confirmation);
+  return `${what}.${stale} To go on with ${rest}: ${command}`;
 }
 
 function costOf(cluster: EtcdCluster, loss: DataLossStatus): string {
