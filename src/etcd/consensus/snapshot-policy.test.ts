@@ -237,3 +237,16 @@ test('a stop leaves a marker only behind a long log that every member has', asyn
   assert.deepEqual(await stepsOfStop(7, 1), [], 'a new member can still join by the log');
   assert.deepEqual(await stepsOfStop(7, 5, 'checkpoint 7'), ['checkpoint 7']);
 });
+
+test('a stop leaves a marker behind many small entries, once the log’s start is gone', async () => {
+  const stepsOfStop = async (index: number, firstIndex: number) => {
+    const { applied, done, raft, policy } = setUp({ snapshotCount: 10_000 });
+    applied(index);
+    Object.assign(raft, { firstIndex, replicatedIndex: index });
+    await policy.stop();
+    return done;
+  };
+  assert.deepEqual(await stepsOfStop(1_000, 2), ['checkpoint 1000', 'marker 1000']);
+  assert.deepEqual(await stepsOfStop(999, 2), []);
+  assert.deepEqual(await stepsOfStop(1_000, 1), []);
+});

@@ -42,6 +42,9 @@ const FOLLOWER_BYTES_MAX = 24 * 1024 * 1024;
  */
 const MARKER_BYTES = 16 * 1024 * 1024;
 
+/** A start loads fewer entries faster than a stop writes their marker. */
+const LAST_MARKER_ENTRIES_MIN = 1_000;
+
 /**
  * Decides when the state is forced to disk and how much log is kept. The order is what makes it
  * safe: state synced, then the WAL marker synced, then old WAL segments released. A crash between
@@ -75,7 +78,8 @@ export class SnapshotPolicy {
 
   /**
    * Waits for a running checkpoint, so that the state can be closed. Entries that every member has
-   * get a marker, because the next start would load them for nothing.
+   * get a marker, because the next start would load them for nothing. A short log that still has its
+   * first entry is kept for early joiners.
    */
   async stop(): Promise<void> {
     this.#stopStep?.();
@@ -83,7 +87,10 @@ export class SnapshotPolicy {
     const { raft, state, log } = this.#options;
     const position = state.position();
     const isUnneeded = (raft.replicatedIndex ?? 0) >= position.index;
-    if (!isUnneeded || this.#bytesSinceMarker < REPLICATED_BYTES_MAX) return;
+    const isLong =
+      this.#bytesSinceMarker >= REPLICATED_BYTES_MAX ||
+      (raft.firstIndex > 1 && position.index - this.#snapshotted >= LAST_MARKER_ENTRIES_MIN);
+    if (!isUnneeded || !isLong) return;
     try {
       await state.checkpoint();
       await this.saveMarker(position);
