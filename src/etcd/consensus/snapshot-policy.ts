@@ -78,8 +78,8 @@ export class SnapshotPolicy {
 
   /**
    * Waits for a running checkpoint, so that the state can be closed. Entries that every member has
-   * get a marker, because the next start would load them for nothing. A short log that still has its
-   * first entry is kept for early joiners.
+   * get a marker, because the next start would load them for nothing. A short log that still has
+   * its first entry is kept for early joiners.
    */
   async stop(): Promise<void> {
     this.#stopStep?.();
