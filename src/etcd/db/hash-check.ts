@@ -41,7 +41,7 @@ export async function withHashCheck<T>(
   }
 }
 
-/** The messages are etcdutl's. A cut file adds that cause, because skipping the check cannot help. */
+/** The messages are etcdutl's. A cut file adds that cause, since skipping the check cannot help. */
 function refuseWrong(path: string, check: SnapshotCheck): void {
   if (check.kind === 'no-trailer') {
     throw new DbRefusal('snapshot missing hash but --skip-hash-check=false', damageOf(path));
