@@ -1,5 +1,6 @@
 import { broken } from '../../base/assert.ts';
 import { comparePlaced } from '../../base/cursor.ts';
+import { FreeBuffers } from '../../base/free-buffers.ts';
 import {
   type Bucket,
   backendKeyBytesMax,
@@ -78,21 +79,16 @@ const noTable: Table = { slots: new Int32Array(1), fields: new Int32Array(0) };
 
 /** Recycles chunks and tables, so that sustained writing does not allocate. */
 export class ChunkPool {
-  readonly #free: Buffer[] = [];
-  readonly #chunksMax: number;
-  /** The number of chunks that have stayed free since the last `trim`. */
-  #spare = 0;
+  readonly #free: FreeBuffers;
   /** One free table of each size. */
   readonly #tables = new Map<number, Table>();
 
   constructor(chunksMax: number) {
-    this.#chunksMax = chunksMax;
+    this.#free = new FreeBuffers(chunkBytes, chunksMax);
   }
 
   take(): Buffer {
-    const chunk = this.#free.pop();
-    this.#spare = Math.min(this.#spare, this.#free.length);
-    return chunk ?? Buffer.allocUnsafeSlow(chunkBytes);
+    return this.#free.take();
   }
 
   takeTable(slotCount: number): Table {
@@ -111,22 +107,17 @@ export class ChunkPool {
 
   /** Leaves the chunks that were unused since the last call to the garbage collector. */
   trim(): void {
-    this.#free.splice(0, this.#spare);
-    this.#spare = this.#free.length;
+    this.#free.trim(0);
   }
 
   /** Leaves all that is free to the garbage collector. */
   clear(): void {
-    this.#free.length = 0;
-    this.#spare = 0;
+    this.#free.trim(0, Infinity);
     this.#tables.clear();
   }
 
   give(chunks: readonly Buffer[]): void {
-    for (const chunk of chunks) {
-      if (chunk.length === chunkBytes && this.#free.length < this.#chunksMax)
-        this.#free.push(chunk);
-    }
+    for (const chunk of chunks) this.#free.give(chunk);
   }
 }
 

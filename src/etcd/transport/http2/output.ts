@@ -1,4 +1,5 @@
 import type { Duplex } from 'node:stream';
+import { FreeBuffers } from '../../../base/free-buffers.ts';
 import { limits } from '../../config/limits.ts';
 
 /*
@@ -13,31 +14,23 @@ const noBlock = Buffer.alloc(0);
 
 /** A pool of output blocks, shared by all connections of the server. */
 export class OutputBlocks {
-  readonly #free: Buffer[] = [];
-  /** The number of blocks that have stayed free since the last `trim`. */
-  #spare = 0;
+  readonly #free = new FreeBuffers(BLOCK_BYTES, limits.http2FreeBlocks.max);
 
   get freeCount(): number {
-    return this.#free.length;
+    return this.#free.count;
   }
 
   take(bytes: number): Buffer {
-    if (bytes > BLOCK_BYTES) return Buffer.allocUnsafeSlow(bytes);
-    const block = this.#free.pop();
-    this.#spare = Math.min(this.#spare, this.#free.length);
-    return block ?? Buffer.allocUnsafeSlow(BLOCK_BYTES);
+    return bytes > BLOCK_BYTES ? Buffer.allocUnsafeSlow(bytes) : this.#free.take();
   }
 
   give(block: Buffer): void {
-    if (block.length !== BLOCK_BYTES) return;
-    if (this.#free.length < limits.http2FreeBlocks.max) this.#free.push(block);
+    this.#free.give(block);
   }
 
   /** Releases the blocks that were unused since the last call, except for a small reserve. */
-  trim(spare = this.#spare): void {
-    const surplus = this.#free.length - limits.http2FreeBlocks.kept;
-    this.#free.splice(0, Math.max(0, Math.min(spare, surplus)));
-    this.#spare = this.#free.length;
+  trim(spare?: number): void {
+    this.#free.trim(limits.http2FreeBlocks.kept, spare);
   }
 }
 

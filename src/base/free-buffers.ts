@@ -1,0 +1,36 @@
+/** Buffers of one size that wait to be reused. The one given last is taken first. */
+export class FreeBuffers {
+  readonly #bytes: number;
+  readonly #countMax: number;
+  readonly #free: Buffer[] = [];
+  /** The number of buffers that have stayed free since the last `trim`. */
+  #spare = 0;
+
+  constructor(bytes: number, countMax: number) {
+    this.#bytes = bytes;
+    this.#countMax = countMax;
+  }
+
+  get count(): number {
+    return this.#free.length;
+  }
+
+  /** Allocates if none is free. The contents are arbitrary. */
+  take(): Buffer {
+    const buffer = this.#free.pop();
+    this.#spare = Math.min(this.#spare, this.#free.length);
+    return buffer ?? Buffer.allocUnsafeSlow(this.#bytes);
+  }
+
+  /** Ignores a buffer of another size, and one beyond `countMax`. */
+  give(buffer: Buffer): void {
+    if (buffer.length !== this.#bytes) return;
+    if (this.#free.length < this.#countMax) this.#free.push(buffer);
+  }
+
+  /** Drops `spare` buffers, by default those unused since the last call, but leaves `kept`. */
+  trim(kept: number, spare = this.#spare): void {
+    this.#free.splice(0, Math.max(0, Math.min(spare, this.#free.length - kept)));
+    this.#spare = this.#free.length;
+  }
+}
