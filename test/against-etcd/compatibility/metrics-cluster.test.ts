@@ -26,6 +26,8 @@ const notOurs =
 /** Metrics that etcd-ts exports before their first count, or that had nothing to count. */
 const notTheirs =
   /^(nodejs_|process_|etcd_ts_|etcd_network_(snapshot|server_stream|peer_((sent|received)_fail|round_trip)|disconnected)|etcd_debugging_server_alarms|etcd_server_learner_promote_failures)/;
+/** These have a series only once a peer was unreachable or has been probed. */
+const byChance = /^etcd_network_(peer_((sent|received)_fail|round_trip)|disconnected)/;
 
 function familiesOf(text: string): ReadonlyMap<string, Family> {
   const families = new Map<string, Family>();
@@ -73,6 +75,12 @@ function sums(texts: readonly string[], wanted: RegExp): ReadonlyMap<string, num
 /** Metrics that depend only on the requests, whichever member leads. */
 const deterministic =
   /^(etcd_server_(apply|request|range)_duration_seconds_count|grpc_server_(started|handled|msg_received|msg_sent)_total|grpc_server_handling_seconds_count|etcd_server_client_requests_total|etcd_mvcc_(put|delete|txn|range)_total|etcd_debugging_mvcc_(keys_total|events_total|total_put_size_in_bytes|db_compaction_keys_total|watcher_total|watch_stream_total)|etcd_debugging_lease_(granted_total|revoked_total|ttl_total_(count|sum))|etcd_server_health_success|etcd_server_healthchecks_total)$/;
+
+/**
+ * Members make these proposals by themselves, at any time: a leader that is elected before the last
+ * member listens sets the oldest cluster version, and raises it seconds later.
+ */
+const membersOwn = /="(ClusterVersionSet|ClusterMemberAttrSet)"/;
 
 async function work(twin: Twin): Promise<void> {
   const ask = async (path: string, request: object): Promise<void> => {
@@ -122,19 +130,10 @@ async function observe(kind: 'etcd' | 'etcd-ts') {
   const twin = new Twin(kind, cluster);
   try {
     await cluster.leader();
-    // Wait for the startup proposals: member attributes and the cluster version.
-    const settled = async () => {
+    const before = await until('all members export a cluster version', async () => {
       const texts = await scrape(cluster);
-      const isSettled = texts.every((text) => text.includes('etcd_cluster_version{'));
-      const applied = sums(texts, /^etcd_server_apply_duration_seconds_count$/);
-      const published = applied.get('{}');
-      return isSettled &&
-        published === undefined &&
-        [...applied.values()].reduce((a, n) => a + n, 0) >= 12
-        ? texts
-        : undefined;
-    };
-    const before = await until('the cluster is settled', settled);
+      return texts.every((text) => text.includes('etcd_cluster_version{')) && texts;
+    });
     await work(twin);
     // A linearizable read waits until its member has applied everything committed.
     for (const member of cluster.members) await cluster.client(member).get('x');
@@ -149,7 +148,7 @@ async function observe(kind: 'etcd' | 'etcd-ts') {
     const was = sums(before, deterministic);
     const grown = [...sums(after, deterministic)]
       .map(([name, now]) => [name, now - (was.get(name) ?? 0)] as const)
-      .filter(([, by]) => by !== 0);
+      .filter(([name, by]) => by !== 0 && !membersOwn.test(name));
     return { families: familiesOf(after[0] ?? ''), grown: new Map(grown) };
   } finally {
     await twin.close();
@@ -174,6 +173,7 @@ test('the same requests give the same metrics in clusters of three', { skip }, a
     for (const [name, family] of theirs.families) {
       const found = ours.families.get(name);
       if (notOurs.test(name) || found === undefined) continue;
+      if (byChance.test(name) && found.labels.size === 0) continue;
       for (const labels of family.labels) assert.ok(found.labels.has(labels), `${name}{${labels}}`);
       if (found.bounds.size > 0 || family.bounds.size > 0) {
         assert.deepEqual([...found.bounds], [...family.bounds], name);
