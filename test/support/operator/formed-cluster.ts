@@ -68,6 +68,8 @@ export class FormedCluster implements AsyncDisposable {
     await formed.passUntil('three workloads', () => names.every((name) => formed.workload(name)));
     formed.runPods();
     await formed.passUntil('a leader in the status', () => formed.status?.leaderID === '1');
+    // A stream that opens later misses what a test says, and begins with term 1.
+    await formed.passUntil('a stream to every member', () => etcd.streamCount === names.length);
     return formed;
   }
 

@@ -23,6 +23,7 @@ import {
 type Listed = { readonly name: string; readonly peerUrl: string };
 type Work = {
   readonly members: readonly Listed[];
+  /** Shared counts: the finished rounds of reports, then the streams that the last one reached. */
   readonly signal: Int32Array;
 };
 type Observer = {
@@ -47,7 +48,7 @@ export class ObservedMembers implements AsyncDisposable {
   }
 
   static async start(members: readonly Listed[]): Promise<ObservedMembers> {
-    const signal = new Int32Array(new SharedArrayBuffer(4));
+    const signal = new Int32Array(new SharedArrayBuffer(8));
     const worker = new Worker(new URL(import.meta.url), {
       workerData: { members, signal },
     });
@@ -56,6 +57,11 @@ export class ObservedMembers implements AsyncDisposable {
       worker.once('error', reject);
     });
     return new ObservedMembers(hosts, worker, signal);
+  }
+
+  /** How many streams the last `speak` reached. */
+  get streamCount(): number {
+    return Atomics.load(this.#signal, 1);
   }
 
   /** Blocks until every member has reported that it follows the first. The reports stay unread. */
@@ -84,6 +90,7 @@ if (!isMainThread && parentPort !== null) {
       parentPort?.close();
       return;
     }
+    Atomics.store(signal, 1, observers.size);
     void Promise.all([...observers].map((observer) => report(observer, term))).then(() => {
       Atomics.add(signal, 0, 1);
       Atomics.notify(signal, 0);
