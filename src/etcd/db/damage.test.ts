@@ -81,7 +81,7 @@ test('a damaged snapshot is read or refused with a reason, and leaves nothing be
       assert.ok(code === 0 || code === 1, `${argv.join(' ')}: ${code}`);
       if (code === 0) continue;
       refused += 1;
-      assert.match(err, /^Error: .*damaged\.db/, argv.join(' '));
+      assert.match(err, /^(Warning: .* its hash.*\n)?Error: .*damaged\.db/, argv.join(' '));
       assert.doesNotMatch(err, /undefined|\[object|NaN|RangeError|TypeError/, err);
       assert.ok(!existsSync(target), 'nothing is left of what was refused');
     }
@@ -103,6 +103,16 @@ test('a snapshot whose hash is wrong or missing is refused in etcdutl’s words'
   const missing = await db('restore', bare, into);
   assert.equal(missing.err, 'Error: snapshot missing hash but --skip-hash-check=false\n');
   assert.deepEqual(readdirSync(dir).sort(), ['bare.db', 'wrong.db']);
+});
+
+test('--skip-hash-check takes a snapshot with a wrong hash, and warns', async (t) => {
+  const dir = folder(t);
+  const wrong = join(dir, 'wrong.db');
+  writeFileSync(wrong, Buffer.from(snapshot).fill(0, snapshot.length - 32));
+  const into = `--data-dir=${join(dir, 'data')}`;
+  const { code, err } = await db('restore', wrong, '--skip-hash-check', into);
+  assert.equal(code, 0);
+  assert.match(err, /^Warning: the snapshot does not match its hash/);
 });
 
 test('a snapshot that was cut says so, wherever the cut is', async (t) => {

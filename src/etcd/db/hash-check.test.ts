@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { after, test } from 'node:test';
+import { silentLog } from '../../base/log.ts';
 import { noProgress } from '../../base/progress.ts';
 import { type HashedFile, withHashCheck } from './hash-check.ts';
 
@@ -15,7 +16,7 @@ const database = Buffer.alloc(32 * 1024 * 1024);
 
 function fileWith(name: string, trailer: Uint8Array): HashedFile {
   writeFileSync(`${root}/${name}`, Buffer.concat([database, trailer]));
-  return { path: `${root}/${name}`, skipsHashCheck: false, progress: noProgress };
+  return { path: `${root}/${name}`, skipsHashCheck: false, log: silentLog, progress: noProgress };
 }
 
 test('with a right hash, the reader decides the result', async () => {
@@ -42,4 +43,19 @@ test('a wrong hash is reported whether the reader ends before it, fails or goes 
 test('a large file without a hash is refused', async () => {
   const reading = withHashCheck(fileWith('bare', Buffer.alloc(0)), async () => {});
   await assert.rejects(reading, /snapshot missing hash/);
+});
+
+test('a skipped check warns of a wrong hash only, and never stops the reader', async () => {
+  for (const [trailer, warningCount] of [
+    [Buffer.alloc(32), 1],
+    [Buffer.alloc(0), 0],
+    [hash('sha256', database, 'buffer'), 0],
+  ] as const) {
+    const warnings: string[] = [];
+    const log = { ...silentLog, warn: (message: string) => void warnings.push(message) };
+    const file = { ...fileWith('skipped', trailer), skipsHashCheck: true, log };
+    const signal = await withHashCheck(file, async (given) => given);
+    assert.equal(signal?.aborted, false);
+    assert.equal(warnings.length, warningCount);
+  }
 });

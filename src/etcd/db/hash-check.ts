@@ -1,4 +1,5 @@
 import { statSync } from 'node:fs';
+import type { Log } from '../../base/log.ts';
 import { memoryLimit } from '../../base/memory-share.ts';
 import type { Progress } from '../../base/progress.ts';
 import { nodeDisk } from '../io/node-disk.ts';
@@ -10,29 +11,38 @@ import { DbRefusal } from './command.ts';
 const asideFileBytesMin = 32 * 1024 * 1024;
 const asideMemoryBytesMin = 256 * 1024 * 1024;
 
+const wrongHashWarning =
+  'the snapshot does not match its hash, and --skip-hash-check takes it anyway: keys or values ' +
+  'may be wrong. Use another copy if there is one';
+
 export type HashedFile = {
   readonly path: string;
   readonly skipsHashCheck: boolean;
+  readonly log: Log;
   readonly progress: Progress;
 };
 
 /**
  * Runs `read` on a snapshot, and rejects if the file's hash is missing or wrong. A large file is
  * hashed meanwhile, so what `read` has made counts only once this resolves. A wrong hash aborts the
- * signal, and is reported instead of whatever the damage did to `read`.
+ * signal, and is reported instead of whatever the damage did to `read`. With `skipsHashCheck` a
+ * wrong hash is only a warning.
  */
 export async function withHashCheck<T>(
-  { path, skipsHashCheck, progress }: HashedFile,
+  { path, skipsHashCheck, log, progress }: HashedFile,
   read: (signal?: AbortSignal) => Promise<T>,
 ): Promise<T> {
-  if (skipsHashCheck) return await read();
+  const judge = (check: SnapshotCheck): void => {
+    if (!skipsHashCheck) refuseWrong(path, check);
+    else if (check.kind === 'wrong') log.warn(wrongHashWarning);
+  };
   const hasMemory = (memoryLimit() ?? Infinity) >= asideMemoryBytesMin;
   if (!hasMemory || statSync(path).size < asideFileBytesMin) {
-    refuseWrong(path, await checkTrailer(nodeDisk, path, progress));
+    judge(await checkTrailer(nodeDisk, path, progress));
     return await read();
   }
   const stop = new AbortController();
-  const checking = checkTrailerAside(path).then((check) => refuseWrong(path, check));
+  const checking = checkTrailerAside(path).then(judge);
   checking.catch((error: unknown) => stop.abort(error));
   try {
     return await read(stop.signal);

@@ -79,7 +79,8 @@ export async function restoreSnapshot(call: DbCall, history?: LaterHistory): Pro
   const dir = await NewDataDir.begin(nodeDisk, wanted.dataDir, wanted.walDir);
   try {
     await assertFile(path);
-    const file = { path, skipsHashCheck: wanted.skipsHashCheck, progress: call.progress };
+    const { log, progress } = call;
+    const file = { path, skipsHashCheck: wanted.skipsHashCheck, log, progress };
     const revision = await withHashCheck(file, (signal) =>
       fill(call, dir, identity, { bump: wanted.bump, history }, signal),
     );
@@ -87,7 +88,7 @@ export async function restoreSnapshot(call: DbCall, history?: LaterHistory): Pro
     await makeLog(dir, identity);
     await dir.finish();
     if (hasFormerIds) {
-      call.log.warn(
+      log.warn(
         'the ids are those of the former cluster: with an --initial-cluster-token of its own ' +
           'this cluster would reject the former members',
       );
