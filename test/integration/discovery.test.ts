@@ -48,13 +48,14 @@ async function start(
   return { server, endpoint };
 }
 
-async function namesOf(t: TestContext, endpoint: string, count: number): Promise<string[]> {
+/** Until a member has applied the others' names, it lists them without one or with a number. */
+async function waitForNames(t: TestContext, endpoint: string): Promise<void> {
   const client = new EtcdClient(endpoint);
   t.after(() => client.close());
-  return await until('every member has published its name', async () => {
+  await until(`${endpoint} lists all three members by name`, async () => {
     const { members } = await client.memberList();
-    const names = members.map(({ name }) => name).filter((name) => name !== '');
-    return names.length === count && names.sort();
+    assert.deepEqual(members.map(({ name }) => name).sort(), ['m0', 'm1', 'm2']);
+    return true;
   });
 }
 
@@ -67,9 +68,7 @@ for (const serviceKind of ['etcd', 'etcd-ts'] as const) {
       const kinds: readonly ServerKind[] = ['etcd-ts', 'etcd', 'etcd-ts'];
       const started = await Promise.all(kinds.map((kind, i) => start(t, kind, `m${i}`, flags)));
       await Promise.all(started.map(({ server }) => server.waitFor(readyWords)));
-      for (const { endpoint } of started) {
-        assert.deepEqual(await namesOf(t, endpoint, 3), ['m0', 'm1', 'm2']);
-      }
+      for (const { endpoint } of started) await waitForNames(t, endpoint);
       for (const kind of ['etcd', 'etcd-ts'] as const) {
         const { server } = await start(t, kind, 'late', flags);
         assert.equal(await server.ended(), 1);
@@ -123,9 +122,7 @@ test('three members find each other by SRV records', { skip }, async (t) => {
     ),
   );
   await Promise.all(started.map(({ server }) => server.waitFor(readyWords)));
-  for (const { endpoint } of started) {
-    assert.deepEqual(await namesOf(t, endpoint, 3), ['m0', 'm1', 'm2']);
-  }
+  for (const { endpoint } of started) await waitForNames(t, endpoint);
   const other = await start(t, 'etcd-ts', 'm', ['--discovery-srv=other.test'], { env });
   assert.equal(await other.server.ended(), 1);
   assert.match(other.server.output, /error querying DNS SRV records for _etcd-server-ssl lookup/);
