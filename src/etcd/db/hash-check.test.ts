@@ -4,8 +4,9 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { after, test } from 'node:test';
-import { silentLog } from '../../base/log.ts';
+import { type Log, silentLog } from '../../base/log.ts';
 import { noProgress } from '../../base/progress.ts';
+import { nodeDisk } from '../io/node-disk.ts';
 import { type HashedFile, withHashCheck } from './hash-check.ts';
 
 const root = mkdtempSync(`${tmpdir()}/hash-check-`);
@@ -58,4 +59,14 @@ test('a skipped check warns of a wrong hash only, and never stops the reader', a
     assert.equal(signal?.aborted, false);
     assert.equal(warnings.length, warningCount);
   }
+});
+
+test('a skipped check that cannot read the file warns, and the reader goes on', async (t) => {
+  const path = `${root}/unreadable`;
+  writeFileSync(path, Buffer.alloc(4096 + 32));
+  t.mock.method(nodeDisk, 'open', () => Promise.reject(new Error('EIO')));
+  const warn = t.mock.fn<Log['warn']>();
+  const file = { path, skipsHashCheck: true, log: { ...silentLog, warn }, progress: noProgress };
+  assert.equal(await withHashCheck(file, async () => 'read'), 'read');
+  assert.match(warn.mock.calls[0]?.arguments[0] ?? '', /could not be checked: EIO/);
 });

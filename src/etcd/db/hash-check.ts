@@ -1,4 +1,5 @@
 import { statSync } from 'node:fs';
+import { messageOf } from '../../base/error-text.ts';
 import type { Log } from '../../base/log.ts';
 import { memoryLimit } from '../../base/memory-share.ts';
 import type { Progress } from '../../base/progress.ts';
@@ -11,10 +12,6 @@ import { DbRefusal } from './command.ts';
 const asideFileBytesMin = 32 * 1024 * 1024;
 const asideMemoryBytesMin = 256 * 1024 * 1024;
 
-const wrongHashWarning =
-  'the snapshot does not match its hash, and --skip-hash-check takes it anyway: keys or values ' +
-  'may be wrong. Use another copy if there is one';
-
 export type HashedFile = {
   readonly path: string;
   readonly skipsHashCheck: boolean;
@@ -25,29 +22,42 @@ export type HashedFile = {
 /**
  * Runs `read` on a snapshot, and rejects if the file's hash is missing or wrong. A large file is
  * hashed meanwhile, so what `read` has made counts only once this resolves. A wrong hash aborts the
- * signal, and is reported instead of whatever the damage did to `read`. With `skipsHashCheck` a
- * wrong hash is only a warning.
+ * signal, and is reported instead of whatever the damage did to `read`. With `skipsHashCheck` the
+ * check only warns.
  */
 export async function withHashCheck<T>(
   { path, skipsHashCheck, log, progress }: HashedFile,
   read: (signal?: AbortSignal) => Promise<T>,
 ): Promise<T> {
-  const judge = (check: SnapshotCheck): void => {
-    if (!skipsHashCheck) refuseWrong(path, check);
-    else if (check.kind === 'wrong') log.warn(wrongHashWarning);
+  const judge = async (checking: Promise<SnapshotCheck>): Promise<void> => {
+    if (skipsHashCheck) await warnOfWrong(log, checking);
+    else refuseWrong(path, await checking);
   };
   const hasMemory = (memoryLimit() ?? Infinity) >= asideMemoryBytesMin;
   if (!hasMemory || statSync(path).size < asideFileBytesMin) {
-    judge(await checkTrailer(nodeDisk, path, progress));
+    await judge(checkTrailer(nodeDisk, path, progress));
     return await read();
   }
   const stop = new AbortController();
-  const checking = checkTrailerAside(path).then(judge);
+  const checking = judge(checkTrailerAside(path));
   checking.catch((error: unknown) => stop.abort(error));
   try {
     return await read(stop.signal);
   } finally {
     await checking;
+  }
+}
+
+/** Never rejects: an unreadable part of the file may be a free page, which a restore skips. */
+async function warnOfWrong(log: Log, checking: Promise<SnapshotCheck>): Promise<void> {
+  try {
+    if ((await checking).kind !== 'wrong') return;
+    log.warn(
+      'the snapshot does not match its hash, and --skip-hash-check takes it anyway: keys or ' +
+        'values may be wrong. Use another copy if there is one',
+    );
+  } catch (error) {
+    log.warn(`the snapshot's hash could not be checked: ${messageOf(error)}`);
   }
 }
 
