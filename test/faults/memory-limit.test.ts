@@ -131,8 +131,11 @@ async function makeLeader(chosen: MemberProcess, members: readonly MemberProcess
   for (const client of clients) client.close();
 }
 
+/** A member on a fast clock closes an idle connection long before `fetch` stops reusing it. */
+const unpooled = { headers: { connection: 'close' } };
+
 async function clockHours(member: MemberProcess): Promise<number> {
-  const response = await fetch(`${member.clientUrl}/version`);
+  const response = await fetch(`${member.clientUrl}/version`, unpooled);
   await response.text();
   return Date.parse(response.headers.get('date') ?? '') / 3_600_000;
 }
@@ -326,7 +329,7 @@ test('three members limited to 128 MiB each serve with flat memory', { skip }, a
       const isExcused = soakSpeed !== 1 && /timed out|leader changed/.test(String(error));
       if (!isExcused || ++timeouts > soakMs / roundMs / 50) throw error;
     });
-    await Promise.all(members.map((member) => fetchOk(member, '/metrics')));
+    await Promise.all(members.map((member) => fetchOk(member, '/metrics', unpooled)));
     samples.push(Math.max(...members.map(anonymousMib)));
     await setTimeout(Math.max(0, startMs + round * roundMs - performance.now()));
   }
