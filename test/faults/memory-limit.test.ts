@@ -326,7 +326,8 @@ test('three members limited to 128 MiB each serve with flat memory', { skip }, a
   for (let round = 1; round <= 21 || performance.now() < endMs; round += 1) {
     await writeAndCompact(round % 10 === 0).catch((error: unknown) => {
       // To a fast clock, a busy machine looks like a stall of minutes. A few rounds may time out.
-      const isExcused = soakSpeed !== 1 && /timed out|leader changed/.test(String(error));
+      const isTimeout = /timed out|leader changed|context deadline exceeded/.test(String(error));
+      const isExcused = soakSpeed !== 1 && isTimeout;
       if (!isExcused || ++timeouts > soakMs / roundMs / 50) throw error;
     });
     await Promise.all(members.map((member) => fetchOk(member, '/metrics', unpooled)));
