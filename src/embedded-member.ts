@@ -1,6 +1,7 @@
 /** The worker thread of an embedded member, started by `embedded.ts`. */
+import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { createServer } from 'node:net';
+import { type AddressInfo, createServer, type Server } from 'node:net';
 import { dirname } from 'node:path';
 import { parentPort, workerData } from 'node:worker_threads';
 import { systemClock } from './base/clock.ts';
@@ -23,10 +24,9 @@ export type MemberOrder = {
 
 export type MemberWord =
   | { readonly kind: 'serves'; readonly endpoints: readonly string[] }
-  | { readonly kind: 'log'; readonly line: string };
-
-/** Another program can take a port between choosing and binding it. */
-const PORT_TRIES = 20;
+  | { readonly kind: 'log'; readonly line: string }
+  /** The thread is about to fail because a port that it chose was taken before it could bind it. */
+  | { readonly kind: 'port-lost' };
 
 const order = workerData as MemberOrder;
 const say = (word: MemberWord): void => parentPort?.postMessage(word);
@@ -36,30 +36,25 @@ if (order.isTemporary) {
   // Clean up in the background; the start does not depend on it.
   void removeLeftovers(nodeDisk, dirname(order.dataDir), systemClock.wallMs()).catch(() => {});
 }
-const member = await startOnFreePorts();
-void member.stopped.then((ended) => {
-  // The host program receives this exception as the member's failure.
-  throw ended.kind === 'failed'
-    ? ended.error
-    : new Error('the member was removed from its cluster');
-});
+const ports = await freePorts();
+const config = configOf(order.port ?? ports.client, ports.peer);
+const log: Log = order.isLogged
+  ? jsonLog(config.log.level, { write: (line) => say({ kind: 'log', line: line.trimEnd() }) })
+  : silentLog;
+const member = await RunningMember.start(config, log).catch(fail);
+void member.serving.then(() => say({ kind: 'serves', endpoints: config.advertiseClientUrls }));
+void member.stopped.then((ended) =>
+  fail(
+    ended.kind === 'failed' ? ended.error : new Error('the member was removed from its cluster'),
+  ),
+);
 parentPort?.once('message', () => void member.stop('hand-over').then(() => process.exit(0)));
 
-async function startOnFreePorts(): Promise<RunningMember> {
-  for (let left = PORT_TRIES; ; left -= 1) {
-    const config = configOf(order.port ?? (await freePort()), await freePort());
-    const log: Log = order.isLogged
-      ? jsonLog(config.log.level, { write: (line) => say({ kind: 'log', line: line.trimEnd() }) })
-      : silentLog;
-    try {
-      const started = await RunningMember.start(config, log);
-      const endpoints = config.advertiseClientUrls;
-      void started.serving.then(() => say({ kind: 'serves', endpoints }));
-      return started;
-    } catch (error) {
-      if (left === 0 || !isPortTaken(error)) throw error;
-    }
-  }
+/** Ends the thread. The host program receives the exception as the member's failure. */
+function fail(error: unknown): never {
+  const taken = takenPort(error);
+  if (taken === ports.client || taken === ports.peer) say({ kind: 'port-lost' });
+  throw error;
 }
 
 function configOf(clientPort: number, peerPort: number): Config {
@@ -88,20 +83,22 @@ function configOf(clientPort: number, peerPort: number): Config {
   throw new Error(cause ?? `--${command.kind} starts no member`);
 }
 
-function freePort(): Promise<number> {
-  return new Promise((resolve, reject) => {
-    const server = createServer().once('error', reject);
-    server.listen(0, '127.0.0.1', () => {
-      const address = server.address();
-      server.close(() => resolve(typeof address === 'object' ? (address?.port ?? 0) : 0));
-    });
-  });
+/** Both are held until both are chosen, so that they differ. */
+async function freePorts(): Promise<{ readonly client: number; readonly peer: number }> {
+  await using client = createServer();
+  await using peer = createServer();
+  return { client: await bind(client), peer: await bind(peer) };
 }
 
-/** A port that the caller chose is retried too: retries are cheap and bounded. */
-function isPortTaken(error: unknown): boolean {
+async function bind(server: Server): Promise<number> {
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  return (server.address() as AddressInfo).port;
+}
+
+function takenPort(error: unknown): number | undefined {
   for (let at = error; at instanceof Error; at = at.cause) {
-    if ((at as NodeJS.ErrnoException).code === 'EADDRINUSE') return true;
+    const { code, port } = at as NodeJS.ErrnoException & { readonly port?: number };
+    if (code === 'EADDRINUSE') return port;
   }
-  return false;
+  return undefined;
 }

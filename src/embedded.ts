@@ -3,14 +3,30 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
-import type { startMember as Api } from './embedded-api.ts';
+import type { startMember as Api, MemberOptions, RunningMember } from './embedded-api.ts';
 import { temporaryPrefix } from './embedded-folder.ts';
 import type { MemberOrder, MemberWord } from './embedded-member.ts';
 
 /** A member that hangs while stopping is terminated after this long. */
 const STOP_MS_MAX = 10_000;
 
+/** Another program, or another member of this one, can take a port between choosing and binding. */
+const PORT_TRIES = 20;
+
 export const startMember: typeof Api = async (options = {}) => {
+  // Each try has a new thread: only its end releases the lock and ports of a half-started member.
+  for (let tries = 1; ; tries += 1) {
+    const start = await startThread(options);
+    if (start.kind === 'serves') return start.member;
+    if (!start.isPortLost || tries === PORT_TRIES) throw start.error;
+  }
+};
+
+type Start =
+  | { readonly kind: 'serves'; readonly member: RunningMember }
+  | { readonly kind: 'failed'; readonly error: Error; readonly isPortLost: boolean };
+
+async function startThread(options: MemberOptions): Promise<Start> {
   const folder = options.dataDir === undefined ? temporaryFolder() : undefined;
   const order: MemberOrder = {
     dataDir: options.dataDir ?? folder ?? '',
@@ -41,15 +57,18 @@ export const startMember: typeof Api = async (options = {}) => {
       resolve(failure);
     });
   });
+  let isPortLost = false;
   const endpoints = new Promise<readonly string[]>((resolve) => {
     worker.on('message', (word: MemberWord) => {
       if (word.kind === 'serves') resolve(word.endpoints);
+      else if (word.kind === 'port-lost') isPortLost = true;
       else options.log?.(word.line);
     });
   });
   const started = await Promise.race([endpoints, ended]);
   if (started === undefined || started instanceof Error) {
-    throw started ?? new Error('the member ended before it served');
+    const error = started ?? new Error('the member ended before it served');
+    return { kind: 'failed', error, isPortLost };
   }
   const stop = async (): Promise<void> => {
     worker.postMessage('stop');
@@ -57,8 +76,9 @@ export const startMember: typeof Api = async (options = {}) => {
     await ended;
     clearTimeout(timer);
   };
-  return { endpoints: started, ended, stop, [Symbol.asyncDispose]: stop };
-};
+  const member = { endpoints: started, ended, stop, [Symbol.asyncDispose]: stop };
+  return { kind: 'serves', member };
+}
 
 /** The folders of running members. They share one exit listener, as Node warns above ten. */
 const temporaryFolders = new Set<string>();

@@ -3,20 +3,17 @@
  * ports may be in use.
  */
 import assert from 'node:assert/strict';
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { copyFileSync, mkdtempSync, readdirSync, rmSync, symlinkSync, utimesSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { alone, missingOwnNetwork } from '../support/network/own-network.ts';
 import { repositoryRoot } from '../support/processes/peers.ts';
 import { readmeBlocks } from '../support/text/readme.ts';
 
 const lockFile = 'package-lock.json';
-const alone = ['--user', '--map-root-user', '--net', '--pid', '--fork', '--kill-child'] as const;
-const canBeAlone = spawnSync('unshare', [...alone, 'ip', 'link', 'set', 'lo', 'up']).status === 0;
-const skip =
-  (process.env['SERVER'] === 'etcd' && 'a program of etcd-ts only') ||
-  (!canBeAlone && 'no network namespace can be made here');
+const skip = process.env['SERVER'] === 'etcd' ? 'a program of etcd-ts only' : missingOwnNetwork();
 
 test("the README's quick start runs a cluster that stores and returns a value", { skip }, () => {
   const [[up = ''] = []] = readmeBlocks('etcd-ts');
