@@ -1,5 +1,5 @@
 /** A program that uses the package as a library. It is type-checked, then run unchanged. */
-import { closeSync, readdirSync, readlinkSync } from 'node:fs';
+import { closeSync, openSync, readdirSync, readlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { type MemberOptions, startMember } from 'etcd-ts';
 
@@ -17,6 +17,21 @@ async function count(endpoint: string | undefined): Promise<unknown> {
   const signal = AbortSignal.timeout(60_000);
   const answer = await fetch(`${endpoint}/v3/kv/range`, { method: 'POST', body, signal });
   return ((await answer.json()) as { readonly count?: string }).count;
+}
+
+function isLogFile(descriptor: string): boolean {
+  try {
+    return readlinkSync(`/proc/self/fd/${descriptor}`).endsWith('.wal');
+  } catch {
+    return false; // This was the descriptor used for the listing itself.
+  }
+}
+
+/** The number must stay in use, or the member would write to the next socket or file opened. */
+function makeReadOnly(descriptor: number): void {
+  closeSync(descriptor);
+  // The system hands out the lowest free number.
+  while (openSync('/dev/null', 'r') < descriptor);
 }
 
 // Three at once, each with a store of its own.
@@ -51,11 +66,7 @@ say(
   await startMember({ flags: { x: 1 } }).catch((error: unknown) => String(error)),
 );
 for (const name of readdirSync('/proc/self/fd')) {
-  try {
-    if (readlinkSync(`/proc/self/fd/${name}`).endsWith('.wal')) closeSync(Number(name));
-  } catch {
-    // This was the descriptor used for the listing itself.
-  }
+  if (isLogFile(name)) makeReadOnly(Number(name));
 }
 void put(again.endpoints[0], 'c').catch(() => {});
 say('failed', (await again.ended)?.message);
