@@ -13,7 +13,6 @@ cd "$(dirname "$0")/../.."
 quick=${E2E_QUICK:-}
 [ "${1:-}" != --quick ] || quick=1
 seconds=$((${MINUTES:-$([ -n "$quick" ] && echo 1 || echo 10)} * 60))
-lab=${K8S_LAB:-../shared/k8s}
 logs=.cache/apiserver
 rm -rf "$logs"
 mkdir -p "$logs"
@@ -22,12 +21,10 @@ failed=0
 traffic=
 
 refuse() { echo "apiserver: $*" >&2; exit 2; }
-[ -r "$lab/env.sh" ] || refuse "no Kubernetes lab at $lab: set K8S_LAB"
-[ "$(id -u)" = 0 ] || refuse 'the lab needs root'
-# shellcheck disable=SC1091
-. "$lab/env.sh"
-[ -x "$BIN/kube" ] || command -v go >/dev/null || refuse 'the lab builds Kubernetes with Go: install Go'
-[ ! -e "$STATE" ] || refuse "a lab is running already: $STATE"
+# shellcheck source=test/e2e/lab.sh
+. test/e2e/lab.sh
+find_lab
+require_free_lab
 
 finish() {
   local status=$?

@@ -34,26 +34,23 @@ mkdir -p "$logs"
 
 refuse() { echo "e2e: $*" >&2; exit 2; }
 
-lab=${K8S_LAB:-../shared/k8s}
+# shellcheck source=test/e2e/lab.sh
+. test/e2e/lab.sh
 take_down=true
 
-find_lab() {
-  [ -r "$lab/env.sh" ] || refuse "no Kubernetes: set KUBECONFIG or E2E_KIND, or K8S_LAB to a lab's folder"
-  [ "$(id -u)" = 0 ] || refuse 'the lab needs root (network namespaces, containerd); use kind instead'
-  # shellcheck disable=SC1091
-  . "$lab/env.sh"
-  [ -x "$BIN/kube" ] || command -v go >/dev/null || refuse 'the lab builds Kubernetes with Go: install Go'
+find_lab_and_builder() {
+  find_lab ', or use kind or KUBECONFIG'
   command -v buildah >/dev/null || refuse 'the image is built with buildah: install buildah'
 }
 
 if [ "${1:-}" = --build-lab ]; then
-  find_lab
+  find_lab_and_builder
   exec "$lab/build.sh"
 fi
 
 use_lab() {
-  find_lab
-  [ ! -e "$STATE" ] || refuse "a lab is running already: $STATE (E2E_LAB=running uses it)"
+  find_lab_and_builder
+  require_free_lab ', E2E_LAB=running uses it'
   export E2E_IMAGE=localhost/etcd-ts:e2e
   tools/image.sh "$E2E_IMAGE" .cache/e2e-image.tar
   build_release
@@ -66,7 +63,7 @@ use_lab() {
 }
 
 use_running_lab() {
-  find_lab
+  find_lab_and_builder
   [ -e "$STATE/init" ] || refuse "no lab is running: start it with $lab/up.sh"
   enter_lab
   if [ -z "${E2E_IMAGE:-}" ]; then
