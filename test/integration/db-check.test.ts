@@ -5,7 +5,7 @@ import { readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { utf8Bytes, utf8Text } from '../../src/base/bytes.ts';
-import { repositoryRoot } from '../support/processes/peers.ts';
+import { etcdTs } from '../support/processes/launcher.ts';
 import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';
 
 const skip = process.env['SERVER'] === 'etcd' ? 'a command of ours' : false;
@@ -13,9 +13,8 @@ const skip = process.env['SERVER'] === 'etcd' ? 'a command of ours' : false;
 type Output = { readonly code: number; readonly stdout: string; readonly stderr: string };
 
 function db(...argv: string[]): Promise<Output> {
-  const program = join(repositoryRoot, 'bin/etcd-ts');
   return new Promise((resolve) => {
-    execFile(program, ['db', ...argv], (error, stdout, stderr) => {
+    execFile(etcdTs, ['db', ...argv], (error, stdout, stderr) => {
       resolve({ code: typeof error?.code === 'number' ? error.code : 0, stdout, stderr });
     });
   });

@@ -6,8 +6,9 @@ import { basename, join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
+import { etcdTs } from '../support/processes/launcher.ts';
 import { MemberProcess } from '../support/processes/member-process.ts';
-import { missingPeers, repositoryRoot } from '../support/processes/peers.ts';
+import { missingPeers } from '../support/processes/peers.ts';
 import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';
 import { until } from '../support/until.ts';
 
@@ -180,8 +181,7 @@ test('--force-new-cluster-once acts once, may stay set, and keeps the old data',
       readdirSync(dataDir).filter((name) => name !== 'member'),
       [basename(kept)],
     );
-    const program = join(repositoryRoot, 'bin/etcd-ts');
-    const { stdout } = await promisify(execFile)(program, ['db', 'check', kept]);
+    const { stdout } = await promisify(execFile)(etcdTs, ['db', 'check', kept]);
     assert.match(stdout, /^whole$/m);
   });
 });

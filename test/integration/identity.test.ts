@@ -7,8 +7,9 @@ import { type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { freePort } from '../support/network/ports.ts';
+import { etcdTs } from '../support/processes/launcher.ts';
 import { MemberProcess, type ServerKind } from '../support/processes/member-process.ts';
-import { missingPeers, repositoryRoot } from '../support/processes/peers.ts';
+import { missingPeers } from '../support/processes/peers.ts';
 import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';
 import { until } from '../support/until.ts';
 
@@ -143,8 +144,7 @@ async function restore(
     const restored = await cluster.run('etcdutl', ['snapshot', 'restore', ...flags]);
     assert.equal(restored.code, 0, restored.stderr);
   } else {
-    const program = join(repositoryRoot, 'bin/etcd-ts');
-    await promisify(execFile)(program, ['db', 'restore', ...flags], { timeout: 60_000 });
+    await promisify(execFile)(etcdTs, ['db', 'restore', ...flags], { timeout: 60_000 });
   }
 }
 

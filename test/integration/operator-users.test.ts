@@ -19,7 +19,8 @@ import {
 } from '../../src/operator/kubernetes-client/resources.ts';
 import { type ServedApi, serveApi } from '../support/operator/fake-api-http.ts';
 import { FakeApiServer } from '../support/operator/fake-api-server.ts';
-import { missingPeers, peerProgram, repositoryRoot } from '../support/processes/peers.ts';
+import { etcdTs } from '../support/processes/launcher.ts';
+import { missingPeers, peerProgram } from '../support/processes/peers.ts';
 import { RunningCommand } from '../support/processes/running-command.ts';
 import { until } from '../support/until.ts';
 
@@ -63,7 +64,7 @@ class Bench implements AsyncDisposable {
     this.#member =
       this.#kind === 'etcd'
         ? new RunningCommand(peerProgram('etcd'), flags)
-        : new RunningCommand(join(repositoryRoot, 'bin/etcd-ts'), ['server', ...flags]);
+        : new RunningCommand(etcdTs, ['server', ...flags]);
     await this.#member.waitFor('ready to serve client requests');
     this.api.store(resources.pod, podOf(workload, this.#host));
   }
@@ -95,8 +96,7 @@ class Bench implements AsyncDisposable {
     const file = join(this.#folder, 'kubeconfig');
     const flags = ['--default-image=example.invalid/etcd-ts:1', `--kubeconfig=${file}`];
     const silent = ['--metrics-address=0', '--health-address=0'];
-    const program = join(repositoryRoot, 'bin/etcd-ts');
-    this.#operator = new RunningCommand(program, ['operator', ...flags, ...silent], { env: {} });
+    this.#operator = new RunningCommand(etcdTs, ['operator', ...flags, ...silent], { env: {} });
   }
 
   async killOperator(): Promise<void> {

@@ -10,7 +10,7 @@ import { objectPath, resources } from '../../src/operator/kubernetes-client/reso
 import { freePort } from '../support/network/ports.ts';
 import { type ServedApi, serveApi } from '../support/operator/fake-api-http.ts';
 import { FakeApiServer } from '../support/operator/fake-api-server.ts';
-import { repositoryRoot } from '../support/processes/peers.ts';
+import { etcdTs } from '../support/processes/launcher.ts';
 import { RunningCommand } from '../support/processes/running-command.ts';
 import { until } from '../support/until.ts';
 
@@ -68,9 +68,8 @@ async function startOperator(
   const file = join(folder, 'kubeconfig');
   writeFileSync(file, kubeconfig);
   const address = `127.0.0.1:${await freePort()}`;
-  const program = join(repositoryRoot, 'bin/etcd-ts');
   const operator = new RunningCommand(
-    program,
+    etcdTs,
     [
       ...['operator', `--kubeconfig=${file}`, '--default-image=example.invalid/etcd-ts:1'],
       ...[`--metrics-address=${address}`, `--health-address=${address}`, ...flags],

@@ -5,8 +5,9 @@ import { spawnSync } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { etcdTs } from '../support/processes/launcher.ts';
 import type { ServerKind } from '../support/processes/member-process.ts';
-import { missingPeers, repositoryRoot } from '../support/processes/peers.ts';
+import { missingPeers } from '../support/processes/peers.ts';
 import { UpCluster } from '../support/processes/up-cluster.ts';
 import { DbWorld, fill } from '../support/storage/db-world.ts';
 import { until } from '../support/until.ts';
@@ -257,7 +258,7 @@ test('up and status explain a restore, and a running stream follows it', limit, 
     const printed = (words: string) => until(words, () => up.outputTail(200).includes(words));
     symlinkSync('data', join(up.folder, '.etcd-ts'));
     const status = (): string =>
-      spawnSync(`${repositoryRoot}/bin/etcd-ts`, ['status'], {
+      spawnSync(etcdTs, ['status'], {
         cwd: up.folder,
         encoding: 'utf8',
       }).stdout.replace(/\s+/g, ' ');

@@ -9,7 +9,8 @@ import { seededRandom } from '../../src/base/random.ts';
 import { Ledger } from '../faults/crash/ledger.ts';
 import { Load } from '../faults/crash/load.ts';
 import { SecuredClient } from '../support/network/secured-client.ts';
-import { missingPeers, peerProgram, repositoryRoot } from '../support/processes/peers.ts';
+import { etcdTs } from '../support/processes/launcher.ts';
+import { missingPeers, peerProgram } from '../support/processes/peers.ts';
 import { UpCluster } from '../support/processes/up-cluster.ts';
 import { testSeed } from '../support/seed.ts';
 import { patienceMs, until } from '../support/until.ts';
@@ -106,17 +107,16 @@ test('in the folder of a secured cluster ctl and status need no flags', limit, a
   ];
   await withUp({ size: 1, spec }, async (up) => {
     await copiedLine(up);
-    const program = join(repositoryRoot, 'bin/etcd-ts');
     // Link the default folder name to where the test keeps its data.
     await run('ln', ['-s', 'data', join(up.folder, '.etcd-ts')]);
-    assert.equal(await inShell(`${program} ctl put a 1`, up.folder), 'OK');
+    assert.equal(await inShell(`${etcdTs} ctl put a 1`, up.folder), 'OK');
     const certificate = (): string => readFileSync(up.status().client?.cert ?? '', 'utf8');
     const first = certificate();
     await until('a renewed certificate', () => certificate() !== first);
-    assert.equal(await inShell(`${program} ctl get a --print-value-only`, up.folder), '1');
-    const status = await inShell(`${program} status`, up.folder);
+    assert.equal(await inShell(`${etcdTs} ctl get a --print-value-only`, up.folder), '1');
+    const status = await inShell(`${etcdTs} status`, up.folder);
     assert.match(status, /The cluster is healthy[^]*To use it: \S+ ctl --endpoints https:/);
-    const other = inShell(`${program} ctl --user root:wrong get a`, up.folder);
+    const other = inShell(`${etcdTs} ctl --user root:wrong get a`, up.folder);
     await assert.rejects(other, /authentication failed/);
   });
 });

@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { repositoryRoot } from '../support/processes/peers.ts';
+import { etcdTs } from '../support/processes/launcher.ts';
 
 test('an unavailable certificate source is refused, with no fallback to plaintext', (t) => {
   const cwd = mkdtempSync(join(tmpdir(), 'up-tls-'));
@@ -16,9 +16,8 @@ test('an unavailable certificate source is refused, with no fallback to plaintex
     spec: { size: 1, tls: { client: { provider: 'secret', secret: { name: 'mine' } } } },
   };
   writeFileSync(join(cwd, 'cluster.yaml'), JSON.stringify(manifest));
-  const program = join(repositoryRoot, 'bin/etcd-ts');
   const options = { cwd, encoding: 'utf8', timeout: 60_000 } as const;
-  const { status, stderr } = spawnSync(program, ['up', '-f', 'cluster.yaml'], options);
+  const { status, stderr } = spawnSync(etcdTs, ['up', '-f', 'cluster.yaml'], options);
   assert.equal(status, 1);
   assert.match(
     stderr,

@@ -10,11 +10,10 @@ import { identityOf, isRunning, type ProcessIdentity } from '../../src/base/proc
 import { maybeLock } from '../../src/operator/local/directory-lock.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
 import { freePorts } from '../support/network/ports.ts';
-import { repositoryRoot } from '../support/processes/peers.ts';
+import { etcdTs } from '../support/processes/launcher.ts';
 import { patienceMs, until } from '../support/until.ts';
 
 const skip = process.env['SERVER'] === 'etcd' ? 'a program of etcd-ts only' : false;
-const program = join(repositoryRoot, 'bin/etcd-ts');
 
 type Answer = { readonly code: number | null; readonly out: string; readonly err: string };
 type Status = {
@@ -48,7 +47,7 @@ class Workplace {
     return await this.run(['up', '--port', String(await this.port), ...args], input);
   }
 
-  async run(args: readonly string[], input = '', command = program): Promise<Answer> {
+  async run(args: readonly string[], input = '', command = etcdTs): Promise<Answer> {
     const child = spawn(command, args, { cwd: this.folder });
     child.stdin.on('error', () => undefined).end(input);
     let [out, err] = ['', ''];
@@ -163,7 +162,7 @@ test('a manifest from standard input serves in the background', { skip }, async 
   assert.match(said, /standard input: left alone: Secret beside\n/);
   assert.match(said, /standard input: spec\.version v3\.5\.21 is a version of etcd/);
   await place.run(['down']);
-  const again = `cat cluster.yaml | '${program}' up -d -f /dev/stdin --port ${await place.port}`;
+  const again = `cat cluster.yaml | '${etcdTs}' up -d -f /dev/stdin --port ${await place.port}`;
   const fromPipe = await place.run(['-c', again], '', 'sh');
   assert.equal(fromPipe.code, 0, fromPipe.err);
 });
@@ -245,7 +244,7 @@ test('down never stops a process whose identity it cannot verify', { skip }, asy
 test('closing the output causes a clean shutdown', { skip }, async (t) => {
   const place = new Workplace(t);
   place.write('cluster.yaml', '{size: 1}');
-  const up = `"${program}" up -f cluster.yaml --port ${await place.port} 2>errors`;
+  const up = `"${etcdTs}" up -f cluster.yaml --port ${await place.port} 2>errors`;
   const shell = spawn('sh', ['-c', `${up} | head -n 1`], { cwd: place.folder, stdio: 'ignore' });
   await once(shell, 'close');
   await until('it has stopped', () => place.status.phase === 'Stopped');
@@ -255,7 +254,7 @@ test('closing the output causes a clean shutdown', { skip }, async (t) => {
 test('a full output device does not stop the cluster', { skip }, async (t) => {
   const place = new Workplace(t);
   place.write('cluster.yaml', '{size: 1}');
-  const up = `"${program}" up -f cluster.yaml --port ${await place.port} >/dev/full`;
+  const up = `"${etcdTs}" up -f cluster.yaml --port ${await place.port} >/dev/full`;
   const shell = spawn('sh', ['-c', up], { cwd: place.folder, stdio: 'ignore' });
   const ended = once(shell, 'close');
   await until('it serves', () => place.status.phase === 'Healthy');

@@ -7,11 +7,10 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { freePorts } from '../support/network/ports.ts';
-import { repositoryRoot } from '../support/processes/peers.ts';
+import { etcdTs } from '../support/processes/launcher.ts';
 import { patienceMs, until } from '../support/until.ts';
 
 const skip = process.env['SERVER'] === 'etcd' ? 'a program of etcd-ts only' : false;
-const program = join(repositoryRoot, 'bin/etcd-ts');
 const run = promisify(execFile);
 
 const head = 'apiVersion: etcd-ts.dev/v1alpha1';
@@ -42,16 +41,16 @@ test("the manifest's users and roles stay as declared, across a restart too", {
     return stdout;
   };
   t.after(async () => {
-    await type(`'${program}' down`);
+    await type(`'${etcdTs}' down`);
     rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
   });
   const write = (...parts: readonly string[]): void =>
     writeFileSync(join(folder, 'main.yaml'), cluster + parts.join(''));
   const as = async (login: string, command: string): Promise<string> =>
-    await type(`'${program}' ctl --user '${login}' ${command}`).catch(
+    await type(`'${etcdTs}' ctl --user '${login}' ${command}`).catch(
       (error: Error) => error.message,
     );
-  const up = `'${program}' up -d -f main.yaml --port ${await freePorts(30)}`;
+  const up = `'${etcdTs}' up -d -f main.yaml --port ${await freePorts(30)}`;
 
   write(role('ReadWrite'), user);
   const said = await type(up);
@@ -65,12 +64,12 @@ test("the manifest's users and roles stay as declared, across a restart too", {
   assert.match(await as('ann:a b', 'put /app/x 2'), /permission denied/);
   assert.equal(await as('ann:a b', 'get /app/x'), '/app/x\n1\n');
 
-  await type(`'${program}' down`);
+  await type(`'${etcdTs}' down`);
   write(role('Read'));
   await type(up);
   await until('ann is gone', async () => /failed/.test(await as('ann:a b', 'get /app/x')));
-  assert.deepEqual(await type(`'${program}' ctl role list`), 'app\n');
-  const users = await type(`'${program}' ctl user list`);
+  assert.deepEqual(await type(`'${etcdTs}' ctl role list`), 'app\n');
+  const users = await type(`'${etcdTs}' ctl user list`);
   assert.deepEqual(users, 'etcd-ts-operator\nroot\n');
 });
 
@@ -79,6 +78,6 @@ test('a misspelt user is refused by name before anything starts', { skip }, asyn
   t.after(() => rmSync(folder, { recursive: true }));
   const wrong = user.replace('roles:', 'role:');
   writeFileSync(join(folder, 'main.yaml'), cluster + wrong);
-  const started = run(program, ['up', '-f', 'main.yaml'], { cwd: folder, timeout: patienceMs });
+  const started = run(etcdTs, ['up', '-f', 'main.yaml'], { cwd: folder, timeout: patienceMs });
   await assert.rejects(started, /EtcdUser ann: spec\.role is not a field: there are /);
 });

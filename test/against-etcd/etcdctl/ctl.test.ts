@@ -3,13 +3,13 @@
  * `SERVER=etcd` has both talk to Go etcd, `CASES=auth,leases` runs only these files.
  */
 import assert from 'node:assert/strict';
-import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { catalog, missingCommands } from '../../../src/ctl/catalog.ts';
 import type { CommandBody, Flag } from '../../../src/ctl/command.ts';
 import { globalFlags } from '../../../src/ctl/global-flags.ts';
+import { etcdTs } from '../../support/processes/launcher.ts';
 import { kindUnderTest } from '../../support/processes/member-process.ts';
-import { missingPeers, repositoryRoot } from '../../support/processes/peers.ts';
+import { missingPeers } from '../../support/processes/peers.ts';
 import { type CaseFile, readCaseFiles } from './case-file.ts';
 import { type Client, Command, etcdctl } from './command.ts';
 import { CommandWithin } from './command-within.ts';
@@ -30,7 +30,7 @@ const etcdTsCtl: Client = (options) => {
   // etcdctl runs the commands that `ctl` lacks, so that later cases see the same data.
   if (isMissing(command)) return etcdctl(options);
   return processesOfTheirOwn.includes(command)
-    ? new Command([join(repositoryRoot, 'bin/etcd-ts'), 'ctl'], options)
+    ? new Command([etcdTs, 'ctl'], options)
     : new CommandWithin(options);
 };
 

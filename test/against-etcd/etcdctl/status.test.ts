@@ -6,16 +6,15 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { freePort } from '../../support/network/ports.ts';
-import { repositoryRoot } from '../../support/processes/peers.ts';
+import { etcdTs } from '../../support/processes/launcher.ts';
 import { type CommandResult, withCluster } from '../../support/processes/process-cluster.ts';
 import { until } from '../../support/until.ts';
 
 function status(cwd: string, ...args: readonly string[]): Promise<CommandResult> {
-  const program = join(repositoryRoot, 'bin/etcd-ts');
   const { PATH = '', HOME = '' } = process.env;
   const options = { cwd, env: { PATH, HOME }, timeout: 120_000 };
   return new Promise((resolve) => {
-    execFile(program, ['status', ...args], options, (error, stdout, stderr) => {
+    execFile(etcdTs, ['status', ...args], options, (error, stdout, stderr) => {
       const code = error === null ? 0 : typeof error.code === 'number' ? error.code : -1;
       resolve({ code, stdout, stderr });
     });

@@ -20,8 +20,9 @@ import { putRequests } from '../../bench/keyspace.ts';
 import { PacedPuts } from '../../bench/load/paced-puts.ts';
 import { EtcdClient } from '../../support/etcd-client.ts';
 import { freePort } from '../../support/network/ports.ts';
+import { etcdTs } from '../../support/processes/launcher.ts';
 import { MemberProcess, type ServerKind } from '../../support/processes/member-process.ts';
-import { type PeerProgram, peerProgram, repositoryRoot } from '../../support/processes/peers.ts';
+import { type PeerProgram, peerProgram } from '../../support/processes/peers.ts';
 
 const keys = Number(process.env['KEYS'] ?? 1_000_000);
 const valueBytes = 256;
@@ -44,7 +45,7 @@ const at = (name: string): string => join(folder, name);
 
 /** Runs a tool. Only anonymous memory counts, because the kernel can reclaim mapped file pages. */
 async function measure(tool: Tool, ...args: readonly string[]): Promise<Measured> {
-  const program = tool === 'etcd-ts' ? join(repositoryRoot, 'bin/etcd-ts') : peerProgram(tool);
+  const program = tool === 'etcd-ts' ? etcdTs : peerProgram(tool);
   const startMs = performance.now();
   const child = spawn(program, args, { cwd: folder, stdio: ['ignore', 'pipe', 'pipe'] });
   let out = '';

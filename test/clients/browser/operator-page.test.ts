@@ -9,7 +9,7 @@ import { resources } from '../../../src/operator/kubernetes-client/resources.ts'
 import { freePort } from '../../support/network/ports.ts';
 import { serveApi } from '../../support/operator/fake-api-http.ts';
 import { FakeApiServer } from '../../support/operator/fake-api-server.ts';
-import { repositoryRoot } from '../../support/processes/peers.ts';
+import { etcdTs } from '../../support/processes/launcher.ts';
 import { RunningCommand } from '../../support/processes/running-command.ts';
 import { until } from '../../support/until.ts';
 import { Chromium, findChromium, noChromium } from './chromium.ts';
@@ -30,7 +30,7 @@ test("the operator's page lists only clusters in watched namespaces", async (t) 
   const address = `127.0.0.1:${await freePort()}`;
   const flags = ['--default-image=example.invalid/etcd-ts:1', '--watch-namespace=db'];
   await using operator = new RunningCommand(
-    join(repositoryRoot, 'bin/etcd-ts'),
+    etcdTs,
     ['operator', `--kubeconfig=${kubeconfig}`, `--metrics-address=${address}`, ...flags],
     { env: {} },
   );

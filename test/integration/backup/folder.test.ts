@@ -12,8 +12,9 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { type TestContext, test } from 'node:test';
+import { etcdTs } from '../../support/processes/launcher.ts';
 import type { ServerKind } from '../../support/processes/member-process.ts';
-import { missingPeers, repositoryRoot } from '../../support/processes/peers.ts';
+import { missingPeers } from '../../support/processes/peers.ts';
 import { withCluster } from '../../support/processes/process-cluster.ts';
 import { RunningCommand } from '../../support/processes/running-command.ts';
 import { DbWorld, fill } from '../../support/storage/db-world.ts';
@@ -234,7 +235,7 @@ test('a save that is killed at any of its steps leaves nothing for long', async 
   for (const step of ['.saving', '.snapshot.part', '.snapshot', '.json']) {
     // A save that finishes before the signal arrives leaves a whole backup, and is repeated.
     const { code, output } = await until(`a save is interrupted at ${step}`, async () => {
-      await using saving = new RunningCommand(`${repositoryRoot}/bin/etcd-ts`, save);
+      await using saving = new RunningCommand(etcdTs, save);
       const watcher = watch(place, (_, name) => {
         if (name?.endsWith(step) === true) void saving[Symbol.asyncDispose]();
       });
@@ -267,7 +268,7 @@ test('a full disk is named, and nothing of the save stays on it', {
   for (const key of ['a', 'b']) await world.etcdctl(member, 'put', key, 'x'.repeat(100_000));
   const place = world.path('backups');
   mkdirSync(place);
-  const save = `${repositoryRoot}/bin/etcd-ts backup save --endpoints=${member.endpoint} ${place}`;
+  const save = `${etcdTs} backup save --endpoints=${member.endpoint} ${place}`;
   // The small tmpfs is private to these commands and disappears with them.
   const script = `mount -t tmpfs -o size=100k tmpfs ${place} && ${save}; ls ${place}`;
   await using command = new RunningCommand('unshare', ['--mount', 'sh', '-c', script]);

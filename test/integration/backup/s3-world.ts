@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import type { CertificateFiles } from '../../support/network/certificates.ts';
 import { freePort } from '../../support/network/ports.ts';
+import { etcdTs } from '../../support/processes/launcher.ts';
 import { repositoryRoot } from '../../support/processes/peers.ts';
 import {
   type CommandSurroundings,
@@ -124,7 +125,7 @@ export function backupCommand(
 ): RunningCommand {
   const surroundings = { ...s3Variables(world), ...env };
   const options = { cwd: world.folder, env: surroundings };
-  return new RunningCommand(join(repositoryRoot, 'bin/etcd-ts'), ['backup', ...args], options);
+  return new RunningCommand(etcdTs, ['backup', ...args], options);
 }
 
 /** The test credentials, with the machine's AWS settings disabled. */

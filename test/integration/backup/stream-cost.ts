@@ -13,7 +13,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { EtcdClient } from '../../support/etcd-client.ts';
-import { repositoryRoot } from '../../support/processes/peers.ts';
+import { etcdTs } from '../../support/processes/launcher.ts';
 import { ProcessCluster } from '../../support/processes/process-cluster.ts';
 import { startStream, writtenRevision } from './stream-world.ts';
 
@@ -57,7 +57,7 @@ try {
   for (let turn = 0; turn < turns; turn += 1) {
     without.push((await write()).rate);
     const save = ['backup', 'save', `--endpoints=${cluster.endpoints}`, join(folder, 'saved')];
-    withSave.push((await write(promisify(execFile)(`${repositoryRoot}/bin/etcd-ts`, save))).rate);
+    withSave.push((await write(promisify(execFile)(etcdTs, save))).rate);
     const place = join(folder, String(turn));
     const stream = startStream(cluster.endpoints, place, '--max-lag=10s');
     const hasSnapshot = (): boolean =>

@@ -12,8 +12,8 @@ import {
   type RequestOpInit,
 } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
 import { EtcdClient } from '../../support/etcd-client.ts';
+import { etcdTs } from '../../support/processes/launcher.ts';
 import type { MemberProcess } from '../../support/processes/member-process.ts';
-import { repositoryRoot } from '../../support/processes/peers.ts';
 import { RunningCommand } from '../../support/processes/running-command.ts';
 import type { DbWorld } from '../../support/storage/db-world.ts';
 import { until } from '../../support/until.ts';
@@ -33,7 +33,7 @@ export function startStream(
   ...flags: readonly string[]
 ): RunningCommand {
   const args = ['backup', 'stream', `--endpoints=${endpoints}`, '--max-lag=1s', place, ...flags];
-  return new RunningCommand(`${repositoryRoot}/bin/etcd-ts`, args);
+  return new RunningCommand(etcdTs, args);
 }
 
 /** The last stored revision; 0 if there are no files. */

@@ -1,9 +1,9 @@
 /** One member process: the current etcd-ts, the released one, or Go etcd. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, existsSync, openSync, readFileSync, writeSync } from 'node:fs';
-import { join } from 'node:path';
 import { patienceMs, until } from '../until.ts';
-import { peerProgram, repositoryRoot } from './peers.ts';
+import { etcdTs } from './launcher.ts';
+import { peerProgram } from './peers.ts';
 import { releasedProgram } from './released.ts';
 
 export type ServerKind = 'etcd-ts' | 'etcd-ts-released' | 'etcd' | 'etcd-3.6';
@@ -23,7 +23,7 @@ export type MemberConfig = {
   readonly runBy?: readonly [string, ...string[]] | undefined;
   /** Uses https on both ports, with the certificates given in `flags`. */
   readonly isSecured?: boolean;
-  /** The `bin/etcd-ts` of an installation; by default this checkout's, which runs the sources. */
+  /** The `bin/etcd-ts` of another installation than the one under test. */
   readonly launcher?: string | undefined;
 };
 
@@ -196,5 +196,5 @@ function commandOf(
   ];
   if (kind === 'etcd-ts-released') return [releasedProgram(), ['server', ...args]];
   if (kind !== 'etcd-ts') return [peerProgram(kind), args];
-  return [member.config.launcher ?? join(repositoryRoot, 'bin/etcd-ts'), ['server', ...args]];
+  return [member.config.launcher ?? etcdTs, ['server', ...args]];
 }

@@ -1,6 +1,6 @@
-import { join } from 'node:path';
+import { etcdTs } from './launcher.ts';
 import type { ServerKind } from './member-process.ts';
-import { peerProgram, repositoryRoot } from './peers.ts';
+import { peerProgram } from './peers.ts';
 import { type CommandSurroundings, RunningCommand } from './running-command.ts';
 
 export const readyWords = 'ready to serve client requests';
@@ -12,6 +12,5 @@ export function runServer(
   surroundings: CommandSurroundings = {},
 ): RunningCommand {
   if (kind === 'etcd') return new RunningCommand(peerProgram('etcd'), flags, surroundings);
-  const program = join(repositoryRoot, 'bin/etcd-ts');
-  return new RunningCommand(program, ['server', ...flags], surroundings);
+  return new RunningCommand(etcdTs, ['server', ...flags], surroundings);
 }

@@ -5,10 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { freePorts } from '../network/ports.ts';
 import { until } from '../until.ts';
-import { repositoryRoot } from './peers.ts';
+import { etcdTs } from './launcher.ts';
 import { releasedProgram } from './released.ts';
-
-const ownProgram = join(repositoryRoot, 'bin/etcd-ts');
 
 export type UpMember = {
   readonly name: string;
@@ -58,7 +56,7 @@ export class UpCluster {
   }): Promise<UpCluster> {
     const cluster = new UpCluster(options.env ?? {});
     cluster.writeManifest(options.size, options.spec);
-    const program = options.isReleased === true ? releasedProgram() : ownProgram;
+    const program = options.isReleased === true ? releasedProgram() : etcdTs;
     await cluster.run(options.args ?? [], program);
     try {
       await cluster.settled(options.size);
@@ -92,7 +90,7 @@ export class UpCluster {
   }
 
   /** Starts the program, reusing the data of any earlier run. */
-  async run(args: readonly string[], program = ownProgram): Promise<void> {
+  async run(args: readonly string[], program = etcdTs): Promise<void> {
     this.#port ??= await freePorts(50);
     const log = openSync(join(this.folder, 'output.log'), 'a');
     const own = ['up', '-f', this.manifestPath, '--dir', this.#dir, '--port', String(this.#port)];

@@ -6,8 +6,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { freePort } from '../network/ports.ts';
+import { etcdTs } from '../processes/launcher.ts';
 import { MemberProcess, type ServerKind } from '../processes/member-process.ts';
-import { type PeerProgram, peerProgram, repositoryRoot } from '../processes/peers.ts';
+import { type PeerProgram, peerProgram } from '../processes/peers.ts';
 import type { CommandResult } from '../processes/process-cluster.ts';
 
 export type Tool = PeerProgram | 'etcd-ts';
@@ -161,7 +162,7 @@ export class DbWorld {
 }
 
 function programOf(tool: Tool): string {
-  return tool === 'etcd-ts' ? join(repositoryRoot, 'bin/etcd-ts') : peerProgram(tool);
+  return tool === 'etcd-ts' ? etcdTs : peerProgram(tool);
 }
 
 /** Creates keys with history, a lease, a compaction, users and roles, and enables auth. */
