@@ -59,10 +59,13 @@ export async function projectWith(name: string, packages: readonly string[]): Pr
   return folder;
 }
 
+const nodeProjects = new Map<number, string>();
+
 /** The folder of a Node.js of that release line, from the registry's own package of its binary. */
 export async function nodeFolder(line: number): Promise<string> {
   const name = `node-${process.platform}-${process.arch}`;
-  const folder = await projectWith(`node-${line}`, [`${name}@${line}`]);
+  const folder = nodeProjects.get(line) ?? (await projectWith(`node-${line}`, [`${name}@${line}`]));
+  nodeProjects.set(line, folder);
   return join(folder, 'node_modules', name, 'bin');
 }
 
