@@ -2,14 +2,14 @@ import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import type { MemberProcess } from '../support/processes/member-process.ts';
 
-/** The test renewed the lease too late, so its expiry proves nothing. */
-class TooLate extends Error {}
+/** The machine stalled, say between two renewals of a lease, so the outcome proves nothing. */
+export class TooLate extends Error {}
 
 const attemptsMax = 20;
 /** A renewal forwarded to a stalled leader times out early enough for another attempt. */
 const keepAliveTimeoutMs = 2_000;
 
-/** Repeats a scenario that a slow machine interrupted, until every renewal was on time. */
+/** Repeats a scenario that a slow machine interrupted, until one attempt was on time. */
 export async function whileInTime(
   t: TestContext,
   run: (attempt: number) => Promise<void>,

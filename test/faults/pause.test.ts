@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { MemberClient } from '../../src/operator/member-client/member-client.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
 import type { MemberProcess } from '../support/processes/member-process.ts';
 import { withCluster } from '../support/processes/process-cluster.ts';
@@ -9,7 +10,7 @@ import { UpCluster } from '../support/processes/up-cluster.ts';
 import { until } from '../support/until.ts';
 import { Ledger } from './crash/ledger.ts';
 import { Load } from './crash/load.ts';
-import { HeldLease, whileInTime } from './held-lease.ts';
+import { HeldLease, TooLate, whileInTime } from './held-lease.ts';
 import { RegisterLoad } from './register-load.ts';
 import { faultRandom, faultRounds } from './rounds.ts';
 
@@ -75,21 +76,51 @@ test('a lease kept alive at the new leader survives the old one waking up (etcd 
   });
 });
 
-test('a paused operator does not declare a healthy leader dead', async () => {
+test('a paused operator does not declare a healthy leader dead', async (t) => {
   const up = await UpCluster.start({ size: 3 });
+  const forgettings = () => up.outputTail(1_000).match(/.*LeaderForgotten.*/g) ?? [];
   try {
-    // While three members start at once on a busy machine, the first leader can really be silent.
-    const forgettings = () => up.outputTail(1_000).match(/.*LeaderForgotten.*/g);
-    const atStart = forgettings();
-    for (let round = 0; round < 5 * faultRounds; round += 1) {
-      process.kill(up.pid ?? 0, 'SIGSTOP');
-      // Longer than the silence that counts as death; the members' messages queue up unread.
-      await sleep(700);
-      process.kill(up.pid ?? 0, 'SIGCONT');
-      await sleep(500);
-    }
-    assert.deepEqual(forgettings(), atStart);
+    await whileInTime(t, async () => {
+      using witness = watchSilence(up.status().members.map(({ clientUrl }) => clientUrl));
+      const before = forgettings().length;
+      for (let round = 0; round < 5 * faultRounds; round += 1) {
+        process.kill(up.pid ?? 0, 'SIGSTOP');
+        // Longer than the silence that counts as death; the members' messages queue up unread.
+        await sleep(700);
+        process.kill(up.pid ?? 0, 'SIGCONT');
+        await sleep(500);
+      }
+      const forgotten = forgettings().slice(before);
+      const silentMs = Math.round(witness.longestMs());
+      // A busy machine can stall the members for the half second that counts as death.
+      if (forgotten.length > 0 && silentMs > 400) {
+        throw new TooLate(`the leader was really unheard for ${silentMs} ms`);
+      }
+      assert.deepEqual(forgotten, []);
+    });
   } finally {
     await up.close();
   }
 });
+
+/** Measures from the members' own reports how long one of them went without its leader. */
+function watchSilence(urls: readonly string[]): Disposable & { longestMs(): number } {
+  let longestMs = 0;
+  const members = urls.map((url) => {
+    const member = { client: new MemberClient(url), heardMs: performance.now() };
+    member.client.observe(
+      ({ millisSinceLeader }) => {
+        longestMs = Math.max(longestMs, performance.now() - member.heardMs, millisSinceLeader);
+        member.heardMs = performance.now() - millisSinceLeader;
+      },
+      () => {},
+    );
+    return member;
+  });
+  return {
+    longestMs: () => longestMs,
+    [Symbol.dispose]() {
+      for (const { client } of members) client.close();
+    },
+  };
+}
