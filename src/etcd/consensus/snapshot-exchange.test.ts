@@ -31,7 +31,7 @@ function setUp(changes: Partial<Pick<LiveState, 'openDatabase' | 'receive'>> = {
     peers,
     hub: { restored: () => {} },
     state: {
-      current: {} as OpenState,
+      current: { store: { resumeCompaction: () => undefined } } as OpenState,
       openDatabase: async () => ({
         position: positionAt(42),
         storeV2: emptyBytes,
@@ -58,6 +58,7 @@ function setUp(changes: Partial<Pick<LiveState, 'openDatabase' | 'receive'>> = {
         reportSnapshot: (member, ok) => void done.push(`report ${member} ${ok}`),
       },
       updatePeers: () => {},
+      fail: (error) => void done.push(`fail ${String(error)}`),
     },
   });
   return { exchange, done, sent };

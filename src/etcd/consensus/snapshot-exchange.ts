@@ -13,6 +13,7 @@ export interface ExchangeOwner {
     reportSnapshot(member: bigint, ok: boolean): void;
   };
   updatePeers(): void;
+  fail(error: unknown): void;
 }
 
 type ExchangeOptions = {
@@ -88,6 +89,9 @@ export class SnapshotExchange {
     const { owner, state, hub, policy, log } = this.#options;
     // Watchers that are catching up read the store in every turn: move them before it is closed.
     const position = await state.install(index, () => hub.restored(state.current.store));
+    // The leader may have been compacting. The next compaction starts where that one is to end, so
+    // without this the old versions would outlive their tombstones, and deleted keys would return.
+    state.current.store.resumeCompaction()?.catch((error: unknown) => owner.fail(error));
     owner.updatePeers();
     await policy.saveMarker(position);
     policy.installed(position.index);

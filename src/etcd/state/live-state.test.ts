@@ -11,9 +11,14 @@ import { exportBuckets } from '../apply/state-transfer.ts';
 import { SimpleTokens } from '../auth/simple-token.ts';
 import { DataDir } from '../bootstrap/data-dir.ts';
 import { noteFirstRevision, readFirstRevision } from '../bootstrap/first-revision.ts';
+import { SnapshotExchange } from '../consensus/snapshot-exchange.ts';
 import { nodeDisk } from '../io/node-disk.ts';
 import { keyValuesIn } from '../mvcc/entry-run.ts';
-import { decodeRangeRequest, encodeRangeRequest } from '../proto/generated/etcdserverpb.ts';
+import {
+  decodeRangeRequest,
+  encodeRangeRequest,
+  type InternalRaftRequestInit,
+} from '../proto/generated/etcdserverpb.ts';
 import { decodeKeyValue } from '../proto/generated/mvccpb.ts';
 import { ConfChangeType } from '../proto/generated/raftpb.ts';
 import { stringifyBigJson } from '../proto/ids.ts';
@@ -50,11 +55,16 @@ function newPlace(t: TestContext): Place {
   };
 }
 
-function put(state: LiveState, key: string, value: string): void {
+/** Applies the request. Returns the end of the compaction that it starts, if it starts one. */
+function apply(state: LiveState, request: InternalRaftRequestInit): Promise<void> | undefined {
   const { applier } = state.current;
   const index = applier.appliedIndex + 1;
-  const request = { put: { key: utf8Bytes(key), value: utf8Bytes(value) } };
-  applier.applyBatch([requestEntry(index, BigInt(index), request)], () => false, 0);
+  const [entry] = applier.applyBatch([requestEntry(index, BigInt(index), request)], () => false, 0);
+  return entry?.compaction?.done;
+}
+
+function put(state: LiveState, key: string, value: string): void {
+  void apply(state, { put: { key: utf8Bytes(key), value: utf8Bytes(value) } });
 }
 
 function addMember(state: LiveState, id: bigint): void {
@@ -118,6 +128,53 @@ test('a received state replaces everything, position and members too', async (t)
   assert.deepEqual(await nodeDisk.list(place.dir.snap), []);
   assert.equal((await nodeDisk.list(place.dir.state)).length, 1);
   await Promise.all([again.close(), leader.close()]);
+});
+
+/** Installs a received database as a member does when raft has accepted its snapshot. */
+function install(state: LiveState, index: number): Promise<void> {
+  const nothing = (): void => {};
+  const exchange = new SnapshotExchange({
+    state,
+    log: silentLog,
+    peers: { sendSnapshot: nothing },
+    hub: { restored: nothing },
+    policy: {
+      saveMarker: async () => {},
+      installed: nothing,
+      transferStarted: nothing,
+      transferEnded: nothing,
+    },
+    owner: {
+      loop: { step: nothing, reportSnapshot: nothing },
+      updatePeers: nothing,
+      fail: assert.ifError,
+    },
+  });
+  const metadata = { index, term: 1, confState: state.position().confState };
+  return exchange.install({ data: new Uint8Array(), metadata });
+}
+
+test('a key deleted after a snapshot in mid-compaction is not in the next snapshot', async (t) => {
+  const compact = (state: LiveState): Promise<void> | undefined =>
+    apply(state, { compaction: { revision: state.current.store.currentRevision } });
+  const leader = await newPlace(t).open();
+  put(leader, 'token', 'revoked');
+  put(leader, 'token', 'current');
+  put(leader, 'other', '1');
+  leader.current.store.pauseCompaction();
+  void compact(leader);
+  const place = newPlace(t);
+  const follower = await place.open();
+  await install(follower, await transfer(leader, place.dir));
+  void apply(follower, { deleteRange: { key: utf8Bytes('token') } });
+  put(follower, 'other', '2');
+  await compact(follower);
+  const nextPlace = newPlace(t);
+  const next = await nextPlace.open();
+  await install(next, await transfer(follower, nextPlace.dir));
+  const seen = [get(next, 'token'), get(next, 'other')];
+  await Promise.all([leader.close(), follower.close(), next.close()]);
+  assert.deepEqual(seen, [undefined, '2']);
 });
 
 test('the cluster’s first revision outlives a received state', async (t) => {
