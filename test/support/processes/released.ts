@@ -7,6 +7,12 @@ import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } f
 import { join } from 'node:path';
 import { repositoryRoot } from './peers.ts';
 
+/** Oldest first. */
+export const releases: readonly { version: string; commit: string }[] = [
+  { version: '0.1.0', commit: '51ef781' },
+  { version: '0.2.0', commit: 'ecdb2ee' },
+];
+
 export const releasedCommit = '51ef781';
 
 const folder = join(repositoryRoot, '.cache/released');
