@@ -1,9 +1,7 @@
 /** User management, tested with an operator process, a fake API server and a real member. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { randomInt } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
@@ -17,8 +15,10 @@ import {
   type Resource,
   resources,
 } from '../../src/operator/kubernetes-client/resources.ts';
+import { freePort } from '../support/network/ports.ts';
 import { type ServedApi, serveApi } from '../support/operator/fake-api-http.ts';
 import { FakeApiServer } from '../support/operator/fake-api-server.ts';
+import { loopbackPod } from '../support/operator/loopback-pod.ts';
 import { etcdTs } from '../support/processes/launcher.ts';
 import { missingPeers, peerProgram } from '../support/processes/peers.ts';
 import { RunningCommand } from '../support/processes/running-command.ts';
@@ -29,7 +29,7 @@ const run = promisify(execFile);
 const cluster = { namespace: 'db', name: 'main' };
 const peerUrl = 'http://main-0-0.main-peer.db.svc:2380';
 
-/** The fixture for one test: a one-member cluster on its own loopback address. */
+/** The fixture for one test: a one-member cluster on loopback ports of its own. */
 class Bench implements AsyncDisposable {
   readonly api = new FakeApiServer();
   readonly #folder = mkdtempSync(join(tmpdir(), 'etcd-ts-users-'));
@@ -37,14 +37,15 @@ class Bench implements AsyncDisposable {
   #served: ServedApi | undefined;
   #operator: RunningCommand | undefined;
   #member: RunningCommand | undefined;
-  #host = '';
+  #clientUrl = '';
 
   constructor(kind: 'etcd' | 'etcd-ts') {
     this.#kind = kind;
   }
 
   async start(spec: object): Promise<void> {
-    this.#host = await freeHost();
+    const [clientPort, peerPort] = [await freePort(), await freePort()];
+    this.#clientUrl = `http://127.0.0.1:${clientPort}`;
     this.#served = await serveApi(this.api);
     writeFileSync(join(this.#folder, 'kubeconfig'), this.#served.kubeconfig);
     this.specify(1, spec);
@@ -54,11 +55,13 @@ class Bench implements AsyncDisposable {
       if (found === undefined) throw new Error(this.#operator?.output);
       return found;
     });
-    const url = (port: number): string => `http://${this.#host}:${port}`;
     const flags = [
       ...['--name=main-0', `--data-dir=${join(this.#folder, 'data')}`],
-      ...[`--listen-client-urls=${url(2379)}`, `--advertise-client-urls=${url(2379)}`],
-      ...[`--listen-peer-urls=${url(2380)}`, `--initial-advertise-peer-urls=${peerUrl}`],
+      ...[`--listen-client-urls=${this.#clientUrl}`, `--advertise-client-urls=${this.#clientUrl}`],
+      ...[
+        `--listen-peer-urls=http://127.0.0.1:${peerPort}`,
+        `--initial-advertise-peer-urls=${peerUrl}`,
+      ],
       `--initial-cluster=main-0=${peerUrl}`,
     ];
     this.#member =
@@ -66,7 +69,7 @@ class Bench implements AsyncDisposable {
         ? new RunningCommand(peerProgram('etcd'), flags)
         : new RunningCommand(etcdTs, ['server', ...flags]);
     await this.#member.waitFor('ready to serve client requests');
-    this.api.store(resources.pod, podOf(workload, this.#host));
+    this.api.store(resources.pod, loopbackPod(workload, clientPort));
   }
 
   /** Updates the spec and its generation, as the API server does. */
@@ -139,7 +142,7 @@ class Bench implements AsyncDisposable {
   /** Returns etcdctl's output or its error message. */
   async etcdctl(user: string, ...args: readonly string[]): Promise<string> {
     const as = user === '' ? [] : [`--user=${user}`];
-    const to = `--endpoints=http://${this.#host}:2379`;
+    const to = `--endpoints=${this.#clientUrl}`;
     try {
       const running = run(peerProgram('etcdctl'), [to, ...as, ...args]);
       // Answer a possible password prompt.
@@ -270,32 +273,3 @@ test('manually enabled authentication is reported and then adopted', limit, asyn
   await bench.settled('AuthReady', /^True Enabled/);
   assert.match(await bench.etcdctl('root:by hand', 'user', 'list'), /etcd-ts-operator/);
 });
-
-function podOf({ metadata, spec }: V1StatefulSet, podIP: string): KubernetesObject {
-  const container = { name: 'etcd', ready: true, restartCount: 0 };
-  const status = {
-    podIP,
-    conditions: [{ type: 'Ready', status: 'True' }],
-    containerStatuses: [
-      { ...container, state: { running: { startedAt: '2026-01-01T00:00:00Z' } } },
-    ],
-  };
-  const { template } = spec ?? {};
-  return {
-    metadata: { ...template?.metadata, namespace: 'db', name: `${metadata?.name}-0` },
-    ...{ spec: template?.spec, status },
-  };
-}
-
-/** Members in pods all have the same port, so each test has an address instead. */
-async function freeHost(): Promise<string> {
-  return await until('an address with a free port 2379', async () => {
-    const host = `127.${randomInt(1, 255)}.${randomInt(256)}.${randomInt(1, 255)}`;
-    const server = createServer();
-    const isFree = await new Promise<boolean>((resolve) => {
-      server.once('error', () => resolve(false));
-      server.listen(2379, host, () => server.close(() => resolve(true)));
-    });
-    return isFree && host;
-  });
-}

@@ -7,9 +7,8 @@ import { resources } from '../kubernetes-client/resources.ts';
 const away = new KubernetesError(500, 'InternalError', 'the key service is away');
 
 for (const what of ['read', 'written'] as const) {
-  test(`members are healed while Secrets cannot be ${what}`, async (t) => {
+  test(`members are healed while Secrets cannot be ${what}`, async () => {
     await using formed = await FormedCluster.start({ size: 3, fastFailover: { enabled: false } });
-    if (formed === undefined) return t.skip('port 2379 is taken');
     const { server } = formed;
     let isAway = true;
     server.refuseGet = ({ kind }) => {

@@ -6,7 +6,6 @@ import { resources } from '../kubernetes-client/resources.ts';
 
 test('a pause also stops the pass that is already running', async (t) => {
   await using formed = await FormedCluster.start({ size: 3, fastFailover: { enabled: false } });
-  if (formed === undefined) return t.skip('port 2379 is taken');
   const { server } = formed;
   const patch = server.mergePatch.bind(server);
   const scaled = { namespace: 'db', name: 'main-1' };

@@ -8,9 +8,8 @@ import { resources } from '../kubernetes-client/resources.ts';
 /** Five missed heartbeats count as silence, and the operator's stall lasts longer than that. */
 const etcdOptions = ['--heartbeat-interval=20', '--election-timeout=200'];
 
-test('pending reports are read after a stall before a leader is declared dead', async (t) => {
+test('pending reports are read after a stall before a leader is declared dead', async () => {
   await using formed = await FormedCluster.start({ size: 3, etcdOptions });
-  if (formed === undefined) return t.skip('port 2379 is taken');
   const { server, clock, etcd } = formed;
 
   const standStill = async (): Promise<void> => {

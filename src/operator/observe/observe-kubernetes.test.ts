@@ -154,6 +154,21 @@ test('members are reached by the address of their pod', () => {
   assert.equal(clientEndpoint(pod(cluster, 'main-0')), undefined);
 });
 
+test('a member is reached at the port that its own container names client', () => {
+  const containers = [
+    { name: 'sidecar', ports: [{ name: 'client', containerPort: 1 }] },
+    {
+      name: 'etcd',
+      ports: [
+        { name: 'peer', containerPort: 2 },
+        { name: 'client', containerPort: 3 },
+      ],
+    },
+  ];
+  const found = clientEndpoint({ spec: { containers }, status: { podIP: '10.0.0.1' } });
+  assert.equal(found, 'http://10.0.0.1:3');
+});
+
 test('a stream stays with a pod that has gone until the next one has an address', () => {
   const statefulSets = [statefulSet(cluster, 'main-0')];
   const first = {

@@ -7,7 +7,7 @@ import type {
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import type { Observed, ObservedInstance } from '../model/observed.ts';
 import { annotationKeys, labelKeys } from '../resources/labels.ts';
-import { maybeOrdinal, ports } from '../resources/names.ts';
+import { containerName, maybeOrdinal, ports } from '../resources/names.ts';
 import { parseTlsText } from '../resources/tls-flags.ts';
 import type { StreamTarget } from './failover-streams.ts';
 import {
@@ -148,14 +148,16 @@ export function streamTargets(
 
 /**
  * Uses the pod's IP address. Its DNS name appears later, does not resolve outside the cluster, and
- * may point to a different pod.
+ * may point to a different pod. The port is the one named `client`, as for the Services.
  */
 export function clientEndpoint(pod: V1Pod): string | undefined {
   const address = pod.status?.podIP;
   if (address === undefined || address === '') return undefined;
   const tls = parseTlsText(pod.metadata?.annotations?.[annotationKeys.tls]);
   const scheme = tls?.client === 'tls' ? 'https' : 'http';
-  return `${scheme}://${address.includes(':') ? `[${address}]` : address}:${ports.client}`;
+  const container = pod.spec?.containers.find(({ name }) => name === containerName);
+  const port = container?.ports?.find(({ name }) => name === 'client')?.containerPort;
+  return `${scheme}://${address.includes(':') ? `[${address}]` : address}:${port ?? ports.client}`;
 }
 
 function isMember(cluster: EtcdCluster, object: KubernetesObject): boolean {

@@ -2,7 +2,7 @@
  * The operator's controller with a formed cluster of three: a Kubernetes API server in memory, and
  * members that answer. Time passes only when a test says so.
  */
-import type { KubernetesObject, V1Pod, V1StatefulSet } from '@kubernetes/client-node';
+import type { KubernetesObject, V1StatefulSet } from '@kubernetes/client-node';
 import { silentLog } from '../../../src/base/log.ts';
 import {
   apiVersion,
@@ -17,6 +17,7 @@ import { podAddresses } from '../../../src/operator/resources/member-addresses.t
 import { ManualClock, turns } from '../manual-clock.ts';
 import { until } from '../until.ts';
 import { FakeApiServer } from './fake-api-server.ts';
+import { loopbackPod } from './loopback-pod.ts';
 import { ObservedMembers } from './observed-members.ts';
 import { clusterOf, podSettings } from './operator-fixtures.ts';
 
@@ -53,17 +54,12 @@ export class FormedCluster implements AsyncDisposable {
     this.#running = controller.run(this.#abort.signal);
   }
 
-  /** Returns undefined if another program listens on etcd's port on every address. */
-  static async start(spec: object): Promise<FormedCluster | undefined> {
+  static async start(spec: object): Promise<FormedCluster> {
     const members = names.map((name) => ({
       name,
       peerUrl: podAddresses.of(clusterOf({}), name).peerUrl,
     }));
     const etcd = await ObservedMembers.start(members);
-    if (etcd.hosts.includes('')) {
-      await etcd[Symbol.asyncDispose]();
-      return undefined;
-    }
     const formed = new FormedCluster(etcd, spec);
     await formed.passUntil('three workloads', () => names.every((name) => formed.workload(name)));
     formed.runPods();
@@ -88,7 +84,7 @@ export class FormedCluster implements AsyncDisposable {
     for (const [at, name] of names.entries()) {
       const workload = this.workload(name);
       if (workload === undefined) continue;
-      this.server.store(resources.pod, podOf(workload, this.etcd.hosts[at] ?? ''));
+      this.server.store(resources.pod, loopbackPod(workload, this.etcd.ports[at] ?? 0));
     }
   }
 
@@ -118,20 +114,4 @@ export class FormedCluster implements AsyncDisposable {
     await this.#running;
     await this.etcd[Symbol.asyncDispose]();
   }
-}
-
-function podOf({ metadata, spec }: V1StatefulSet, podIP: string): V1Pod {
-  const template = spec?.template;
-  const name = `${metadata?.name}-0`;
-  const state = { running: { startedAt: new Date(0) } };
-  const container = { name: 'etcd', image: '', imageID: '', ready: true, restartCount: 0, state };
-  return {
-    metadata: { ...template?.metadata, namespace: cluster.namespace, name },
-    ...(template?.spec !== undefined && { spec: template.spec }),
-    status: {
-      podIP,
-      conditions: [{ type: 'Ready', status: 'True' }],
-      containerStatuses: [container],
-    },
-  };
 }

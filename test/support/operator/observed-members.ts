@@ -2,7 +2,6 @@
  * Three fake members. They run in their own thread, so they can report while the test's event loop
  * is blocked.
  */
-import { randomInt } from 'node:crypto';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
 import {
   Server,
@@ -32,17 +31,16 @@ type Observer = {
 };
 
 const clusterId = 0xc1n;
-const port = 2379;
 const leaderId = 1n;
 
 export class ObservedMembers implements AsyncDisposable {
-  /** Each member's loopback address; '' if another program has the port on every address. */
-  readonly hosts: readonly string[];
+  /** Each member's client port on 127.0.0.1. */
+  readonly ports: readonly number[];
   readonly #worker: Worker;
   readonly #signal: Int32Array;
 
-  private constructor(hosts: readonly string[], worker: Worker, signal: Int32Array) {
-    this.hosts = hosts;
+  private constructor(ports: readonly number[], worker: Worker, signal: Int32Array) {
+    this.ports = ports;
     this.#worker = worker;
     this.#signal = signal;
   }
@@ -52,11 +50,11 @@ export class ObservedMembers implements AsyncDisposable {
     const worker = new Worker(new URL(import.meta.url), {
       workerData: { members, signal },
     });
-    const hosts = await new Promise<readonly string[]>((resolve, reject) => {
+    const ports = await new Promise<readonly number[]>((resolve, reject) => {
       worker.once('message', resolve);
       worker.once('error', reject);
     });
-    return new ObservedMembers(hosts, worker, signal);
+    return new ObservedMembers(ports, worker, signal);
   }
 
   /** How many streams the last `speak` reached. */
@@ -82,8 +80,7 @@ if (!isMainThread && parentPort !== null) {
   const { members, signal } = workerData as Work;
   const observers = new Set<Observer>();
   const servers = members.map((_, at) => serverOf(members, BigInt(at + 1), observers));
-  const hosts: string[] = [];
-  for (const server of servers) hosts.push(await listen(server));
+  const ports = await Promise.all(servers.map(listen));
   parentPort.on('message', (term: number | undefined) => {
     if (term === undefined) {
       for (const server of servers) server.forceShutdown();
@@ -96,7 +93,7 @@ if (!isMainThread && parentPort !== null) {
       Atomics.notify(signal, 0);
     });
   });
-  parentPort.postMessage(hosts);
+  parentPort.postMessage(ports);
 }
 
 function report({ memberId, call }: Observer, term: number): Promise<void> {
@@ -139,15 +136,11 @@ function serverOf(members: readonly Listed[], memberId: bigint, observers: Set<O
   return server;
 }
 
-/** Resolves to its address, '' when there is none. Every member has the same port, as in pods. */
-async function listen(server: Server): Promise<string> {
-  for (let tries = 0; tries < 20; tries += 1) {
-    const host = `127.${randomInt(1, 255)}.${randomInt(256)}.${randomInt(1, 255)}`;
-    const isFree = await new Promise<boolean>((resolve) => {
-      const credentials = ServerCredentials.createInsecure();
-      server.bindAsync(`${host}:${port}`, credentials, (error) => resolve(error === null));
-    });
-    if (isFree) return host;
-  }
-  return '';
+/** Resolves to the port that the system chose. */
+function listen(server: Server): Promise<number> {
+  return new Promise((resolve, reject) => {
+    server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), (error, port) =>
+      error === null ? resolve(port) : reject(error),
+    );
+  });
 }
