@@ -1,18 +1,39 @@
-/** Upgrades from the first release: opening its data, and rolling its members under load. */
+/** Upgrades from every release: opening its data and backups, and rolling its members under load. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { seededRandom } from '../../src/base/random.ts';
 import { Ledger } from '../faults/crash/ledger.ts';
 import { Load } from '../faults/crash/load.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
 import { MemberProcess } from '../support/processes/member-process.ts';
 import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';
-import { missingRelease } from '../support/processes/released.ts';
+import { missingRelease, releasedProgram, releases } from '../support/processes/released.ts';
+import { RunningCommand } from '../support/processes/running-command.ts';
 import { UpCluster } from '../support/processes/up-cluster.ts';
 import { testSeed } from '../support/seed.ts';
+import { DbWorld } from '../support/storage/db-world.ts';
 import { until } from '../support/until.ts';
+import { listed, patience } from './backup/backup-world.ts';
+import { compact, untilWritten } from './backup/stream-world.ts';
 
 const skip = process.env['SERVER'] === 'etcd' ? 'a program of etcd-ts only' : missingRelease();
+
+for (const { version } of releases) {
+  test(`three members of ${version} are rolled to this version under load`, { skip }, (t) =>
+    rollsUnderLoad(t, version),
+  );
+  test(`store, log and snapshot file of a killed ${version} open whole`, { skip }, (t) =>
+    opensData(t, version),
+  );
+  test(`this version's \`up\` resumes the folder of ${version}`, { skip }, () =>
+    resumesFolder(version),
+  );
+  // 0.1.0 made no backups.
+  if (version === '0.1.0') continue;
+  test(`a backup and the streamed changes of ${version} are restored whole`, { skip }, (t) =>
+    restoresBackups(t, version),
+  );
+}
 
 /** Restarts the member on its data with the current version. */
 async function upgrade(cluster: ProcessCluster, index: number): Promise<MemberProcess> {
@@ -22,13 +43,13 @@ async function upgrade(cluster: ProcessCluster, index: number): Promise<MemberPr
   return member;
 }
 
-test('three released members are rolled to this version under load', { skip }, async (t) => {
+async function rollsUnderLoad(t: TestContext, version: string): Promise<void> {
   const seed = testSeed();
   t.diagnostic(`SEED=${seed}`);
   const random = seededRandom(seed);
   // Truncate the log often, so that a restarted member may need a snapshot.
   const flags = ['--snapshot-count=200', '--snapshot-catchup-entries=50'];
-  await withCluster(t, { size: 3, kind: 'etcd-ts-released', flags }, async (cluster) => {
+  await withCluster(t, { size: 3, kind: `etcd-ts-${version}`, flags }, async (cluster) => {
     const ledger = new Ledger('w/');
     const clients = cluster.members.map(({ endpoint }) => new EtcdClient(endpoint, 4_000));
     const load = new Load(ledger, () => clients, random);
@@ -57,25 +78,86 @@ test('three released members are rolled to this version under load', { skip }, a
     }
     t.diagnostic(`${ledger.acknowledgedCount} writes acknowledged, all there`);
   });
-});
+}
 
-test('a released member that was killed alone has all of its data in this version', {
-  skip,
-}, async (t) => {
-  await withCluster(t, { size: 1, kind: 'etcd-ts-released' }, async (cluster) => {
+type State = { readonly revision: number | undefined; readonly hash: number };
+
+async function stateOf(member: MemberProcess, ledger: Ledger): Promise<State> {
+  const client = new EtcdClient(member.endpoint);
+  try {
+    assert.deepEqual(await ledger.complaints(client), []);
+    const { header, hash } = await client.hashKv(0);
+    return { revision: header?.revision, hash };
+  } finally {
+    client.close();
+  }
+}
+
+/** Starts a member of this version on the data that its `etcd-ts COMMAND…` restores. */
+async function restored(
+  world: DbWorld,
+  name: string,
+  ...command: readonly string[]
+): Promise<MemberProcess> {
+  const member = await world.member('etcd-ts', name);
+  await world.run('etcd-ts', ...command, ...world.restoreFlags(member));
+  await world.start(member);
+  return member;
+}
+
+async function opensData(t: TestContext, version: string): Promise<void> {
+  const world = new DbWorld(t);
+  // The log is cut behind a snapshot, so that older writes are in the store alone.
+  const flags = ['--snapshot-count=100', '--snapshot-catchup-entries=10'];
+  await withCluster(t, { size: 1, kind: `etcd-ts-${version}`, flags }, async (cluster) => {
     const ledger = new Ledger('w/');
-    const client = cluster.client(cluster.member(0));
+    const old = cluster.member(0);
+    const client = cluster.client(old);
     for (let i = 0; i < 300; i += 1) await ledger.writeNext(client, 500);
-    const { hash } = await client.hashKv(0);
-    await cluster.member(0).kill('SIGKILL');
-    const member = await upgrade(cluster, 0);
-    assert.deepEqual(await ledger.complaints(cluster.client(member)), []);
-    assert.equal((await cluster.client(member).hashKv(0)).hash, hash);
+    await compact(client, 150);
+    const file = world.path('saved.db');
+    const to = [`--endpoints=${old.endpoint}`, ...patience];
+    await world.run('etcd-ts', 'ctl', ...to, 'snapshot', 'save', file);
+    const saved = await stateOf(old, ledger);
+    assert.deepEqual(
+      await stateOf(await restored(world, 'copy', 'db', 'restore', file), ledger),
+      saved,
+    );
+    for (let i = 0; i < 30; i += 1) await ledger.writeNext(client, 500);
+    const last = await stateOf(old, ledger);
+    await old.kill('SIGKILL');
+    assert.deepEqual(await stateOf(await upgrade(cluster, 0), ledger), last);
   });
-});
+}
 
-test("this version's `up` resumes the folder of a released one", { skip }, async () => {
-  const up = await UpCluster.start({ size: 3, isReleased: true });
+async function restoresBackups(t: TestContext, version: string): Promise<void> {
+  const world = new DbWorld(t);
+  const place = world.path('backups');
+  await withCluster(t, { size: 1, kind: `etcd-ts-${version}` }, async (cluster) => {
+    const ledger = new Ledger('w/');
+    const old = cluster.member(0);
+    const write = async (): Promise<State> => {
+      for (let i = 0; i < 30; i += 1) await ledger.writeNext(cluster.client(old), 500);
+      return await stateOf(old, ledger);
+    };
+    const saved = await write();
+    const args = ['backup', 'stream', `--endpoints=${old.endpoint}`, '--max-lag=1s', place];
+    await using stream = new RunningCommand(releasedProgram(version), args);
+    const backup = await until('the stream has saved a backup', async () =>
+      (await listed(world, place)).find(({ isWhole }) => isWhole),
+    );
+    assert.deepEqual({ revision: backup.revision, hash: backup.hash }, saved);
+    const last = await write();
+    await untilWritten(place, last.revision ?? 0);
+    await stream.stop();
+    await world.run('etcd-ts', 'backup', 'verify', place);
+    const copy = await restored(world, 'copy', 'backup', 'restore', place, '--latest');
+    assert.deepEqual(await stateOf(copy, ledger), last);
+  });
+}
+
+async function resumesFolder(release: string): Promise<void> {
+  const up = await UpCluster.start({ size: 3, release });
   try {
     const put = async (key: string): Promise<void> => {
       const client = new EtcdClient(new URL(up.status().endpoints[0] ?? '').host, 10_000);
@@ -98,4 +180,4 @@ test("this version's `up` resumes the folder of a released one", { skip }, async
   } finally {
     await up.close();
   }
-});
+}

@@ -1,4 +1,4 @@
-/** One member process: the current etcd-ts, the released one, or Go etcd. */
+/** One member process: the current etcd-ts, a released one, or Go etcd. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, existsSync, openSync, readFileSync, writeSync } from 'node:fs';
 import { patienceMs, until } from '../until.ts';
@@ -6,7 +6,8 @@ import { etcdTs } from './launcher.ts';
 import { peerProgram } from './peers.ts';
 import { releasedProgram } from './released.ts';
 
-export type ServerKind = 'etcd-ts' | 'etcd-ts-released' | 'etcd' | 'etcd-3.6';
+/** `etcd-ts-0.1.0` is that release. */
+export type ServerKind = 'etcd-ts' | `etcd-ts-${string}` | 'etcd' | 'etcd-3.6';
 
 /** What the suites test; `SERVER=etcd` runs them on Go etcd, which proves the suites themselves. */
 export const kindUnderTest: ServerKind = process.env['SERVER'] === 'etcd' ? 'etcd' : 'etcd-ts';
@@ -194,7 +195,9 @@ function commandOf(
     `--initial-cluster-state=${state}`,
     ...flags,
   ];
-  if (kind === 'etcd-ts-released') return [releasedProgram(), ['server', ...args]];
-  if (kind !== 'etcd-ts') return [peerProgram(kind), args];
+  if (kind === 'etcd' || kind === 'etcd-3.6') return [peerProgram(kind), args];
+  if (kind !== 'etcd-ts') {
+    return [releasedProgram(kind.slice('etcd-ts-'.length)), ['server', ...args]];
+  }
   return [member.config.launcher ?? etcdTs, ['server', ...args]];
 }

@@ -1,7 +1,4 @@
-/**
- * The first release, run from its own sources. Every later version must open its data (format 1)
- * without loss.
- */
+/** The releases, run from their own sources. Every later version must open their data whole. */
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,31 +10,37 @@ export const releases: readonly { version: string; commit: string }[] = [
   { version: '0.2.0', commit: 'ecdb2ee' },
 ];
 
-export const releasedCommit = '51ef781';
-
 const folder = join(repositoryRoot, '.cache/released');
 
-/** For node:test's `skip`: false when the history has the version, else the reason. */
+/** For node:test's `skip`: false when the history has every release, else the reason. */
 export function missingRelease(): string | false {
-  try {
-    git('cat-file', '-e', `${releasedCommit}^{commit}`);
-    return false;
-  } catch {
-    return `needs commit ${releasedCommit}, which a shallow clone has not`;
+  for (const { commit } of releases) {
+    try {
+      git('cat-file', '-e', `${commit}^{commit}`);
+    } catch {
+      return `needs commit ${commit}, which a shallow clone has not`;
+    }
   }
+  return false;
 }
 
-/** The release's bin/etcd-ts, extracted on first use. Safe to call from concurrent processes. */
-export function releasedProgram(): string {
-  const root = join(folder, releasedCommit);
-  if (!existsSync(root)) unpack(root);
-  return join(root, 'bin/etcd-ts');
+/** The release's files, extracted on first use. Safe to call from concurrent processes. */
+export function releasedTree(version: string): string {
+  const commit = releases.find((release) => release.version === version)?.commit;
+  if (commit === undefined) throw new Error(`${version} is not a release`);
+  const root = join(folder, commit);
+  if (!existsSync(root)) unpack(commit, root);
+  return root;
 }
 
-function unpack(root: string): void {
+export function releasedProgram(version: string): string {
+  return join(releasedTree(version), 'bin/etcd-ts');
+}
+
+function unpack(commit: string, root: string): void {
   mkdirSync(folder, { recursive: true });
   const filling = mkdtempSync(join(folder, 'filling-'));
-  const archive = git('archive', releasedCommit, 'bin', 'src', 'package.json');
+  const archive = git('archive', commit, 'bin', 'src', 'package.json');
   execFileSync('tar', ['-x', '-C', filling], { input: archive });
   symlinkSync(join(repositoryRoot, 'node_modules'), join(filling, 'node_modules'));
   try {

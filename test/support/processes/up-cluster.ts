@@ -49,14 +49,14 @@ export class UpCluster {
     readonly args?: readonly string[];
     /** Extra lines for the manifest's spec. */
     readonly spec?: readonly string[];
-    /** Uses the released version for the first run. */
-    readonly isReleased?: boolean;
+    /** The version of the release that makes the first run. */
+    readonly release?: string;
     /** Extra environment variables for every run. */
     readonly env?: Readonly<Record<string, string>>;
   }): Promise<UpCluster> {
     const cluster = new UpCluster(options.env ?? {});
     cluster.writeManifest(options.size, options.spec);
-    const program = options.isReleased === true ? releasedProgram() : etcdTs;
+    const program = options.release === undefined ? etcdTs : releasedProgram(options.release);
     await cluster.run(options.args ?? [], program);
     try {
       await cluster.settled(options.size);
