@@ -1,31 +1,44 @@
 # One image for both programs: `etcd-ts server …` and `etcd-ts operator …`. It also accepts commands
 # written for etcd's own image: `etcd …`, `/usr/local/bin/etcd …`, flags alone, `etcdctl …`.
 #
-#   docker build .                                   builds here, on a Node.js 26 image
-#   tools/image.sh                                   without any image registry (base from npm's node)
+#   docker build .                      builds everything in containers
+#   docker build --build-arg BASE=… .   on a base of yours: Node.js 26 with npm, glibc, a POSIX shell
+#   tools/image.sh                      the same image as the first, without any image registry
 #
-# BASE must provide Node.js 26 on glibc and a POSIX shell. APP is the stage the program comes from:
-# `build` makes it in a container, `prebuilt` takes what tools/image.sh laid out in .cache/image.
-ARG BASE=docker.io/library/node:26-bookworm-slim
+# BUILDER runs the two recipes and is no part of the result. APP is the stage that the program comes
+# from: `prebuilt` takes what tools/image.sh laid out in .cache/image.
+ARG BASE
+ARG BUILDER=${BASE:-docker.io/library/node:26.10.0-bookworm-slim}
 ARG APP=build
 
-# Runs on the builder's own platform; npm picks the native packages of the target's.
-FROM --platform=$BUILDPLATFORM ${BASE} AS build
-ARG TARGETARCH=amd64
+# Both recipes run on the builder's own platform and fetch the target's binaries. TARGETARCH must
+# have no default, which would override the builder's value.
+FROM --platform=$BUILDPLATFORM ${BUILDER} AS gather
+ARG TARGETARCH
 WORKDIR /build
-COPY package.json package-lock.json ./
+COPY package.json ./
+COPY tools/image-base.sh tools/
+RUN tools/image-base.sh "$TARGETARCH" /base
+
+FROM scratch AS base
+COPY --from=gather /base /
+
+FROM --platform=$BUILDPLATFORM ${BUILDER} AS build
+ARG TARGETARCH
+WORKDIR /build
+COPY LICENSE package.json package-lock.json ./
 RUN npm ci --ignore-scripts
-COPY tools/bundle.ts tools/image-app.sh tools/
+COPY tools/bill-of-materials.ts tools/bundle.ts tools/image-app.sh tools/
 COPY bin bin
 COPY src src
 RUN tools/image-app.sh "$TARGETARCH" /image
 
-FROM ${BASE} AS prebuilt
+FROM scratch AS prebuilt
 COPY .cache/image /image
 
 FROM ${APP} AS app
 
-FROM ${BASE}
+FROM ${BASE:-base}
 COPY --from=app /image/app /app
 COPY --from=app /image/links /usr/local/bin
 # The usual data directories of etcd's and Bitnami's images. A named volume inherits their owner.

@@ -1,8 +1,8 @@
 /** The etcd version whose API is served. Clients use it to decide which features are available. */
 export const servedEtcdVersion = '3.7.0';
 
-/** The version of etcd-ts; a test checks that it equals package.json's. */
-export const etcdTsVersion = '0.1.0';
+/** The version of etcd-ts; `npm run gen` copies it from package.json. */
+export const etcdTsVersion = '0.3.0';
 
 /** The output of `--version`: etcd's four lines, then ours. Test frameworks parse the first. */
 export function versionText(platform: string, arch: string, nodeVersion: string): string {

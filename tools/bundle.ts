@@ -3,9 +3,10 @@
  * imported dynamically apart from it (docs/adr/0007).
  *   node tools/bundle.ts [FOLDER]     default: dist
  */
-import { copyFileSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { build, type Metafile, type Plugin } from 'esbuild';
+import { licensesText, packageBill } from './bill-of-materials.ts';
 
 const folder = process.argv[2] ?? 'dist';
 
@@ -81,7 +82,9 @@ const bundles = [
   await bundle({ server: 'src/etcd/main.ts' }, [lazyBuiltins]),
 ];
 for (const path of bundles.flatMap(({ outputs }) => Object.keys(outputs))) keepToAscii(path);
-writeFileSync(join(folder, 'licenses.txt'), licensesOf(bundles));
+const bill = packageBill('.', bundles.flatMap(packagesOf));
+writeFileSync(join(folder, 'bom.cdx.json'), JSON.stringify(bill, null, 1));
+writeFileSync(join(folder, 'licenses.txt'), licensesText(bill));
 copyFileSync('src/embedded-api.ts', join(folder, 'embedded.d.ts'));
 
 /**
@@ -94,29 +97,9 @@ function keepToAscii(path: string): void {
   writeFileSync(path, readFileSync(path, 'utf8').replaceAll(/[\u0080-\uffff]/g, escaped));
 }
 
-/**
- * Collects the licences of the bundled packages, which must ship with every copy. Identical texts
- * appear once.
- */
-function licensesOf(built: readonly Metafile[]): string {
-  const packages = new Set<string>();
-  for (const path of built.flatMap(({ inputs }) => Object.keys(inputs))) {
-    const found = /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path);
-    if (found !== null) packages.add(found[0]);
-  }
-  const byTerms = Map.groupBy([...packages].toSorted(), termsOf);
-  return Array.from(byTerms, ([terms, paths]) => {
-    return `${paths.map(headingOf).join('\n')}\n\n${terms}`;
-  }).join('\n');
-}
-
-function headingOf(path: string): string {
-  const text = readFileSync(join(path, 'package.json'), 'utf8');
-  const { name, version, license } = JSON.parse(text) as Readonly<Record<string, string>>;
-  return `=== ${name} ${version} (${license})`;
-}
-
-function termsOf(path: string): string {
-  const file = readdirSync(path).find((entry) => /^licen[cs]e/i.test(entry));
-  return file === undefined ? '' : readFileSync(join(path, file), 'utf8');
+/** The folders of the packages that esbuild read. */
+function packagesOf({ inputs }: Metafile): string[] {
+  return Object.keys(inputs).flatMap((path) => {
+    return /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? [];
+  });
 }

@@ -14,10 +14,15 @@ const generated = [
   'docs/fields.md',
   'docs/openapi.json',
   'src/base/page/generated/*',
+  'src/version.ts',
+  'package-lock.json',
+  'charts/etcd-operator/{Chart.yaml,testdata/*}',
+  'Dockerfile',
 ];
 
 const before = digests();
-for (const name of readdirSync('tools').sort()) {
+// The version comes first, because the other generators import it.
+for (const name of new Set(['gen-version.ts', ...readdirSync('tools').sort()])) {
   if (!/^gen-[a-z-]+\.ts$/.test(name) || name.endsWith('.test.ts')) continue;
   execFileSync(process.execPath, [`tools/${name}`], { stdio: 'inherit' });
 }

@@ -4,20 +4,21 @@
 #
 #   tools/image-app.sh amd64|arm64 FOLDER
 set -eu
+umask 022
 cd "$(dirname "$0")/.."
-arch=$1 folder=$2
+arch=${1:?amd64 or arm64} folder=$2
 [ "$arch" = amd64 ] && cpu=x64 || cpu=$arch
 
 rm -rf "$folder"
 mkdir -p "$folder/app" "$folder/links" "$folder/data"
-cp -r bin package.json package-lock.json "$folder/app/"
+cp -r bin LICENSE package.json package-lock.json "$folder/app/"
 node tools/bundle.ts "$folder/app/dist"
 # The image does not need type declarations.
 rm "$folder/app/dist/embedded.d.ts"
 (
   cd "$folder/app"
   npm ci --omit=dev --ignore-scripts --no-audit --no-fund --os=linux --cpu="$cpu" --libc=glibc >&2
-  rm package-lock.json
+  rm package-lock.json node_modules/.package-lock.json
   # Remove build files, and binaries for other C libraries and Node.js versions.
   cd node_modules
   rm -rf lmdb/src lmdb/dependencies lmdb/dict node-addon-api
@@ -28,8 +29,8 @@ rm "$folder/app/dist/embedded.d.ts"
 # and the processor's features, and compiles as usual where they differ.
 if [ "$cpu" = "$(node -p process.arch)" ]; then
   NODE_COMPILE_CACHE_PORTABLE=1 "$folder/app/bin/etcd-ts" server --help >/dev/null
-  chmod -R a+rX "$folder/app/node_modules/.cache"
 fi
+chmod -R u=rwX,go=rX "$folder"
 for name in etcd etcdctl; do
   ln -s etcd-ts "$folder/app/bin/$name"
   ln -s /app/bin/etcd-ts "$folder/links/$name"

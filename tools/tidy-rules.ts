@@ -83,7 +83,8 @@ const server = rules('src/etcd', '../base ../version.ts proto errors.ts config/l
 });
 
 const pureOperator = rules('src/operator', '../base api', {
-  'api resources': ['', '', kubernetes],
+  api: ['../version.ts', '', kubernetes],
+  resources: ['', '', kubernetes],
   // The server's own table of flags decides which options a manifest may have.
   'api/etcd-options.ts': ['../etcd/config'],
   model: ['resources', '', `${kubernetes} certificates`],

@@ -655,7 +655,7 @@ spec:
                   type: string
                   maxLength: 64
                   pattern: ^v?[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.-]+)?$
-                  description: Image tag of the members, such as v0.1.0. Without it a new cluster gets that of the
+                  description: Image tag of the members, such as v0.3.0. Without it a new cluster gets that of the
                     operator and keeps it when the operator is upgraded. A version of etcd, such as
                     v3.5.21, is ignored with a warning in the status, unless imageRegistry is set.
                 imageRegistry:

@@ -8,9 +8,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.1.0"
+    app.kubernetes.io/version: "v0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.1.0
+    helm.sh/chart: etcd-operator-0.3.0
 spec:
   minAvailable: 1
   selector:
@@ -28,9 +28,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.1.0"
+    app.kubernetes.io/version: "v0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.1.0
+    helm.sh/chart: etcd-operator-0.3.0
 
 ---
 # Source: etcd-operator/templates/rbac.yaml
@@ -41,9 +41,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.1.0"
+    app.kubernetes.io/version: "v0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.1.0
+    helm.sh/chart: etcd-operator-0.3.0
 rules:
   - apiGroups: [etcd-ts.dev]
     resources: [etcdclusters]
@@ -118,9 +118,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.1.0"
+    app.kubernetes.io/version: "v0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.1.0
+    helm.sh/chart: etcd-operator-0.3.0
 rules:
   - apiGroups: [""]
     resources: [nodes]
@@ -135,9 +135,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.1.0"
+    app.kubernetes.io/version: "v0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.1.0
+    helm.sh/chart: etcd-operator-0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -156,9 +156,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.1.0"
+    app.kubernetes.io/version: "v0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.1.0
+    helm.sh/chart: etcd-operator-0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -179,9 +179,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.1.0"
+    app.kubernetes.io/version: "v0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.1.0
+    helm.sh/chart: etcd-operator-0.3.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -202,9 +202,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.1.0"
+    app.kubernetes.io/version: "v0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.1.0
+    helm.sh/chart: etcd-operator-0.3.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -224,9 +224,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.1.0"
+    app.kubernetes.io/version: "v0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.1.0
+    helm.sh/chart: etcd-operator-0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -246,9 +246,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.1.0"
+    app.kubernetes.io/version: "v0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.1.0
+    helm.sh/chart: etcd-operator-0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -268,9 +268,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.1.0"
+    app.kubernetes.io/version: "v0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.1.0
+    helm.sh/chart: etcd-operator-0.3.0
 spec:
   selector:
     app.kubernetes.io/name: etcd-operator
@@ -290,9 +290,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.1.0"
+    app.kubernetes.io/version: "v0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.1.0
+    helm.sh/chart: etcd-operator-0.3.0
 spec:
   replicas: 2
   selector:
@@ -304,9 +304,9 @@ spec:
       labels:
         app.kubernetes.io/name: etcd-operator
         app.kubernetes.io/instance: etcd-operator
-        app.kubernetes.io/version: "v0.1.0"
+        app.kubernetes.io/version: "v0.3.0"
         app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: etcd-operator-0.1.0
+        helm.sh/chart: etcd-operator-0.3.0
     spec:
       serviceAccountName: etcd-operator
       securityContext:
@@ -318,11 +318,11 @@ spec:
       terminationGracePeriodSeconds: 15
       containers:
         - name: operator
-          image: ghcr.io/etcd-ts/etcd-ts:v0.1.0
+          image: ghcr.io/etcd-ts/etcd-ts:v0.3.0
           imagePullPolicy: IfNotPresent
           command: [etcd-ts, operator]
           args:
-            - --default-image=ghcr.io/etcd-ts/etcd-ts:v0.1.0
+            - --default-image=ghcr.io/etcd-ts/etcd-ts:v0.3.0
             - --shared-lease-namespace=default
             - --fast-failover=true
             - --leader-elect=true

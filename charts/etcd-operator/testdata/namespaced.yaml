@@ -8,9 +8,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.1.0"
+    app.kubernetes.io/version: "v0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.1.0
+    helm.sh/chart: etcd-operator-0.3.0
 
 ---
 # Source: etcd-operator/templates/rbac.yaml
@@ -22,9 +22,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.1.0"
+    app.kubernetes.io/version: "v0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.1.0
+    helm.sh/chart: etcd-operator-0.3.0
 rules:
   - apiGroups: [etcd-ts.dev]
     resources: [etcdclusters]
@@ -100,9 +100,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.1.0"
+    app.kubernetes.io/version: "v0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.1.0
+    helm.sh/chart: etcd-operator-0.3.0
 rules:
   - apiGroups: [etcd-ts.dev]
     resources: [etcdclusters]
@@ -179,9 +179,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.1.0"
+    app.kubernetes.io/version: "v0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.1.0
+    helm.sh/chart: etcd-operator-0.3.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -201,9 +201,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.1.0"
+    app.kubernetes.io/version: "v0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.1.0
+    helm.sh/chart: etcd-operator-0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -223,9 +223,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.1.0"
+    app.kubernetes.io/version: "v0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.1.0
+    helm.sh/chart: etcd-operator-0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -245,9 +245,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.1.0"
+    app.kubernetes.io/version: "v0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.1.0
+    helm.sh/chart: etcd-operator-0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -267,9 +267,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.1.0"
+    app.kubernetes.io/version: "v0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.1.0
+    helm.sh/chart: etcd-operator-0.3.0
 spec:
   selector:
     app.kubernetes.io/name: etcd-operator
@@ -289,9 +289,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.1.0"
+    app.kubernetes.io/version: "v0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.1.0
+    helm.sh/chart: etcd-operator-0.3.0
   annotations:
     etcd-ts.dev/crd-left-alone: "true"
 spec:
@@ -305,9 +305,9 @@ spec:
       labels:
         app.kubernetes.io/name: etcd-operator
         app.kubernetes.io/instance: etcd-operator
-        app.kubernetes.io/version: "v0.1.0"
+        app.kubernetes.io/version: "v0.3.0"
         app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: etcd-operator-0.1.0
+        helm.sh/chart: etcd-operator-0.3.0
     spec:
       serviceAccountName: etcd-operator
       securityContext:
@@ -319,11 +319,11 @@ spec:
       terminationGracePeriodSeconds: 15
       containers:
         - name: operator
-          image: ghcr.io/etcd-ts/etcd-ts:v0.1.0
+          image: ghcr.io/etcd-ts/etcd-ts:v0.3.0
           imagePullPolicy: IfNotPresent
           command: [etcd-ts, operator]
           args:
-            - --default-image=ghcr.io/etcd-ts/etcd-ts:v0.1.0
+            - --default-image=ghcr.io/etcd-ts/etcd-ts:v0.3.0
             - --watch-namespace=a,b
             - --fast-failover=true
             - --leader-elect=true

@@ -1,4 +1,5 @@
 import type { KubernetesObject } from '@kubernetes/client-node';
+import { etcdTsVersion } from '../../version.ts';
 import { authSchema } from './auth-spec.ts';
 import { autoGrowSchema } from './auto-grow.ts';
 import { apiGroup, clusterKind, clusterPlural } from './etcd-cluster.ts';
@@ -111,9 +112,9 @@ function specSchema(): Schema {
         maxLength: 64,
         pattern: patterns.version.source,
         description:
-          'Image tag of the members, such as v0.1.0. Without it a new cluster gets that of the ' +
-          'operator and keeps it when the operator is upgraded. A version of etcd, such as v3.5.21, ' +
-          'is ignored with a warning in the status, unless imageRegistry is set.',
+          `Image tag of the members, such as v${etcdTsVersion}. Without it a new cluster gets ` +
+          'that of the operator and keeps it when the operator is upgraded. A version of etcd, ' +
+          'such as v3.5.21, is ignored with a warning in the status, unless imageRegistry is set.',
       },
       imageRegistry: {
         type: 'string',

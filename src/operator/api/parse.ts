@@ -1,3 +1,4 @@
+import { etcdTsVersion } from '../../version.ts';
 import { parseAuth } from './auth-spec.ts';
 import { parseAutoGrow } from './auto-grow.ts';
 import {
@@ -161,7 +162,7 @@ function parseSpec(spec: Fields, findings: Findings): EtcdClusterSpec {
 function etcdVersionNote(version: string): string {
   return (
     `spec.version ${version} is a version of etcd, not of etcd-ts, and is passed over: leave it ` +
-    'out, or write one of etcd-ts such as v0.1.0'
+    `out, or write one of etcd-ts such as v${etcdTsVersion}`
   );
 }
 
