@@ -84,12 +84,6 @@ const differences: readonly Difference[] = [
     to: '<given>',
   },
   {
-    why: 'progress is sent on a timer; the cases wait until there is some',
-    part: 'stdout',
-    pattern: /^progress notify: \d+\n/gm,
-    to: '',
-  },
-  {
     why: 'the version: ours is that of the API',
     part: 'stdout',
     pattern: /(?<=^etcdctl version: 3\.7\.)\d+/m,
