@@ -25,9 +25,7 @@ const notOurs =
   /^(go_|etcd_grpc_proxy_|etcd_debugging_store_|etcd_debugging_disk_backend_commit_|etcd_debugging_server_watch_send_loop_|etcd_debugging_snap_save_marshalling_|etcd_debugging_mvcc_index_compaction_|etcd_server_go_version|process_network_|process_virtual_memory_max_)/;
 /** Metrics that etcd-ts exports before their first count, or that had nothing to count. */
 const notTheirs =
-  /^(nodejs_|process_|etcd_ts_|etcd_network_(snapshot|server_stream|peer_((sent|received)_fail|round_trip)|disconnected)|etcd_debugging_server_alarms|etcd_server_learner_promote_failures)/;
-/** These have a series only once a peer was unreachable or has been probed. */
-const byChance = /^etcd_network_(peer_((sent|received)_fail|round_trip)|disconnected)/;
+  /^(nodejs_|process_|etcd_ts_|etcd_network_(snapshot|server_stream)|etcd_debugging_server_alarms|etcd_server_learner_promote_failures)/;
 
 function familiesOf(text: string): ReadonlyMap<string, Family> {
   const families = new Map<string, Family>();
@@ -76,12 +74,6 @@ function sums(texts: readonly string[], wanted: RegExp): ReadonlyMap<string, num
 const deterministic =
   /^(etcd_server_(apply|request|range)_duration_seconds_count|grpc_server_(started|handled|msg_received|msg_sent)_total|grpc_server_handling_seconds_count|etcd_server_client_requests_total|etcd_mvcc_(put|delete|txn|range)_total|etcd_debugging_mvcc_(keys_total|events_total|total_put_size_in_bytes|db_compaction_keys_total|watcher_total|watch_stream_total)|etcd_debugging_lease_(granted_total|revoked_total|ttl_total_(count|sum))|etcd_server_health_success|etcd_server_healthchecks_total)$/;
 
-/**
- * Members make these proposals by themselves, at any time: a leader that is elected before the last
- * member listens sets the oldest cluster version, and raises it seconds later.
- */
-const membersOwn = /="(ClusterVersionSet|ClusterMemberAttrSet)"/;
-
 async function work(twin: Twin): Promise<void> {
   const ask = async (path: string, request: object): Promise<void> => {
     const answer = await twin.ask('grpc', `/etcdserverpb.${path}`, request);
@@ -124,19 +116,71 @@ const expected = new Set([
   'etcdserver: request is too large',
 ]);
 
+/** A linearizable read waits until its member has applied everything committed. */
+async function catchUp(cluster: ProcessCluster): Promise<void> {
+  for (const member of cluster.members) await cluster.client(member).get('x');
+}
+
+/**
+ * Waits out the proposals that members make by themselves. A leader that is elected before the last
+ * member listens sets the oldest cluster version, and raises it seconds later.
+ */
+async function settle(cluster: ProcessCluster): Promise<void> {
+  await until('every member has counted all three members and the final version', async () => {
+    for (const text of await scrape(cluster)) {
+      const applied = sums([text], /^etcd_server_apply_duration_seconds_count$/);
+      const count = (op: string): number =>
+        [...applied].find(([name]) => name.includes(`op="${op}"`))?.[1] ?? 0;
+      assert.ok(count('ClusterMemberAttrSet') >= 3, 'ClusterMemberAttrSet');
+      assert.ok(count('ClusterVersionSet') >= 1, 'ClusterVersionSet');
+      assert.ok(text.includes('etcd_cluster_version{cluster_version="3.7"} 1\n'), 'version');
+      assert.ok(text.includes('etcd_server_proposals_pending 0\n'), 'pending proposals');
+    }
+    return true;
+  });
+  await catchUp(cluster);
+}
+
+/** Returns the first member's metrics with the series that need a probe or a failing peer. */
+async function withPeerFailures(kind: 'etcd' | 'etcd-ts', cluster: ProcessCluster) {
+  const first = cluster.member(0);
+  const withSeries = (...names: readonly string[]): Promise<string> =>
+    until(`${kind} counts ${names.join(', ')}`, async () => {
+      // Only a leader sends to every peer.
+      await cluster.lead(first);
+      const text = await (await fetch(`${first.clientUrl}/metrics`)).text();
+      return names.every((name) => text.includes(`\netcd_network_${name}{`)) && text;
+    });
+  await withSeries('peer_round_trip_time_seconds_count');
+  const { header } = await cluster.client(first).status();
+  const refusal = await fetch(`${first.peerUrl}/raft`, {
+    method: 'POST',
+    headers: {
+      'X-Etcd-Cluster-ID': `${header?.clusterId.toString(16)}`,
+      'X-Server-Version': '3.7.0',
+    },
+    // Go etcd counts what it cannot decode; etcd-ts what it refuses, as a MsgSnap without its data.
+    body: kind === 'etcd' ? Uint8Array.of(0xff) : Uint8Array.of(0x08, 0x07),
+  });
+  assert.match(await refusal.text(), /error (unmarshalling|processing) raft message/);
+  await cluster.member(2).kill('SIGKILL');
+  return await withSeries(
+    'peer_received_failures_total',
+    'peer_sent_failures_total',
+    'disconnected_peers_total',
+  );
+}
+
 async function observe(kind: 'etcd' | 'etcd-ts') {
-  const flags = ['--metrics=extensive'];
+  // A slow machine must cause neither an election nor a proposal that is made twice.
+  const flags = ['--metrics=extensive', '--election-timeout=5000'];
   const cluster = await ProcessCluster.start({ size: 3, kind, flags });
   const twin = new Twin(kind, cluster);
   try {
-    await cluster.leader();
-    const before = await until('all members export a cluster version', async () => {
-      const texts = await scrape(cluster);
-      return texts.every((text) => text.includes('etcd_cluster_version{')) && texts;
-    });
+    await settle(cluster);
+    const before = await scrape(cluster);
     await work(twin);
-    // A linearizable read waits until its member has applied everything committed.
-    for (const member of cluster.members) await cluster.client(member).get('x');
+    await catchUp(cluster);
     const after = await until('all members have compacted', async () => {
       const texts = await scrape(cluster);
       const compactions = sums(
@@ -148,8 +192,8 @@ async function observe(kind: 'etcd' | 'etcd-ts') {
     const was = sums(before, deterministic);
     const grown = [...sums(after, deterministic)]
       .map(([name, now]) => [name, now - (was.get(name) ?? 0)] as const)
-      .filter(([name, by]) => by !== 0 && !membersOwn.test(name));
-    return { families: familiesOf(after[0] ?? ''), grown: new Map(grown) };
+      .filter(([, by]) => by !== 0);
+    return { families: familiesOf(await withPeerFailures(kind, cluster)), grown: new Map(grown) };
   } finally {
     await twin.close();
   }
@@ -173,7 +217,6 @@ test('the same requests give the same metrics in clusters of three', { skip }, a
     for (const [name, family] of theirs.families) {
       const found = ours.families.get(name);
       if (notOurs.test(name) || found === undefined) continue;
-      if (byChance.test(name) && found.labels.size === 0) continue;
       for (const labels of family.labels) assert.ok(found.labels.has(labels), `${name}{${labels}}`);
       if (found.bounds.size > 0 || family.bounds.size > 0) {
         assert.deepEqual([...found.bounds], [...family.bounds], name);
