@@ -45,6 +45,8 @@ const deletePath = '/etcdserverpb.KV/DeleteRange';
 const soakSpeed = Number(process.env['SOAK_SPEED'] ?? 1);
 const soakMs = (1_000 * Number(process.env['SOAK_SECONDS'] ?? 0)) / soakSpeed;
 const roundMs = soakSpeed === 1 ? 0 : 120_000 / soakSpeed;
+/** Of the rounds that ran, and only on a fast clock. */
+const timeoutShareMax = 0.02;
 const [groups, limitFile] = existsSync('/sys/fs/cgroup/cgroup.controllers')
   ? ['/sys/fs/cgroup', 'memory.max']
   : ['/sys/fs/cgroup/memory', 'memory.limit_in_bytes'];
@@ -327,8 +329,8 @@ test('three members limited to 128 MiB each serve with flat memory', { skip }, a
     await writeAndCompact(round % 10 === 0).catch((error: unknown) => {
       // To a fast clock, a busy machine looks like a stall of minutes. A few rounds may time out.
       const isTimeout = /timed out|leader changed|context deadline exceeded/.test(String(error));
-      const isExcused = soakSpeed !== 1 && isTimeout;
-      if (!isExcused || ++timeouts > soakMs / roundMs / 50) throw error;
+      if (soakSpeed === 1 || !isTimeout) throw error;
+      timeouts += 1;
     });
     await Promise.all(members.map((member) => fetchOk(member, '/metrics', unpooled)));
     samples.push(Math.max(...members.map(anonymousMib)));
@@ -337,10 +339,12 @@ test('three members limited to 128 MiB each serve with flat memory', { skip }, a
   // The first third is the warm-up, in which caches fill.
   const third = Math.floor(samples.length / 3);
   const [middle, last] = [median(samples.slice(third, -third)), median(samples.slice(-third))];
-  t.diagnostic(`${timeouts} of ${samples.length} rounds timed out`);
+  const timedOut = `${timeouts} of ${samples.length} rounds timed out`;
+  t.diagnostic(timedOut);
   t.diagnostic(`${revision - 1} writes; median MiB ${middle}, then ${last}`);
   const hours = (await clockHours(first)) - startHours;
   t.diagnostic(`a member's clock has advanced by ${hours.toFixed(1)} hours`);
   t.diagnostic(`MiB in the last rounds: ${samples.slice(-30).join(' ')}`);
+  assert.ok(timeouts <= samples.length * timeoutShareMax, timedOut);
   assert.ok(last < middle + 16, `memory grew from ${middle} to ${last} MiB`);
 });
