@@ -1,29 +1,9 @@
 import assert from 'node:assert/strict';
-import type { TestContext } from 'node:test';
 import type { MemberProcess } from '../support/processes/member-process.ts';
+import { TooLate } from './while-in-time.ts';
 
-/** The machine stalled, say between two renewals of a lease, so the outcome proves nothing. */
-export class TooLate extends Error {}
-
-const attemptsMax = 20;
 /** A renewal forwarded to a stalled leader times out early enough for another attempt. */
 const keepAliveTimeoutMs = 2_000;
-
-/** Repeats a scenario that a slow machine interrupted, until one attempt was on time. */
-export async function whileInTime(
-  t: TestContext,
-  run: (attempt: number) => Promise<void>,
-): Promise<void> {
-  for (let attempt = 1; ; attempt += 1) {
-    try {
-      await run(attempt);
-      return;
-    } catch (error) {
-      if (!(error instanceof TooLate) || attempt === attemptsMax) throw error;
-      t.diagnostic(`again, because ${error.message}`);
-    }
-  }
-}
 
 /** A lease with a key, kept alive through a given member's JSON gateway. */
 export class HeldLease {

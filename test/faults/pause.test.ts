@@ -10,9 +10,10 @@ import { UpCluster } from '../support/processes/up-cluster.ts';
 import { until } from '../support/until.ts';
 import { Ledger } from './crash/ledger.ts';
 import { Load } from './crash/load.ts';
-import { HeldLease, TooLate, whileInTime } from './held-lease.ts';
+import { HeldLease } from './held-lease.ts';
 import { RegisterLoad } from './register-load.ts';
 import { faultRandom, faultRounds } from './rounds.ts';
+import { TooLate, whileInTime } from './while-in-time.ts';
 
 /** Longer than the election timeout, shorter than the request timeout. */
 const pauseMs = 3_000;
@@ -77,7 +78,10 @@ test('a lease kept alive at the new leader survives the old one waking up (etcd 
 });
 
 test('a paused operator does not declare a healthy leader dead', async (t) => {
-  const up = await UpCluster.start({ size: 3 });
+  // Five missed heartbeats count as death. These are slow, so that only a long stall looks like it.
+  const [heartbeatMs, deathMs] = [300, 1_500];
+  const options = `[--heartbeat-interval=${heartbeatMs}, --election-timeout=${2 * deathMs}]`;
+  const up = await UpCluster.start({ size: 3, spec: [`etcdOptions: ${options}`] });
   const forgettings = () => up.outputTail(1_000).match(/.*LeaderForgotten.*/g) ?? [];
   try {
     await whileInTime(t, async () => {
@@ -86,14 +90,13 @@ test('a paused operator does not declare a healthy leader dead', async (t) => {
       for (let round = 0; round < 5 * faultRounds; round += 1) {
         process.kill(up.pid ?? 0, 'SIGSTOP');
         // Longer than the silence that counts as death; the members' messages queue up unread.
-        await sleep(700);
+        await sleep(deathMs + heartbeatMs);
         process.kill(up.pid ?? 0, 'SIGCONT');
         await sleep(500);
       }
       const forgotten = forgettings().slice(before);
       const silentMs = Math.round(witness.longestMs());
-      // A busy machine can stall the members for the half second that counts as death.
-      if (forgotten.length > 0 && silentMs > 400) {
+      if (forgotten.length > 0 && silentMs > deathMs - heartbeatMs) {
         throw new TooLate(`the leader was really unheard for ${silentMs} ms`);
       }
       assert.deepEqual(forgotten, []);

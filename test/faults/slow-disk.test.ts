@@ -9,9 +9,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { MemberProcess } from '../support/processes/member-process.ts';
 import { withCluster } from '../support/processes/process-cluster.ts';
 import { until } from '../support/until.ts';
-import { HeldLease, whileInTime } from './held-lease.ts';
+import { HeldLease } from './held-lease.ts';
 import { RegisterLoad } from './register-load.ts';
 import { faultRandom, faultRounds } from './rounds.ts';
+import { whileInTime } from './while-in-time.ts';
 
 /** Three election timeouts, each long enough that a slow machine alone causes no election. */
 const hangMs = 9_000;
