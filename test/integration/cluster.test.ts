@@ -2,12 +2,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { MemberProcess } from '../support/processes/member-process.ts';
-import { missingPeers } from '../support/processes/peers.ts';
 import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';
 import { tableRows } from '../support/text/table.ts';
 import { until } from '../support/until.ts';
 
-const skip = missingPeers('etcdctl');
 /** A long timeout keeps a slow machine from causing elections in leadership tests. */
 const steady = ['--election-timeout=5000'];
 
@@ -23,7 +21,7 @@ async function putMany(cluster: ProcessCluster, prefix: string, count: number): 
   }
 }
 
-test('a write through any member is read from every member', { skip }, async (t) => {
+test('a write through any member is read from every member', async (t) => {
   await withCluster(t, { size: 3 }, async (cluster) => {
     for (const writer of cluster.members) {
       await cluster.client(writer).put('key', writer.name);
@@ -32,37 +30,37 @@ test('a write through any member is read from every member', { skip }, async (t)
       }
     }
     await cluster.assertSameState();
-    assert.equal(tableRows(await cluster.etcdctl('member', 'list', '-w=table')).length, 3);
-    const statuses = tableRows(await cluster.etcdctl('endpoint', 'status', '-w=table'));
+    assert.equal(tableRows(await cluster.ctl('member', 'list', '-w=table')).length, 3);
+    const statuses = tableRows(await cluster.ctl('endpoint', 'status', '-w=table'));
     assert.equal(statuses.filter((row) => row['IS LEADER'] === 'true').length, 1);
   });
 });
 
-test('move-leader makes the named member lead', { skip }, async (t) => {
+test('move-leader makes the named member lead', async (t) => {
   await withCluster(t, { size: 3, flags: steady }, async (cluster) => {
     const old = await cluster.leader();
     const target = cluster.members.find((member) => member !== old);
     assert.ok(target !== undefined);
     const id = (await memberId(cluster, target)).toString(16);
-    assert.match(await cluster.etcdctl('move-leader', id), /^Leadership transferred from /);
+    assert.match(await cluster.ctl('move-leader', id), /^Leadership transferred from /);
     assert.equal((await cluster.leader()).name, target.name);
   });
 });
 
-test('the data outlives a restart of all members', { skip }, async (t) => {
+test('the data outlives a restart of all members', async (t) => {
   await withCluster(t, { size: 3 }, async (cluster) => {
     await putMany(cluster, 'k', 200);
-    await cluster.etcdctl('lease', 'grant', '600');
+    await cluster.ctl('lease', 'grant', '600');
     await Promise.all(cluster.members.map((member) => member.stop()));
     await Promise.all(cluster.members.map((member) => cluster.restart(member)));
     await cluster.leader();
     assert.equal(await cluster.client(cluster.member(1)).get('k199'), 'value 199');
-    assert.match(await cluster.etcdctl('lease', 'list'), /^found 1 leases/);
+    assert.match(await cluster.ctl('lease', 'list'), /^found 1 leases/);
     await cluster.assertSameState();
   });
 });
 
-test('two of three members go on when one is killed, and it catches up', { skip }, async (t) => {
+test('two of three members go on when one is killed, and it catches up', async (t) => {
   await withCluster(t, { size: 3 }, async (cluster) => {
     const victim = await cluster.leader();
     await victim.kill('SIGKILL');
@@ -74,9 +72,7 @@ test('two of three members go on when one is killed, and it catches up', { skip 
   });
 });
 
-test('without a quorum a linearizable read fails and a serializable one is answered', {
-  skip,
-}, async (t) => {
+test('without a quorum a member is alive but not ready, and answers only serializable reads', async (t) => {
   await withCluster(t, { size: 3 }, async (cluster) => {
     const leader = await cluster.leader();
     await cluster.client(leader).put('a', '1');
@@ -85,14 +81,20 @@ test('without a quorum a linearizable read fails and a serializable one is answe
     assert.ok(survivor !== undefined);
     for (const victim of victims) await victim.kill('SIGKILL');
     assert.equal(await cluster.client(survivor).get('a', true), '1');
-    await assert.rejects(cluster.client(survivor).get('a'), /timed out|no leader|DEADLINE/i);
+    const probe = async (path: string) => (await fetch(`${survivor.clientUrl}/${path}`)).status;
+    const [live, ready] = await Promise.all([
+      probe('livez'),
+      probe('readyz'),
+      assert.rejects(cluster.client(survivor).get('a'), /timed out|no leader|DEADLINE/i),
+    ]);
+    assert.deepEqual([live, ready], [200, 503]);
     for (const victim of victims) await cluster.restart(victim);
     await cluster.leader();
     assert.equal(await cluster.client(survivor).get('a'), '1');
   });
 });
 
-test('a learner takes no part until it is promoted', { skip }, async (t) => {
+test('a learner takes no part until it is promoted', async (t) => {
   await withCluster(t, { size: 1 }, async (cluster) => {
     await putMany(cluster, 'k', 50);
     const learner = await cluster.addMember('learner');
@@ -105,7 +107,7 @@ test('a learner takes no part until it is promoted', { skip }, async (t) => {
   });
 });
 
-test('a voter can be added, and a removed member leaves', { skip }, async (t) => {
+test('a voter can be added, and a removed member leaves', async (t) => {
   await withCluster(t, { size: 3 }, async (cluster) => {
     await putMany(cluster, 'k', 50);
     const added = await cluster.addMember('voter');
@@ -118,7 +120,7 @@ test('a voter can be added, and a removed member leaves', { skip }, async (t) =>
     // Send the request to the removed member, which must apply its own removal to respond.
     const args = [`--endpoints=${gone.endpoint}`, 'member', 'remove', id];
     const removed = await until('the members have been connected for five seconds', async () => {
-      const result = await cluster.run('etcdctl', args);
+      const result = await cluster.run('ctl', args);
       return !result.stderr.includes('unhealthy cluster') && result;
     });
     assert.match(removed.stdout, /removed from cluster/, removed.stderr);
@@ -135,7 +137,7 @@ test('a voter can be added, and a removed member leaves', { skip }, async (t) =>
   });
 });
 
-test('a member that lags behind the log gets a snapshot', { skip }, async (t) => {
+test('a member that lags behind the log gets a snapshot', async (t) => {
   const flags = ['--snapshot-count=100', '--snapshot-catchup-entries=50'];
   await withCluster(t, { size: 3, flags }, async (cluster) => {
     const leader = await cluster.leader();
@@ -156,7 +158,7 @@ test('a member that lags behind the log gets a snapshot', { skip }, async (t) =>
   });
 });
 
-test('SIGTERM of the leader hands leadership over before it ends', { skip }, async (t) => {
+test('SIGTERM of the leader hands leadership over before it ends', async (t) => {
   await withCluster(t, { size: 3, flags: steady }, async (cluster) => {
     const old = await cluster.leader();
     const before = (await cluster.client(old).status()).raftTerm;

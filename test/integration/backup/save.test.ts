@@ -1,10 +1,37 @@
-/** `--once` and `--report`, for programs that retry a save and read its outcome. */
+/** A save and its restore; `--once` and `--report`, for programs that retry a save. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { type BackupReport, maybeParseBackupReport } from '../../../src/base/backup-report.ts';
+import { EtcdClient } from '../../support/etcd-client.ts';
 import { DbWorld } from '../../support/storage/db-world.ts';
-import { listed } from './backup-world.ts';
+import { until } from '../../support/until.ts';
+import { listed, patience, restoreFlags } from './backup-world.ts';
+
+test('a restored backup has what was there at the save, and nothing later', async (t) => {
+  const world = new DbWorld(t);
+  const source = await world.member('etcd-ts', 'source');
+  await world.start(source);
+  const client = new EtcdClient(source.endpoint);
+  t.after(() => client.close());
+  await client.put('saved', '1');
+  const place = `${world.folder}/backups/`;
+  await world.run(
+    'etcd-ts',
+    'backup',
+    'save',
+    `--endpoints=${source.endpoint}`,
+    place,
+    ...patience,
+  );
+  await client.put('later', '2');
+  await source.kill('SIGKILL');
+  const restored = await world.member('etcd-ts', 'restored', { like: source });
+  await world.run('etcd-ts', 'backup', 'restore', place, ...restoreFlags(restored));
+  await world.start(restored);
+  assert.equal(await until('it answers', () => client.get('saved')), '1');
+  assert.equal(await client.get('later'), undefined);
+});
 
 test('several attempts produce one backup, and each reports it', async (t) => {
   const world = new DbWorld(t);

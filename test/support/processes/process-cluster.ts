@@ -3,13 +3,19 @@ import { execFile } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { TestContext } from 'node:test';
+import { after, type TestContext } from 'node:test';
 import { type ChannelCredentials, credentials } from '@grpc/grpc-js';
+import {
+  encodeMemberAddRequest,
+  encodeMemberPromoteRequest,
+  encodeMemberRemoveRequest,
+} from '../../../src/etcd/proto/generated/etcdserverpb.ts';
 import { EtcdClient } from '../etcd-client.ts';
 import type { CertificateFiles } from '../network/certificates.ts';
 import { freePort } from '../network/ports.ts';
 import { until } from '../until.ts';
 import { etcdctlPatience } from './etcdctl-patience.ts';
+import { etcdTs } from './launcher.ts';
 import {
   kindUnderTest,
   type MemberConfig,
@@ -116,13 +122,14 @@ export class ProcessCluster {
     await member.ready();
   }
 
-  /** Adds a member through etcdctl and starts it; a learner serves without being promoted. */
+  /** Adds a member and starts it; a learner serves without being promoted. */
   async addMember(kind: 'voter' | 'learner', server?: ServerKind): Promise<MemberProcess> {
     const member = await this.#makeMember(server);
-    const learner = kind === 'learner' ? ['--learner'] : [];
-    const add = ['member', 'add', member.name, `--peer-urls=${member.peerUrl}`, ...learner];
-    // Refused as "unhealthy cluster" until all members have been connected for five seconds.
-    await until(`${member.name} is added`, () => this.#changed('Peer URLs already exists', ...add));
+    const request = encodeMemberAddRequest({
+      peerURLs: [member.peerUrl],
+      isLearner: kind === 'learner',
+    });
+    await this.#change('MemberAdd', request, member, 'Peer URLs already exists');
     this.members.push(member);
     member.start(this.initialCluster(), 'existing');
     await member.ready();
@@ -135,21 +142,21 @@ export class ProcessCluster {
    */
   async promote(learner: MemberProcess): Promise<void> {
     const id = (await this.client(learner).status()).header?.memberId ?? 0n;
-    await until(`${learner.name} has caught up and is promoted`, () =>
-      this.#changed('can only promote a learner member', 'member', 'promote', id.toString(16)),
-    );
+    const request = encodeMemberPromoteRequest({ ID: id });
+    await this.#change('MemberPromote', request, learner, 'can only promote a learner member');
     await until(`${learner.name} has applied its promotion`, async () => {
       return !(await this.client(learner).status()).isLearner;
     });
   }
 
-  /** Removes a member from the cluster through etcdctl, and ends its process. */
+  /** Removes a member from the cluster, and ends its process. */
   async removeMember(member: MemberProcess): Promise<void> {
     const id = (await this.client(member).status()).header?.memberId ?? 0n;
-    // Refused as "unhealthy cluster" until the rest have been connected for five seconds.
-    // Asked through the member itself, Go etcd can stop before it has answered its own removal.
-    await until(`${member.name} is removed`, () =>
-      this.#changed('member not found', 'member', 'remove', id.toString(16)),
+    await this.#change(
+      'MemberRemove',
+      encodeMemberRemoveRequest({ ID: id }),
+      member,
+      'member not found',
     );
     this.members.splice(this.members.indexOf(member), 1);
     await member.kill('SIGKILL');
@@ -192,29 +199,48 @@ export class ProcessCluster {
   }
 
   /** Runs etcdctl against all members; throws with its output unless it ends with code 0. */
-  async etcdctl(...args: readonly string[]): Promise<string> {
+  etcdctl(...args: readonly string[]): Promise<string> {
+    return this.#runClient('etcdctl', args);
+  }
+
+  /** The same with `etcd-ts ctl`, which needs no Go. */
+  ctl(...args: readonly string[]): Promise<string> {
+    return this.#runClient('ctl', args);
+  }
+
+  async #runClient(program: 'etcdctl' | 'ctl', args: readonly string[]): Promise<string> {
     const { tls } = this.#options;
     const secured = tls === undefined ? [] : etcdctlTls(tls.caFile, tls.client);
-    const to = [`--endpoints=${this.endpoints}`, ...secured];
-    const result = await this.run('etcdctl', [...to, ...args]);
+    const result = await this.run(program, [`--endpoints=${this.endpoints}`, ...secured, ...args]);
     if (result.code === 0) return result.stdout;
-    throw new Error(`etcdctl ${args.join(' ')}: ${result.stderr}${result.stdout}`);
+    throw new Error(`${program} ${args.join(' ')}: ${result.stderr}${result.stdout}`);
   }
 
-  /** Changes the membership, allowing for an earlier attempt whose response was lost. */
-  async #changed(done: string, ...args: readonly string[]): Promise<true> {
-    await this.etcdctl(...args).catch((error: unknown) => {
-      if (!String(error).includes(done)) throw error;
+  /**
+   * Asks the other members in turn for a change that concerns `member`. They refuse it until they
+   * have been connected for five seconds. `done` is the refusal after an answer that was lost.
+   */
+  async #change(method: string, request: Uint8Array, member: MemberProcess, done: string) {
+    let turn = 0;
+    await until(`${method} of ${member.name}`, async () => {
+      const others = this.members.filter((one) => one !== member && one.isRunning);
+      const client = this.client(others[turn++ % others.length] ?? member);
+      return await client
+        .call(`/etcdserverpb.Cluster/${method}`, request, () => true)
+        .catch((error: unknown) => {
+          if (!String(error).includes(done)) throw error;
+          return true;
+        });
     });
-    return true;
   }
 
-  /** Runs one of etcd's programs; never throws for its exit code. */
-  run(program: PeerProgram, args: readonly string[], input = ''): Promise<CommandResult> {
+  /** Runs one of etcd's programs, or our client; never throws for its exit code. */
+  run(program: PeerProgram | 'ctl', args: readonly string[], input = ''): Promise<CommandResult> {
     return new Promise((resolve) => {
       const env = { ...etcdctlPatience(args), ...process.env };
       const options = { timeout: 180_000, maxBuffer: 64 * 1024 * 1024, cwd: this.folder, env };
-      const child = execFile(peerProgram(program), args, options, (error, stdout, stderr) => {
+      const [path, ...first] = program === 'ctl' ? [etcdTs, 'ctl'] : [peerProgram(program)];
+      const child = execFile(path, [...first, ...args], options, (error, stdout, stderr) => {
         const code = error === null ? 0 : typeof error.code === 'number' ? error.code : 1;
         resolve({ code, stdout, stderr });
       });
@@ -292,4 +318,14 @@ export async function withCluster(
   } finally {
     await cluster.close();
   }
+}
+
+/**
+ * Starts one cluster for all tests of a file that destroy nothing; each uses keys of its own. Call
+ * it at the file's top level.
+ */
+export function sharedCluster(options: ClusterOptions): () => Promise<ProcessCluster> {
+  let starting: Promise<ProcessCluster> | undefined;
+  after(async () => (await starting)?.close());
+  return () => (starting ??= ProcessCluster.start(options));
 }

@@ -3,6 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { EtcdClient } from '../etcd-client.ts';
 import { freePorts } from '../network/ports.ts';
 import { until } from '../until.ts';
 import { etcdTs } from './launcher.ts';
@@ -166,6 +167,39 @@ export class UpCluster {
       }
     }
   };
+}
+
+/** Runs `body` on a fresh cluster; on failure the program's last lines go to the report. */
+export async function withUp(
+  size: number,
+  body: (up: UpCluster) => Promise<void>,
+  spec: readonly string[] = [],
+): Promise<void> {
+  const up = await UpCluster.start({ size, spec });
+  try {
+    await body(up);
+  } catch (error) {
+    throw new Error(`etcd-ts up said:\n${up.outputTail()}`, { cause: error });
+  } finally {
+    await up.close();
+  }
+}
+
+export async function withClient<T>(
+  up: UpCluster,
+  body: (client: EtcdClient) => Promise<T>,
+): Promise<T> {
+  const endpoint = new URL(up.status().endpoints[0] ?? '').host;
+  const client = new EtcdClient(endpoint, 10_000);
+  try {
+    // Retry in case the leader changes; the commands are idempotent.
+    const { answer } = await until('the cluster answers', async () => ({
+      answer: await body(client),
+    }));
+    return answer;
+  } finally {
+    client.close();
+  }
 }
 
 /** Guards against a recorded pid having been reused by another process. */

@@ -1,0 +1,136 @@
+/** `etcd-ts up` repairs lost and damaged members, and leads the way back from a lost quorum. */
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { test } from 'node:test';
+import { withClient, withUp } from '../support/processes/up-cluster.ts';
+import { changeStoredBytes } from '../support/storage/damage.ts';
+import { until } from '../support/until.ts';
+
+const skip = process.env['SERVER'] === 'etcd' ? 'a program of etcd-ts only' : false;
+
+test('a volume emptied during a full stop is replaced without losing writes', {
+  skip,
+}, async () => {
+  await withUp(3, async (up) => {
+    await withClient(up, (client) => client.put('a', '1'));
+    const before = await withClient(up, (client) => client.memberList());
+    const victim = up.status().members.find(({ role }) => role !== 'leader');
+    assert.ok(victim !== undefined);
+    await up.stop();
+    rmSync(victim.dataDir, { recursive: true });
+    await up.run([]);
+    await until('another member in its place', async () => {
+      const { members } = await withClient(up, (client) => client.memberList());
+      const ids = new Set(members.map(({ ID }) => ID));
+      const old = before.members.find(({ name }) => name === victim.name);
+      return old !== undefined && !ids.has(old.ID);
+    });
+    await up.settled(3);
+    assert.equal(await withClient(up, (client) => client.get('a')), '1');
+  });
+});
+
+for (const [what, folderOf] of [
+  ['their folders', dirname],
+  ['their data', (dataDir: string): string => dataDir],
+] as const) {
+  test(`a quorum that lost ${what} for good is brought back by the steps that are printed`, {
+    skip,
+  }, async () => {
+    await withUp(3, async (up) => {
+      await withClient(up, (client) => client.put('a', '1'));
+      const [first, ...others] = up.status().members;
+      await up.stop();
+      for (const { dataDir } of others) rmSync(folderOf(dataDir), { recursive: true });
+      await up.run([]);
+      const [, lost, command = ''] = await until(
+        'the advice',
+        () =>
+          /the quorum is lost: (.*) of 3 voting [^]*^ *(\S+ server .*--force-new-cluster)$/m.exec(
+            up.outputTail(200),
+          ) ?? undefined,
+      );
+      assert.equal(lost, 'up-1, up-2');
+      assert.match(command, new RegExp(`--name=${first?.name} `));
+      await up.stop();
+      await runUntil(command, 'became leader');
+      await up.run([]);
+      await up.settled(3);
+      assert.equal(await withClient(up, (client) => client.get('a')), '1');
+    });
+  });
+}
+
+test('a lost quorum is recovered from the survivors if the manifest allows it', {
+  skip,
+}, async () => {
+  await withUp(3, async (up) => {
+    await withClient(up, (client) => client.put('a', '1'));
+    const [, ...others] = up.status().members;
+    await up.stop();
+    for (const { dataDir } of others) rmSync(dirname(dataDir), { recursive: true });
+    await up.run([]);
+    const [, line] = await until(
+      'the line to write',
+      () => /write (\S+: "\w+") below metadata.annotations/.exec(up.outputTail(200)) ?? undefined,
+    );
+    const manifest = readFileSync(up.manifestPath, 'utf8');
+    const told = manifest.replace('metadata:\n', `metadata:\n  annotations: { ${line} }\n`);
+    writeFileSync(up.manifestPath, told);
+    await up.settled(3);
+    assert.equal(await withClient(up, (client) => client.get('a')), '1');
+  });
+});
+
+test('a member whose store differs from the others is found, replaced, and writes go on', {
+  skip,
+}, async () => {
+  const spec = ['etcdOptions: ["--corrupt-check-time=500ms"]'];
+  await withUp(
+    3,
+    async (up) => {
+      await withClient(up, (client) => client.put('a', 'what-was-stored'));
+      const victim = up.status().members.find(({ role }) => role === 'leader');
+      assert.ok(victim !== undefined);
+      const before = await withClient(up, (client) => client.memberList());
+      await up.stop();
+      const config = { kind: 'etcd-ts', dataDir: victim.dataDir } as const;
+      const damaged = { name: victim.name, isRunning: false, config };
+      changeStoredBytes(damaged, 'what-was-stored', 'what-was-sTored');
+      await up.run([]);
+      await until('another member in its place', async () => {
+        const { members } = await withClient(up, (client) => client.memberList());
+        const old = before.members.find(({ name }) => name === victim.name);
+        return members.length === 3 && members.every(({ ID }) => ID !== old?.ID);
+      });
+      await up.settled(3);
+      await until('writes are taken again', () =>
+        withClient(up, async (client) => {
+          await client.put('b', '1');
+          return true;
+        }),
+      );
+      assert.equal(await withClient(up, (client) => client.get('a')), 'what-was-stored');
+    },
+    spec,
+  );
+});
+
+/** Runs a shell command and stops it once it has printed the given text. */
+async function runUntil(command: string, words: string): Promise<void> {
+  const child = spawn('/bin/sh', ['-c', `exec ${command} 2>&1`], { stdio: 'pipe' });
+  const exited = new Promise((resolve) => child.once('exit', resolve));
+  let said = '';
+  child.stdout.on('data', (part: Buffer) => (said += part.toString()));
+  try {
+    await until(`it says "${words}"`, () => {
+      if (said.includes(words)) return true;
+      throw new Error(said);
+    });
+  } finally {
+    child.kill('SIGTERM');
+    await exited;
+  }
+}
