@@ -6,7 +6,7 @@
 #   test/e2e/apiserver.sh [--quick]      ten minutes of traffic; quick (or E2E_QUICK=1) one
 #
 # MINUTES=N sets the time. COMPARE=1 runs the same with Go etcd first and forgives what it has, too.
-# Needs root and the single-node lab in K8S_LAB (default ../shared/k8s), which is always taken down.
+# Needs root for the lab (lab/), which it brings up and always takes down.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -20,17 +20,16 @@ passed=0
 failed=0
 traffic=
 
-refuse() { echo "apiserver: $*" >&2; exit 2; }
-# shellcheck source=test/e2e/lab.sh
-. test/e2e/lab.sh
-find_lab
-require_free_lab
+lab=${K8S_LAB:-test/e2e/lab}
+# shellcheck source=test/e2e/lab/env.sh
+. "$lab/env.sh"
+take_down=true
 
 finish() {
   local status=$?
   trap - EXIT INT TERM
   stop_traffic
-  "$lab/down.sh" >>"$logs/down.log" 2>&1 || true
+  "$take_down" >>"$logs/down.log" 2>&1 || true
   echo "apiserver: $passed passed, $failed failed"
   [ "$status" != 0 ] || [ "$failed" = 0 ] || status=1
   exit "$status"
@@ -118,6 +117,7 @@ complaints() { # log
 session() { # name
   local name=$1
   "$lab/up.sh"
+  take_down=$lab/down.sh
   check "$name: the node becomes ready" kubectl wait --for=condition=Ready node/lab --timeout=300s
   check "$name: a StatefulSet runs" stateful_set
   start_traffic

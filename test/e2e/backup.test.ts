@@ -1,34 +1,32 @@
 /**
  * Backups on a real Kubernetes, as one scenario. A cluster with TLS and users is saved to a volume
  * and to S3: manually, on a schedule and continuously, through failures and killed pods. The
- * operator and Go etcd's tool restore the results. Needs KUBECONFIG, helm and E2E_IMAGE (run.sh).
+ * operator and Go etcd's tool restore the results.
  */
 
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
-import { after } from 'node:test';
-import { credentials } from '@grpc/grpc-js';
-import type { V1Job, V1Pod, V1Secret } from '@kubernetes/client-node';
+import type { V1Job, V1Pod } from '@kubernetes/client-node';
 import { utf8Bytes } from '../../src/base/bytes.ts';
 import type { HistoryRange } from '../../src/base/stream-report.ts';
 import type { EtcdBackupStatus } from '../../src/operator/api/etcd-backup.ts';
 import { readEtcdBackupSchedule } from '../../src/operator/api/etcd-backup-schedule.ts';
 import type { EtcdClusterStatus } from '../../src/operator/api/etcd-cluster.ts';
 import { resources } from '../../src/operator/kubernetes-client/resources.ts';
-import { EtcdClient } from '../support/etcd-client.ts';
+import type { EtcdClient } from '../support/etcd-client.ts';
 import { missingPeers } from '../support/processes/peers.ts';
 import { DbWorld } from '../support/storage/db-world.ts';
 import { until } from '../support/until.ts';
 import { ContinuousWriter } from './continuous-writer.ts';
 import {
+  api,
   applyManifest,
-  clusterObject,
-  connect,
   installOperator,
   kubectl,
+  makeClaim,
+  makeNamespace,
   operatorNamespace,
-  podsOf,
 } from './kubernetes.ts';
 import {
   failNextUpload,
@@ -43,44 +41,33 @@ import {
   unfinishedUploads,
 } from './s3-pod.ts';
 import { story } from './story.ts';
+import { TestedCluster } from './tested-cluster.ts';
 
-const cluster = { namespace: 'e2e-backup', name: 'main' };
+const cluster = new TestedCluster('e2e-backup');
 const { namespace } = cluster;
-const api = connect();
 const volume = { pvc: { claimName: 'backups' }, prefix: 'main' };
 const s3 = (prefix: string, secret = 's3'): object => ({
   s3: { bucket: s3Bucket, endpoint: s3Endpoint },
   ...{ prefix, secretRef: { name: secret } },
 });
 const secured = { tls: { client: { clientCertAuth: true } }, auth: { enabled: true } };
-const isFullRun = (process.env['E2E_QUICK'] ?? '') === '';
 const streamed = s3('continuous');
 const step = story();
 
-after(() => api.close());
-
 step('a backup created together with its cluster waits for it, and is verified', async () => {
-  const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' };
-  await applyManifest({
-    ...{ apiVersion: 'v1', kind: 'Namespace' },
-    metadata: { name: namespace, labels },
-  });
+  await makeNamespace(namespace);
   await installOperator();
-  await applyManifest({
-    ...{ apiVersion: 'v1', kind: 'PersistentVolumeClaim' },
-    metadata: { namespace, name: 'backups' },
-    spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } },
-  });
-  await declare('EtcdBackup', 'first', { destination: volume });
+  await makeClaim(namespace, 'backups');
+  await cluster.declare('EtcdBackup', 'first', { destination: volume });
   const template = { destination: { ...volume, prefix: 'often' }, retention: { keep: 1 } };
-  await declare('EtcdBackupSchedule', 'often', { schedule: '* * * * *', template });
-  await applyManifest(manifestOf('EtcdCluster', cluster.name, { size: 1, ...secured }));
+  await cluster.declare('EtcdBackupSchedule', 'often', { schedule: '* * * * *', template });
+  await declareCluster({});
   const status = await ended('first');
   assert.equal(status.phase, 'Completed', JSON.stringify(status));
   assert.equal(status.verified, true);
   assert.match(status.location ?? '', /^pvc:\/\/backups\/main\/.*\.snapshot$/);
   await until('the cluster knows of it', async () => {
-    const found = (await clusterObject(api, cluster))?.status;
+    const found = await cluster.status();
     const ready = found?.conditions.find(({ type }) => type === 'BackupReady');
     return ready?.status === 'True' && found?.backup?.lastVerified !== undefined;
   });
@@ -89,12 +76,15 @@ step('a backup created together with its cluster waits for it, and is verified',
 step(
   'a backup on S3 comes back by etcdutl with the same hash',
   async (t) => {
-    await startS3(api, namespace, 'backups');
+    await startS3(namespace, 'backups');
     await makeSecret('s3', s3Keys);
     for (let at = 0; at < 3; at += 1) await ctl('put', `key-${at}`, `value ${at}`);
     await ctl('del', 'key-1');
     const hash = await hashOf(await ctl('endpoint', 'hashkv', '-w', 'json'));
-    await declare('EtcdBackup', 'on-s3', { destination: s3('main'), retention: { keep: 3 } });
+    await cluster.declare('EtcdBackup', 'on-s3', {
+      destination: s3('main'),
+      retention: { keep: 3 },
+    });
     const status = await ended('on-s3');
     assert.equal(status.phase, 'Completed', JSON.stringify(status));
     assert.deepEqual([status.keys, status.verified], [2, true]);
@@ -108,21 +98,23 @@ step(
     const flags = world.restoreFlags(member);
     await world.run('etcdutl', 'snapshot', 'restore', world.path('snapshot'), ...flags);
     await world.start(member);
-    const { password } = await rootLogin();
+    const password = await cluster.secret('main-root', 'password');
     const asked = ['endpoint', 'hashkv', '-w=json', `--endpoints=${member.endpoint}`] as const;
     const login = [`--user=root:${password}`, '--command-timeout=60s', '--dial-timeout=30s'];
     assert.deepEqual(await hashOf(await world.run('etcdctl', ...asked, ...login)), hash);
   },
-  !missingS3Program && !missingPeers('etcd', 'etcdctl', 'etcdutl'),
+  missingS3Program || missingPeers('etcd', 'etcdctl', 'etcdutl'),
 );
 
 step(
   'missing or rejected resources are reported, and the backup proceeds once they exist',
   async () => {
     await makeSecret('wrong', { ...s3Keys, AWS_SECRET_ACCESS_KEY: 'other' });
-    await declare('EtcdBackup', 'early', { destination: s3('early', 'later') });
-    await declare('EtcdBackup', 'refused', { destination: s3('refused', 'wrong') });
-    await declare('EtcdBackup', 'claimless', { destination: { pvc: { claimName: 'none' } } });
+    await cluster.declare('EtcdBackup', 'early', { destination: s3('early', 'later') });
+    await cluster.declare('EtcdBackup', 'refused', { destination: s3('refused', 'wrong') });
+    await cluster.declare('EtcdBackup', 'claimless', {
+      destination: { pvc: { claimName: 'none' } },
+    });
     await says('early', 'CreateContainerConfigError', /secret "later" not found/);
     await says('claimless', 'Unschedulable', /"none" not found/);
     await makeSecret('later', s3Keys);
@@ -135,13 +127,13 @@ step(
       });
     }
   },
-  !missingS3Program,
+  missingS3Program,
 );
 
 step(
   'pods that are killed, including the operator, cause no duplicate',
   async () => {
-    await declare('EtcdBackup', 'killed', { destination: s3('killed') });
+    await cluster.declare('EtcdBackup', 'killed', { destination: s3('killed') });
     const pod = await until('its pod runs', async () => {
       const selector = 'batch.kubernetes.io/job-name=killed';
       const { items } = await api.list<V1Pod>(resources.pod, namespace, selector);
@@ -156,7 +148,7 @@ step(
     const whole = files.filter((name) => name.endsWith('.json'));
     assert.deepEqual(whole, [`${status.name}.json`]);
   },
-  !missingS3Program,
+  missingS3Program,
 );
 
 step('a schedule makes a backup on time, and prunes old ones', async () => {
@@ -176,27 +168,18 @@ step(
   'a continuous backup brings back a deleted key and every write before it',
   async (t) => {
     await kubectl('delete', 'etcdbackupschedule', '-n', namespace, 'often');
-    await declare('EtcdBackupSchedule', 'always', {
+    await cluster.declare('EtcdBackupSchedule', 'always', {
       schedule: '0 0 29 2 *',
       continuous: { maxLagSeconds: 1 },
       template: { destination: streamed },
     });
     const { clusterID: replaces } = await covered(() => true);
-    const writer = new ContinuousWriter(api, cluster, rootClient);
+    const writer = new ContinuousWriter(cluster, cluster.rootClient);
     t.after(() => writer.stop());
     await writer.start();
     await until('some writes', () => writer.ledger.acknowledgedCount > 20);
-    if (isFullRun) {
-      await kubectl(
-        'delete',
-        'pod',
-        '-n',
-        namespace,
-        '-l',
-        'etcd-ts.dev/stream-of',
-        '--wait=false',
-      );
-    }
+    const stream = ['-l', 'etcd-ts.dev/stream-of', '--wait=false'];
+    await kubectl('delete', 'pod', '-n', namespace, ...stream);
     const good = await put('precious', 'kept');
     const { toTime } = await covered(({ toRevision }) => toRevision >= good);
     await ctl('del', 'precious');
@@ -213,21 +196,15 @@ step(
         [await client.get('precious'), await client.get('accident')],
         ['kept', undefined],
       );
-      const later = writer.ledger
-        .acknowledged()
-        .map((write) => write.split('@'))
-        .filter(([, at]) => Number(at) > revision);
-      assert.deepEqual(
-        await writer.ledger.complaints(client),
-        later.map(([key, at]) => `${key}: lost (acknowledged at ${at})`),
-      );
+      const later = writer.ledger.lostAfter(revision);
+      assert.deepEqual(await writer.ledger.complaints(client), later);
       t.diagnostic(
         `${writer.ledger.acknowledgedCount} writes, ${later.length} after the restore point`,
       );
     });
-    if (isFullRun) await covered((range) => range.clusterID === clusterID);
+    await covered((range) => range.clusterID === clusterID);
   },
-  !missingS3Program,
+  missingS3Program,
 );
 
 step(
@@ -238,17 +215,17 @@ step(
     const { clusterID: replaces } = await covered((range) => range.toRevision >= last);
     const restore = { replaces, destination: streamed, toRevision };
     await assert.rejects(declareCluster({ restore: { ...restore, latest: true } }), /only one of/);
-    const [before] = await podsOf(api, cluster);
+    const [before] = await cluster.pods();
     await declareCluster({ restore: { ...restore, toRevision: last + 1 } });
-    await clusterSays(new RegExp(`stopped no member.* that can is ${last}`));
-    assert.equal((await podsOf(api, cluster))[0]?.metadata?.uid, before?.metadata?.uid);
+    await cluster.says(new RegExp(`stopped no member.* that can is ${last}`));
+    assert.equal((await cluster.pods())[0]?.metadata?.uid, before?.metadata?.uid);
     await declareCluster({ restore });
     const { restored, clusterID } = await successorOf(replaces);
     assert.equal(restored?.revision, toRevision);
     assert.equal(await asRoot((client) => client.get('precious')), 'second');
     await covered((range) => range.clusterID === clusterID);
   },
-  !missingS3Program && isFullRun,
+  missingS3Program,
 );
 
 step(
@@ -258,11 +235,11 @@ step(
       for (let at = 0; at < 18; at += 1) await client.put(`large/${at}`, 'x'.repeat(1_000_000));
     });
     await failNextUpload(namespace);
-    await declare('EtcdBackup', 'torn', { destination: s3('main') });
+    await cluster.declare('EtcdBackup', 'torn', { destination: s3('main') });
     await says('torn', 'TryingAgain', /s3:\/\/backups\/main\//);
     assert.equal(await unfinishedUploads(namespace), 1);
     const revision = await put('precious', 'during the outage');
-    await clusterSays(/StreamStalled/);
+    await cluster.says(/StreamStalled/);
     await restartS3(namespace);
     const [earlier, torn] = [await ended('on-s3'), await ended('torn')];
     assert.equal(torn.verified, true, JSON.stringify(torn));
@@ -274,14 +251,14 @@ step(
     assert.equal(createHash('sha256').update(bytes).digest('hex'), earlier.sha256);
     await covered(({ toRevision }) => toRevision >= revision);
   },
-  !missingS3Program && isFullRun,
+  missingS3Program,
 );
 
 step(
   'a deleted cluster comes back from its location with the last change',
   async () => {
-    const { password } = await rootLogin();
-    await kubectl('delete', 'etcdcluster', '-n', namespace, cluster.name);
+    const password = await cluster.secret('main-root', 'password');
+    await cluster.delete();
     const { clusterID = '' } = (await scheduleStatus())?.continuous?.restorable.at(-1) ?? {};
     await kubectl('delete', 'pvc,secret', '-n', namespace, '-l', 'etcd-ts.dev/cluster=main');
     await makeSecret('main-root', { password });
@@ -294,34 +271,26 @@ step(
       const large = { key: utf8Bytes('large/'), rangeEnd: utf8Bytes('large0'), countOnly: true };
       assert.equal((await client.range(large)).count, 18);
     });
-    await declare('EtcdBackup', 'afterwards', { destination: streamed });
+    await cluster.declare('EtcdBackup', 'afterwards', { destination: streamed });
     const saved = await ended('afterwards');
     assert.equal(saved.verified, true, JSON.stringify(saved));
     await covered((range) => range.clusterID === saved.clusterID);
-    await clusterSays(/BackedUp/);
+    await cluster.says(/BackedUp/);
   },
-  !missingS3Program && isFullRun,
+  missingS3Program,
 );
 
-step('deleting an EtcdBackup keeps its stored data', async () => {
-  const { name } = await ended('first');
-  await kubectl('delete', 'etcdbackup', '-n', namespace, 'first', '--timeout=60s');
-  if (missingS3Program === false) {
-    const files = await filesIn(namespace, '/claim/main');
-    assert.ok(files.includes(`${name}.snapshot`));
-  }
-  const known = (await clusterObject(api, cluster))?.status?.backup;
-  assert.ok(known?.lastSuccessful);
-  await kubectl('delete', 'namespace', namespace, '--wait=false');
-});
-
-function manifestOf(kind: string, name: string, spec: object): object {
-  return { apiVersion: 'etcd-ts.dev/v1alpha1', kind, metadata: { namespace, name }, spec };
-}
-
-function declare(kind: string, name: string, spec: object): Promise<void> {
-  return applyManifest(manifestOf(kind, name, { clusterRef: cluster.name, ...spec }));
-}
+step(
+  'deleting an EtcdBackup keeps its stored data',
+  async () => {
+    const { name } = await ended('first');
+    await kubectl('delete', 'etcdbackup', '-n', namespace, 'first', '--timeout=60s');
+    assert.ok((await filesIn(namespace, '/claim/main')).includes(`${name}.snapshot`));
+    assert.ok((await cluster.status())?.backup?.lastSuccessful);
+    await kubectl('delete', 'namespace', namespace, '--wait=false');
+  },
+  missingS3Program,
+);
 
 function makeSecret(name: string, stringData: object): Promise<void> {
   return applyManifest({
@@ -351,15 +320,9 @@ async function says(name: string, reason: string, words: RegExp): Promise<void> 
   });
 }
 
-async function rootLogin(): Promise<{ readonly password: string }> {
-  const path = '-o=jsonpath={.data.password}';
-  const text = await kubectl('get', 'secret', '-n', namespace, 'main-root', path);
-  return { password: Buffer.from(text, 'base64').toString() };
-}
-
 /** Runs the client in the member's pod, which has the certificates. */
 async function ctl(...args: readonly string[]): Promise<string> {
-  const { password } = await rootLogin();
+  const password = await cluster.secret('main-root', 'password');
   const login = `--user=root:${password}`;
   return await kubectl('exec', '-n', namespace, 'main-0-0', '--', 'etcd-ts', 'ctl', login, ...args);
 }
@@ -372,7 +335,7 @@ function hashOf(answer: string): { readonly hash: unknown; readonly revision: un
 }
 
 function declareCluster(more: object): Promise<void> {
-  return applyManifest(manifestOf('EtcdCluster', cluster.name, { size: 1, ...secured, ...more }));
+  return cluster.apply({ size: 1, ...secured, ...more });
 }
 
 async function scheduleStatus() {
@@ -393,32 +356,14 @@ function covered(isEnough: (range: HistoryRange) => boolean): Promise<HistoryRan
 
 function successorOf(former: string): Promise<EtcdClusterStatus> {
   return until('the restored cluster is healthy', async () => {
-    const status = (await clusterObject(api, cluster))?.status;
+    const status = await cluster.status();
     if (status?.phase === 'Healthy' && status.clusterID !== former) return status;
     throw new Error(JSON.stringify(status));
   });
 }
 
-async function clusterSays(words: RegExp): Promise<void> {
-  await until(`the cluster's conditions match ${words}`, async () => {
-    assert.match(JSON.stringify((await clusterObject(api, cluster))?.status?.conditions), words);
-    return true;
-  });
-}
-
-async function rootClient(pod: V1Pod): Promise<EtcdClient> {
-  const secret = await api.get<V1Secret>(resources.secret, { namespace, name: 'main-client-tls' });
-  const bytes = (file: string): Buffer => Buffer.from(secret?.data?.[file] ?? '', 'base64');
-  const security = credentials.createSsl(bytes('ca.crt'), bytes('tls.key'), bytes('tls.crt'));
-  const client = new EtcdClient(`${pod.status?.podIP}:2379`, 30_000, security);
-  client.token = await client.login('root', (await rootLogin()).password);
-  return client;
-}
-
-async function asRoot<T>(body: (client: EtcdClient) => Promise<T>): Promise<T> {
-  const [pod = {}] = await podsOf(api, cluster);
-  const client = await rootClient(pod);
-  return await body(client).finally(() => client.close());
+function asRoot<T>(body: (client: EtcdClient) => Promise<T>): Promise<T> {
+  return cluster.askOne(body, cluster.rootClient);
 }
 
 /** Returns the revision of the write. */

@@ -1,41 +1,26 @@
-/**
- * Certificates from a real cert-manager. Needs an operator that is installed (E2E_IMAGE and helm
- * install one), E2E_CERT_MANAGER, the program of cert-manager/ here, and E2E_CERT_MANAGER_CRDS, the
- * folder of its resources. Without them nothing is tested.
- */
+/** Certificates from a real cert-manager, which cert-manager/build.sh builds. */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import type { V1Secret } from '@kubernetes/client-node';
-import type { EtcdClusterStatus } from '../../src/operator/api/etcd-cluster.ts';
-import { resources } from '../../src/operator/kubernetes-client/resources.ts';
+import { repositoryRoot } from '../support/processes/peers.ts';
 import { until } from '../support/until.ts';
-import {
-  applyManifest,
-  type Cluster,
-  clusterObject,
-  connect,
-  installOperator,
-  kubectl,
-  podsOf,
-} from './kubernetes.ts';
+import { applyManifest, installOperator, kubectl, makeNamespace } from './kubernetes.ts';
+import { TestedCluster } from './tested-cluster.ts';
 
-const program = process.env['E2E_CERT_MANAGER'] ?? '';
-const crds = process.env['E2E_CERT_MANAGER_CRDS'] ?? '';
-const skip = program === '' ? 'E2E_CERT_MANAGER is not set' : false;
+const program = join(repositoryRoot, '.cache/cert-manager/cert-manager');
+const crds = join(repositoryRoot, '.cache/cert-manager/crds');
+const skip = !existsSync(program) && 'needs test/e2e/cert-manager/build.sh (needs Go)';
 const namespace = `managed-${process.pid}`;
-const byItself: Cluster = { namespace, name: 'selfsigned' };
-const byAuthority: Cluster = { namespace, name: 'signed' };
-const api = connect();
+const byItself = new TestedCluster(namespace, 'selfsigned');
+const byAuthority = new TestedCluster(namespace, 'signed');
 let manager: ChildProcess | undefined;
 
 before(async () => {
-  if (skip !== false) return;
   await installOperator();
-  for (const name of ['cert-manager', namespace]) {
-    await applyManifest({ apiVersion: 'v1', kind: 'Namespace', metadata: { name } });
-  }
+  for (const name of ['cert-manager', namespace]) await makeNamespace(name);
 });
 
 after(async () => {
@@ -43,8 +28,7 @@ after(async () => {
     manager.kill('SIGTERM');
     await once(manager, 'exit');
   }
-  if (skip === false) await kubectl('delete', 'namespace', namespace, '--wait=false');
-  api.close();
+  await kubectl('delete', 'namespace', namespace, '--wait=false');
 });
 
 test('without cert-manager the status says so, and nothing begins in plain', { skip }, async () => {
@@ -56,9 +40,12 @@ test('without cert-manager the status says so, and nothing begins in plain', { s
     issuerName: 'selfsigned',
   };
   const tls = { provider: 'cert-manager', providerCfg: { certManagerCfg } };
-  await applyManifest(manifestOf(byItself, { size: 3, version: 'v3.5.21', tls }));
-  await until('the reason', async () => (await tlsOf(byItself))?.reason === 'CertManagerMissing');
-  assert.equal((await podsOf(api, byItself)).length, 0);
+  await byItself.apply({ size: 3, version: 'v3.5.21', tls });
+  await until(
+    'the reason',
+    async () => (await byItself.condition('TLSReady'))?.reason === 'CertManagerMissing',
+  );
+  assert.equal((await byItself.pods()).length, 0);
 });
 
 test('certificates that sign themselves secure a cluster', { skip }, async () => {
@@ -68,7 +55,7 @@ test('certificates that sign themselves secure a cluster', { skip }, async () =>
   await kubectl('wait', '--for=condition=Established', ...names);
   manager = spawn(program, [], { stdio: 'ignore' });
   await applyManifest(issuer('ClusterIssuer', 'selfsigned', { selfSigned: {} }));
-  await settled(byItself, 3);
+  await secured(byItself);
 });
 
 test('an issuer with an authority secures a cluster, and renews without a restart', {
@@ -89,17 +76,17 @@ test('an issuer with an authority secures a cluster, and renews without a restar
   await applyManifest(issuer('Issuer', 'ours', { ca: { secretName: 'root' } }));
   const surface = { provider: 'cert-manager.io', certManager: { issuerRef: { name: 'ours' } } };
   const tls = { peer: surface, client: { ...surface, clientCertAuth: true } };
-  await applyManifest(manifestOf(byAuthority, { size: 3, tls }));
-  await settled(byAuthority, 3);
-  const pods = (await podsOf(api, byAuthority)).map(({ metadata }) => metadata?.uid);
-  const before = await certificateOf('signed-server-tls');
+  await byAuthority.apply({ size: 3, tls });
+  await secured(byAuthority);
+  const pods = await byAuthority.podUids();
+  const before = await byAuthority.secret('signed-server-tls', 'tls.crt');
   await kubectl('delete', 'secret', '-n', namespace, 'signed-server-tls-issued');
   await until('another certificate for the members', async () => {
-    const now = await certificateOf('signed-server-tls');
+    const now = await byAuthority.secret('signed-server-tls', 'tls.crt');
     return now !== '' && now !== before;
   });
-  await settled(byAuthority, 3);
-  const after = (await podsOf(api, byAuthority)).map(({ metadata }) => metadata?.uid);
+  await secured(byAuthority);
+  const after = await byAuthority.podUids();
   assert.deepEqual(after, pods);
 });
 
@@ -108,25 +95,9 @@ function issuer(kind: 'Issuer' | 'ClusterIssuer', name: string, spec: object): o
   return { apiVersion: 'cert-manager.io/v1', kind, metadata, spec };
 }
 
-function manifestOf({ name }: Cluster, spec: object): object {
-  const metadata = { namespace, name };
-  return { apiVersion: 'etcd-ts.dev/v1alpha1', kind: 'EtcdCluster', metadata, spec };
-}
-
-async function certificateOf(name: string): Promise<string> {
-  const secret = await api.get<V1Secret>(resources.secret, { namespace, name });
-  return secret?.data?.['tls.crt'] ?? '';
-}
-
-async function tlsOf(cluster: Cluster) {
-  const status = (await clusterObject(api, cluster))?.status;
-  return status?.conditions.find(({ type }) => type === 'TLSReady');
-}
-
-async function settled(cluster: Cluster, size: number): Promise<EtcdClusterStatus> {
-  return await until(`${cluster.name} secured with ${size} members`, async () => {
-    const status = (await clusterObject(api, cluster))?.status;
-    const isSecured = (await tlsOf(cluster))?.reason === 'Secured';
-    return isSecured && status?.phase === 'Healthy' && status.ready === `${size}/${size}` && status;
+async function secured(cluster: TestedCluster): Promise<void> {
+  await until(`${cluster.name} is secured`, async () => {
+    return (await cluster.condition('TLSReady'))?.reason === 'Secured';
   });
+  await cluster.settled(3);
 }

@@ -1,6 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { V1Pod } from '@kubernetes/client-node';
-import type { KubernetesClient } from '../../src/operator/kubernetes-client/kubernetes-client.ts';
 import { Ledger } from '../faults/crash/ledger.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
 import { type Cluster, podsOf } from './kubernetes.ts';
@@ -15,6 +14,8 @@ const WRITE_TIMEOUT_MS = 2_000;
 const RENEW_EVERY_MS = 5_000;
 const VALUE_BYTES = 100;
 
+type Connect = (pod: V1Pod, timeoutMs: number) => Promise<EtcdClient>;
+
 /**
  * A client outside the cluster that never stops writing: every write has a key of its own, goes to
  * one member, and is in the ledger once acknowledged. It finds the members by their pods, as they
@@ -22,9 +23,8 @@ const VALUE_BYTES = 100;
  */
 export class ContinuousWriter {
   readonly ledger = new Ledger('e2e/');
-  readonly #api: KubernetesClient;
   readonly #cluster: Cluster;
-  readonly #connect: ((pod: V1Pod) => Promise<EtcdClient>) | undefined;
+  readonly #connect: Connect | undefined;
   readonly #clients = new Map<string, EtcdClient>();
   readonly #loops: Promise<void>[] = [];
   readonly #refusals = new Map<string, number>();
@@ -37,14 +37,13 @@ export class ContinuousWriter {
   #longestGapMs = 0;
 
   /** With `connect`, clients are recreated regularly to match each pod's current security. */
-  constructor(
-    api: KubernetesClient,
-    cluster: Cluster,
-    connect?: (pod: V1Pod) => Promise<EtcdClient>,
-  ) {
-    this.#api = api;
+  constructor(cluster: Cluster, connect?: Connect) {
     this.#cluster = cluster;
     this.#connect = connect;
+  }
+
+  get isWriting(): boolean {
+    return this.#loops.length > 0 && !this.#isStopping;
   }
 
   async start(): Promise<void> {
@@ -114,7 +113,7 @@ export class ContinuousWriter {
   }
 
   async #find(): Promise<void> {
-    const pods = await podsOf(this.#api, this.#cluster);
+    const pods = await podsOf(this.#cluster);
     if (this.#connect !== undefined) return await this.#renew(pods, this.#connect);
     const found = new Set(pods.flatMap(endpointOf));
     for (const [endpoint, client] of this.#clients) {
@@ -127,10 +126,7 @@ export class ContinuousWriter {
     }
   }
 
-  async #renew(
-    pods: readonly V1Pod[],
-    connect: (pod: V1Pod) => Promise<EtcdClient>,
-  ): Promise<void> {
+  async #renew(pods: readonly V1Pod[], connect: Connect): Promise<void> {
     const reachable = pods.filter((pod) => endpointOf(pod).length > 0);
     const seen = reachable.map(({ metadata }) => metadata?.uid).join();
     const nowMs = performance.now();
@@ -138,7 +134,9 @@ export class ContinuousWriter {
     this.#seen = seen;
     this.#renewedMs = nowMs;
     const made = await Promise.all(
-      reachable.map(async (pod) => [endpointOf(pod)[0] ?? '', await connect(pod)] as const),
+      reachable.map(
+        async (pod) => [endpointOf(pod)[0] ?? '', await connect(pod, WRITE_TIMEOUT_MS)] as const,
+      ),
     );
     const before = [...this.#clients.values()];
     this.#clients.clear();

@@ -4,7 +4,16 @@ import { applyManifest, kubectl } from './kubernetes.ts';
 
 export async function killPods(namespace: string, members: readonly string[]): Promise<void> {
   const pods = members.map((name) => `${name}-0`);
-  await kubectl('delete', 'pod', '-n', namespace, ...pods, '--grace-period=0', '--force');
+  await kubectl(
+    'delete',
+    'pod',
+    '-n',
+    namespace,
+    ...pods,
+    '--grace-period=0',
+    '--force',
+    '--ignore-not-found',
+  );
 }
 
 /** Deletes claims and pods together, as if their disks had died. */
@@ -28,6 +37,9 @@ export async function damageLog(namespace: string, member: string): Promise<void
 export function printTime(t: TestContext, what: string, sinceMs: number): void {
   t.diagnostic(`${what}: ${((performance.now() - sinceMs) / 1_000).toFixed(1)} s`);
 }
+
+/** Why a test skips if `tieToDeadNode` cannot do it. */
+export const volumeHasNode = 'the volumes of this Kubernetes belong to their nodes';
 
 /**
  * Ties a member's volume to a new Node, as a local volume is. The Node has no kubelet, which is

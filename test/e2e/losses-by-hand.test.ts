@@ -1,22 +1,28 @@
 /**
  * The losses of losses.test.ts without the operator: plain pods, repaired with kubectl and etcdctl
  * as docs/recovery.md describes. The script knows the cause and starts at once, so its times are
- * a lower bound for a person. Needs KUBECONFIG and E2E_IMAGE (run.sh).
+ * a lower bound for a person.
  */
 import assert from 'node:assert/strict';
 import { after, before, type TestContext, test } from 'node:test';
 import { EtcdClient } from '../support/etcd-client.ts';
 import { until } from '../support/until.ts';
 import { ContinuousWriter, endpointOf } from './continuous-writer.ts';
-import { applyManifest, connect, image, kubectl, podsOf } from './kubernetes.ts';
-import { damageLog, killPods, loseVolumes, printTime, tieToDeadNode } from './lose-data.ts';
+import { applyManifest, image, kubectl, podsOf } from './kubernetes.ts';
+import {
+  damageLog,
+  killPods,
+  loseVolumes,
+  printTime,
+  tieToDeadNode,
+  volumeHasNode,
+} from './lose-data.ts';
 
 const cluster = { namespace: 'e2e-by-hand', name: 'plain' };
 const { namespace } = cluster;
 const labels = { 'etcd-ts.dev/cluster': cluster.name };
 const survivor = 'plain-0';
-const api = connect();
-const writer = new ContinuousWriter(api, cluster);
+const writer = new ContinuousWriter(cluster);
 let members = [survivor, 'plain-1', 'plain-2'];
 let nextOrdinal = members.length;
 
@@ -32,7 +38,6 @@ before(async () => {
 
 after(async () => {
   await writer.stop();
-  api.close();
   await kubectl('delete', 'namespace', namespace, '--wait=false');
 });
 
@@ -45,7 +50,7 @@ test('a member whose volume is gone is replaced by hand', async (t) => {
 test('a member whose node is gone is replaced by hand', async (t) => {
   const [, victim = ''] = members;
   const node = 'e2e-dead-node-by-hand';
-  if (!(await tieToDeadNode(namespace, victim, node))) return t.skip('the volume has a node');
+  if (!(await tieToDeadNode(namespace, victim, node))) return t.skip(volumeHasNode);
   await kubectl('delete', 'node', node);
   await killPods(namespace, [victim]);
   await replace(t, victim);
@@ -112,7 +117,7 @@ async function serving(): Promise<void> {
 
 function at<T>(name: string, ask: (client: EtcdClient) => Promise<T | undefined>): Promise<T> {
   return until(`${name} answers`, async () => {
-    const pods = await podsOf(api, cluster);
+    const pods = await podsOf(cluster);
     const [endpoint] = pods.filter((pod) => pod.metadata?.name === `${name}-0`).flatMap(endpointOf);
     if (endpoint === undefined) return undefined;
     const client = new EtcdClient(endpoint, 2_000);

@@ -1,32 +1,21 @@
-/**
- * The `secret` TLS provider on a real Kubernetes, with certificates made by openssl. Needs
- * KUBECONFIG, helm and E2E_IMAGE (run.sh).
- */
+/** The `secret` TLS provider, with certificates made by openssl. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { until } from '../support/until.ts';
-import {
-  applyManifest,
-  clusterObject,
-  command,
-  connect,
-  installOperator,
-  kubectl,
-  podsOf,
-} from './kubernetes.ts';
+import { applyManifest, command, installOperator, kubectl, makeNamespace } from './kubernetes.ts';
+import { TestedCluster } from './tested-cluster.ts';
 
-const cluster = { namespace: 'e2e-own-certificate', name: 'main' };
+const cluster = new TestedCluster('e2e-own-certificate');
 const { namespace } = cluster;
 const service = `main.${namespace}.svc`;
 const folder = mkdtempSync(join(tmpdir(), 'e2e-own-certificate-'));
-const api = connect();
 
 before(async () => {
   await installOperator();
-  await applyManifest({ apiVersion: 'v1', kind: 'Namespace', metadata: { name: namespace } });
+  await makeNamespace(namespace);
   await issue('ca');
   for (const name of ['first', 'second']) {
     await issue(
@@ -40,7 +29,6 @@ before(async () => {
 });
 
 after(async () => {
-  api.close();
   rmSync(folder, { recursive: true });
   await kubectl('delete', 'namespace', namespace, '--wait=false');
 });
@@ -48,14 +36,9 @@ after(async () => {
 test('a new cluster waits for the Secret, then serves with its certificate', async () => {
   const surface = { provider: 'secret', secret: { name: 'mine' } };
   const spec = { version: 'v3.5.21', size: 3, tls: { peer: surface, client: surface } };
-  await applyManifest({
-    apiVersion: 'etcd-ts.dev/v1alpha1',
-    kind: 'EtcdCluster',
-    metadata: cluster,
-    spec,
-  });
+  await cluster.apply(spec);
   await reaches('Creating', 'SecretMissing');
-  assert.deepEqual(await podsOf(api, cluster), []);
+  assert.deepEqual(await cluster.pods(), []);
   await writeSecret('first', 'first');
   await reaches('Healthy', 'Secured');
   await assertServes('first');
@@ -63,7 +46,7 @@ test('a new cluster waits for the Secret, then serves with its certificate', asy
 
 test('a half-written Secret is reported, and a renewed one is used without a restart', async () => {
   const containers = async () =>
-    (await podsOf(api, cluster)).map(({ status }) => status?.containerStatuses?.[0]?.containerID);
+    (await cluster.pods()).map(({ status }) => status?.containerStatuses?.[0]?.containerID);
   const running = await containers();
   await writeSecret('second', 'first');
   await reaches('Healthy', 'KeyMismatch');
@@ -104,7 +87,7 @@ function writeSecret(certificate: string, key: string): Promise<void> {
 
 async function reaches(phase: string, reason: string | undefined): Promise<void> {
   await until(`${phase} and ${reason}`, async () => {
-    const status = (await clusterObject(api, cluster))?.status;
+    const status = await cluster.status();
     const tls = status?.conditions.find(({ type }) => type === 'TLSReady');
     assert.deepEqual([status?.phase, tls?.reason], [phase, reason], tls?.message ?? '');
     return true;
@@ -112,7 +95,7 @@ async function reaches(phase: string, reason: string | undefined): Promise<void>
 }
 
 async function assertServes(certificate: string): Promise<void> {
-  for (const { status } of await podsOf(api, cluster)) {
+  for (const { status } of await cluster.pods()) {
     const answer = await command(
       'curl',
       ...['-v', '--stderr', '-', '--max-time', '10', '--cacert', join(folder, 'ca.crt')],

@@ -10,13 +10,12 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { repositoryRoot } from '../support/processes/peers.ts';
 import { readmeBlocks } from '../support/text/readme.ts';
-import { command, kubectl } from './kubernetes.ts';
+import { command, kubectl, loadArchive, missingLoader } from './kubernetes.ts';
 
-const load = process.env['E2E_LOAD_ARCHIVE'] ?? '';
 const standIn = `#!/bin/sh
 case "$1 $2" in
   'create cluster') ;;
-  'load image-archive') exec ${load} "$3" ;;
+  'load image-archive') exec ${loadArchive} "$3" ;;
   *) echo "kind: the test knows no $*" >&2; exit 1 ;;
 esac
 `;
@@ -26,7 +25,7 @@ after(async () => {
   await command('helm', 'uninstall', 'etcd-operator', '--ignore-not-found');
 });
 
-const skip = load === '' && 'E2E_LOAD_ARCHIVE does not say how the nodes get an image';
+const skip = missingLoader;
 test('the commands of the README lead to a cluster that serves', { skip }, async () => {
   const folder = mkdtempSync(join(tmpdir(), 'readme-'));
   try {

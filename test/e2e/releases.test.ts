@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { until } from '../support/until.ts';
-import { applyManifest, command, image, kubectl } from './kubernetes.ts';
+import { applyManifest, command, image, kubectl, makeNamespace } from './kubernetes.ts';
 
 const crd = 'crd/etcdclusters.etcd-ts.dev';
 const crdFile = 'crds/etcd-ts.dev_etcdclusters.yaml';
@@ -16,10 +16,7 @@ const both = [one, other] as const;
 before(async () => {
   await kubectl('apply', '--server-side', '--force-conflicts', '-f', crdFile);
   await withoutHelmsMarks();
-  for (const name of both) {
-    const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' };
-    await applyManifest({ apiVersion: 'v1', kind: 'Namespace', metadata: { name, labels } });
-  }
+  for (const name of both) await makeNamespace(name);
 });
 
 after(async () => {

@@ -5,11 +5,10 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { V1Pod } from '@kubernetes/client-node';
-import type { KubernetesClient } from '../../src/operator/kubernetes-client/kubernetes-client.ts';
 import { resources } from '../../src/operator/kubernetes-client/resources.ts';
 import { repositoryRoot } from '../support/processes/peers.ts';
 import { until } from '../support/until.ts';
-import { applyManifest, image, kubectl } from './kubernetes.ts';
+import { api, applyManifest, image, kubectl } from './kubernetes.ts';
 
 const program = join(repositoryRoot, '.cache/versitygw/versitygw');
 
@@ -66,11 +65,7 @@ server.listen(7070);
 process.on('SIGTERM', () => process.exit(0));
 `;
 
-export async function startS3(
-  api: KubernetesClient,
-  namespace: string,
-  claimName: string,
-): Promise<void> {
+export async function startS3(namespace: string, claimName: string): Promise<void> {
   const labels = { app: 's3' };
   await applyManifest({
     ...{ apiVersion: 'v1', kind: 'Service', metadata: { namespace, name: 's3' } },

@@ -1,75 +1,49 @@
 /**
- * Storage on a real Kubernetes, as one story: a file that is larger than its data, a store that is
- * full, and claims that cannot grow, with a writer outside. Needs KUBECONFIG, helm and E2E_IMAGE,
- * as operator.test.ts does (run.sh).
+ * Storage, as one story: a file that is larger than its data, a store that is full, and claims that
+ * cannot grow, with a writer outside.
  */
 import assert from 'node:assert/strict';
 import { after } from 'node:test';
 import type { Condition, EtcdClusterStatus } from '../../src/operator/api/etcd-cluster.ts';
-import { EtcdClient } from '../support/etcd-client.ts';
+import type { EtcdClient } from '../support/etcd-client.ts';
 import { until } from '../support/until.ts';
-import { ContinuousWriter, endpointOf } from './continuous-writer.ts';
-import {
-  applyManifest,
-  type Cluster,
-  clusterObject,
-  connect,
-  installOperator,
-  kubectl,
-  podsOf,
-} from './kubernetes.ts';
+import { ContinuousWriter } from './continuous-writer.ts';
+import { applyManifest, installOperator, kubectl, makeNamespace } from './kubernetes.ts';
 import { story } from './story.ts';
+import { TestedCluster } from './tested-cluster.ts';
 
-const cluster: Cluster = { namespace: 'e2e-storage', name: 'main' };
+const cluster = new TestedCluster('e2e-storage');
 const { namespace, name } = cluster;
-const isQuick = (process.env['E2E_QUICK'] ?? '') !== '';
 const classes = { fixed: 'e2e-fixed', growing: 'e2e-growing' };
 const mib = 1_024 ** 2;
-const api = connect();
 const writers: ContinuousWriter[] = [];
-
-after(async () => {
-  await Promise.all(writers.map((writer) => writer.stop()));
-  api.close();
-});
-
 const step = story();
 
+after(() => Promise.all(writers.map((writer) => writer.stop())));
+
 step('members have a quota that fits their volumes', async () => {
-  const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' };
-  const metadata = { name: namespace, labels };
-  await applyManifest({ apiVersion: 'v1', kind: 'Namespace', metadata });
+  await makeNamespace(namespace);
   await installOperator();
   await makeClasses();
-  await applyManifest({
-    apiVersion: 'etcd-ts.dev/v1alpha1',
-    kind: 'EtcdCluster',
-    metadata: { namespace, name },
-    spec: { size: 3, storageSpec: { storageClassName: classes.fixed, volumeSizeRequest: '40Mi' } },
-  });
-  await settled();
-  await withClients(async (clients) => {
-    for (const client of clients) assert.equal((await client.status()).dbSizeQuota, 32 * mib);
-  });
+  const storageSpec = { storageClassName: classes.fixed, volumeSizeRequest: '40Mi' };
+  await cluster.apply({ size: 3, storageSpec });
+  await cluster.settled(3);
+  assert.deepEqual(await quotas(), [32 * mib, 32 * mib, 32 * mib]);
 });
 
 step('a defragmentation of every member costs no write', async (t) => {
-  await withClients(async ([client]) => {
-    const revision = await fill(client, 16);
-    await etcdctl('compact', `${revision}`, '--physical');
-  });
+  const revision = await cluster.askOne((client) => fill(client, 16));
+  await etcdctl('compact', `${revision}`, '--physical');
   const writer = await write();
-  await patch({ maintenance: { defrag: { freeSpaceAbove: '8Mi' } } });
-  const { members } = await statusWith('every member defragmented', (status) =>
+  await cluster.patch({ maintenance: { defrag: { freeSpaceAbove: '8Mi' } } });
+  const { members } = await cluster.statusWith('every member defragmented', (status) =>
     status.members.every(({ defragmentedTime }) => defragmentedTime !== undefined),
   );
   assert.equal(members.length, 3);
-  await until('small files', () =>
-    withClients(async (clients) => {
-      const sizes = await Promise.all(clients.map(async (one) => (await one.status()).dbSize));
-      return sizes.every((size) => size < 8 * mib);
-    }),
-  );
+  await until('small files', async () => {
+    const sizes = await cluster.ask(async (client) => (await client.status()).dbSize);
+    return sizes.every((size) => size < 8 * mib);
+  });
   t.diagnostic(`longest time without an acknowledged write: ${writer.takeLongestGapMs()} ms`);
   await writer.stop();
   assert.equal(writer.refusals(), '');
@@ -77,17 +51,15 @@ step('a defragmentation of every member costs no write', async (t) => {
 });
 
 step('a store that is full stays full as long as it is only to be reported', async () => {
-  await withClients(async ([client]) => {
-    await assert.rejects(fill(client, 40), /database space exceeded/);
-  });
+  await cluster.askOne((client) => assert.rejects(fill(client, 40), /database space exceeded/));
   const { message } = await condition('Available', ({ reason }) => reason === 'AlarmNoSpace');
   assert.match(message, /alarm NOSPACE/);
 });
 
 step('a full store is remedied and writes resume', async (t) => {
   const writer = await write();
-  await patch({ maintenance: { nospace: 'Remediate' } });
-  const { maintenance } = await statusWith(
+  await cluster.patch({ maintenance: { nospace: 'Remediate' } });
+  const { maintenance } = await cluster.statusWith(
     'a healthy cluster after its remedy',
     ({ phase, maintenance: done }) => phase === 'Healthy' && done?.disarmedTime !== undefined,
   );
@@ -106,49 +78,42 @@ step('a full store is remedied and writes resume', async (t) => {
 
 step('a claim that cannot grow says why, and the cluster goes on', async () => {
   const writer = await write();
-  await patch({ storageSpec: { volumeSizeRequest: '80Mi' } });
+  await cluster.patch({ storageSpec: { volumeSizeRequest: '80Mi' } });
   const isRefused = ({ reason }: Condition): boolean => reason === 'VolumeCannotGrow';
   const { message } = await condition('StorageHealthy', isRefused);
   assert.match(message, /data-main-0-0: .*resize/);
-  await patch({ storageSpec: { volumeSizeRequest: '40Mi' } });
+  await cluster.patch({ storageSpec: { volumeSizeRequest: '40Mi' } });
   await condition('StorageHealthy', (one) => !isRefused(one));
-  await settled();
+  await cluster.settled(3);
   await writer.stop();
   assert.equal(writer.refusals(), '');
   await keeps(writer);
 });
 
-step(
-  'volumes grow with the data, and then members have a larger quota',
-  async (t) => {
-    await kubectl('delete', 'etcdcluster', '-n', namespace, name, '--wait');
-    await kubectl('delete', 'pvc', '-n', namespace, '--all', '--wait');
-    const autoGrow = { max: '200Mi', whenUsedAbove: '50%', step: '100%' };
-    const storageClassName = classes.growing;
-    await applyManifest({
-      apiVersion: 'etcd-ts.dev/v1alpha1',
-      kind: 'EtcdCluster',
-      metadata: { namespace, name },
-      spec: { size: 3, storageSpec: { storageClassName, volumeSizeRequest: '40Mi', autoGrow } },
-    });
-    await settled();
-    const writer = await write();
-    await withClients(([client]) => fill(client, 20));
-    await until('larger claims', async () => (await claims()).every((size) => size === '80Mi'));
-    await growDisks('80Mi');
-    await until('larger quotas', () =>
-      withClients(async (clients) => {
-        const answers = await Promise.all(clients.map((one) => one.status()));
-        return answers.length === 3 && answers.every((one) => one.dbSizeQuota === 64 * mib);
-      }).catch(() => false),
-    );
-    await settled();
-    t.diagnostic(`longest time without an acknowledged write: ${writer.takeLongestGapMs()} ms`);
-    await writer.stop();
-    await keeps(writer);
-  },
-  !isQuick,
-);
+step('volumes grow with the data, and then members have a larger quota', async (t) => {
+  await cluster.delete();
+  await kubectl('delete', 'pvc', '-n', namespace, '--all', '--wait');
+  const autoGrow = { max: '200Mi', whenUsedAbove: '50%', step: '100%' };
+  const storageSpec = { storageClassName: classes.growing, volumeSizeRequest: '40Mi', autoGrow };
+  await cluster.apply({ size: 3, storageSpec });
+  await cluster.settled(3);
+  const writer = await write();
+  await cluster.askOne((client) => fill(client, 20));
+  await until('larger claims', async () => (await claims()).every((size) => size === '80Mi'));
+  await growDisks('80Mi');
+  await until('larger quotas', async () => {
+    assert.deepEqual(await quotas(), [64 * mib, 64 * mib, 64 * mib]);
+    return true;
+  });
+  await cluster.settled(3);
+  t.diagnostic(`longest time without an acknowledged write: ${writer.takeLongestGapMs()} ms`);
+  await writer.stop();
+  await keeps(writer);
+});
+
+function quotas(): Promise<readonly number[]> {
+  return cluster.ask(async (client) => (await client.status()).dbSizeQuota);
+}
 
 /** Creates two copies of the default storage class, with and without volume expansion. */
 async function makeClasses(): Promise<void> {
@@ -181,17 +146,17 @@ async function growDisks(storage: string): Promise<void> {
 }
 
 /** Fills the store with old versions of one key, and resolves to the revision. */
-async function fill(client: EtcdClient | undefined, count: number): Promise<number> {
+async function fill(client: EtcdClient, count: number): Promise<number> {
   let revision = 0;
   for (let at = 0; at < count; at += 1) {
-    const answer = await client?.put('filler', `${at}`.padEnd(mib, 'x'));
-    revision = answer?.header?.revision ?? 0;
+    const answer = await client.put('filler', `${at}`.padEnd(mib, 'x'));
+    revision = answer.header?.revision ?? 0;
   }
   return revision;
 }
 
 async function write(): Promise<ContinuousWriter> {
-  const writer = new ContinuousWriter(api, cluster);
+  const writer = new ContinuousWriter(cluster);
   writers.push(writer);
   await writer.start();
   return writer;
@@ -199,22 +164,11 @@ async function write(): Promise<ContinuousWriter> {
 
 async function keeps({ ledger }: ContinuousWriter): Promise<void> {
   assert.ok(ledger.acknowledgedCount > 0, 'the writer wrote');
-  await withClients(async (clients) => {
-    for (const client of clients) assert.deepEqual(await ledger.complaints(client), []);
-  });
+  assert.deepEqual(await cluster.ask((client) => ledger.complaints(client)), [[], [], []]);
 }
 
 function etcdctl(...words: readonly string[]): Promise<string> {
   return kubectl('exec', '-n', namespace, `${name}-0-0`, '--', 'etcdctl', ...words);
-}
-
-function patch(spec: object): Promise<string> {
-  const merge = ['--type=merge', '-p', JSON.stringify({ spec })];
-  return kubectl('patch', 'etcdcluster', '-n', namespace, name, ...merge);
-}
-
-async function settled(): Promise<void> {
-  await statusWith('three ready members', (s) => s.phase === 'Healthy' && s.ready === '3/3');
 }
 
 async function condition(
@@ -223,35 +177,9 @@ async function condition(
 ): Promise<Condition> {
   const find = ({ conditions }: EtcdClusterStatus): Condition | undefined =>
     conditions.find((one) => one.type === type && isWanted(one));
-  const found = find(await statusWith(`another ${type}`, (status) => find(status) !== undefined));
+  const found = find(
+    await cluster.statusWith(`another ${type}`, (status) => find(status) !== undefined),
+  );
   assert.ok(found !== undefined);
   return found;
-}
-
-/** Waits for a matching status of the current generation. */
-async function statusWith(
-  what: string,
-  isWanted: (status: EtcdClusterStatus) => boolean,
-): Promise<EtcdClusterStatus> {
-  let last = '';
-  try {
-    return await until(what, async () => {
-      const { metadata, status } = (await clusterObject(api, cluster)) ?? {};
-      last = JSON.stringify(status);
-      const isNow = status?.observedGeneration === metadata?.generation;
-      return status !== undefined && isNow && isWanted(status) && status;
-    });
-  } catch (error) {
-    throw new Error(`no ${what}; last: ${last}`, { cause: error });
-  }
-}
-
-async function withClients<T>(body: (clients: readonly EtcdClient[]) => Promise<T>): Promise<T> {
-  const endpoints = (await podsOf(api, cluster)).flatMap(endpointOf);
-  const clients = endpoints.map((endpoint) => new EtcdClient(endpoint, 20_000));
-  try {
-    return await body(clients);
-  } finally {
-    for (const client of clients) client.close();
-  }
 }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import type { ContinuousWriter } from './continuous-writer.ts';
 
-type Step = (name: string, body: (t: TestContext) => Promise<void>, isPossible?: boolean) => void;
+type Step = (name: string, body: (t: TestContext) => Promise<void>, skip?: string | false) => void;
 
 /**
  * Returns a function that declares tests which build on each other: after one failure the rest fail
@@ -10,8 +10,8 @@ type Step = (name: string, body: (t: TestContext) => Promise<void>, isPossible?:
  */
 export function story(writer?: ContinuousWriter): Step {
   let brokenBy: string | undefined;
-  return (name, body, isPossible = true) => {
-    test(name, { skip: isPossible ? false : 'not part of this run; see run.sh' }, async (t) => {
+  return (name, body, skip = false) => {
+    test(name, { skip }, async (t) => {
       if (brokenBy !== undefined) assert.fail(`an earlier step failed: ${brokenBy}`);
       try {
         await body(t);
@@ -19,7 +19,7 @@ export function story(writer?: ContinuousWriter): Step {
         brokenBy = name;
         throw error;
       }
-      if (writer === undefined) return;
+      if (writer?.isWriting !== true) return;
       t.diagnostic(`longest time without an acknowledged write: ${writer.takeLongestGapMs()} ms`);
     });
   };

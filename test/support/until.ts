@@ -7,8 +7,9 @@ export const patienceMs = 120_000;
 export async function until<T>(
   what: string,
   ask: () => Promise<T | undefined | false> | T | undefined | false,
+  limitMs = patienceMs,
 ): Promise<T> {
-  const deadlineMs = performance.now() + patienceMs;
+  const deadlineMs = performance.now() + limitMs;
   let lastError: unknown;
   for (;;) {
     try {
@@ -18,7 +19,7 @@ export async function until<T>(
       lastError = error;
     }
     if (performance.now() > deadlineMs) {
-      throw new Error(`not within ${patienceMs} ms: ${what}`, { cause: lastError });
+      throw new Error(`not within ${limitMs} ms: ${what}`, { cause: lastError });
     }
     await sleep(20);
   }

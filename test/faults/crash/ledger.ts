@@ -27,6 +27,13 @@ export class Ledger {
     return Array.from(this.#acknowledged, ([key, revision]) => `${key}@${revision}`);
   }
 
+  /** The complaints about a store that was taken back to this revision. */
+  lostAfter(revision: number): string[] {
+    return [...this.#acknowledged]
+      .filter(([, at]) => at > revision)
+      .map(([key, at]) => lost(key, at));
+  }
+
   /** Writes the next key. If the client throws, the key's state is unknown. */
   async writeNext(client: EtcdClient, valueBytes: number): Promise<void> {
     const number = this.#issuedCount;
@@ -42,7 +49,7 @@ export class Ledger {
     const complaints: string[] = [];
     for (const [key, revision] of this.#acknowledged) {
       const kv = found.get(key);
-      if (kv === undefined) complaints.push(`${key}: lost (acknowledged at ${revision})`);
+      if (kv === undefined) complaints.push(lost(key, revision));
       else if (kv.modRevision !== revision) {
         complaints.push(`${key}: at revision ${kv.modRevision}, acknowledged at ${revision}`);
       } else if (kv.value !== valueOf(key, kv.value.length)) {
@@ -66,6 +73,10 @@ export class Ledger {
       from = Buffer.concat([last.key, Buffer.of(0)]);
     }
   }
+}
+
+function lost(key: string, revision: number): string {
+  return `${key}: lost (acknowledged at ${revision})`;
 }
 
 /** Repeats the key, so that a value stored under the wrong key is detected. */

@@ -1,0 +1,54 @@
+#!/bin/bash
+# build.sh [MODULE…]: builds the lab's programs into $K8S_CACHE/bin from the Go modules in tools/. A
+# module is built again when its files change. Without a MODULE it builds all, and installs the rest.
+set -euo pipefail
+. "$(dirname "$0")/env.sh"
+fail() { echo "lab: $*" >&2; exit 2; }
+mkdir -p "$BIN"
+
+version_of() { go list -m -f '{{.Version}}' "$1"; }
+compile() { CGO_ENABLED=0 go build -trimpath "$@"; }
+
+build_kube() {
+  # Without a version of their own, apiserver and kubectl take themselves for v0.0.0-master.
+  local v=k8s.io/component-base/version version major minor name
+  version=$(version_of k8s.io/kubernetes)
+  IFS=. read -r major minor _ <<<"${version#v}"
+  compile -o "$BIN/kube" -ldflags \
+    "-s -w -X $v.gitVersion=$version -X $v.gitMajor=$major -X $v.gitMinor=$minor -X $v.gitTreeState=clean" .
+  for name in kube-apiserver kube-controller-manager kube-scheduler kube-proxy kubelet kubectl; do
+    ln -sf kube "$BIN/$name"
+  done
+}
+build_runtime() {
+  compile -o "$BIN/" -ldflags '-s -w' -tags 'no_btrfs no_devmapper no_zfs no_tracing no_systemd' tool
+}
+build_dns() { compile -o "$BIN/coredns" -ldflags '-s -w' .; }
+build_helm() {
+  compile -o "$BIN/helm" -ldflags "-s -w -X helm.sh/helm/v4/internal/version.version=$(version_of helm.sh/helm/v4)" tool
+}
+
+for module in ${*:-kube runtime dns helm}; do
+  cd "$HERE/tools/$module"
+  stamp=$(cat ./* | cksum) start=$SECONDS
+  [ "$(cat "$CACHE/$module.stamp" 2>/dev/null || true)" != "$stamp" ] || continue
+  command -v go >/dev/null || fail 'Kubernetes is built with Go: install Go 1.26'
+  echo "lab: building $module (all four modules take 15 minutes the first time)"
+  "build_$module"
+  echo "$stamp" >"$CACHE/$module.stamp"
+  echo "lab: built $module in $((SECONDS - start)) s"
+done
+[ $# = 0 ] || exit 0
+
+apt=()
+for pair in runc:runc nft:nftables ip:iproute2 busybox:busybox-static gcc:gcc openssl:openssl curl:curl; do
+  command -v "${pair%%:*}" >/dev/null || apt+=("${pair##*:}")
+done
+if [ ${#apt[@]} != 0 ]; then
+  command -v apt-get >/dev/null || fail "install ${apt[*]}"
+  apt-get update -q
+  DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends "${apt[@]}"
+fi
+
+# The API server keeps its data in Go etcd.
+"$HERE/../../peers/build.sh"

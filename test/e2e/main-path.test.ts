@@ -1,0 +1,96 @@
+/**
+ * The operator's main path as one story, with TLS and users on: a cluster forms, scales, is rolled,
+ * loses its leader and a volume, is backed up and restored. A writer outside loses nothing.
+ */
+import assert from 'node:assert/strict';
+import { readEtcdBackup } from '../../src/operator/api/etcd-backup.ts';
+import { resources } from '../../src/operator/kubernetes-client/resources.ts';
+import { until } from '../support/until.ts';
+import { api, makeClaim } from './kubernetes.ts';
+import { loseVolumes } from './lose-data.ts';
+import { missingNodeShell, signalContainer } from './nodes.ts';
+import { SecuredCluster } from './secured-cluster.ts';
+import { story } from './story.ts';
+
+const cluster = new SecuredCluster('e2e-main-path');
+const { namespace, writer, application, rootClient } = cluster;
+const step = story(writer);
+let savedRevision = 0;
+
+step('a new cluster begins with certificates and users', async () => {
+  await cluster.begin();
+  await cluster.askOne((client) => assert.rejects(client.get('e2e/x'), /permission denied/));
+});
+
+for (const size of [5, 3]) {
+  step(`it scales to ${size}`, async () => {
+    await cluster.patch({ size });
+    await cluster.settled(size);
+  });
+}
+
+step('a changed template is rolled out to every member', async () => {
+  const before = await cluster.podUids();
+  await cluster.patch({
+    podTemplate: { metadata: { annotations: { 'example.com/rolled': 'yes' } } },
+  });
+  await cluster.settled(3);
+  for (const { metadata } of await cluster.pods()) {
+    assert.equal(metadata?.annotations?.['example.com/rolled'], 'yes');
+    assert.ok(!before.has(metadata.uid ?? ''), 'every pod is a new one');
+  }
+});
+
+step(
+  'the followers of a killed leader are told to forget it',
+  async () => {
+    const { status, pod } = await cluster.leader(rootClient);
+    await signalContainer(pod, 'KILL');
+    assert.equal((await cluster.failoverAfter(status)).leader, status.leaderID);
+    // The failover is recorded before a pass has seen that the member is down.
+    await until('the killed member serves again', async () => {
+      const client = await application(pod, 5_000);
+      return await writer.ledger.complaints(client).finally(() => client.close());
+    });
+    await cluster.settled(3);
+  },
+  missingNodeShell,
+);
+
+step('a leader that lost pod and volume is replaced by a new member', async () => {
+  const { status, member } = await cluster.leader(rootClient);
+  await loseVolumes(namespace, [member.name]);
+  await cluster.without(member.id);
+  assert.equal((await cluster.settled(3)).clusterID, status.clusterID);
+});
+
+step('a backup under load is verified', async () => {
+  await makeClaim(namespace, 'backups');
+  await cluster.declare('EtcdBackup', 'good', { destination: { pvc: { claimName: 'backups' } } });
+  const saved = await until('the end of the backup', async () => {
+    const found = await api.get(resources.etcdBackup, { namespace, name: 'good' });
+    const status = found && readEtcdBackup(found).status;
+    if (status?.phase === 'Completed' || status?.phase === 'Failed') return status;
+    throw new Error(JSON.stringify(status));
+  });
+  assert.deepEqual([saved.phase, saved.verified], ['Completed', true], JSON.stringify(saved));
+  savedRevision = saved.revision ?? 0;
+  await until('writes after the backup', () => writer.ledger.lostAfter(savedRevision).length > 0);
+});
+
+step('every acknowledged write is there, and the quorum was never said to be lost', async (t) => {
+  await cluster.assertKept(t, writer, application);
+  await cluster.assertQuorumWasNeverLost();
+});
+
+step('a restore brings back every write before the backup, and none after it', async () => {
+  const { clusterID: replaces } = await cluster.settled(3);
+  await cluster.patch({ restore: { backupRef: { name: 'good' }, replaces } });
+  await cluster.statusWith('another id', ({ clusterID }) => clusterID !== replaces);
+  await cluster.settled(3);
+  const later = writer.ledger.lostAfter(savedRevision);
+  assert.ok(later.length < writer.ledger.acknowledgedCount - 100, 'the backup holds writes');
+  const lost = await cluster.ask((client) => writer.ledger.complaints(client), application);
+  assert.deepEqual(lost, [later, later, later]);
+  await cluster.askOne((client) => assert.rejects(client.get('e2e/x'), /permission denied/));
+});

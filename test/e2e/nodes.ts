@@ -1,0 +1,65 @@
+/**
+ * What a test can do to the machines under Kubernetes. run.sh names the script that does it:
+ * lab/node.sh for the lab, kind-node.sh for kind.
+ */
+import type { V1Pod } from '@kubernetes/client-node';
+import { command, kubectl } from './kubernetes.ts';
+
+const words = (text = ''): readonly string[] => text.split(' ').filter((word) => word !== '');
+const script = process.env['E2E_NODE_SCRIPT'] ?? '';
+/** For a cluster that was given: a command prefix that runs on its node. */
+const nodeShell = words(process.env['E2E_NODE_SHELL']);
+const ctr = words(process.env['E2E_CTR'] ?? 'ctr -n k8s.io');
+
+/** For a step's `skip`. */
+export const missingNodeShell =
+  script === '' && nodeShell.length === 0 && 'E2E_NODE_SHELL does not say how to reach the node';
+
+/** For a step's `skip`: false if there are three workers on which faults can be made. */
+export async function missingWorkers(): Promise<string | false> {
+  if (script === '') return 'only the nodes of the lab and of kind can be made to fail';
+  const workers = ['nodes', '-l', '!node-role.kubernetes.io/control-plane', '-o=name'];
+  const count = (await kubectl('get', ...workers)).trim().split('\n').length;
+  return count < 3 && 'needs three workers: K8S_NODES=3';
+}
+
+export class ClusterNode {
+  readonly name: string;
+
+  constructor(name: string) {
+    this.name = name;
+  }
+
+  /** No FIN or RST leaves, and every process ends. The disk stays. */
+  async losePower(): Promise<void> {
+    await command(script, this.name, 'kill');
+  }
+
+  async start(): Promise<void> {
+    await command(script, this.name, 'start');
+  }
+
+  /** All of its packets are dropped, in both directions, until `reconnect`. */
+  async cutOff(): Promise<void> {
+    await command(script, this.name, 'cut');
+  }
+
+  async reconnect(): Promise<void> {
+    await command(script, this.name, 'heal');
+  }
+
+  /** The machine and its Node are gone, and a new one joins under its name, with an empty disk. */
+  async replace(): Promise<void> {
+    await command(script, this.name, 'destroy');
+    await kubectl('delete', 'node', this.name);
+    await this.start();
+  }
+}
+
+/** Signals a container from its node, because process 1 cannot be killed or stopped from inside. */
+export async function signalContainer(pod: V1Pod, signal: 'KILL' | 'STOP' | 'CONT'): Promise<void> {
+  const id = pod.status?.containerStatuses?.[0]?.containerID?.replace(/^.*:\/\//, '');
+  if (id === undefined) throw new Error(`${pod.metadata?.name} has no container`);
+  const [program = '', ...shell] = script ? [script, pod.spec?.nodeName ?? '', 'exec'] : nodeShell;
+  await command(program, ...shell, ...ctr, 'tasks', 'kill', `--signal=SIG${signal}`, id);
+}

@@ -1,0 +1,107 @@
+/**
+ * Each release, built from the history, runs a cluster; this version takes it over under load. The
+ * first release's chart refuses a CRD that is there, so this needs a Kubernetes without one.
+ */
+import assert from 'node:assert/strict';
+import { existsSync, mkdirSync, rmSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { after } from 'node:test';
+import { repositoryRoot } from '../support/processes/peers.ts';
+import { missingRelease, releases } from '../support/processes/released.ts';
+import { until } from '../support/until.ts';
+import { ContinuousWriter } from './continuous-writer.ts';
+import {
+  command,
+  image,
+  installOperator,
+  kubectl,
+  loadArchive,
+  makeNamespace,
+  missingLoader,
+  operatorNamespace,
+} from './kubernetes.ts';
+import { story } from './story.ts';
+import { TestedCluster } from './tested-cluster.ts';
+
+const skip = missingRelease() || missingLoader;
+
+after(() =>
+  command('helm', 'uninstall', 'etcd-operator', '-n', operatorNamespace, '--ignore-not-found'),
+);
+
+for (const { version, commit } of releases) {
+  const cluster = new TestedCluster(`e2e-from-${commit}`, 'quickstart');
+  const { namespace } = cluster;
+  const writer = new ContinuousWriter(cluster);
+  const step = story(writer);
+  let pods: ReadonlySet<string> = new Set();
+  after(() => writer.stop());
+
+  step(
+    `the operator of ${version} runs its own quickstart`,
+    async () => {
+      const released = await buildRelease(commit);
+      await makeNamespace(namespace);
+      await installOperator(released.image, `${released.tree}/charts/etcd-operator`);
+      await kubectl('apply', '-n', namespace, '-f', `${released.tree}/examples/quickstart.yaml`);
+      await cluster.settled(3);
+      pods = await cluster.podUids();
+      for (const { spec } of await cluster.pods()) {
+        assert.equal(spec?.containers[0]?.image, released.image);
+      }
+      await writer.start();
+    },
+    skip,
+  );
+
+  step(
+    `this operator takes over from ${version} and restarts nothing`,
+    async () => {
+      await installOperator();
+      await until('only new operators', async () => {
+        const images = '-o=jsonpath={.items[*].spec.containers[0].image}';
+        const found = await kubectl('get', 'pods', '-n', operatorNamespace, images);
+        return found.split(' ').every((one) => one === image);
+      });
+      // A new generation that changes no pod: its status shows that a new operator has made a pass.
+      await cluster.patch({ storageSpec: { retentionPolicy: { whenDeleted: 'Retain' } } });
+      await until('every member has been tended', async () => {
+        const strategy = '-o=jsonpath={.items[*].spec.updateStrategy.type}';
+        const found = await kubectl('get', 'sts', '-n', namespace, strategy);
+        return found.trim() === 'OnDelete OnDelete OnDelete';
+      });
+      await cluster.settled(3);
+      assert.deepEqual(await cluster.podUids(), pods);
+      await cluster.assertNoRestarts();
+    },
+    skip,
+  );
+
+  step(
+    `members of ${version} are rolled to this version when the manifest says so`,
+    async (t) => {
+      await cluster.patch({ image });
+      await cluster.settled(3);
+      for (const { spec } of await cluster.pods()) assert.equal(spec?.containers[0]?.image, image);
+      await cluster.assertKept(t, writer);
+      // The next release's operator is older than this one, and must not meet this cluster.
+      await kubectl('delete', 'namespace', namespace);
+    },
+    skip,
+  );
+}
+
+/** Builds the release's image once, by its own recipe, and gives it to the nodes. */
+async function buildRelease(commit: string): Promise<{ image: string; tree: string }> {
+  const tree = join(repositoryRoot, '.cache/released-trees', commit);
+  const [name, archive] = [`localhost/etcd-ts:${commit}`, `${tree}.tar`];
+  if (!existsSync(archive)) {
+    rmSync(tree, { recursive: true, force: true });
+    mkdirSync(join(tree, '.cache'), { recursive: true });
+    await command('sh', '-c', 'git archive "$0" | tar -x -C "$1"', commit, tree);
+    symlinkSync(join(repositoryRoot, 'node_modules'), join(tree, 'node_modules'));
+    await command('test/e2e/build-image.sh', tree, name, archive);
+  }
+  await command('sh', '-c', `${loadArchive} "$0"`, archive);
+  return { image: name, tree };
+}
