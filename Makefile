@@ -1,6 +1,6 @@
 # Every target works as the first command on a machine with Node.js 20 or newer, npm and make.
 .DEFAULT_GOAL := help
-.PHONY: help up test check unit rounds integration differential crash faults mixed power-loss round-trip failover bench bench-quick h2load h2spec etcdctl clients interop package fuzz fuzz-transport e2e e2e-apiserver image build gen format peers clean
+.PHONY: help up test check unit rounds integration differential crash faults mixed power-loss round-trip failover backup bench bench-quick h2load h2spec etcdctl clients interop package fuzz fuzz-transport e2e e2e-apiserver image build gen format peers clean
 
 installed := node_modules/.package-lock.json
 
@@ -15,7 +15,7 @@ help: ## list the targets
 up: $(installed) ## run examples/quickstart.yaml as processes on this machine
 	bin/etcd-ts up -f examples/quickstart.yaml
 
-test: $(installed) peers ## unit, scenario, property and integration tests
+test: $(installed) ## unit and simulated tests, and the main path with real processes
 	npm test
 
 check: $(installed) ## format, lint, types, import rules, unused code, generated files, unit tests
@@ -27,7 +27,7 @@ unit: $(installed) ## the tests that need no other process
 rounds: $(installed) ## the random tests among the unit tests, for longer (ROUNDS=10 times)
 	npm run rounds
 
-integration: $(installed) peers ## the tests with real member processes and etcd's own tools
+integration: $(installed) ## the tests with real member processes and etcd's own tools
 	npm run integration
 
 differential: $(installed) peers ## random programs on Go etcd and etcd-ts, every answer equal (OPS=100000, SEED=…, PROGRAM=…)
@@ -36,10 +36,10 @@ differential: $(installed) peers ## random programs on Go etcd and etcd-ts, ever
 crash: $(installed) ## kill -9 at random moments under load (CRASH_KILLS=200, SEED=…)
 	npm run crash
 
-faults: $(installed) peers ## paused leaders and damaged data directories under load (FAULT_ROUNDS=20)
+faults: $(installed) ## paused leaders and damaged data directories under load (FAULT_ROUNDS=3)
 	npm run faults
 
-mixed: $(installed) peers ## a living cluster moved from Go etcd to etcd-ts and back; mixed clusters under faults (SEED=…)
+mixed: $(installed) ## a living cluster moved from Go etcd to etcd-ts and back; mixed clusters under faults (SEED=…)
 	npm run mixed
 
 round-trip: $(installed) peers ## a million keys from etcd-ts to Go etcd and back through files: hashes, times, memory (KEYS=100000)
@@ -51,9 +51,7 @@ power-loss: $(installed) ## power cuts: lost and reordered pages under the store
 failover: $(installed) peers ## time without a write when the leader dies, beside Go etcd (KILLS=20)
 	npm run failover
 
-.PHONY: backup
-backup: $(installed) peers ## backups in folders and on a real S3 server that fails in the middle
-	@test/integration/backup/versitygw/build.sh
+backup: $(installed) ## backups in folders and on a real S3 server that fails in the middle
 	npm run backup
 
 bench: $(installed) peers h2load ## throughput and latency beside Go etcd; rewrites docs/benchmarks.md, README's table and picture (ONLY=put prints)
@@ -66,16 +64,16 @@ h2load:
 	@command -v h2load >/dev/null || { [ "$$(id -u)" = 0 ] && apt-get install -y nghttp2-client; } || \
 	  { echo 'bench: needs h2load: apt-get install nghttp2-client (as root)' >&2; exit 1; }
 
-h2spec: $(installed) peers ## our HTTP/2 against h2spec's conformance suites
+h2spec: $(installed) ## our HTTP/2 against h2spec's conformance suites
 	npm run h2spec
 
-etcdctl: $(installed) peers ## every command and flag of etcdctl on Go etcd and on ours, outputs equal (CASES=auth,keys)
+etcdctl: $(installed) ## every command and flag of etcdctl on Go etcd and on ours, outputs equal (CASES=auth,keys)
 	npm run etcdctl
 
-clients: $(installed) peers ## Go's client library at work on three members that are killed and started again
+clients: $(installed) ## Go's client library at work on three members that are killed and started again
 	npm run clients
 
-interop: $(installed) ## our HTTP/2 and gRPC with grpc-python, curl and h2load (skips what is not here)
+interop: $(installed) ## our HTTP/2 and gRPC with grpc-python, curl and h2load
 	npm run interop
 
 package: $(installed) ## the npm package, packed and installed, on every maintained Node.js (needs the registry)
@@ -87,7 +85,7 @@ fuzz: $(installed) ## every decoder on damaged and random input (SEED=1, RUNS=30
 fuzz-transport: $(installed) ## broken and mutated connections against our HTTP/2 (SEED=1, RUNS=300)
 	npm run fuzz-transport
 
-e2e: $(installed) peers ## the operator on a real Kubernetes (any KUBECONFIG)
+e2e: $(installed) ## the operator on a real Kubernetes: the lab, kind or any KUBECONFIG
 	test/e2e/run.sh
 
 e2e-apiserver: $(installed) ## a real kube-apiserver keeps its data in etcd-ts

@@ -1,7 +1,6 @@
-import { execFileSync } from 'node:child_process';
-import { cpSync, existsSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { installBundle } from '../support/processes/installed-bundle.ts';
 
 /** One side of a pair: Go etcd or a version of etcd-ts. */
 export type Contender = {
@@ -21,12 +20,5 @@ export function install(name: string, checkout: string): Contender {
   if (!existsSync(join(checkout, 'tools/bundle.ts'))) {
     return { name: `${name} (from sources)`, launcher: join(checkout, 'bin/etcd-ts') };
   }
-  const root = mkdtempSync(join(tmpdir(), 'installed-'));
-  process.on('exit', () => rmSync(root, { recursive: true, force: true }));
-  for (const path of ['bin', 'package.json']) {
-    cpSync(join(checkout, path), join(root, path), { recursive: true });
-  }
-  symlinkSync(join(checkout, 'node_modules'), join(root, 'node_modules'));
-  execFileSync(process.execPath, ['tools/bundle.ts', join(root, 'dist')], { cwd: checkout });
-  return { name, launcher: join(root, 'bin/etcd-ts') };
+  return { name, launcher: installBundle(checkout) };
 }

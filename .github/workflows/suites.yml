@@ -1,0 +1,64 @@
+# Runs one tier of .ci/run. Each suite is a job, so that one that failed can be run again alone.
+name: suites
+on:
+  workflow_call:
+    inputs:
+      tier:
+        description: --long for the long tier
+        type: string
+        default: ""
+permissions:
+  contents: read
+env:
+  TIER: ${{ inputs.tier }}
+jobs:
+  list:
+    runs-on: ubuntu-24.04
+    outputs:
+      suites: ${{ steps.list.outputs.suites }}
+    steps:
+      - uses: actions/checkout@v5
+      - uses: ./.github/actions/tools
+      # `lab` and `apiserver` need the lab, and the lab needs cgroup v1, which these machines lack.
+      - id: list
+        shell: bash
+        run: |
+          suites=$(.ci/run ${TIER:+"$TIER"} --list | grep -vxE 'lab|apiserver' | jq -Rnc '[inputs]')
+          echo "suites=$suites" >>"$GITHUB_OUTPUT"
+
+  suite:
+    name: ${{ matrix.suite }} on ${{ matrix.machine }}
+    needs: list
+    runs-on: ${{ matrix.machine }}
+    timeout-minutes: 75
+    strategy:
+      fail-fast: false
+      matrix:
+        machine: [ubuntu-24.04, ubuntu-24.04-arm]
+        suite: ${{ fromJSON(needs.list.outputs.suites) }}
+    env:
+      SUITE: ${{ matrix.suite }}
+    steps:
+      # The releases are built from the history and upgraded.
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+      - uses: ./.github/actions/tools
+      - uses: ./.github/actions/kind
+        if: startsWith(matrix.suite, 'e2e')
+      # The image's base is made of Debian's packages.
+      - run: sudo apt-get update && sudo apt-get install -y debian-archive-keyring
+        if: matrix.suite == 'image' || startsWith(matrix.suite, 'e2e')
+      # Tests mount disks, limit memory and build images. Without root they would skip, and so fail.
+      - name: .ci/run, as root
+        run: sudo --preserve-env env "PATH=$PATH" .ci/run ${TIER:+"$TIER"} "$SUITE"
+      - name: no generated or rewritten file was forgotten
+        run: sudo git diff --exit-code
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with:
+          name: ${{ matrix.suite }}-${{ matrix.machine }}
+          path: |
+            .cache/test
+            .cache/e2e/*/diagnosis.txt
+          include-hidden-files: true

@@ -1,0 +1,139 @@
+/**
+ * Runs suites of tests, each even after a failure, and ends with one line of counts.
+ *
+ *   node test/run/run.ts [SUITE…]          all suites of continuous integration, or these
+ *   node test/run/run.ts --long [SUITE…]   all suites of the long tier, or these
+ *   node test/run/run.ts [--long] --list   their names
+ *
+ * A name may be a pattern, such as 'e2e-*'. `test` stands for the suites of `make test`, and `ci` for
+ * the others. TEST_RESULTS names a file for the run's results, and `--after FILE` counts those too.
+ */
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { delimiter, dirname, join, matchesGlob } from 'node:path';
+import { parseArgs } from 'node:util';
+import { repositoryRoot } from '../support/processes/peers.ts';
+import { type JobResult, lastLines } from './job.ts';
+import { runSuite, type Suite } from './suite.ts';
+import { allowedSkips, ciSuites, longSuites, testSuites } from './tiers.ts';
+import { type Tool, tools } from './tools.ts';
+import { closingLines, counts, type Finding, judge, type SuiteResult } from './verdict.ts';
+
+type Results = {
+  readonly suites: SuiteResult[];
+  readonly findings: Finding[];
+  readonly seconds: number;
+};
+
+/** A quicker job that passes gets no line of its own. */
+const toldAfterSeconds = 5;
+
+const { values: flags, positionals: names } = parseArgs({
+  options: {
+    long: { type: 'boolean', default: false },
+    list: { type: 'boolean', default: false },
+    after: { type: 'string' },
+  },
+  allowPositionals: true,
+});
+const { TEST_RESULTS: resultsPath, ...inherited } = process.env;
+const isStrict = inherited['CI'] === 'true';
+const groups = new Map([
+  ['test', testSuites],
+  ['ci', ciSuites],
+]);
+const tier = flags.long ? longSuites : [...testSuites, ...ciSuites];
+const chosen = names.length === 0 ? tier : [...new Set(names.flatMap(suitesNamed))];
+if (flags.list) for (const { name } of chosen) console.log(name);
+else process.exitCode = (await run(chosen)) ? 0 : 1;
+
+function suitesNamed(pattern: string): readonly Suite[] {
+  const group = flags.long ? undefined : groups.get(pattern);
+  if (group !== undefined) return group;
+  const found = tier.filter(({ name }) => matchesGlob(name, pattern));
+  if (found.length > 0) return found;
+  const isLong = longSuites.some(({ name }) => matchesGlob(name, pattern));
+  const known = tier.map(({ name }) => name).join(' ');
+  console.error(
+    isLong
+      ? `${pattern} is in the long tier: --long ${pattern}`
+      : `no suite ${pattern}; there are: ${known}`,
+  );
+  return process.exit(1);
+}
+
+async function run(suites: readonly Suite[]): Promise<boolean> {
+  const { env, unbuilt } = buildTools(suites.filter((suite) => !suite.missing?.()));
+  const interrupted = new AbortController();
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
+    process.on(signal, () => interrupted.abort(signal));
+  }
+  const results = earlierResults();
+  const seconds = (): number => results.seconds + process.uptime();
+  // Only a hang reaches these limits. They let the other suites run, and the last line be written.
+  const all = flags.long ? [] : limit('CI_MINUTES', 85, seconds());
+  for (const suite of suites) {
+    console.log(`=== ${suite.name}`);
+    const logs = join(repositoryRoot, '.cache/test', flags.long ? 'long' : '', suite.name);
+    const signal = AbortSignal.any([interrupted.signal, ...all, ...limit('SUITE_MINUTES', 45)]);
+    const lacking = suite.tools?.find((tool) => unbuilt.has(tool));
+    const broken = lacking && AbortSignal.abort(`the tool ${lacking} was not built; see above`);
+    const around = { root: repositoryRoot, logs, env, signal: broken ?? signal };
+    const result = await runSuite(suite, around, tell);
+    const isAskedByName = names.some((name) => matchesGlob(suite.name, name));
+    const found = judge(result, { isStrict, isAskedByName, allowedSkips });
+    results.suites.push(result);
+    results.findings.push(...found);
+    console.log(`=== ${suite.name}: ${counts(found)} in ${result.wallSeconds.toFixed(0)} s`);
+    if (interrupted.signal.aborted) break;
+  }
+  if (resultsPath !== undefined) {
+    writeFileSync(resultsPath, JSON.stringify({ ...results, seconds: seconds() }));
+  }
+  for (const line of closingLines(results.suites, results.findings, seconds())) console.log(line);
+  return !interrupted.signal.aborted && results.findings.every(({ kind }) => kind !== 'failed');
+}
+
+function earlierResults(): Results {
+  if (flags.after === undefined) return { suites: [], findings: [], seconds: 0 };
+  if (existsSync(flags.after)) return JSON.parse(readFileSync(flags.after, 'utf8')) as Results;
+  const [name, why] = ['test', 'it ended without results; see above'];
+  const finding = { kind: 'failed', name, why, seconds: 0, suite: name, file: name } as const;
+  return { suites: [], findings: [finding], seconds: 0 };
+}
+
+function buildTools(suites: readonly Suite[]): { env: NodeJS.ProcessEnv; unbuilt: Set<Tool> } {
+  const folders = [dirname(process.execPath), join(repositoryRoot, 'node_modules/.bin')];
+  const env = { ...inherited, PATH: [...folders, inherited['PATH']].join(delimiter) };
+  const unbuilt = new Set<Tool>();
+  for (const tool of new Set(suites.flatMap((suite) => suite.tools ?? []))) {
+    const startMs = performance.now();
+    try {
+      Object.assign(env, tools[tool](env));
+      console.log(`=== tool ${tool}: ${((performance.now() - startMs) / 1_000).toFixed(0)} s`);
+    } catch (error) {
+      console.log(`=== tool ${tool}: ${String(error)}`);
+      unbuilt.add(tool);
+    }
+  }
+  return { env, unbuilt };
+}
+
+/** At a terminal there is no limit unless the variable sets one. */
+function limit(variable: string, minutesInCi: number, spentSeconds = 0): readonly AbortSignal[] {
+  if (!isStrict && inherited[variable] === undefined) return [];
+  const minutes = Number(inherited[variable] ?? minutesInCi);
+  const over = new AbortController();
+  const end = (): void => over.abort(`over ${minutes} minutes (${variable})`);
+  setTimeout(end, Math.max(0, 1_000 * (60 * minutes - spentSeconds))).unref();
+  return [over.signal];
+}
+
+function tell({ name, outcomes, wallSeconds, logPath }: JobResult): void {
+  const hasFailed = outcomes.some(({ kind }) => kind === 'failed');
+  if (!hasFailed && wallSeconds < toldAfterSeconds) return;
+  console.log(
+    `${hasFailed ? '✖' : '✔'} ${name}: ${counts(outcomes)} in ${wallSeconds.toFixed(0)} s`,
+  );
+  if (hasFailed && wallSeconds > 0.01)
+    console.log(`${lastLines(logPath, 80)}\n(all of it: ${logPath})`);
+}

@@ -1,0 +1,81 @@
+/** What a suite is, and how its files and commands are run side by side. */
+import { globSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { type Job, type JobResult, runJob, type Surroundings } from './job.ts';
+import type { Tool } from './tools.ts';
+import type { SuiteResult } from './verdict.ts';
+
+export type Suite = {
+  readonly name: string;
+  /** Patterns of test files, which begin in this order: name the longest first. `!` leaves out. */
+  readonly files?: readonly string[];
+  /** Shell commands, each one test. */
+  readonly commands?: readonly string[];
+  /** A script that runs node with the arguments given to it, in surroundings that it makes. */
+  readonly through?: string;
+  /** Settings of this form of the suite. The caller's own variables win. */
+  readonly env?: Readonly<Record<string, string>>;
+  /** The jobs that run at once; 1 unless given. */
+  readonly atOnce?: number;
+  readonly tools?: readonly Tool[];
+  /** Says why the suite cannot run on this machine, if it cannot. */
+  readonly missing?: () => string | false;
+};
+
+export function filesOf({ files = [] }: Suite, root: string): readonly string[] {
+  const matches = (pattern: string): readonly string[] => {
+    const found = globSync(pattern, { cwd: root }).sort();
+    if (found.length === 0) throw new Error(`no test file matches ${pattern}`);
+    return found;
+  };
+  const left = new Set(files.flatMap((one) => (one.startsWith('!') ? matches(one.slice(1)) : [])));
+  const taken = new Set(files.flatMap((one) => (one.startsWith('!') ? [] : matches(one))));
+  return [...taken].filter((file) => !left.has(file));
+}
+
+/** Leaves each job's output and `times.tsv` in the folder for logs. */
+export async function runSuite(
+  suite: Suite,
+  around: Surroundings,
+  ended: (result: JobResult) => void,
+): Promise<SuiteResult> {
+  const startMs = performance.now();
+  const { name, atOnce = 1 } = suite;
+  const why = suite.missing?.() ?? false;
+  if (why !== false) {
+    const outcomes = [{ kind: 'skipped', name, why, seconds: 0 } as const];
+    const job = { name, outcomes, wallSeconds: 0, processorSeconds: 0, logPath: '' };
+    return { name, jobs: [job], wallSeconds: 0 };
+  }
+  rmSync(around.logs, { recursive: true, force: true });
+  mkdirSync(around.logs, { recursive: true });
+  const waiting = jobsOf(suite, around.root).values();
+  const env = { ...suite.env, ...around.env };
+  const jobs: JobResult[] = [];
+  const lane = async (): Promise<void> => {
+    for (const job of waiting) {
+      const result = await runJob(job, { ...around, env });
+      jobs.push(result);
+      ended(result);
+    }
+  };
+  await Promise.all(Array.from({ length: atOnce }, lane));
+  const rows = jobs.map(
+    (job) => `${job.processorSeconds.toFixed(2)}\t${job.wallSeconds.toFixed(2)}\t${job.name}\n`,
+  );
+  writeFileSync(join(around.logs, 'times.tsv'), `processor\twall\tfile\n${rows.join('')}`);
+  return { name, jobs, wallSeconds: (performance.now() - startMs) / 1_000 };
+}
+
+function jobsOf(suite: Suite, root: string): readonly Job[] {
+  const program = suite.through ?? process.execPath;
+  return [
+    ...(suite.commands ?? []).map((name) => ({
+      name,
+      program: 'sh',
+      args: ['-c', name],
+      isNodeTest: false,
+    })),
+    ...filesOf(suite, root).map((name) => ({ name, program, args: [name], isNodeTest: true })),
+  ];
+}

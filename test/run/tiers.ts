@@ -1,0 +1,221 @@
+/** Every suite of tests, by its tier. docs/testing.md says what each one shows. */
+import { existsSync, globSync, readFileSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
+import { join } from 'node:path';
+import { repositoryRoot } from '../support/processes/peers.ts';
+import type { Suite } from './suite.ts';
+import { hasProgram, type Tool } from './tools.ts';
+import type { AllowedSkip } from './verdict.ts';
+
+/** One more than there are processors, because tests also wait: for disks, elections and leases. */
+const atOnce = Math.min(8, availableParallelism() + 1);
+/** For tests that put members under load. */
+const halfAsMany = Math.ceil(atOnce / 2);
+/** Most unit tests spend longer compiling their imports than testing, so they share that code. */
+const compiled = { NODE_COMPILE_CACHE: join(repositoryRoot, '.cache/compiled') };
+const withPeers: readonly Tool[] = ['bundle', 'peers'];
+
+const mainPath = [
+  'test/integration/{cluster,up,http,db-check}.test.ts',
+  'test/integration/backup/save.test.ts',
+];
+/** These lie beside their code, but need more than Node.js. */
+const besideCode = {
+  peers: 'src/etcd/{api/etcdctl,peer/etcd-interop}.test.ts',
+  root: 'src/etcd/storage/storage-facts.test.ts',
+  helm: 'tools/{chart,release}.test.ts',
+};
+const leaseCheckpoints = 'test/integration/lease-checkpoint.test.ts';
+const longFaults = ['test/faults/failing-disk-go-etcd.test.ts'];
+
+/** `make test`: these need only Node.js and npm. */
+export const testSuites: readonly Suite[] = [
+  {
+    name: 'unit',
+    files: [
+      'src/operator/reconcile/simulation.test.ts',
+      'src/etcd/{bootstrap,backend,wal,member}/*.test.ts',
+      '{src,tools,test/support,test/run}/**/*.test.ts',
+      ...not(Object.values(besideCode)),
+    ],
+    env: compiled,
+    atOnce,
+  },
+  { name: 'main-path', files: mainPath, tools: ['bundle'], atOnce },
+];
+
+/** What `.ci/run` adds to them. */
+export const ciSuites: readonly Suite[] = [
+  {
+    name: 'check',
+    commands: [
+      'oxlint',
+      'knip --no-progress',
+      'tsc -p .',
+      'node tools/gen.ts --check',
+      'biome check',
+    ],
+    atOnce: halfAsMany,
+  },
+  {
+    name: 'workflows',
+    commands: ['go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12'],
+    missing: () => !hasProgram('go') && 'needs Go',
+  },
+  { name: 'chart', files: [besideCode.helm], tools: ['helm'], atOnce },
+  {
+    name: 'integration',
+    files: ['test/integration/*.test.ts', ...not([...mainPath, leaseCheckpoints])],
+    tools: [...withPeers, 's3', 'ip'],
+    atOnce,
+  },
+  {
+    name: 'compatibility',
+    files: ['test/against-etcd/{differential,compatibility}/*.test.ts', besideCode.peers],
+    tools: withPeers,
+    atOnce,
+  },
+  {
+    name: 'etcdctl',
+    files: ['test/against-etcd/etcdctl/*.test.ts'],
+    tools: withPeers,
+    atOnce: halfAsMany,
+  },
+  {
+    name: 'faults',
+    files: ['test/faults/*.test.ts', besideCode.root, ...not(longFaults)],
+    tools: withPeers,
+    atOnce: halfAsMany,
+  },
+  {
+    name: 'crash',
+    files: ['test/faults/crash/*.test.ts'],
+    env: { CRASH_KILLS: '20' },
+    tools: ['bundle'],
+    atOnce: halfAsMany,
+  },
+  {
+    name: 'power-loss',
+    files: ['test/faults/power-loss/*.test.ts'],
+    env: { POWER_LOSS_CUTS: '20' },
+  },
+  { name: 'package', files: ['test/integration/package/*.test.ts'] },
+  {
+    name: 'image',
+    files: ['test/integration/image/*.test.ts'],
+    tools: ['buildah', 'ip', 'image'],
+    missing: missingRoot,
+  },
+  e2e('e2e', ['main-path']),
+];
+
+/** `.ci/run --long`: each of these ends within 30 minutes on two cores. */
+export const longSuites: readonly Suite[] = [
+  { name: 'rounds', files: randomUnitTests(), env: { ROUNDS: '10' }, atOnce: halfAsMany },
+  {
+    name: 'backup',
+    files: ['test/integration/backup/*.test.ts', ...not(mainPath)],
+    tools: [...withPeers, 's3'],
+    atOnce: halfAsMany,
+  },
+  { name: 'lease-checkpoints', files: [leaseCheckpoints], tools: withPeers },
+  { name: 'differential', commands: ['npm run --silent differential'], tools: withPeers },
+  {
+    name: 'mixed',
+    files: ['test/against-etcd/mixed/*.test.ts', 'test/{integration,faults}/mixed.test.ts'],
+    tools: withPeers,
+  },
+  { name: 'round-trip', commands: ['npm run --silent round-trip'], tools: withPeers },
+  { name: 'clients', files: ['test/clients/*.test.ts'], tools: withPeers },
+  { name: 'interop', files: ['test/clients/interop/*.test.ts'], tools: ['bundle', 'h2load'] },
+  { name: 'h2spec', files: ['test/clients/h2spec/*.test.ts'], tools: ['peers'] },
+  { name: 'browser', files: ['test/clients/browser/*.test.ts'], tools: [...withPeers, 'chromium'] },
+  {
+    name: 'faults',
+    files: ['test/faults/*.test.ts'],
+    env: { FAULT_ROUNDS: '3' },
+    tools: withPeers,
+    atOnce: halfAsMany,
+  },
+  {
+    name: 'crash',
+    files: ['test/faults/crash/*.test.ts'],
+    env: { CRASH_KILLS: '200' },
+    tools: ['bundle'],
+  },
+  {
+    name: 'power-loss',
+    files: [
+      'test/faults/power-loss/*.test.ts',
+      'test/faults/power-loss.test.ts',
+      'src/etcd/{backend/lmdb-backend,backend/replaceable-backend,wal/crash}.test.ts',
+    ],
+    env: { POWER_LOSS_CUTS: '100', ROUNDS: '3', FAULT_ROUNDS: '5' },
+    tools: ['bundle'],
+    atOnce: halfAsMany,
+  },
+  { name: 'fuzz', files: ['test/faults/fuzz/*.test.ts'], atOnce: halfAsMany },
+  // These two show that the measurements work; their figures are not judged.
+  {
+    name: 'failover',
+    commands: ['npm run --silent failover'],
+    env: { KILLS: '1' },
+    tools: withPeers,
+  },
+  { name: 'bench', commands: ['npm run --silent bench -- --quick'], tools: ['peers', 'h2load'] },
+  // On a Kubernetes that stays, the files that need it untouched must come first.
+  e2e('e2e-install', ['upgrade', 'manifests', 'releases', 'readme']),
+  e2e('e2e-operator', ['operator', 'storage']),
+  e2e('e2e-security', ['secured', 'tls', 'auth', 'own-certificate']),
+  e2e('e2e-cert-manager', ['cert-manager'], 'cert-manager'),
+  e2e('e2e-backup', ['backup', 'restore'], 'peers', 's3'),
+  e2e('e2e-losses', ['losses', 'losses-by-hand']),
+  { ...e2e('e2e-nodes', ['nodes']), env: { K8S_NODES: '3' } },
+  { name: 'lab', commands: ['test/e2e/lab/check.sh'], tools: ['lab'], missing: missingLab },
+  {
+    name: 'apiserver',
+    commands: ['test/e2e/apiserver.sh --quick'],
+    tools: ['lab'],
+    missing: missingLab,
+  },
+];
+
+/** The only skips that pass under CI=true. */
+export const allowedSkips: readonly AllowedSkip[] = ['losses', 'losses-by-hand'].map((name) => ({
+  file: `test/e2e/${name}.test.ts`,
+  why: 'the volumes of this Kubernetes belong to their nodes',
+  because: "kind's volumes cannot be tied to a node that a test makes up; the lab's can",
+}));
+
+/** Each file gets a Kubernetes of its own. */
+function e2e(name: string, stories: readonly string[], ...more: readonly Tool[]): Suite {
+  return {
+    name,
+    files: stories.map((story) => `test/e2e/${story}.test.ts`),
+    through: 'test/e2e/run.sh',
+    tools: ['kubernetes', 'buildah', 'image', ...more],
+    missing: () => {
+      const isGiven = ['KUBECONFIG', 'E2E_KIND', 'E2E_LAB'].some((one) => process.env[one]);
+      if (isGiven || hasProgram('kind')) return false;
+      return missingLab() && 'needs kind, KUBECONFIG, or root and cgroup v1 for the lab';
+    },
+  };
+}
+
+function not(patterns: readonly string[]): readonly string[] {
+  return patterns.map((pattern) => `!${pattern}`);
+}
+
+function randomUnitTests(): readonly string[] {
+  return globSync('src/**/*.test.ts', { cwd: repositoryRoot }).filter((file) =>
+    readFileSync(join(repositoryRoot, file), 'utf8').includes('support/rounds.ts'),
+  );
+}
+
+function missingRoot(): string | false {
+  return process.getuid?.() !== 0 && 'needs root';
+}
+
+function missingLab(): string | false {
+  return missingRoot() || (!existsSync('/sys/fs/cgroup/freezer') && 'the lab needs cgroup v1');
+}

@@ -1,0 +1,57 @@
+/** What suites need to have built. Each is built once, before the first suite begins. */
+import { execFileSync, spawnSync } from 'node:child_process';
+import { delimiter, join } from 'node:path';
+import { installBundle } from '../support/processes/installed-bundle.ts';
+import { repositoryRoot } from '../support/processes/peers.ts';
+
+type Env = NodeJS.ProcessEnv;
+
+/** Each builds its tool and returns the variables by which tests find it. */
+export const tools = {
+  // Real processes run the bundle: users run that, and it starts three times as fast as the sources.
+  bundle: (env) => ({ LAUNCHER: env['LAUNCHER'] ?? installBundle(repositoryRoot) }),
+  peers: (env) => run(env, 'test/peers/build.sh'),
+  s3: (env) => run(env, 'test/integration/backup/versitygw/build.sh'),
+  'cert-manager': (env) => run(env, 'test/e2e/cert-manager/build.sh'),
+  lab: (env) => run(env, 'test/e2e/lab/build.sh'),
+  kubernetes: (env) => run(env, 'test/e2e/run.sh', '--build-lab'),
+  helm: (env) => {
+    if (env['HELM'] !== undefined || hasProgram('helm') || !hasProgram('go')) return {};
+    run(env, 'test/e2e/lab/build.sh', 'helm');
+    const script = '. test/e2e/lab/env.sh && printf %s "$BIN"';
+    const folder = execFileSync('bash', ['-c', script], { cwd: repositoryRoot, env });
+    return { PATH: `${env['PATH']}${delimiter}${folder}` };
+  },
+  buildah: (env) => install(env, 'buildah', 'buildah'),
+  chromium: (env) => (env['CHROMIUM'] === undefined ? install(env, 'chromium', 'chromium') : {}),
+  h2load: (env) => install(env, 'h2load', 'nghttp2-client'),
+  ip: (env) => install(env, 'ip', 'iproute2'),
+  image: (env) => {
+    if (env['E2E_IMAGE'] !== undefined) return {};
+    // A new tag makes helm restart an operator that an earlier run left on the same Kubernetes.
+    const isKept = env['E2E_LAB'] !== undefined || env['E2E_KIND'] !== undefined;
+    const name = `localhost/etcd-ts:e2e${isKept ? `-${Date.now()}` : ''}`;
+    const archive = join(repositoryRoot, '.cache/e2e-image.tar');
+    run(env, 'test/e2e/build-image.sh', '.', name, archive);
+    return { IMAGE: name, E2E_IMAGE: name, E2E_IMAGE_ARCHIVE: archive };
+  },
+} satisfies Record<string, (env: Env) => Env>;
+
+export type Tool = keyof typeof tools;
+
+export function hasProgram(name: string): boolean {
+  return spawnSync('sh', ['-c', `command -v ${name}`]).status === 0;
+}
+
+/** Root on Debian gets the package. Elsewhere the tests that need the program skip, and name it. */
+function install(env: Env, program: string, debianPackage: string): Env {
+  if (hasProgram(program) || process.getuid?.() !== 0 || !hasProgram('apt-get')) return {};
+  const quietly = { ...env, DEBIAN_FRONTEND: 'noninteractive' };
+  run(quietly, 'apt-get', '-qq', 'update');
+  return run(quietly, 'apt-get', '-qq', 'install', debianPackage);
+}
+
+function run(env: Env, program: string, ...args: readonly string[]): Env {
+  execFileSync(program, args, { cwd: repositoryRoot, env, stdio: 'inherit' });
+  return {};
+}
