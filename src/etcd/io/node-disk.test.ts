@@ -21,12 +21,16 @@ function folder(t: TestContext): string {
   return dir;
 }
 
-test('a folder that cannot be made is an error: below a file, or where the system forbids it', async (t) => {
+test('a folder that cannot be made is an error: below a file', async (t) => {
   const dir = folder(t);
   writeFileSync(join(dir, 'file'), '');
   await assert.rejects(nodeDisk.makeDir(join(dir, 'file')), { code: 'EEXIST' });
   await assert.rejects(nodeDisk.makeDir(join(dir, 'file', 'a', 'b')), { code: 'ENOTDIR' });
-  if (process.platform !== 'linux') return;
+});
+
+test('a folder that cannot be made is an error: where the system forbids it', {
+  skip: process.platform === 'linux' ? false : 'needs /proc of Linux',
+}, async () => {
   await assert.rejects(nodeDisk.makeDir('/proc/a/b'), /cannot make the folder \/proc\/a: /);
 });
 
