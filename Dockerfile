@@ -9,7 +9,7 @@
 # from: `prebuilt` takes what tools/image.sh laid out in .cache/image.
 ARG BASE
 ARG BUILDER=${BASE:-docker.io/library/node:26.10.0-bookworm-slim}
-ARG APP=build
+ARG APP
 
 # Both recipes run on the builder's own platform and fetch the target's binaries. TARGETARCH must
 # have no default, which would override the builder's value.
@@ -36,7 +36,8 @@ RUN tools/image-app.sh "$TARGETARCH" /image
 FROM scratch AS prebuilt
 COPY .cache/image /image
 
-FROM ${APP} AS app
+# The default stands here, because buildah 1.28 skips a stage that only an ARG's default names.
+FROM ${APP:-build} AS app
 
 FROM ${BASE:-base}
 COPY --from=app /image/app /app
