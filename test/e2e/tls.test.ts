@@ -1,6 +1,6 @@
 /**
- * TLS, as one story: a plain cluster under load is secured, its certificates and authorities change,
- * and it becomes plain again. A writer outside loses nothing.
+ * TLS, as one story: a plain cluster under load is secured, its certificates and authorities
+ * change, and it becomes plain again. A writer outside loses nothing.
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';

@@ -25,7 +25,7 @@ function outcomeOf(event: TestEvent): Outcome | undefined {
   if (event.type !== 'test:pass' && event.type !== 'test:fail') return undefined;
   const { name, skip, todo, details } = event.data;
   const test = { name, seconds: details.duration_ms / 1_000 };
-  // A test marked `todo` may fail without failing its file, so it proves no more than a skipped one.
+  // A test marked `todo` may fail without failing its file, so it counts as skipped.
   const reason = skip ?? todo ?? false;
   if (reason !== false) {
     return { ...test, kind: 'skipped', why: reason === true ? 'no reason given' : reason };

@@ -5,8 +5,8 @@
  *   node test/run/run.ts --long [SUITE…]   all suites of the long tier, or these
  *   node test/run/run.ts [--long] --list   their names
  *
- * A name may be a pattern, such as 'e2e-*'. `test` stands for the suites of `make test`, and `ci` for
- * the others. TEST_RESULTS names a file for the run's results, and `--after FILE` counts those too.
+ * A name may be a pattern, such as 'e2e-*'. `test` stands for the suites of `make test`, and `ci`
+ * for the others. TEST_RESULTS names a file for the results; `--after FILE` counts those too.
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join, matchesGlob } from 'node:path';

@@ -84,6 +84,7 @@ export const ciSuites: readonly Suite[] = [
   {
     name: 'faults',
     files: ['test/faults/*.test.ts', besideCode.root, ...not(longFaults)],
+    through: 'test/faults/own-mounts.sh',
     tools: withPeers,
     atOnce: halfAsMany,
   },
@@ -133,6 +134,7 @@ export const longSuites: readonly Suite[] = [
   {
     name: 'faults',
     files: ['test/faults/*.test.ts'],
+    through: 'test/faults/own-mounts.sh',
     env: { FAULT_ROUNDS: '3' },
     tools: withPeers,
     atOnce: halfAsMany,

@@ -8,7 +8,7 @@ type Env = NodeJS.ProcessEnv;
 
 /** Each builds its tool and returns the variables by which tests find it. */
 export const tools = {
-  // Real processes run the bundle: users run that, and it starts three times as fast as the sources.
+  // Real processes run the bundle: users run that, and it starts three times as fast.
   bundle: (env) => ({ LAUNCHER: env['LAUNCHER'] ?? installBundle(repositoryRoot) }),
   peers: (env) => run(env, 'test/peers/build.sh'),
   s3: (env) => run(env, 'test/integration/backup/versitygw/build.sh'),
@@ -20,7 +20,7 @@ export const tools = {
     run(env, 'test/e2e/lab/build.sh', 'helm');
     const script = '. test/e2e/lab/env.sh && printf %s "$BIN"';
     const folder = execFileSync('bash', ['-c', script], { cwd: repositoryRoot, env });
-    return { PATH: `${env['PATH']}${delimiter}${folder}` };
+    return { PATH: `${env['PATH']}${delimiter}${folder.toString()}` };
   },
   buildah: (env) => install(env, 'buildah', 'buildah'),
   chromium: (env) => (env['CHROMIUM'] === undefined ? install(env, 'chromium', 'chromium') : {}),

@@ -14,6 +14,6 @@ fi
 rm -rf "$out"
 mkdir -p "$out/crds"
 echo 'cert-manager: building (ten minutes)'
-CGO_ENABLED=0 go build -trimpath -ldflags '-s -w' -o "$out/cert-manager" .
+CGO_ENABLED=0 GOGC=400 go build -trimpath -ldflags '-s -w' -o "$out/cert-manager" .
 cp "$(go list -m -f '{{.Dir}}' github.com/cert-manager/cert-manager)"/deploy/crds/*.yaml "$out/crds/"
 echo "$stamp" >"$out/.stamp"

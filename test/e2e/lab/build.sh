@@ -1,13 +1,15 @@
 #!/bin/bash
-# build.sh [MODULE…]: builds the lab's programs into $K8S_CACHE/bin from the Go modules in tools/. A
-# module is built again when its files change. Without a MODULE it builds all, and installs the rest.
+# build.sh [PART…]: builds the lab's programs into $K8S_CACHE/bin: kube, runtime, dns and helm. A part
+# is built again when its Go module in tools/ changes. The last three share one, so that Kubernetes'
+# client is compiled once for them. Without a PART it builds all, and installs the rest.
 set -euo pipefail
 . "$(dirname "$0")/env.sh"
 fail() { echo "lab: $*" >&2; exit 2; }
 mkdir -p "$BIN"
 
 version_of() { go list -m -f '{{.Version}}' "$1"; }
-compile() { CGO_ENABLED=0 go build -trimpath "$@"; }
+# With fewer collections the compiler is quicker.
+compile() { CGO_ENABLED=0 GOGC=400 go build -trimpath "$@"; }
 
 build_kube() {
   # Without a version of their own, apiserver and kubectl take themselves for v0.0.0-master.
@@ -21,22 +23,25 @@ build_kube() {
   done
 }
 build_runtime() {
-  compile -o "$BIN/" -ldflags '-s -w' -tags 'no_btrfs no_devmapper no_zfs no_tracing no_systemd' tool
+  compile -o "$BIN/" -ldflags '-s -w' -tags 'no_btrfs no_devmapper no_zfs no_tracing no_systemd' \
+    github.com/containerd/containerd/v2/cmd/{containerd,containerd-shim-runc-v2,ctr} \
+    github.com/containernetworking/plugins/plugins/{ipam/host-local,main/bridge}
 }
-build_dns() { compile -o "$BIN/coredns" -ldflags '-s -w' .; }
+build_dns() { compile -o "$BIN/coredns" -ldflags '-s -w' ./coredns; }
 build_helm() {
-  compile -o "$BIN/helm" -ldflags "-s -w -X helm.sh/helm/v4/internal/version.version=$(version_of helm.sh/helm/v4)" tool
+  compile -o "$BIN/helm" -ldflags "-s -w -X helm.sh/helm/v4/internal/version.version=$(version_of helm.sh/helm/v4)" \
+    helm.sh/helm/v4/cmd/helm
 }
 
-for module in ${*:-kube runtime dns helm}; do
-  cd "$HERE/tools/$module"
-  stamp=$(cat ./* | cksum) start=$SECONDS
-  [ "$(cat "$CACHE/$module.stamp" 2>/dev/null || true)" != "$stamp" ] || continue
+for part in ${*:-kube runtime dns helm}; do
+  if [ "$part" = kube ]; then cd "$HERE/tools/kube"; else cd "$HERE/tools/addons"; fi
+  stamp=$(find . -type f | sort | xargs cat | cksum) start=$SECONDS
+  [ "$(cat "$CACHE/$part.stamp" 2>/dev/null || true)" != "$stamp" ] || continue
   command -v go >/dev/null || fail 'Kubernetes is built with Go: install Go 1.26'
-  echo "lab: building $module (all four modules take 15 minutes the first time)"
-  "build_$module"
-  echo "$stamp" >"$CACHE/$module.stamp"
-  echo "lab: built $module in $((SECONDS - start)) s"
+  echo "lab: building $part (minutes, the first time)"
+  "build_$part"
+  echo "$stamp" >"$CACHE/$part.stamp"
+  echo "lab: built $part in $((SECONDS - start)) s"
 done
 [ $# = 0 ] || exit 0
 
