@@ -36,7 +36,10 @@ test('the bundle’s bill is CycloneDX, and has all that is bundled or installed
   });
   assert.ok(bundled.includes('fastify') && installed.includes('@lmdb/lmdb-linux-arm64'));
   const listed = new Set<string | undefined>(bill.components.map(({ name }) => name));
-  assert.deepEqual([...new Set([...bundled, ...installed]).difference(listed)], []);
+  assert.deepEqual(
+    [...bundled, ...installed].filter((name) => !listed.has(name)),
+    [],
+  );
   const licenses = read('licenses.txt');
   for (const { name, version } of bill.components) {
     assert.ok(licenses.includes(`=== ${name} ${version} (`), name);

@@ -20,7 +20,10 @@ function release(t: TestContext, args: readonly string[], changed = {}): string 
   }
   const files = { 'CHANGELOG.md': `## ${etcdTsVersion}\n`, ...changed };
   for (const [path, text] of Object.entries(files)) writeFileSync(join(copy, path), text);
-  const { status, stderr } = spawnSync('tools/release.sh', args, { cwd: copy, encoding: 'utf8' });
+  const { status, stderr } = spawnSync(join(copy, 'tools/release.sh'), args, {
+    cwd: copy,
+    encoding: 'utf8',
+  });
   return `${status} ${stderr}`;
 }
 

@@ -92,17 +92,17 @@ export class Network implements Disposable {
 /** The image's files and settings, for as long as the tests run. */
 export class Image implements Disposable {
   readonly #container: string;
-  readonly #root: string;
-  readonly #config: ImageConfig;
+  readonly root: string;
+  readonly config: ImageConfig;
   readonly #folder = mkdtempSync(join(tmpdir(), 'image-'));
 
   constructor(name: string) {
     this.#container = run('buildah', 'from', '--pull-never', name);
-    this.#root = run('buildah', 'mount', this.#container);
+    this.root = run('buildah', 'mount', this.#container);
     const about = JSON.parse(run('buildah', 'inspect', '--type', 'image', name)) as {
       readonly OCIv1: { readonly config: ImageConfig };
     };
-    this.#config = about.OCIv1.config;
+    this.config = about.OCIv1.config;
   }
 
   [Symbol.dispose](): void {
@@ -118,7 +118,7 @@ export class Image implements Disposable {
   /** Creates a named volume, which inherits the owner of the image's folder as in Docker. */
   namedVolume(place: string): string {
     const folder = this.folderOfRoot();
-    const { uid, gid } = statSync(join(this.#root, place));
+    const { uid, gid } = statSync(join(this.root, place));
     chownSync(folder, uid, gid);
     return folder;
   }
@@ -130,14 +130,14 @@ export class Image implements Disposable {
   }
 
   run({ command, entrypoint, env = {}, volumes = {}, user, network }: Run): RunningCommand {
-    const { Env, Entrypoint, Cmd, User, WorkingDir } = this.#config;
+    const { Env, Entrypoint, Cmd, User, WorkingDir } = this.config;
     const args = entrypoint === undefined ? [...Entrypoint, ...(command ?? Cmd)] : entrypoint;
     const all = entrypoint === undefined ? args : [...args, ...(command ?? [])];
     const pairs = Object.entries(volumes).flatMap(([place, folder]) => [folder, place]);
     const layer = mkdtempSync(join(this.#folder, 'layer-'));
     const joined = network === undefined ? [] : ['/usr/sbin/ip', 'netns', 'exec', network.name];
     const isolated = ['unshare', '--mount', '--pid', '--fork', '--kill-child'];
-    const given = [layer, this.#root, user ?? User, WorkingDir, pairs.join('\n')];
+    const given = [layer, this.root, user ?? User, WorkingDir, pairs.join('\n')];
     const line = [...joined, ...isolated, 'sh', '-c', startScript, 'sh', ...given, ...all];
     // The last value of a variable wins, as in a container.
     const variables = [...Env, ...Object.entries(env).map(([name, value]) => `${name}=${value}`)];

@@ -3,8 +3,11 @@
  * the image name.
  */
 import assert from 'node:assert/strict';
-import { readdirSync } from 'node:fs';
+import { globSync, readdirSync } from 'node:fs';
 import { after, test } from 'node:test';
+import { rootCertificates } from 'node:tls';
+import { imageBill } from '../../../tools/bill-of-materials.ts';
+import { assertValidBill } from '../../support/cyclonedx.ts';
 import { Image, Network, type Run } from './container.ts';
 
 const image = new Image(process.env['IMAGE'] ?? 'localhost/etcd-ts:dev');
@@ -100,4 +103,41 @@ test('a Bitnami-style cluster of three forms using host names', async () => {
   });
   for (const { member } of members) await member.waitFor(ready);
   for (const { network } of members) await isHealthy(network);
+});
+
+async function inShell(script: string): Promise<string> {
+  await using shell = image.run({ entrypoint: ['/bin/sh', '-ec', script] });
+  assert.equal(await shell.ended(), 0, shell.output);
+  return shell.output.trim();
+}
+
+test('health checks and `exec` find two shells and the small utilities', async () => {
+  const script = `cd "$(mktemp -d)"; echo a b >f; tar -czf f.tgz f; mv f g; tar -xf f.tgz; cmp f g
+    find . -name f | xargs cat | grep a | sed s/b/c/ | awk '{ print $2 }'; bash -c 'id -u'`;
+  assert.equal(await inShell(script), 'c\n65532');
+});
+
+test('every program and native package finds its libraries', async () => {
+  const script = `for file in /usr/bin/* /usr/local/bin/node $(find /app -name '*.node'); do
+    [ "$(head -c 4 "$file" | tail -c 3)" != ELF ] || /usr/lib/*/ld-linux-*.so.? --list "$file"
+    done`;
+  assert.match(await inShell(script), /libc\.so\.6 => /);
+});
+
+test('`node` trusts the usual certificate authorities', async () => {
+  const count = await inShell(`node -p 'String(tls.getCACertificates().length)'`);
+  assert.equal(Number(count), rootCertificates.length);
+});
+
+test('the bill of materials has the base and exactly the packages that are installed', () => {
+  const bill = imageBill(image.root);
+  assertValidBill(bill);
+  const at = (place: RegExp): string[] =>
+    bill.components.flatMap(({ name, properties }) =>
+      place.test(properties[0].value) ? name : [],
+    );
+  const folders = (cwd: string, ...patterns: string[]): string[] =>
+    globSync(patterns, { cwd: `${image.root}/${cwd}` }).toSorted();
+  assert.deepEqual(at(/^node_modules/).toSorted(), folders('app/node_modules', '[a-z]*', '@*/*'));
+  assert.deepEqual(at(/^base$/).toSorted(), [...folders('usr/share/doc', '*'), 'node'].toSorted());
 });
