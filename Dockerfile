@@ -28,6 +28,8 @@ ARG TARGETARCH
 WORKDIR /build
 COPY LICENSE package.json package-lock.json ./
 RUN npm ci --ignore-scripts
+# esbuild reads tsconfig.json, and bundles differently without it.
+COPY tsconfig.json ./
 COPY tools/bill-of-materials.ts tools/bundle.ts tools/image-app.sh tools/
 COPY bin bin
 COPY src src
