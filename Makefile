@@ -36,7 +36,7 @@ differential: $(installed) peers ## random programs on Go etcd and etcd-ts, ever
 crash: $(installed) ## kill -9 at random moments under load (CRASH_KILLS=200, SEED=…)
 	npm run crash
 
-faults: $(installed) ## paused leaders and damaged data directories under load (FAULT_ROUNDS=3)
+faults: $(installed) ## paused leaders and damaged data directories under load (FAULT_ROUNDS=20)
 	npm run faults
 
 mixed: $(installed) ## a living cluster moved from Go etcd to etcd-ts and back; mixed clusters under faults (SEED=…)

@@ -48,7 +48,7 @@ jobs:
         if: startsWith(matrix.suite, 'e2e')
       # The image's base is made of Debian's packages.
       - run: sudo apt-get update && sudo apt-get install -y debian-archive-keyring
-        if: matrix.suite == 'image' || startsWith(matrix.suite, 'e2e')
+        if: matrix.suite == 'image' || matrix.suite == 'dockerfile' || startsWith(matrix.suite, 'e2e')
       # Tests mount disks, limit memory and build images. Without root they would skip, and so fail.
       - name: .ci/run, as root
         run: sudo --preserve-env env "PATH=$PATH" .ci/run ${TIER:+"$TIER"} "$SUITE"

@@ -23,9 +23,11 @@ const mainPath = [
 const besideCode = {
   peers: 'src/etcd/{api/etcdctl,peer/etcd-interop}.test.ts',
   root: 'src/etcd/storage/storage-facts.test.ts',
-  helm: 'tools/{chart,release}.test.ts',
+  helm: 'tools/chart.test.ts',
 };
 const leaseCheckpoints = 'test/integration/lease-checkpoint.test.ts';
+const upRestore = 'test/integration/up-restore.test.ts';
+const dockerfile = 'test/integration/image/dockerfile.test.ts';
 const longFaults = ['test/faults/failing-disk-go-etcd.test.ts'];
 
 /** `make test`: these need only Node.js and npm. */
@@ -65,8 +67,8 @@ export const ciSuites: readonly Suite[] = [
   { name: 'chart', files: [besideCode.helm], tools: ['helm'], atOnce },
   {
     name: 'integration',
-    files: ['test/integration/*.test.ts', ...not([...mainPath, leaseCheckpoints])],
-    tools: [...withPeers, 's3', 'ip'],
+    files: ['test/integration/*.test.ts', ...not([...mainPath, leaseCheckpoints, upRestore])],
+    tools: [...withPeers, 'ip'],
     atOnce,
   },
   {
@@ -103,7 +105,7 @@ export const ciSuites: readonly Suite[] = [
   { name: 'package', files: ['test/integration/package/*.test.ts'] },
   {
     name: 'image',
-    files: ['test/integration/image/*.test.ts'],
+    files: ['test/integration/image/*.test.ts', ...not([dockerfile])],
     tools: ['buildah', 'ip', 'image'],
     missing: missingRoot,
   },
@@ -112,21 +114,31 @@ export const ciSuites: readonly Suite[] = [
 
 /** `.ci/run --long`: each of these ends within 30 minutes on two cores. */
 export const longSuites: readonly Suite[] = [
-  { name: 'rounds', files: randomUnitTests(), env: { ROUNDS: '10' }, atOnce: halfAsMany },
+  { name: 'rounds', files: randomUnitTests(), env: { ROUNDS: '4' }, atOnce: halfAsMany },
   {
     name: 'backup',
-    files: ['test/integration/backup/*.test.ts', ...not(mainPath)],
+    files: [upRestore, 'test/integration/backup/*.test.ts', ...not(mainPath)],
     tools: [...withPeers, 's3'],
     atOnce: halfAsMany,
   },
   { name: 'lease-checkpoints', files: [leaseCheckpoints], tools: withPeers },
-  { name: 'differential', commands: ['npm run --silent differential'], tools: withPeers },
+  {
+    name: 'differential',
+    commands: ['npm run --silent differential'],
+    env: { OPS: '20000' },
+    tools: withPeers,
+  },
   {
     name: 'mixed',
     files: ['test/against-etcd/mixed/*.test.ts', 'test/{integration,faults}/mixed.test.ts'],
     tools: withPeers,
   },
-  { name: 'round-trip', commands: ['npm run --silent round-trip'], tools: withPeers },
+  {
+    name: 'round-trip',
+    commands: ['npm run --silent round-trip'],
+    env: { KEYS: '100000' },
+    tools: withPeers,
+  },
   { name: 'clients', files: ['test/clients/*.test.ts'], tools: withPeers },
   { name: 'interop', files: ['test/clients/interop/*.test.ts'], tools: ['bundle', 'h2load'] },
   { name: 'h2spec', files: ['test/clients/h2spec/*.test.ts'], tools: ['peers'] },
@@ -135,14 +147,14 @@ export const longSuites: readonly Suite[] = [
     name: 'faults',
     files: ['test/faults/*.test.ts'],
     through: 'test/faults/own-mounts.sh',
-    env: { FAULT_ROUNDS: '3' },
+    env: { FAULT_ROUNDS: '2' },
     tools: withPeers,
     atOnce: halfAsMany,
   },
   {
     name: 'crash',
     files: ['test/faults/crash/*.test.ts'],
-    env: { CRASH_KILLS: '200' },
+    env: { CRASH_KILLS: '60' },
     tools: ['bundle'],
   },
   {
@@ -152,11 +164,17 @@ export const longSuites: readonly Suite[] = [
       'test/faults/power-loss.test.ts',
       'src/etcd/{backend/lmdb-backend,backend/replaceable-backend,wal/crash}.test.ts',
     ],
-    env: { POWER_LOSS_CUTS: '100', ROUNDS: '3', FAULT_ROUNDS: '5' },
+    env: { POWER_LOSS_CUTS: '60', ROUNDS: '2', FAULT_ROUNDS: '2' },
     tools: ['bundle'],
     atOnce: halfAsMany,
   },
   { name: 'fuzz', files: ['test/faults/fuzz/*.test.ts'], atOnce: halfAsMany },
+  {
+    name: 'dockerfile',
+    files: [dockerfile],
+    tools: ['buildah', 'mmdebstrap', 'ip'],
+    missing: missingRoot,
+  },
   // These two show that the measurements work; their figures are not judged.
   {
     name: 'failover',

@@ -25,6 +25,7 @@ export const tools = {
   buildah: (env) => install(env, 'buildah', 'buildah'),
   chromium: (env) => (env['CHROMIUM'] === undefined ? install(env, 'chromium', 'chromium') : {}),
   h2load: (env) => install(env, 'h2load', 'nghttp2-client'),
+  mmdebstrap: (env) => install(env, 'mmdebstrap', 'mmdebstrap'),
   ip: (env) => install(env, 'ip', 'iproute2'),
   image: (env) => {
     if (env['E2E_IMAGE'] !== undefined) return {};
