@@ -7,9 +7,8 @@ import {
 } from '../../src/etcd/proto/generated/etcdserverpb.ts';
 import type { DeclaredStatus } from '../../src/operator/api/declared-access.ts';
 import { resources } from '../../src/operator/kubernetes-client/resources.ts';
-import { until } from '../support/until.ts';
 import { ContinuousWriter } from './continuous-writer.ts';
-import { api, installOperator, kubectl, makeNamespace } from './kubernetes.ts';
+import { api, installOperator, kubectl, makeNamespace, until } from './kubernetes.ts';
 import { applicationOf, declareWriter, password } from './secured-cluster.ts';
 import { story } from './story.ts';
 import { TestedCluster } from './tested-cluster.ts';

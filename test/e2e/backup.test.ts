@@ -17,7 +17,6 @@ import { resources } from '../../src/operator/kubernetes-client/resources.ts';
 import type { EtcdClient } from '../support/etcd-client.ts';
 import { missingPeers } from '../support/processes/peers.ts';
 import { DbWorld } from '../support/storage/db-world.ts';
-import { until } from '../support/until.ts';
 import { ContinuousWriter } from './continuous-writer.ts';
 import {
   api,
@@ -27,6 +26,7 @@ import {
   makeClaim,
   makeNamespace,
   operatorNamespace,
+  until,
 } from './kubernetes.ts';
 import {
   failNextUpload,

@@ -6,8 +6,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { repositoryRoot } from '../support/processes/peers.ts';
-import { until } from '../support/until.ts';
-import { applyManifest, installOperator, kubectl, makeNamespace } from './kubernetes.ts';
+import { applyManifest, installOperator, kubectl, makeNamespace, until } from './kubernetes.ts';
 import { TestedCluster } from './tested-cluster.ts';
 
 const program = join(repositoryRoot, '.cache/cert-manager/cert-manager');

@@ -4,8 +4,6 @@ import { Ledger } from '../faults/crash/ledger.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
 import { type Cluster, podsOf } from './kubernetes.ts';
 
-/** The interval between writes, which go to the members in turn. */
-const WRITE_EVERY_MS = 15;
 /** The most unanswered writes. */
 const OUTSTANDING_MAX = 200;
 const FIND_EVERY_MS = 400;
@@ -23,6 +21,8 @@ type Connect = (pod: V1Pod, timeoutMs: number) => Promise<EtcdClient>;
  */
 export class ContinuousWriter {
   readonly ledger = new Ledger('e2e/');
+  /** The interval between writes, which go to the members in turn. */
+  everyMs = 40;
   readonly #cluster: Cluster;
   readonly #connect: Connect | undefined;
   readonly #clients = new Map<string, EtcdClient>();
@@ -79,7 +79,7 @@ export class ContinuousWriter {
       const client = clients[this.#next % Math.max(1, clients.length)];
       this.#next += 1;
       if (client !== undefined && this.#outstanding < OUTSTANDING_MAX) this.#write(client);
-      await sleep(WRITE_EVERY_MS);
+      await sleep(this.everyMs);
     }
   }
 

@@ -5,6 +5,7 @@ import { promisify } from 'node:util';
 import { KubeConfig, type V1Pod } from '@kubernetes/client-node';
 import { KubernetesClient } from '../../src/operator/kubernetes-client/kubernetes-client.ts';
 import { resources } from '../../src/operator/kubernetes-client/resources.ts';
+import { patienceMs, until as poll } from '../support/until.ts';
 
 const run = promisify(execFile);
 const repositoryRoot = join(import.meta.dirname, '../..');
@@ -29,6 +30,15 @@ export async function command(program: string, ...args: readonly string[]): Prom
 
 export function kubectl(...args: readonly string[]): Promise<string> {
   return command('kubectl', ...args);
+}
+
+/** Asks five times a second: each question costs the API server time that the pods need. */
+export function until<T>(
+  what: string,
+  ask: () => Promise<T | undefined | false> | T | undefined | false,
+  limitMs = 2 * patienceMs,
+): Promise<T> {
+  return poll(what, ask, { limitMs, pauseMs: 200 });
 }
 
 /** Passes a manifest to kubectl on standard input. */

@@ -6,9 +6,8 @@
 import assert from 'node:assert/strict';
 import { after, before, type TestContext, test } from 'node:test';
 import { EtcdClient } from '../support/etcd-client.ts';
-import { until } from '../support/until.ts';
 import { ContinuousWriter, endpointOf } from './continuous-writer.ts';
-import { applyManifest, image, kubectl, podsOf } from './kubernetes.ts';
+import { applyManifest, image, kubectl, podsOf, until } from './kubernetes.ts';
 import {
   damageLog,
   killPods,
@@ -23,6 +22,8 @@ const { namespace } = cluster;
 const labels = { 'etcd-ts.dev/cluster': cluster.name };
 const survivor = 'plain-0';
 const writer = new ContinuousWriter(cluster);
+// The pauses in docs/recovery.md are measured at this rate.
+writer.everyMs = 15;
 let members = [survivor, 'plain-1', 'plain-2'];
 let nextOrdinal = members.length;
 

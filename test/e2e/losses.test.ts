@@ -1,7 +1,6 @@
 /** Lost members and a lost majority, each caused here, while a client outside never stops writing. */
 import assert from 'node:assert/strict';
 import { after, type TestContext } from 'node:test';
-import { until } from '../support/until.ts';
 import { ContinuousWriter } from './continuous-writer.ts';
 import {
   applyManifest,
@@ -10,6 +9,7 @@ import {
   kubectl,
   makeNamespace,
   operatorNamespace,
+  until,
 } from './kubernetes.ts';
 import {
   damageLog,
@@ -25,6 +25,8 @@ import { TestedCluster } from './tested-cluster.ts';
 const cluster = new TestedCluster('e2e-losses');
 const { namespace } = cluster;
 const writer = new ContinuousWriter(cluster);
+// The pauses in docs/recovery.md are measured at this rate.
+writer.everyMs = 15;
 const step = story(writer);
 
 after(() => writer.stop());

@@ -3,10 +3,11 @@
  * loses its leader and a volume, is backed up and restored. A writer outside loses nothing.
  */
 import assert from 'node:assert/strict';
+import { utf8Bytes } from '../../src/base/bytes.ts';
 import { readEtcdBackup } from '../../src/operator/api/etcd-backup.ts';
 import { resources } from '../../src/operator/kubernetes-client/resources.ts';
-import { until } from '../support/until.ts';
-import { api, makeClaim } from './kubernetes.ts';
+import type { EtcdClient } from '../support/etcd-client.ts';
+import { api, makeClaim, until } from './kubernetes.ts';
 import { loseVolumes } from './lose-data.ts';
 import { missingNodeShell, signalContainer } from './nodes.ts';
 import { SecuredCluster } from './secured-cluster.ts';
@@ -15,7 +16,8 @@ import { story } from './story.ts';
 const cluster = new SecuredCluster('e2e-main-path');
 const { namespace, writer, application, rootClient } = cluster;
 const step = story(writer);
-let savedRevision = 0;
+/** A snapshot has every change up to its backup's revision, and may have some from its own time. */
+const saving = { fromRevision: 0, toRevision: 0 };
 
 step('a new cluster begins with certificates and users', async () => {
   await cluster.begin();
@@ -74,8 +76,9 @@ step('a backup under load is verified', async () => {
     throw new Error(JSON.stringify(status));
   });
   assert.deepEqual([saved.phase, saved.verified], ['Completed', true], JSON.stringify(saved));
-  savedRevision = saved.revision ?? 0;
-  await until('writes after the backup', () => writer.ledger.lostAfter(savedRevision).length > 0);
+  saving.fromRevision = saved.revision ?? 0;
+  saving.toRevision = await cluster.askOne(newestWrite, application);
+  await until('later writes', () => writer.ledger.lostAfter(saving.toRevision).length > 0);
 });
 
 step('every acknowledged write is there, and the quorum was never said to be lost', async (t) => {
@@ -88,9 +91,16 @@ step('a restore brings back every write before the backup, and none after it', a
   await cluster.patch({ restore: { backupRef: { name: 'good' }, replaces } });
   await cluster.statusWith('another id', ({ clusterID }) => clusterID !== replaces);
   await cluster.settled(3);
-  const later = writer.ledger.lostAfter(savedRevision);
-  assert.ok(later.length < writer.ledger.acknowledgedCount - 100, 'the backup holds writes');
+  const reached = await cluster.askOne(newestWrite, application);
+  assert.ok(saving.fromRevision <= reached && reached <= saving.toRevision, `${reached}`);
+  const later = writer.ledger.lostAfter(reached);
   const lost = await cluster.ask((client) => writer.ledger.complaints(client), application);
   assert.deepEqual(lost, [later, later, later]);
   await cluster.askOne((client) => assert.rejects(client.get('e2e/x'), /permission denied/));
 });
+
+async function newestWrite(client: EtcdClient): Promise<number> {
+  const written = { key: utf8Bytes('e2e/'), rangeEnd: utf8Bytes('e2e0'), keysOnly: true };
+  const { kvs } = await client.range(written);
+  return kvs.reduce((newest, { modRevision }) => Math.max(newest, modRevision), 0);
+}

@@ -4,9 +4,8 @@
  */
 import assert from 'node:assert/strict';
 import { after } from 'node:test';
-import { until } from '../support/until.ts';
 import { ContinuousWriter } from './continuous-writer.ts';
-import { installOperator, kubectl, makeNamespace } from './kubernetes.ts';
+import { installOperator, kubectl, makeNamespace, until } from './kubernetes.ts';
 import { loseVolumes } from './lose-data.ts';
 import { ClusterNode, missingWorkers } from './nodes.ts';
 import { story } from './story.ts';

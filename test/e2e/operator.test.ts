@@ -5,7 +5,6 @@ import type { V1Pod, V1StatefulSet } from '@kubernetes/client-node';
 import { failoverBounds } from '../../src/operator/failover/bounds.ts';
 import { resources } from '../../src/operator/kubernetes-client/resources.ts';
 import { apiServerClaims } from '../support/operator/api-server-contract.ts';
-import { until } from '../support/until.ts';
 import { ContinuousWriter } from './continuous-writer.ts';
 import {
   api,
@@ -15,6 +14,7 @@ import {
   kubectl,
   makeNamespace,
   operatorNamespace,
+  until,
 } from './kubernetes.ts';
 import { missingNodeShell, signalContainer } from './nodes.ts';
 import { story } from './story.ts';

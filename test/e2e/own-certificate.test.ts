@@ -4,8 +4,14 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { until } from '../support/until.ts';
-import { applyManifest, command, installOperator, kubectl, makeNamespace } from './kubernetes.ts';
+import {
+  applyManifest,
+  command,
+  installOperator,
+  kubectl,
+  makeNamespace,
+  until,
+} from './kubernetes.ts';
 import { TestedCluster } from './tested-cluster.ts';
 
 const cluster = new TestedCluster('e2e-own-certificate');

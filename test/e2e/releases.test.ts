@@ -4,8 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { until } from '../support/until.ts';
-import { applyManifest, command, image, kubectl, makeNamespace } from './kubernetes.ts';
+import { applyManifest, command, image, kubectl, makeNamespace, until } from './kubernetes.ts';
 
 const crd = 'crd/etcdclusters.etcd-ts.dev';
 const crdFile = 'crds/etcd-ts.dev_etcdclusters.yaml';

@@ -4,7 +4,6 @@ import type { V1PersistentVolumeClaim, V1Pod, V1StatefulSet } from '@kubernetes/
 import { utf8Bytes } from '../../src/base/bytes.ts';
 import { readEtcdBackup } from '../../src/operator/api/etcd-backup.ts';
 import { resources } from '../../src/operator/kubernetes-client/resources.ts';
-import { until } from '../support/until.ts';
 import {
   api,
   applyManifest,
@@ -15,6 +14,7 @@ import {
   makeClaim,
   makeNamespace,
   operatorNamespace,
+  until,
 } from './kubernetes.ts';
 import { story } from './story.ts';
 import { TestedCluster } from './tested-cluster.ts';

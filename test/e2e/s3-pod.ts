@@ -7,8 +7,7 @@ import { join } from 'node:path';
 import type { V1Pod } from '@kubernetes/client-node';
 import { resources } from '../../src/operator/kubernetes-client/resources.ts';
 import { repositoryRoot } from '../support/processes/peers.ts';
-import { until } from '../support/until.ts';
-import { api, applyManifest, image, kubectl } from './kubernetes.ts';
+import { api, applyManifest, image, kubectl, until } from './kubernetes.ts';
 
 const program = join(repositoryRoot, '.cache/versitygw/versitygw');
 

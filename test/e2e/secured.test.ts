@@ -5,8 +5,7 @@
 import assert from 'node:assert/strict';
 import type { V1Pod } from '@kubernetes/client-node';
 import { EtcdClient } from '../support/etcd-client.ts';
-import { until } from '../support/until.ts';
-import { command, kubectl } from './kubernetes.ts';
+import { command, kubectl, until } from './kubernetes.ts';
 import { password, SecuredCluster, security, tls } from './secured-cluster.ts';
 import { story } from './story.ts';
 

@@ -6,9 +6,8 @@ import assert from 'node:assert/strict';
 import { after } from 'node:test';
 import type { Condition, EtcdClusterStatus } from '../../src/operator/api/etcd-cluster.ts';
 import type { EtcdClient } from '../support/etcd-client.ts';
-import { until } from '../support/until.ts';
 import { ContinuousWriter } from './continuous-writer.ts';
-import { applyManifest, installOperator, kubectl, makeNamespace } from './kubernetes.ts';
+import { applyManifest, installOperator, kubectl, makeNamespace, until } from './kubernetes.ts';
 import { story } from './story.ts';
 import { TestedCluster } from './tested-cluster.ts';
 

@@ -10,9 +10,9 @@ import type {
 } from '../../src/operator/api/etcd-cluster.ts';
 import { resources } from '../../src/operator/kubernetes-client/resources.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
-import { patienceMs, until } from '../support/until.ts';
+import { patienceMs } from '../support/until.ts';
 import type { ContinuousWriter } from './continuous-writer.ts';
-import { api, applyManifest, kubectl, podsOf } from './kubernetes.ts';
+import { api, applyManifest, kubectl, podsOf, until } from './kubernetes.ts';
 
 type ClusterObject = {
   readonly metadata?: { readonly generation?: number };
@@ -69,7 +69,7 @@ export class TestedCluster {
   statusWith(
     what: string,
     isWanted: (status: EtcdClusterStatus) => boolean | Promise<boolean>,
-    limitMs = patienceMs,
+    limitMs?: number,
   ): Promise<EtcdClusterStatus> {
     const ask = async (): Promise<EtcdClusterStatus> => {
       const { metadata, status } = (await this.#object()) ?? {};
@@ -188,11 +188,11 @@ export class TestedCluster {
     writer: ContinuousWriter,
     connect?: (pod: V1Pod) => Promise<EtcdClient>,
   ): Promise<void> {
-    await writer.stop();
     const { ledger } = writer;
+    await until('more than 100 writes', () => ledger.acknowledgedCount > 100);
+    await writer.stop();
     t.diagnostic(`${ledger.acknowledgedCount} of ${ledger.issuedCount} writes acknowledged`);
     t.diagnostic(`not acknowledged: ${writer.refusals()}`);
-    assert.ok(ledger.acknowledgedCount > 100, 'the writer wrote');
     assert.deepEqual(await this.ask((client) => ledger.complaints(client), connect), [[], [], []]);
   }
 

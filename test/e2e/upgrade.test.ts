@@ -8,7 +8,6 @@ import { join } from 'node:path';
 import { after } from 'node:test';
 import { repositoryRoot } from '../support/processes/peers.ts';
 import { missingRelease, releases } from '../support/processes/released.ts';
-import { until } from '../support/until.ts';
 import { ContinuousWriter } from './continuous-writer.ts';
 import {
   command,
@@ -19,6 +18,7 @@ import {
   makeNamespace,
   missingLoader,
   operatorNamespace,
+  until,
 } from './kubernetes.ts';
 import { story } from './story.ts';
 import { TestedCluster } from './tested-cluster.ts';

@@ -26,6 +26,7 @@ const besideCode = {
   helm: 'tools/chart.test.ts',
 };
 const leaseCheckpoints = 'test/integration/lease-checkpoint.test.ts';
+const canaries = 'test/against-etcd/differential/canaries.test.ts';
 const upRestore = 'test/integration/up-restore.test.ts';
 const dockerfile = 'test/integration/image/dockerfile.test.ts';
 const longFaults = ['test/faults/failing-disk-go-etcd.test.ts'];
@@ -61,7 +62,7 @@ export const ciSuites: readonly Suite[] = [
   },
   {
     name: 'workflows',
-    commands: ['go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12'],
+    commands: ['CGO_ENABLED=0 go run -trimpath github.com/rhysd/actionlint/cmd/actionlint@v1.7.12'],
     missing: () => !hasProgram('go') && 'needs Go',
   },
   { name: 'chart', files: [besideCode.helm], tools: ['helm'], atOnce },
@@ -73,13 +74,17 @@ export const ciSuites: readonly Suite[] = [
   },
   {
     name: 'compatibility',
-    files: ['test/against-etcd/{differential,compatibility}/*.test.ts', besideCode.peers],
+    files: [
+      'test/against-etcd/{differential,compatibility}/*.test.ts',
+      besideCode.peers,
+      ...not([canaries]),
+    ],
     tools: withPeers,
     atOnce,
   },
   {
     name: 'etcdctl',
-    files: ['test/against-etcd/etcdctl/*.test.ts'],
+    files: ['test/against-etcd/etcdctl/{etcdctl,coverage,status}.test.ts'],
     tools: withPeers,
     atOnce: halfAsMany,
   },
@@ -125,6 +130,7 @@ export const longSuites: readonly Suite[] = [
   {
     name: 'differential',
     commands: ['npm run --silent differential'],
+    files: [canaries],
     env: { OPS: '20000' },
     tools: withPeers,
   },
@@ -139,6 +145,7 @@ export const longSuites: readonly Suite[] = [
     env: { KEYS: '100000' },
     tools: withPeers,
   },
+  { name: 'ctl', files: ['test/against-etcd/etcdctl/{ctl,check}.test.ts'], tools: withPeers },
   { name: 'clients', files: ['test/clients/*.test.ts'], tools: withPeers },
   { name: 'interop', files: ['test/clients/interop/*.test.ts'], tools: ['bundle', 'h2load'] },
   { name: 'h2spec', files: ['test/clients/h2spec/*.test.ts'], tools: ['peers'] },

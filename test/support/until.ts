@@ -7,7 +7,7 @@ export const patienceMs = 120_000;
 export async function until<T>(
   what: string,
   ask: () => Promise<T | undefined | false> | T | undefined | false,
-  limitMs = patienceMs,
+  { limitMs = patienceMs, pauseMs = 20 } = {},
 ): Promise<T> {
   const deadlineMs = performance.now() + limitMs;
   let lastError: unknown;
@@ -21,6 +21,6 @@ export async function until<T>(
     if (performance.now() > deadlineMs) {
       throw new Error(`not within ${limitMs} ms: ${what}`, { cause: lastError });
     }
-    await sleep(20);
+    await sleep(pauseMs);
   }
 }

@@ -87,7 +87,9 @@ test('random certificates yield the same names as in etcd', {
   );
   const input = certificates.map((raw) => [raw.toString('hex'), ...hosts].join(' ')).join('\n');
   const program = join(import.meta.dirname, 'certificate-names.go');
-  const { stdout, stderr } = spawnSync('go', ['run', program], { input, maxBuffer: 2 ** 28 });
+  // With the settings of test/peers/build.sh, Go's library is compiled already.
+  const options = { input, maxBuffer: 2 ** 28, env: { ...process.env, CGO_ENABLED: '0' } };
+  const { stdout, stderr } = spawnSync('go', ['run', '-trimpath', program], options);
   const answers = stdout.toString().trimEnd().split('\n');
   assert.equal(answers.length, certificates.length, stderr.toString());
   certificates.forEach((raw, at) => {

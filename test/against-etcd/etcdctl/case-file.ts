@@ -177,3 +177,8 @@ function unquoted(fragment: string): string {
     return escapes[escaped] ?? escaped;
   });
 }
+
+/** The cases of `etcdctl check`, which put a cluster under load. `etcd-ts ctl` lacks the command. */
+export function isLoad({ name }: CaseFile): boolean {
+  return ['check', 'check-perf'].includes(name);
+}

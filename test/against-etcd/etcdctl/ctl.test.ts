@@ -10,11 +10,11 @@ import { globalFlags } from '../../../src/ctl/global-flags.ts';
 import { etcdTs } from '../../support/processes/launcher.ts';
 import { kindUnderTest } from '../../support/processes/member-process.ts';
 import { missingPeers } from '../../support/processes/peers.ts';
-import { type CaseFile, readCaseFiles } from './case-file.ts';
+import { isLoad, readCaseFiles } from './case-file.ts';
 import { type Client, Command, etcdctl } from './command.ts';
 import { CommandWithin } from './command-within.ts';
 import { commandsInHelp, globalFlagsInHelp, type HelpCommand } from './help.ts';
-import { type Comparison, runCases } from './run-cases.ts';
+import { assertAlike, type Comparison } from './run-cases.ts';
 import { commandOf, type Shown } from './side.ts';
 
 const skip = missingPeers('etcdctl', ...(kindUnderTest === 'etcd' ? (['etcd'] as const) : []));
@@ -105,17 +105,10 @@ const comparison: Comparison = {
   },
 };
 
-/** These files only test commands that `ctl` lacks. */
-const isOfNoUse = (file: CaseFile): boolean => ['check', 'check-perf'].includes(file.name);
-
 describe('etcd-ts ctl prints what etcdctl prints', { concurrency: 2 }, () => {
   for (const file of readCaseFiles()) {
-    if (isOfNoUse(file) || (wanted !== undefined && !wanted.includes(file.name))) continue;
-    test(file.name, { skip }, async (t) => {
-      const { ran, differences: found } = await runCases(file, comparison);
-      t.diagnostic(`${ran} commands`);
-      assert.equal(found.length, 0, found.join('\n'));
-    });
+    if (isLoad(file) || (wanted !== undefined && !wanted.includes(file.name))) continue;
+    test(file.name, { skip }, (t) => assertAlike(t, file, comparison));
   }
 });
 

@@ -1,7 +1,9 @@
 /** Runs a case file on two sides, and collects where they differ. */
+import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { kindUnderTest } from '../../support/processes/member-process.ts';
 import { until } from '../../support/until.ts';
@@ -27,7 +29,17 @@ export const serversCompared: Comparison = {
   common: (shown) => shown,
 };
 
-export async function runCases(file: CaseFile, comparison = serversCompared): Promise<Result> {
+export async function assertAlike(
+  t: TestContext,
+  file: CaseFile,
+  comparison = serversCompared,
+): Promise<void> {
+  const { ran, differences } = await runCases(file, comparison);
+  t.diagnostic(`${ran} commands`);
+  assert.equal(differences.length, 0, differences.join('\n'));
+}
+
+async function runCases(file: CaseFile, comparison: Comparison): Promise<Result> {
   const folder = mkdtempSync(join(tmpdir(), 'etcdctl-cases-'));
   const started = await Promise.allSettled(
     comparison.sides.map((side, i) => Side.start(side, file, join(folder, String(i)))),

@@ -28,6 +28,8 @@ boot() {
   [ -e "$DISK/kubelet.yaml" ] || "$HERE/configure.sh" "$NODE"
   rm -rf "$DISK/started" "$DISK/containerd/state"   # what a machine keeps in /run
   for controller in /sys/fs/cgroup/*/; do mkdir -p "$controller$CGROUP"; done
+  # Each thread outside weighs 1024. On a busy machine a node's pods need more than one such share.
+  echo 8192 >"/sys/fs/cgroup/cpu$CGROUP/cpu.shares"
   nsenter --net="/run/netns/$NODE_NETNS" setsid unshare --pid --fork --kill-child --mount-proc \
     "$HERE/inside.sh" "$NODE" </dev/null >>"$DISK/log/inside.log" 2>&1 &
   echo $! >"$DISK/pid"
