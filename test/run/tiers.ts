@@ -25,9 +25,12 @@ const besideCode = {
   root: 'src/etcd/storage/storage-facts.test.ts',
   helm: 'tools/chart.test.ts',
 };
-const leaseCheckpoints = 'test/integration/lease-checkpoint.test.ts';
 const canaries = 'test/against-etcd/differential/canaries.test.ts';
-const upRestore = 'test/integration/up-restore.test.ts';
+const longIntegration = {
+  up: 'test/integration/{up-restore,up-secured,up-repair,up-use,up-users,operator-users}.test.ts',
+  data: 'test/integration/{db,corruption,takeover,identity,downgrade}.test.ts',
+  leases: 'test/integration/lease-checkpoint.test.ts',
+};
 const dockerfile = 'test/integration/image/dockerfile.test.ts';
 const longFaults = ['test/faults/failing-disk-go-etcd.test.ts'];
 
@@ -68,7 +71,11 @@ export const ciSuites: readonly Suite[] = [
   { name: 'chart', files: [besideCode.helm], tools: ['helm'], atOnce },
   {
     name: 'integration',
-    files: ['test/integration/*.test.ts', ...not([...mainPath, leaseCheckpoints, upRestore])],
+    files: [
+      'test/integration/{upgrade,auth,defragment}.test.ts',
+      'test/integration/*.test.ts',
+      ...not([...mainPath, ...Object.values(longIntegration)]),
+    ],
     tools: [...withPeers, 'ip'],
     atOnce,
   },
@@ -122,11 +129,13 @@ export const longSuites: readonly Suite[] = [
   { name: 'rounds', files: randomUnitTests(), env: { ROUNDS: '4' }, atOnce: halfAsMany },
   {
     name: 'backup',
-    files: [upRestore, 'test/integration/backup/*.test.ts', ...not(mainPath)],
+    files: ['test/integration/backup/*.test.ts', ...not(mainPath)],
     tools: [...withPeers, 's3'],
     atOnce: halfAsMany,
   },
-  { name: 'lease-checkpoints', files: [leaseCheckpoints], tools: withPeers },
+  { name: 'up', files: [longIntegration.up], tools: [...withPeers, 's3'], atOnce },
+  { name: 'data', files: [longIntegration.data], tools: withPeers, atOnce },
+  { name: 'lease-checkpoints', files: [longIntegration.leases], tools: withPeers },
   {
     name: 'differential',
     commands: ['npm run --silent differential'],
