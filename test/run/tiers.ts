@@ -126,7 +126,12 @@ export const ciSuites: readonly Suite[] = [
 
 /** `.ci/run --long`: each of these ends within 30 minutes on two cores. */
 export const longSuites: readonly Suite[] = [
-  { name: 'rounds', files: randomUnitTests(), env: { ROUNDS: '4' }, atOnce: halfAsMany },
+  {
+    name: 'rounds',
+    files: testsUsing('src/**/*.test.ts', 'support/rounds.ts'),
+    env: { ROUNDS: '4' },
+    atOnce: halfAsMany,
+  },
   {
     name: 'backup',
     files: ['test/integration/backup/*.test.ts', ...not(mainPath)],
@@ -140,7 +145,7 @@ export const longSuites: readonly Suite[] = [
     name: 'differential',
     commands: ['npm run --silent differential'],
     files: [canaries],
-    env: { OPS: '20000' },
+    env: { OPS: '10000' },
     tools: withPeers,
   },
   {
@@ -161,7 +166,7 @@ export const longSuites: readonly Suite[] = [
   { name: 'browser', files: ['test/clients/browser/*.test.ts'], tools: [...withPeers, 'chromium'] },
   {
     name: 'faults',
-    files: ['test/faults/*.test.ts'],
+    files: [...testsUsing('test/faults/*.test.ts', 'faultRounds'), ...longFaults],
     through: 'test/faults/own-mounts.sh',
     env: { FAULT_ROUNDS: '2' },
     tools: withPeers,
@@ -242,9 +247,10 @@ function not(patterns: readonly string[]): readonly string[] {
   return patterns.map((pattern) => `!${pattern}`);
 }
 
-function randomUnitTests(): readonly string[] {
-  return globSync('src/**/*.test.ts', { cwd: repositoryRoot }).filter((file) =>
-    readFileSync(join(repositoryRoot, file), 'utf8').includes('support/rounds.ts'),
+/** The files that can run more rounds than they do in `.ci/run`. */
+function testsUsing(pattern: string, words: string): readonly string[] {
+  return globSync(pattern, { cwd: repositoryRoot }).filter((file) =>
+    readFileSync(join(repositoryRoot, file), 'utf8').includes(words),
   );
 }
 

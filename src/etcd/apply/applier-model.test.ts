@@ -6,6 +6,7 @@ import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
 import { KvModel, type ModelAnswer, shown } from '../../../test/support/member/kv-model.ts';
 import { requestEntry, StateMachine } from '../../../test/support/member/state-machine.ts';
 import { rounds } from '../../../test/support/rounds.ts';
+import { testSeed } from '../../../test/support/seed.ts';
 import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
 import { emptyBytes } from '../../base/bytes.ts';
 import { systemClock } from '../../base/clock.ts';
@@ -338,7 +339,7 @@ function openLmdb(): Promise<LmdbBackend> {
 }
 
 function newSeed(what: string): number {
-  const seed = Number(process.env.SEED ?? Math.floor(Math.random() * 2 ** 32));
+  const seed = testSeed();
   console.log(`${what} seed ${seed}`);
   return seed;
 }

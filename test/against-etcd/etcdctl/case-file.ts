@@ -178,7 +178,7 @@ function unquoted(fragment: string): string {
   });
 }
 
-/** The cases of `etcdctl check`, which put a cluster under load. `etcd-ts ctl` lacks the command. */
+/** The cases of `etcdctl check`, which put a cluster under load. `etcd-ts ctl` lacks it. */
 export function isLoad({ name }: CaseFile): boolean {
   return ['check', 'check-perf'].includes(name);
 }
