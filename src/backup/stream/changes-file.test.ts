@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
-import { randomInt } from 'node:crypto';
 import { test } from 'node:test';
 import { gunzipSync } from 'node:zlib';
+import { testSeed } from '../../../test/support/seed.ts';
 import { seededRandom } from '../../base/random.ts';
 import { DamagedBackup } from '../backups.ts';
 import {
@@ -45,7 +45,7 @@ test('changes are read as they were written', async () => {
 });
 
 test('damage is either detected or harmless', async () => {
-  const seed = randomInt(2 ** 31);
+  const seed = testSeed();
   const random = seededRandom(seed);
   const bytes = await encodeChanges(contents);
   for (let round = 0; round < 300; round += 1) {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
-import { randomInt } from 'node:crypto';
 import { test } from 'node:test';
 import { StateMachine } from '../../../test/support/member/state-machine.ts';
+import { testSeed } from '../../../test/support/seed.ts';
 import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
 import { utf8Bytes } from '../../base/bytes.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
@@ -28,7 +28,7 @@ function randomRequest(random: Random, revision: number): InternalRaftRequestIni
 }
 
 test('figures computed from the buckets match those of a running member', async (t) => {
-  const seed = randomInt(2 ** 31);
+  const seed = testSeed();
   t.diagnostic(`seed ${seed}`);
   const random = seededRandom(seed);
   for (let round = 0; round < 8; round += 1) {

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
-import { randomInt } from 'node:crypto';
 import { test } from 'node:test';
+import { testSeed } from '../../../test/support/seed.ts';
 import { utf8Bytes } from '../../base/bytes.ts';
 import { seededRandom } from '../../base/random.ts';
 import { KeyTable } from './key-table.ts';
 
 test('the key table agrees with a Map', (t) => {
-  const seed = randomInt(2 ** 31);
+  const seed = testSeed();
   t.diagnostic(`seed ${seed}`);
   const random = seededRandom(seed);
   const table = new KeyTable();

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { testSeed } from '../../../test/support/seed.ts';
 import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
 import { seededRandom } from '../../base/random.ts';
 import type { WriteTxn } from '../backend/backend.ts';
@@ -196,7 +197,7 @@ void test('a thousand renewals of one lease do not grow the heap, and the last o
 });
 
 void test('random grants, renewals, revocations and elections match a simple model', (t) => {
-  const seed = Math.floor(Math.random() * 0x1_0000_0000);
+  const seed = testSeed();
   t.diagnostic(`seed ${seed}`);
   const random = seededRandom(seed);
   const { lessor, write } = setUp([]);

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { testSeed } from '../../../test/support/seed.ts';
 import { seededRandom } from '../../base/random.ts';
 import { FIELD_BYTES_MAX, writeBigField, writeNumberField } from './fields.ts';
 import { encodeLeaseKeepAliveResponse } from './generated/etcdserverpb.ts';
@@ -20,7 +21,7 @@ function written(write: (out: Uint8Array) => number): Uint8Array {
 }
 
 test('a field written in place has the bytes that the encoder gives it, at every bit length', (t) => {
-  const seed = Math.floor(Math.random() * 0x1_0000_0000);
+  const seed = testSeed();
   t.diagnostic(`seed ${seed}`);
   const random = seededRandom(seed);
   for (let bits = 0n; bits <= 64n; bits += 1n) {
