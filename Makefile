@@ -105,7 +105,7 @@ format: $(installed) ## format everything
 	npm run format
 
 peers: ## build Go etcd, etcdctl, etcdutl and benchmark into .cache/peers (needs go)
-	@test/peers/build.sh
+	@test/peers/build.sh --missing
 
 clean: ## remove what the targets made, except node_modules
 	rm -rf dist .cache

@@ -53,7 +53,7 @@ jobs:
       - name: .ci/run, as root
         run: sudo --preserve-env env "PATH=$PATH" .ci/run ${TIER:+"$TIER"} "$SUITE"
       - name: no generated or rewritten file was forgotten
-        run: sudo git diff --exit-code
+        run: sudo git add --intent-to-add . && sudo git diff --exit-code
       - uses: actions/upload-artifact@v4
         if: failure()
         with:

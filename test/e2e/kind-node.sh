@@ -2,7 +2,8 @@
 # kind-node.sh NAME COMMAND: does to a node of kind what lab/node.sh does to one of the lab.
 #   kill, start, destroy, cut, heal, exec COMMAND…   as there
 #   route, unroute                                   this machine's way to the node's pods
-# kind cannot add a node, so a destroyed one starts again without its local volumes.
+# kind cannot add a node, so a destroyed one starts again without its local volumes. A cut ends with
+# a kill.
 set -euo pipefail
 node=$1 command=$2
 shift 2

@@ -2,7 +2,8 @@
 # Builds Go etcd, etcdctl, etcdutl, etcd's benchmark tool and h2spec from the Go modules beside this
 # script, and the etcd one minor version older: the real programs that tests compare with. Two to
 # three minutes the first time, nothing afterwards. ETCD_PEERS_DIR names a folder that already holds
-# them. Without Go the tests that need them skip.
+# them. Without Go the tests that need them skip. With --missing it also builds a program that was
+# removed; a suite does not, so that its tests say that they lack it.
 set -eu
 cd "$(dirname "$0")"
 
@@ -11,6 +12,11 @@ if [ -n "${ETCD_PEERS_DIR:-}" ]; then
   exit 0
 fi
 out=$(CDPATH='' cd ../.. && pwd)/.cache/peers/bin
+if [ "${1:-}" = --missing ]; then
+  for name in etcd etcd-3.6 etcdctl etcdutl benchmark h2spec client-workload; do
+    [ -x "$out/$name" ] || rm -f "$out"/.stamp*
+  done
+fi
 stamp=$(cat go.sum benchmark/go.sum h2spec/go.sum | cksum)
 older=$(cksum <etcd36/go.sum)
 workloads=$(cat ../clients/go/go.sum ../clients/go/*.go | cksum)

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { repositoryRoot } from '../support/processes/peers.ts';
 import { until } from '../support/until.ts';
+import { wrongSetting } from './settings.ts';
 import { filesOf, runSuite, type Suite } from './suite.ts';
 import { allowedSkips, ciSuites, longSuites, testSuites } from './tiers.ts';
 import { closingLines, counts, judge, type Rules } from './verdict.ts';
@@ -59,6 +60,12 @@ test('a skip is counted, and under CI fails unless its file and reason are liste
   const lines = closingLines([result], judge(result, strict), 1);
   assert.match(lines.join('\n'), /a\.mjs: compares\n +skipped: needs etcd\n/);
   assert.equal(lines.at(-1), '1 passed, 1 failed, 0 skipped');
+});
+
+test('a count that would run no round is refused', () => {
+  for (const ROUNDS of ['', '0', 'ten', '-1'])
+    assert.match(wrongSetting({ ROUNDS }) ?? '', /^ROUNDS/);
+  assert.equal(wrongSetting({ ROUNDS: '0.5', OPS: '100000' }), undefined);
 });
 
 test('every way to leave a test out is seen', async (t) => {

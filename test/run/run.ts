@@ -1,18 +1,10 @@
-/**
- * Runs suites of tests, each even after a failure, and ends with one line of counts.
- *
- *   node test/run/run.ts [SUITE…]          all suites of continuous integration, or these
- *   node test/run/run.ts --long [SUITE…]   all suites of the long tier, or these
- *   node test/run/run.ts [--long] --list   their names
- *
- * A name may be a pattern, such as 'e2e-*'. `test` stands for the suites of `make test`, and `ci`
- * for the others. TEST_RESULTS names a file for the results; `--after FILE` counts those too.
- */
+/** Runs suites of tests, each even after a failure, and ends with one line of counts. */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join, matchesGlob } from 'node:path';
 import { parseArgs } from 'node:util';
 import { repositoryRoot } from '../support/processes/peers.ts';
 import { type JobResult, lastLines } from './job.ts';
+import { givenSettings, wrongSetting } from './settings.ts';
 import { runSuite, type Suite } from './suite.ts';
 import { allowedSkips, ciSuites, longSuites, testSuites } from './tiers.ts';
 import { type Tool, tools } from './tools.ts';
@@ -27,14 +19,15 @@ type Results = {
 /** A quicker job that passes gets no line of its own. */
 const toldAfterSeconds = 5;
 
-const { values: flags, positionals: names } = parseArgs({
-  options: {
-    long: { type: 'boolean', default: false },
-    list: { type: 'boolean', default: false },
-    after: { type: 'string' },
-  },
-  allowPositionals: true,
-});
+const usage = `usage: .ci/run [SUITE…]          all suites of continuous integration, or these
+       .ci/run --long [SUITE…]   all suites of the long tier, or these
+       .ci/run [--long] --list   their names
+
+A name may be a pattern, such as 'e2e-*'. "test" stands for the suites of "make test", and "ci" for
+the others. docs/testing.md says what each suite shows.`;
+
+const { values: flags, positionals: names } = commandLine();
+/** TEST_RESULTS names a file for the results, which a later run counts with `--after FILE`. */
 const { TEST_RESULTS: resultsPath, ...inherited } = process.env;
 const isStrict = inherited['CI'] === 'true';
 const groups = new Map([
@@ -43,25 +36,46 @@ const groups = new Map([
 ]);
 const tier = flags.long ? longSuites : [...testSuites, ...ciSuites];
 const chosen = names.length === 0 ? tier : [...new Set(names.flatMap(suitesNamed))];
-if (flags.list) for (const { name } of chosen) console.log(name);
+if (flags.help) console.log(usage);
+else if (flags.list) for (const { name } of chosen) console.log(name);
 else process.exitCode = (await run(chosen)) ? 0 : 1;
+
+function commandLine() {
+  const flag = { type: 'boolean', default: false } as const;
+  const options = {
+    long: flag,
+    list: flag,
+    help: { ...flag, short: 'h' },
+    after: { type: 'string' },
+  } as const;
+  try {
+    return parseArgs({ options, allowPositionals: true });
+  } catch (error) {
+    return refuse(`${(error as Error).message.split('. ')[0]}\n${usage}`);
+  }
+}
+
+function refuse(why: string): never {
+  console.error(why);
+  return process.exit(1);
+}
 
 function suitesNamed(pattern: string): readonly Suite[] {
   const group = flags.long ? undefined : groups.get(pattern);
   if (group !== undefined) return group;
   const found = tier.filter(({ name }) => matchesGlob(name, pattern));
   if (found.length > 0) return found;
-  const isLong = longSuites.some(({ name }) => matchesGlob(name, pattern));
-  const known = tier.map(({ name }) => name).join(' ');
-  console.error(
-    isLong
-      ? `${pattern} is in the long tier: --long ${pattern}`
-      : `no suite ${pattern}; there are: ${known}`,
-  );
-  return process.exit(1);
+  const isIn = (suites: readonly Suite[]) => suites.some(({ name }) => matchesGlob(name, pattern));
+  if (isIn(longSuites)) refuse(`${pattern} is in the long tier: .ci/run --long ${pattern}`);
+  if (isIn([...testSuites, ...ciSuites])) refuse(`${pattern} is not long: .ci/run ${pattern}`);
+  return refuse(`no suite ${pattern}; there are: ${tier.map(({ name }) => name).join(' ')}`);
 }
 
 async function run(suites: readonly Suite[]): Promise<boolean> {
+  const wrong = wrongSetting(inherited);
+  if (wrong !== undefined) refuse(wrong);
+  const given = givenSettings(inherited);
+  if (given.length > 0) console.log(`=== with ${given.join(' ')}`);
   const { env, unbuilt } = buildTools(suites.filter((suite) => !suite.missing?.()));
   const interrupted = new AbortController();
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {

@@ -222,7 +222,9 @@ export const longSuites: readonly Suite[] = [
 ];
 
 /** The only skips that pass under CI=true. */
-export const allowedSkips: readonly AllowedSkip[] = ['losses', 'losses-by-hand'].map((name) => ({
+export const allowedSkips: readonly AllowedSkip[] = (
+  hasProgram('kind') ? ['losses', 'losses-by-hand'] : []
+).map((name) => ({
   file: `test/e2e/${name}.test.ts`,
   why: 'the volumes of this Kubernetes belong to their nodes',
   because: "kind's volumes cannot be tied to a node that a test makes up; the lab's can",
@@ -235,11 +237,7 @@ function e2e(name: string, stories: readonly string[], ...more: readonly Tool[])
     files: stories.map((story) => `test/e2e/${story}.test.ts`),
     through: 'test/e2e/run.sh',
     tools: ['kubernetes', 'buildah', 'image', ...more],
-    missing: () => {
-      const isGiven = ['KUBECONFIG', 'E2E_KIND', 'E2E_LAB'].some((one) => process.env[one]);
-      if (isGiven || hasProgram('kind')) return false;
-      return missingLab() && 'needs kind, KUBECONFIG, or root and cgroup v1 for the lab';
-    },
+    missing: missingKubernetes,
   };
 }
 
@@ -252,6 +250,16 @@ function testsUsing(pattern: string, words: string): readonly string[] {
   return globSync(pattern, { cwd: repositoryRoot }).filter((file) =>
     readFileSync(join(repositoryRoot, file), 'utf8').includes(words),
   );
+}
+
+/** In the order of run.sh. A KUBECONFIG that happens to be exported is not an invitation. */
+function missingKubernetes(): string | false {
+  const { E2E_LAB, E2E_KIND, E2E_IMAGE, KUBECONFIG } = process.env;
+  if (E2E_LAB || E2E_KIND) return false;
+  if (KUBECONFIG)
+    return !E2E_IMAGE && 'KUBECONFIG is set: name its image in E2E_IMAGE, or unset it';
+  if (hasProgram('kind')) return false;
+  return missingLab() && 'needs kind, KUBECONFIG, or root and cgroup v1 for the lab';
 }
 
 function missingRoot(): string | false {

@@ -34,6 +34,8 @@ export const tools = {
     const name = `localhost/etcd-ts:e2e${isKept ? `-${Date.now()}` : ''}`;
     const archive = join(repositoryRoot, '.cache/e2e-image.tar');
     run(env, 'test/e2e/build-image.sh', '.', name, archive);
+    // Only the caller may name an image for the cluster of a KUBECONFIG.
+    if (env['KUBECONFIG'] && !isKept) return { IMAGE: name };
     return { IMAGE: name, E2E_IMAGE: name, E2E_IMAGE_ARCHIVE: archive };
   },
 } satisfies Record<string, (env: Env) => Env>;
@@ -49,7 +51,7 @@ function install(env: Env, program: string, debianPackage: string): Env {
   if (hasProgram(program) || process.getuid?.() !== 0 || !hasProgram('apt-get')) return {};
   const quietly = { ...env, DEBIAN_FRONTEND: 'noninteractive' };
   run(quietly, 'apt-get', '-qq', 'update');
-  return run(quietly, 'apt-get', '-qq', 'install', debianPackage);
+  return run(quietly, 'apt-get', '-qq', 'install', '--no-install-recommends', debianPackage);
 }
 
 function run(env: Env, program: string, ...args: readonly string[]): Env {

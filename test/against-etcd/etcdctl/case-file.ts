@@ -178,7 +178,19 @@ function unquoted(fragment: string): string {
   });
 }
 
-/** The cases of `etcdctl check`, which put a cluster under load. `etcd-ts ctl` lacks it. */
-export function isLoad({ name }: CaseFile): boolean {
-  return ['check', 'check-perf'].includes(name);
+/**
+ * The files of one kind, among those that `CASES=auth,leases` names if it is set. Those of
+ * `etcdctl check` put a cluster under load, and `etcd-ts ctl` lacks the command.
+ */
+export function chosenCaseFiles(kind: 'load' | 'plain'): CaseFile[] {
+  const all = readCaseFiles();
+  const names = all.map(({ name }) => name);
+  const wanted = process.env['CASES']?.split(',') ?? names;
+  const unknown = wanted.find((name) => !names.includes(name));
+  if (unknown !== undefined) throw new Error(`CASES: no "${unknown}" among ${names.join(', ')}`);
+  const isLoad = (name: string): boolean => name.startsWith('check');
+  // The load is all or nothing, so that a choice of plain cases leaves its file a test.
+  return all.filter(({ name }) =>
+    kind === 'load' ? isLoad(name) : !isLoad(name) && wanted.includes(name),
+  );
 }

@@ -10,7 +10,7 @@ import { globalFlags } from '../../../src/ctl/global-flags.ts';
 import { etcdTs } from '../../support/processes/launcher.ts';
 import { kindUnderTest } from '../../support/processes/member-process.ts';
 import { missingPeers } from '../../support/processes/peers.ts';
-import { isLoad, readCaseFiles } from './case-file.ts';
+import { chosenCaseFiles } from './case-file.ts';
 import { type Client, Command, etcdctl } from './command.ts';
 import { CommandWithin } from './command-within.ts';
 import { commandsInHelp, globalFlagsInHelp, type HelpCommand } from './help.ts';
@@ -18,7 +18,6 @@ import { assertAlike, type Comparison } from './run-cases.ts';
 import { commandOf, type Shown } from './side.ts';
 
 const skip = missingPeers('etcdctl', ...(kindUnderTest === 'etcd' ? (['etcd'] as const) : []));
-const wanted = process.env['CASES']?.split(',');
 
 /** These commands wait for a signal, or start programs that print their own output. */
 const processesOfTheirOwn: readonly string[] = [
@@ -106,8 +105,7 @@ const comparison: Comparison = {
 };
 
 describe('etcd-ts ctl prints what etcdctl prints', { concurrency: 2 }, () => {
-  for (const file of readCaseFiles()) {
-    if (isLoad(file) || (wanted !== undefined && !wanted.includes(file.name))) continue;
+  for (const file of chosenCaseFiles('plain')) {
     test(file.name, { skip }, (t) => assertAlike(t, file, comparison));
   }
 });

@@ -10,7 +10,7 @@ test('our HTTP/2 passes the generic, http2 and hpack suites of h2spec, strict ca
   const { server, port } = await listenPlain();
   try {
     const output = await runH2spec(port);
-    assert.match(output, /\d+ tests, \d+ passed, 0 skipped, 0 failed/, output);
+    assert.match(output, /\b([1-9]\d*) tests, \1 passed, 0 skipped, 0 failed/, output);
   } finally {
     server.close();
   }

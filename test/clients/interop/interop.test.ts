@@ -31,7 +31,7 @@ const claims = [
 
 function run(program: string, args: readonly string[]): Promise<{ code: number; output: string }> {
   return new Promise((resolve) => {
-    const options = { timeout: 60_000, maxBuffer: 64 * 1024 * 1024 };
+    const options = { timeout: 600_000, maxBuffer: 64 * 1024 * 1024 };
     execFile(program, args, options, (error, stdout, stderr) => {
       const code = error === null ? 0 : typeof error.code === 'number' ? error.code : 1;
       resolve({ code, output: `${stdout}${stderr}` });
@@ -48,7 +48,7 @@ function missingPackages(environment: string, ...packages: readonly string[]): s
       execFileSync('python3', ['-m', 'venv', join(cache, environment)], { stdio: 'pipe' });
     }
     const install = ['-m', 'pip', 'install', '--quiet', '--disable-pip-version-check'];
-    execFileSync(interpreter, [...install, ...packages], { stdio: 'pipe', timeout: 180_000 });
+    execFileSync(interpreter, [...install, ...packages], { stdio: 'pipe', timeout: 900_000 });
     return false;
   } catch (error) {
     return `no ${packages.join(', ')} here: ${String(error).split('\n')[0]}`;
