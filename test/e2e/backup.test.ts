@@ -234,6 +234,11 @@ step(
     await asRoot(async (client) => {
       for (let at = 0; at < 18; at += 1) await client.put(`large/${at}`, 'x'.repeat(1_000_000));
     });
+    // A Job that was deleted with its schedule leaves a failed backup, and the cluster's condition
+    // would name that instead of the stream.
+    const all = await kubectl('get', 'etcdbackups', '-n', namespace, '-o=name');
+    const scheduled = all.split('\n').filter((name) => name.includes('/often-'));
+    if (scheduled.length > 0) await kubectl('delete', '-n', namespace, ...scheduled);
     await failNextUpload(namespace);
     await cluster.declare('EtcdBackup', 'torn', { destination: s3('main') });
     await says('torn', 'TryingAgain', /s3:\/\/backups\/main\//);
