@@ -141,7 +141,7 @@ function isUnbreakable(line: string): boolean {
 
 /** Paths of one person's machine, and paths that lead out of the repository. */
 function checkPaths(path: string, text: string): string[] {
-  if (path.startsWith('test/e2e/') || path === 'package-lock.json') return [];
+  if (path === 'package-lock.json') return [];
   const complaints: string[] = [];
   text.split('\n').forEach((line, index) => {
     const machine = /(^|[\s'"`(=:])\/(home|Users|root|work)\/[\w.-]+/.exec(line);
