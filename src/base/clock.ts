@@ -6,6 +6,8 @@ export interface Clock {
   monotonicMs(): number;
   /** Resolves after `ms`, or rejects with the signal's reason when it is aborted first. */
   after(ms: number, signal?: AbortSignal): Promise<void>;
+  /** Aborts with a TimeoutError after `ms`. Does not keep the process alive. */
+  timeout(ms: number): AbortSignal;
   /** Calls `run` every `ms` until the returned function is called. Does not keep the process alive. */
   every(ms: number, run: () => void): () => void;
 }
@@ -36,6 +38,7 @@ export const systemClock: Clock = {
       );
       signal?.addEventListener('abort', onAbort, { once: true });
     }),
+  timeout: (ms) => AbortSignal.timeout(ms),
   every: (ms, run) => {
     const timer = setInterval(run, Math.min(ms, timerMsMax));
     timer.unref();

@@ -39,6 +39,13 @@ export class ManualClock implements Clock {
     });
   }
 
+  timeout(ms: number): AbortSignal {
+    const expiry = new AbortController();
+    const run = (): void => expiry.abort(new DOMException('the time is up', 'TimeoutError'));
+    this.#timers.add({ dueMs: this.#nowMs + ms, everyMs: undefined, run });
+    return expiry.signal;
+  }
+
   every(ms: number, run: () => void): () => void {
     const timer = { dueMs: this.#nowMs + ms, everyMs: ms, run };
     this.#timers.add(timer);

@@ -47,6 +47,7 @@ function peers(
       check(url);
       return false;
     },
+    timeout: () => new AbortController().signal,
     pause: async () => {},
   };
 }

@@ -26,6 +26,7 @@ export type PeerQuestions = {
   readonly members: (url: string, signal: AbortSignal) => Promise<FetchedMembers>;
   readonly clusterVersion: (url: string, signal: AbortSignal) => Promise<string>;
   readonly downgradeEnabled: (url: string, signal: AbortSignal) => Promise<boolean>;
+  readonly timeout: Clock['timeout'];
   /** Waits between two attempts. */
   readonly pause: () => Promise<void>;
 };
@@ -35,6 +36,7 @@ export function peerQuestions(dialer: PeerDialer, clock: Clock): PeerQuestions {
     members: (url, signal) => fetchMembers(url, signal, dialer),
     clusterVersion: async (url, signal) => (await fetchVersion(url, signal, dialer)).cluster,
     downgradeEnabled: (url, signal) => fetchDowngradeEnabled(url, signal, dialer),
+    timeout: (ms) => clock.timeout(ms),
     pause: () => clock.after(VERSION_STEP_MS),
   };
 }
@@ -108,7 +110,7 @@ export async function checkFirstLife(claimed: ClaimedIdentity, ask: PeerQuestion
   const others = claimed.members.filter(({ id }) => id !== claimed.memberId);
   const questions = others.flatMap(({ id, peerUrls }) =>
     peerUrls.map(async (url) => {
-      const said = await ask.members(url, AbortSignal.timeout(CHECK_TIMEOUT_MS));
+      const said = await ask.members(url, ask.timeout(CHECK_TIMEOUT_MS));
       return said.members.length === 0 ? undefined : verdicts.heard(id, said);
     }),
   );
@@ -151,7 +153,7 @@ async function clusterVersions(
   ask: PeerQuestions,
 ): Promise<readonly EtcdVersion[]> {
   const answers = await Promise.all(
-    members.map((member) => askMember(member, log, ask.clusterVersion)),
+    members.map((member) => askMember(member, log, ask, ask.clusterVersion)),
   );
   const versions = answers.map((text) => maybeParseVersion(text ?? ''));
   return versions.filter((version) => version !== undefined);
@@ -164,7 +166,7 @@ async function isDowngrading(
   ask: PeerQuestions,
 ): Promise<boolean> {
   for (const member of members) {
-    const answer = await askMember(member, log, ask.downgradeEnabled);
+    const answer = await askMember(member, log, ask, ask.downgradeEnabled);
     if (answer !== undefined) return answer;
   }
   return false;
@@ -173,11 +175,12 @@ async function isDowngrading(
 async function askMember<T>(
   member: Member,
   log: Log,
+  ask: PeerQuestions,
   question: (url: string, signal: AbortSignal) => Promise<T>,
 ): Promise<T | undefined> {
   for (const url of member.peerUrls) {
     try {
-      return await question(url, AbortSignal.timeout(MEMBERS_TIMEOUT_MS));
+      return await question(url, ask.timeout(MEMBERS_TIMEOUT_MS));
     } catch (error) {
       log.warn('failed to ask a peer', { address: url, error });
     }
@@ -214,7 +217,7 @@ async function firstAnswer(
   const failures: string[] = [];
   for (const url of urls) {
     try {
-      return await ask.members(url, AbortSignal.timeout(MEMBERS_TIMEOUT_MS));
+      return await ask.members(url, ask.timeout(MEMBERS_TIMEOUT_MS));
     } catch (error) {
       log.warn('failed to get the member list of a peer', { address: url, error });
       failures.push(`${url}: ${(error as Error).message}`);

@@ -24,7 +24,9 @@ const member = (id: bigint, ...peerUrls: readonly string[]): Member => ({
 function start(name: string, advertised: string, at = url1): Promise<void> {
   const config = { name, dataDir: '/data', initialAdvertisePeerUrls: [advertised] };
   const members = [member(1n, at), member(2n, url2)];
-  return requireOwnData(config, { memberId: 1n, clusterId }, members, plainPeers, patienceMs);
+  return requireOwnData(config, { memberId: 1n, clusterId }, members, plainPeers, {
+    timeout: () => AbortSignal.timeout(patienceMs),
+  });
 }
 
 test('a member starts on its own data, also renamed, moved, or at another’s old address', async () => {

@@ -1,3 +1,4 @@
+import type { Clock } from '../../base/clock.ts';
 import type { Config } from '../config/config.ts';
 import type { Member } from '../membership/member.ts';
 import { fetchMembers } from '../peer/peer-client.ts';
@@ -28,11 +29,11 @@ export async function requireOwnData(
   { memberId, clusterId }: Pick<Boot, 'memberId' | 'clusterId'>,
   members: readonly Member[],
   dialer: PeerDialer,
-  askTimeoutMs = ASK_TIMEOUT_MS,
+  clock: Pick<Clock, 'timeout'>,
 ): Promise<void> {
   const { name, dataDir, initialAdvertisePeerUrls: advertisePeerUrls } = config;
   const started = { name, dataDir, advertisePeerUrls, memberId, clusterId, members };
-  const problem = ownerOfCopy(started) ?? (await runningTwin(started, dialer, askTimeoutMs));
+  const problem = ownerOfCopy(started) ?? (await runningTwin(started, dialer, clock));
   if (problem !== undefined) throw new Error(problem);
 }
 
@@ -57,11 +58,11 @@ function ownerOfCopy(started: StartedMember): string | undefined {
 async function runningTwin(
   { dataDir, memberId, clusterId, members }: StartedMember,
   dialer: PeerDialer,
-  askTimeoutMs: number,
+  clock: Pick<Clock, 'timeout'>,
 ): Promise<string | undefined> {
   const self = members.find(({ id }) => id === memberId);
   if (self === undefined || members.length < 2) return undefined;
-  const signal = AbortSignal.timeout(askTimeoutMs);
+  const signal = clock.timeout(ASK_TIMEOUT_MS);
   const answers = await Promise.allSettled(
     self.peerUrls.map((url) => fetchMembers(url, signal, dialer)),
   );

@@ -25,6 +25,7 @@ class LonelyMember {
       wallMs: () => this.#nowMs,
       monotonicMs: () => this.#nowMs,
       after: () => new Promise(() => {}),
+      timeout: () => new AbortController().signal,
       every: (_, run) => {
         this.#onTick = run;
         return () => {};

@@ -66,7 +66,8 @@ function createVersionMonitor(member: OpenedMember, replicatedLog: ReplicatedLog
     clock: systemClock,
     log,
     downgradeCheckMs: config.downgradeCheckMs,
-    serverVersions: () => serverVersions(boot.memberId, replicatedLog.members(), security.dialer),
+    serverVersions: () =>
+      serverVersions(boot.memberId, replicatedLog.members(), security.dialer, systemClock),
     clusterVersion: () => state.current.membership.clusterVersion,
     downgrade: () => state.current.membership.downgrade,
     followClusterVersion: (cluster) => {
@@ -160,7 +161,7 @@ function checkerOf(member: OpenedMember, actions: Actions): CorruptionChecker {
     log: member.log.child('corruption'),
     ...actions,
   };
-  const asking = { ...common, clusterId, dialer: security.dialer };
+  const asking = { ...common, clusterId, dialer: security.dialer, clock: systemClock };
   return new CorruptionChecker({
     ...common,
     hash: (revision) => state.current.store.hashKv(revision),

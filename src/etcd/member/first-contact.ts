@@ -128,7 +128,7 @@ async function askUntilDone(
 }
 
 async function askMember(
-  { dialer }: FirstContactOptions,
+  { dialer, clock }: FirstContactOptions,
   { peerUrls }: Member,
   isCurrent: boolean,
   done: AbortSignal,
@@ -136,7 +136,7 @@ async function askMember(
   for (const url of peerUrls) {
     try {
       const timeoutMs = isCurrent ? ASK_TIMEOUT_MS.current : ASK_TIMEOUT_MS.plain;
-      const signal = AbortSignal.any([done, AbortSignal.timeout(timeoutMs)]);
+      const signal = AbortSignal.any([done, clock.timeout(timeoutMs)]);
       // This forces a linearizable read, in Go etcd too, so the member list below is current.
       if (isCurrent) await fetchDowngradeEnabled(url, signal, dialer);
       const said = await fetchMembers(url, signal, dialer);

@@ -104,7 +104,7 @@ export async function handOver(member: Participant): Promise<void> {
   if (best === undefined) return;
   log.info('handing leadership over before stopping', { to: formatId(best.id) });
   try {
-    await loop.transferLeadership(best.id, AbortSignal.timeout(config.electionTimeoutMs));
+    await loop.transferLeadership(best.id, member.clock.timeout(config.electionTimeoutMs));
   } catch (error) {
     log.warn('could not hand leadership over', { to: formatId(best.id), error });
   }

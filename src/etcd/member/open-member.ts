@@ -84,7 +84,7 @@ export async function openMember(config: Config, log: Log): Promise<OpenedMember
     },
   });
   if (isForced) await noteForced(dir, config.forceNewClusterOnce);
-  await requireOwnData(config, booted, membersOf(state, booted), security.dialer);
+  await requireOwnData(config, booted, membersOf(state, booted), security.dialer, systemClock);
   state.identify(booted.memberId);
   await noteFirstRevision(state.current, booted);
   auth.simpleTokens.ignoreUpTo(booted.entries.at(-1)?.index ?? booted.snapshotIndex);

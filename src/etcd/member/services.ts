@@ -267,7 +267,7 @@ async function atLeader<T>(
   const urls = parts.members().find(({ id }) => id === leader)?.peerUrls ?? [];
   let failure: unknown = new EtcdError('NoLeader');
   for (const url of urls) {
-    const timeout = AbortSignal.timeout(requestTimeoutMs(parts.config));
+    const timeout = parts.clock.timeout(requestTimeoutMs(parts.config));
     const bounded = signal === undefined ? timeout : AbortSignal.any([signal, timeout]);
     try {
       return await ask(url, bounded);

@@ -1,5 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { utf8Text } from '../../base/bytes.ts';
+import type { Clock } from '../../base/clock.ts';
 import { servedEtcdVersion } from '../../version.ts';
 import { limits } from '../config/limits.ts';
 import { EtcdError, mentions } from '../errors.ts';
@@ -247,20 +248,22 @@ export function serverVersions(
   selfId: bigint,
   members: readonly Member[],
   dialer: PeerDialer,
+  clock: Clock,
 ): Promise<readonly (EtcdVersion | undefined)[]> {
   const own = maybeParseVersion(servedEtcdVersion);
   return Promise.all(
-    members.map((member) => (member.id === selfId ? own : serverVersionOf(member, dialer))),
+    members.map((member) => (member.id === selfId ? own : serverVersionOf(member, dialer, clock))),
   );
 }
 
 async function serverVersionOf(
   member: Member,
   dialer: PeerDialer,
+  clock: Clock,
 ): Promise<EtcdVersion | undefined> {
   for (const url of member.peerUrls) {
     try {
-      const { server } = await fetchVersion(url, AbortSignal.timeout(VERSION_TIMEOUT_MS), dialer);
+      const { server } = await fetchVersion(url, clock.timeout(VERSION_TIMEOUT_MS), dialer);
       return maybeParseVersion(server);
     } catch {
       // Try the next URL. If all fail, the version is unknown.

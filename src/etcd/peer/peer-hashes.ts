@@ -1,3 +1,4 @@
+import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import type { PeerHash } from '../leader/corruption-checker.ts';
 import type { Member } from '../membership/member.ts';
@@ -10,6 +11,7 @@ type PeerHashesOptions = {
   readonly clusterId: bigint;
   readonly members: () => readonly Member[];
   readonly dialer: PeerDialer;
+  readonly clock: Clock;
   readonly requestTimeoutMs: number;
   /** Aborts the requests in flight. */
   readonly stopping: AbortSignal;
@@ -30,13 +32,13 @@ export async function peerHashes(
 }
 
 async function ask(
-  { memberId, clusterId, dialer, requestTimeoutMs, stopping, log }: PeerHashesOptions,
+  { memberId, clusterId, dialer, clock, requestTimeoutMs, stopping, log }: PeerHashesOptions,
   urls: readonly string[],
   revision: number,
 ): Promise<Pick<PeerHash, 'answer' | 'error'>> {
   let failure: unknown;
   for (const url of urls) {
-    const signal = AbortSignal.any([stopping, AbortSignal.timeout(requestTimeoutMs)]);
+    const signal = AbortSignal.any([stopping, clock.timeout(requestTimeoutMs)]);
     try {
       const answer = await hashKvOf(url, revision, clusterId, signal, dialer);
       return { answer, error: undefined };

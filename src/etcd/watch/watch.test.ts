@@ -131,6 +131,7 @@ class World {
       wallMs: () => 0,
       monotonicMs: () => 0,
       after: () => Promise.resolve(),
+      timeout: () => new AbortController().signal,
       every: (_ms, run) => {
         this.ticks.push(run);
         return () => this.ticks.splice(this.ticks.indexOf(run), 1);
