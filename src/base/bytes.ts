@@ -1,7 +1,8 @@
 /** Byte strings: etcd compares keys bytewise everywhere, so these are the only comparisons used. */
 const EMPTY = new Uint8Array(0);
 const encoder = new TextEncoder();
-const decoder = new TextDecoder();
+/** A byte order mark is part of the text: two names may differ in nothing else. */
+const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
 export const emptyBytes: Uint8Array = EMPTY;
 

@@ -1,8 +1,8 @@
 import { compareBytes, concatBytes, emptyBytes, equalBytes } from '../../base/bytes.ts';
 import { messageOf } from '../../base/error-text.ts';
 import type { Progress } from '../../base/progress.ts';
-import type { Entry } from '../backend/backend.ts';
-import { attachedKeys, leaseIdBytes } from '../backend/lease-keys.ts';
+import type { Entry, ReadTxn } from '../backend/backend.ts';
+import { isAttached, leaseIdBytes } from '../backend/lease-keys.ts';
 import { keyValueOf, readHistoryHeader } from '../mvcc/history-record.ts';
 import { decodeTrees, IndexUpdate, isTombstoneRecord } from '../mvcc/index-record.ts';
 import { KeyIndex } from '../mvcc/key-index.ts';
@@ -10,7 +10,6 @@ import { type KeyValueFields, keyOf, parseKeyValue } from '../mvcc/key-value.ts'
 import { type LongEntry, parseLong, shortKeyBytesMax } from '../mvcc/long-keys.ts';
 import { historyKey, historyKeyBytes, mainOf, type Revision, subOf } from '../mvcc/revision.ts';
 import { type Findings, printable } from './findings.ts';
-import type { LmdbReads } from './lmdb-reads.ts';
 
 export type KeysFigures = {
   readonly keys: number;
@@ -30,10 +29,11 @@ type HistoryRecord = {
 
 /**
  * Cross-checks the key index against the history, the graves and the lease keys. Makes one pass per
- * table with lookups in the others, so memory use is constant.
+ * table with lookups in the others, so memory use is constant. Advances `progress` once for every
+ * key and every version.
  */
 export function checkKeys(
-  reads: LmdbReads,
+  reads: ReadTxn,
   compactRevision: number,
   findings: Findings,
   progress: Progress,
@@ -44,7 +44,7 @@ export function checkKeys(
 const update = new IndexUpdate();
 
 class KeysCheck {
-  readonly #reads: LmdbReads;
+  readonly #reads: ReadTxn;
   readonly #compactRevision: number;
   readonly #findings: Findings;
   readonly #progress: Progress;
@@ -52,7 +52,7 @@ class KeysCheck {
   /** The number of lease keys confirmed by the index; any others are stale. */
   #attached = 0;
 
-  constructor(reads: LmdbReads, compactRevision: number, findings: Findings, progress: Progress) {
+  constructor(reads: ReadTxn, compactRevision: number, findings: Findings, progress: Progress) {
     this.#progress = progress;
     this.#reads = reads;
     this.#compactRevision = compactRevision;
@@ -61,11 +61,6 @@ class KeysCheck {
   }
 
   run(): KeysFigures {
-    const entries = (['index', 'index_long', 'history'] as const).map(
-      (table) => this.#reads.root(table)?.entries ?? 0,
-    );
-    const total = entries.reduce((sum, one) => sum + one, 0);
-    this.#progress.begin('comparing the keys', total, 'entries');
     const { keys, deletedKeys } = this.#checkIndex();
     const { revisions, lastRevision } = this.#checkHistory();
     this.#checkGraves();
@@ -138,14 +133,7 @@ class KeysCheck {
     if (this.#reads.get('lease', leaseIdBytes(lease)) === undefined) {
       this.#damage('index', key, 'lease-missing', `its lease ${id} does not exist`);
     }
-    if (key.length > attachedKeyBytesMax) {
-      const isThere = attachedKeys(this.#reads, lease).some((one) => equalBytes(one, key));
-      if (isThere) this.#attached += 1;
-      else this.#damage('index', key, 'lease-keys', `lease ${id} does not list it`);
-      return;
-    }
-    const entry = Buffer.concat([leaseIdBytes(lease), key]);
-    if (this.#reads.get('lease_keys', entry) !== undefined) this.#attached += 1;
+    if (isAttached(this.#reads, lease, key)) this.#attached += 1;
     else this.#damage('index', key, 'lease-keys', `lease ${id} does not list it`);
   }
 
@@ -302,9 +290,6 @@ class KeysCheck {
   }
 }
 
-/** Longer keys are hashed in their lease's entry (backend/lease-keys.ts). */
-const attachedKeyBytesMax = 1_900;
-
 /** Checks that the record re-encodes to the same bytes. Leaves it decoded in `update`. */
 function indexRecordProblem(bytes: Uint8Array): string | undefined {
   try {
@@ -349,7 +334,7 @@ export function parseHistoryRecord(bytes: Uint8Array, main: number): HistoryReco
  * skipped, since entries are independent.
  */
 function* longKeys(
-  reads: LmdbReads,
+  reads: ReadTxn,
   damaged: (prefix: Uint8Array, kind: string, message: string) => void,
 ): Iterable<Entry> {
   for (const [prefix, value] of reads.range('index_long', emptyBytes, undefined)) {

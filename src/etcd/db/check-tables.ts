@@ -1,12 +1,15 @@
-import { emptyBytes, equalBytes, utf8Text } from '../../base/bytes.ts';
+import { emptyBytes, equalBytes, utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import { messageOf } from '../../base/error-text.ts';
 import type { Progress } from '../../base/progress.ts';
+import { rootName } from '../auth/auth-info.ts';
 import { authRecordKey } from '../auth/auth-record.ts';
-import { type Bucket, buckets } from '../backend/backend.ts';
+import { type Bucket, buckets, type ReadTxn } from '../backend/backend.ts';
 import { partialMark } from '../backend/commit-parts.ts';
 import { parseConfStateJson, parseMemberJson } from '../membership/member-json.ts';
+import { confStateKey } from '../membership/membership.ts';
 import { finishedCompactKey, scheduledCompactKey } from '../mvcc/compaction.ts';
-import { parseEtcdRevisionKey } from '../mvcc/revision.ts';
+import { keyValueOf } from '../mvcc/history-record.ts';
+import { historyKey, parseEtcdRevisionKey } from '../mvcc/revision.ts';
 import { decodeRole, decodeUser } from '../proto/generated/authpb.ts';
 import { decodeAlarmMember } from '../proto/generated/etcdserverpb.ts';
 import { decodeLease } from '../proto/generated/leasepb.ts';
@@ -22,14 +25,8 @@ export type TablesFigures = KeysFigures & {
   readonly members: readonly string[];
 };
 
-/**
- * Cross-checks all tables of a store. The structure check has already reported unreadable pages.
- */
-export function checkTables(
-  reads: LmdbReads,
-  findings: Findings,
-  progress: Progress,
-): TablesFigures {
+/** Checks that the file is a whole store of our format, with all tables. */
+export function checkLayout(reads: LmdbReads, findings: Findings): void {
   for (const name of buckets) {
     if (reads.root(name) !== undefined) continue;
     findings.damage('table', { table: name }, 'there is no such table');
@@ -44,25 +41,30 @@ export function checkTables(
       'that is normal after a kill, unless the checkpoint is lost too';
     findings.damage('partial', { table: 'local' }, message);
   }
-  const marks = checkMarks(reads, findings);
-  const keys = checkKeys(reads, Math.max(marks.scheduled, marks.finished), findings, progress);
-  if (marks.scheduled > Math.max(keys.lastRevision, 1)) {
-    const message = `compacted at ${marks.scheduled}, and the history ends at ${keys.lastRevision}`;
-    findings.damage('compaction-mark', { table: 'meta' }, message);
-  }
+  checkFormat(reads, findings);
+}
+
+/**
+ * Cross-checks the contents of all tables, in a file or in memory. Only a state that neither etcd
+ * nor its tools can make is damage: a takeover, a restore or a peer may bring any other.
+ */
+export function checkTables(reads: ReadTxn, findings: Findings, progress: Progress): TablesFigures {
+  const compactRevision = checkMarks(reads, findings);
+  const keys = checkKeys(reads, compactRevision, findings, progress);
   checkLeases(reads, findings);
   checkAuth(reads, findings);
   const members = checkMembers(reads, findings);
   checkEach(reads, 'alarm', findings, (key) => void decodeAlarmMember(key));
-  checkFormat(reads, findings);
   const { index, term } = checkApplied(reads, findings);
-  const compactRevision = Math.max(marks.scheduled, marks.finished);
-  return { ...keys, compactRevision, appliedIndex: index, appliedTerm: term, members };
+  // Before 3.5.16, etcd also compacted a deletion at the compacted revision, even the last one.
+  const lastRevision = Math.max(keys.lastRevision, compactRevision);
+  const applied = { appliedIndex: index, appliedTerm: term };
+  return { ...keys, lastRevision, compactRevision, ...applied, members };
 }
 
 /** Calls `look` for every entry, and reports an exception as damage to that entry. */
 function checkEach(
-  reads: LmdbReads,
+  reads: ReadTxn,
   table: Bucket,
   findings: Findings,
   look: (key: Uint8Array, value: Uint8Array) => void,
@@ -77,7 +79,8 @@ function checkEach(
   }
 }
 
-function checkMarks(reads: LmdbReads, findings: Findings): { scheduled: number; finished: number } {
+/** Returns the compacted revision, or -1. */
+function checkMarks(reads: ReadTxn, findings: Findings): number {
   const mark = (name: Buffer): number => {
     const value = reads.get('meta', name);
     if (value === undefined) return -1;
@@ -91,14 +94,23 @@ function checkMarks(reads: LmdbReads, findings: Findings): { scheduled: number; 
   };
   const scheduled = mark(scheduledCompactKey);
   const finished = mark(finishedCompactKey);
-  if (finished > scheduled && scheduled !== -1) {
+  if (finished > scheduled && scheduled !== -1 && !isBump(reads, scheduled)) {
     const message = `a compaction at ${finished} has ended, ${scheduled} is the last that began`;
     findings.damage('compaction-mark', { table: 'meta' }, message);
   }
-  return { scheduled, finished };
+  return Math.max(scheduled, finished);
 }
 
-function checkApplied(reads: LmdbReads, findings: Findings): { index: number; term: number } {
+/**
+ * `restore --bump-revision` schedules a compaction at a record without a key. It counts from the
+ * history's last record, which may lie below the last compaction.
+ */
+function isBump(reads: ReadTxn, revision: number): boolean {
+  const record = reads.get('history', historyKey(revision, 0));
+  return record !== undefined && keyValueOf(record).length === 0;
+}
+
+function checkApplied(reads: ReadTxn, findings: Findings): { index: number; term: number } {
   const number = (name: string): number => {
     const value = reads.get('meta', Buffer.from(name));
     if (value === undefined) return 0;
@@ -114,7 +126,7 @@ function checkApplied(reads: LmdbReads, findings: Findings): { index: number; te
   return { index: number('consistent_index'), term: number('term') };
 }
 
-function checkLeases(reads: LmdbReads, findings: Findings): void {
+function checkLeases(reads: ReadTxn, findings: Findings): void {
   checkEach(reads, 'lease', findings, (key, value) => {
     const lease = decodeLease(value);
     const id = Buffer.from(key);
@@ -125,20 +137,21 @@ function checkLeases(reads: LmdbReads, findings: Findings): void {
   });
 }
 
-function checkAuth(reads: LmdbReads, findings: Findings): void {
-  const roles = new Set<string>();
+function checkAuth(reads: ReadTxn, findings: Findings): void {
   checkEach(reads, 'authRoles', findings, (key, value) => {
     const { name } = decodeRole(value);
     if (!equalBytes(authRecordKey(name), key)) throw new Error(`it is of ${printable(name)}`);
-    roles.add(utf8Text(name));
   });
   checkEach(reads, 'authUsers', findings, (key, value) => {
     const user = decodeUser(value);
     if (!equalBytes(authRecordKey(user.name), key)) {
       throw new Error(`it is of ${printable(user.name)}`);
     }
-    const missing = user.roles.find((role) => !roles.has(role));
-    // etcd revokes a deleted role from its users.
+    // etcd revokes a deleted role from its users. The role root needs no record.
+    const missing = user.roles.find(
+      (role) =>
+        role !== rootName && reads.get('authRoles', authRecordKey(utf8Bytes(role))) === undefined,
+    );
     if (missing !== undefined) throw new Error(`it has the role ${missing}, which does not exist`);
   });
   checkEach(reads, 'auth', findings, (key, value) => {
@@ -150,7 +163,7 @@ function checkAuth(reads: LmdbReads, findings: Findings): void {
   });
 }
 
-function checkMembers(reads: LmdbReads, findings: Findings): readonly string[] {
+function checkMembers(reads: ReadTxn, findings: Findings): readonly string[] {
   const members: string[] = [];
   checkEach(reads, 'members', findings, (key, value) => {
     const { id } = parseMemberJson(utf8Text(value));
@@ -162,17 +175,13 @@ function checkMembers(reads: LmdbReads, findings: Findings): readonly string[] {
     if (!/^[0-9a-f]{1,16}$/.test(utf8Text(key))) throw new Error('it is no id');
   });
   checkEach(reads, 'meta', findings, (key, value) => {
-    if (utf8Text(key) !== 'confState') return;
-    const { voters, learners } = parseConfStateJson(utf8Text(value));
-    const stranger = [...voters, ...learners].find((id) => !members.includes(formatId(id)));
-    if (stranger !== undefined && members.length > 0) {
-      throw new Error(`it has ${formatId(stranger)}, which is not a member`);
-    }
+    // It need not match the members: etcdutl's restore leaves the former cluster's in place.
+    if (equalBytes(key, confStateKey)) parseConfStateJson(utf8Text(value));
   });
   return members;
 }
 
-function checkFormat(reads: LmdbReads, findings: Findings): void {
+function checkFormat(reads: ReadTxn, findings: Findings): void {
   const value = reads.get('local', Buffer.from('format'));
   const place = { table: 'local', key: '"format"' };
   if (value === undefined) findings.damage('record', place, 'the format version is missing');

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { testSeed } from '../../../test/support/seed.ts';
 import { MemoryDisk } from '../../../test/support/storage/memory-disk.ts';
+import { silentLog } from '../../base/log.ts';
 import { seededRandom } from '../../base/random.ts';
 import type { Entry } from '../proto/generated/raftpb.ts';
 import { Wal } from '../wal/wal.ts';
@@ -105,6 +106,27 @@ test('no log at all is damage', async () => {
   await disk.makeDir(dir);
   const { findings } = await check(disk);
   assert.equal(findings.first?.message, 'there is no segment');
+});
+
+test('a snapshot of the leader counts only once the log goes on from it', async () => {
+  const rangeAfter = async (more: (wal: Wal) => Promise<void>): Promise<number[]> => {
+    const { disk } = await newLog();
+    const { wal } = await Wal.open(dir, { index: 20, term: 1 }, disk, silentLog);
+    await wal.saveSnapshot({ index: 900, term: 1, confState });
+    await more(wal);
+    await wal.close();
+    const checked = await check(disk);
+    assert.deepEqual(checked.findings.described, []);
+    return [checked.wal.firstIndex, checked.wal.lastIndex];
+  };
+  const commit = (index: number) => ({ term: 1, vote: 7n, commit: index });
+  assert.deepEqual(await rangeAfter(async () => {}), [1, 60]);
+  assert.deepEqual(await rangeAfter((wal) => wal.append([entry(61)], commit(61), true)), [1, 61]);
+  assert.deepEqual(await rangeAfter((wal) => wal.append([], commit(900), true)), [901, 900]);
+  assert.deepEqual(
+    await rangeAfter((wal) => wal.append([entry(901)], undefined, true)),
+    [901, 901],
+  );
 });
 
 const log: WalFigures = {

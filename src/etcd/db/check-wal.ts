@@ -101,6 +101,11 @@ class WalCheck {
   readonly #markers: number[] = [];
   /** True after a gap, when the next entry may have any index. */
   #isInterrupted = true;
+  /**
+   * The log as it was before a leader's snapshot, until a commit index or an entry confirms that
+   * one. Go etcd writes the marker first, and after a crash in between goes on without it.
+   */
+  #beforeSnapshot: { readonly firstIndex: number; readonly lastIndex: number } | undefined;
 
   constructor(findings: Findings) {
     this.#findings = findings;
@@ -123,6 +128,7 @@ class WalCheck {
   }
 
   figures(segments: readonly Segment[]): WalFigures {
+    this.#dropUnconfirmedSnapshot();
     const markers = this.#markers.filter((index) => index <= this.#commit);
     return {
       segments: segments.length,
@@ -141,6 +147,7 @@ class WalCheck {
         return this.#entry(decodeEntry(data).index);
       case RecordType.state:
         this.#commit = decodeHardState(data).commit;
+        if (this.#commit >= this.#lastIndex) this.#beforeSnapshot = undefined;
         return undefined;
       case RecordType.metadata:
         return this.#metadata(formatId(decodeMetadata(data).NodeID));
@@ -155,6 +162,8 @@ class WalCheck {
   }
 
   #entry(index: number): string | undefined {
+    if (index > this.#lastIndex) this.#beforeSnapshot = undefined;
+    this.#dropUnconfirmedSnapshot();
     const isGap = !this.#isInterrupted && index > this.#lastIndex + 1;
     const expected = this.#lastIndex + 1;
     if (this.#isInterrupted || isGap) this.#firstIndex = index;
@@ -165,10 +174,20 @@ class WalCheck {
 
   #snapshot(index: number): void {
     this.#markers.push(index);
+    this.#dropUnconfirmedSnapshot();
     if (index <= this.#lastIndex) return;
+    if (index > this.#commit) {
+      this.#beforeSnapshot = { firstIndex: this.#firstIndex, lastIndex: this.#lastIndex };
+    }
     // A snapshot from the leader replaces all earlier entries.
     this.#lastIndex = index;
     this.#firstIndex = index + 1;
+  }
+
+  #dropUnconfirmedSnapshot(): void {
+    if (this.#beforeSnapshot === undefined) return;
+    ({ firstIndex: this.#firstIndex, lastIndex: this.#lastIndex } = this.#beforeSnapshot);
+    this.#beforeSnapshot = undefined;
   }
 
   #metadata(memberId: string): string | undefined {

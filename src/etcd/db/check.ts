@@ -6,7 +6,8 @@ import type { Meta } from '../backend/lmdb-page.ts';
 import { nodeDisk } from '../io/node-disk.ts';
 import { openBbolt } from '../snap/bbolt-reader.ts';
 import { parseSnapFileBytes } from '../snap/snap-file.ts';
-import { checkTables, type TablesFigures } from './check-tables.ts';
+import { Wal } from '../wal/wal.ts';
+import { checkLayout, checkTables, type TablesFigures } from './check-tables.ts';
 import { checkAppliedAgainstWal, checkWal, type WalFigures } from './check-wal.ts';
 import { type DbCommand, DbRefusal, ExitCode, operand } from './command.ts';
 import { walDirFlag } from './database.ts';
@@ -64,16 +65,16 @@ export async function checkDir(
   const dir = await openStoreDir(path, walDir);
   const findings = new Findings();
   try {
-    const { file, metasFrom } = await openStateFile(dir.state, choice, findings);
-    let state: ReturnType<typeof checkState>;
+    const { file, metasFrom, isDiscarded } = await openStateFile(dir.state, choice, findings);
+    let state: StateReport;
     try {
-      state = checkState(file, findings, progress);
+      state = isDiscarded ? emptyState : checkState(file, findings, progress);
     } finally {
       file.close();
     }
     let wal: WalFigures | undefined;
     if (dir.member !== undefined) {
-      wal = await checkLog(dir.member.wal, findings);
+      wal = await checkLog(dir.member.wal, state, findings);
       if (wal !== undefined && state.tables !== undefined) {
         checkAppliedAgainstWal(state.tables, wal, findings);
       }
@@ -85,11 +86,25 @@ export async function checkDir(
   }
 }
 
-function checkState(
-  file: LmdbFile,
-  findings: Findings,
-  progress: Progress,
-): Pick<CheckReport, 'transaction' | 'structure' | 'tables' | 'previous'> {
+type StateReport = Pick<CheckReport, 'transaction' | 'structure' | 'tables' | 'previous'>;
+
+const emptyState: StateReport = {
+  transaction: 0,
+  structure: undefined,
+  tables: {
+    keys: 0,
+    deletedKeys: 0,
+    revisions: 0,
+    lastRevision: 0,
+    compactRevision: -1,
+    appliedIndex: 0,
+    appliedTerm: 0,
+    members: [],
+  },
+  previous: undefined,
+};
+
+function checkState(file: LmdbFile, findings: Findings, progress: Progress): StateReport {
   for (const problem of file.metaProblems) findings.damage('meta', { file: file.path }, problem);
   const [newest, previous] = file.metas;
   if (newest === undefined) {
@@ -99,6 +114,12 @@ function checkState(
   const isWhole = !findings.isDamaged;
   // Damaged pages are already reported, so the table checks skip them.
   const reads = new LmdbReads(file, newest, { onDamage: () => {} });
+  checkLayout(reads, findings);
+  const entries = ['index', 'index_long', 'history'].reduce(
+    (sum, table) => sum + (reads.root(table)?.entries ?? 0),
+    0,
+  );
+  progress.begin('comparing the keys', entries, 'entries');
   return {
     transaction: newest.transaction,
     structure,
@@ -113,13 +134,20 @@ function previousState(file: LmdbFile, meta: Meta): NonNullable<CheckReport['pre
   return { transaction: meta.transaction, isWhole: !findings.isDamaged };
 }
 
-async function checkLog(dir: string, findings: Findings): Promise<WalFigures | undefined> {
-  if (await nodeDisk.exists(dir)) return await checkWal(dir, nodeDisk, findings);
-  findings.damage(
-    'wal',
-    { file: dir },
-    'there is no log; if it is elsewhere, --wal-dir says where',
-  );
+async function checkLog(
+  dir: string,
+  { tables }: StateReport,
+  findings: Findings,
+): Promise<WalFigures | undefined> {
+  if (await Wal.exists(dir, nodeDisk)) return await checkWal(dir, nodeDisk, findings);
+  const elsewhere = 'if it is elsewhere, --wal-dir says where';
+  // A first start makes the store before the log, and may have failed in between.
+  if (tables?.appliedIndex === 0 && !findings.isDamaged) {
+    throw new DbRefusal(
+      `the store is empty and ${dir} has no log, as after a first start that failed; ${elsewhere}`,
+    );
+  }
+  findings.damage('wal', { file: dir }, `there is no log; ${elsewhere}`);
   return undefined;
 }
 
@@ -204,6 +232,8 @@ function checkText(report: CheckReport, verdict: string): string {
     const { pages, usedPages, freePages, leakedPages } = structure;
     const parts = `${usedPages} used, ${freePages} free, ${leakedPages} neither`;
     lines.push(`store: transaction ${report.transaction}, ${pages} pages (${parts})`);
+  } else if (tables !== undefined) {
+    lines.push('store: no checkpoint yet, so the next start fills it from the log');
   }
   if (tables !== undefined) {
     const { keys, deletedKeys, revisions, lastRevision, compactRevision } = tables;

@@ -82,6 +82,13 @@ async function maybeLock(dataDir: string): Promise<DiskLock | undefined> {
   return await lockMember(dataDir, nodeDisk);
 }
 
+type StateFile = {
+  readonly file: LmdbFile;
+  readonly metasFrom: 'file' | 'checkpoint';
+  /** True before the first checkpoint: the next start discards the file and replays the log. */
+  readonly isDiscarded: boolean;
+};
+
 /**
  * Opens the state's file with the chosen meta pages: by default the checkpoint's, which the
  * member's next start would use.
@@ -90,10 +97,11 @@ export async function openStateFile(
   state: string,
   choice: MetaChoice,
   findings: Findings,
-): Promise<{ readonly file: LmdbFile; readonly metasFrom: 'file' | 'checkpoint' }> {
+): Promise<StateFile> {
   const path = join(state, dataName);
   const checkpointPath = join(state, checkpointName);
   let metaPages: Uint8Array | undefined;
+  let isDiscarded = false;
   try {
     const checkpoint = await readCheckpoint(nodeDisk, checkpointPath);
     if (checkpoint === undefined) {
@@ -101,6 +109,7 @@ export async function openStateFile(
       findings.damage('checkpoint', { file: checkpointPath }, message);
     } else if (choice !== 'file') {
       metaPages = checkpoint.metaPages;
+      isDiscarded = metaPages === undefined;
     }
   } catch (error) {
     const cause = error instanceof Error ? (error.cause ?? error) : error;
@@ -111,7 +120,7 @@ export async function openStateFile(
     throw new DbRefusal(`${checkpointPath} has no meta pages`);
   }
   const metasFrom = metaPages === undefined ? 'file' : 'checkpoint';
-  return { file: new LmdbFile(path, metaPages), metasFrom };
+  return { file: new LmdbFile(path, metaPages), metasFrom, isDiscarded };
 }
 
 export function parseMetaChoice(text: string): MetaChoice {
