@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { humanBytes } from '../../base/human-bytes.ts';
-import { hasSpace, quotaNotices } from './quota.ts';
+import { hasSpace, quotaAfterConversion, quotaNotices } from './quota.ts';
 
 test('a full store accepts requests that cost nothing', () => {
   assert.ok(hasSpace(100, 0, 100));
@@ -9,6 +9,20 @@ test('a full store accepts requests that cost nothing', () => {
   assert.ok(!hasSpace(99, 1, 100));
   assert.ok(hasSpace(98, 1, 100));
   assert.ok(hasSpace(1e18, 1e18, undefined));
+});
+
+test('a conversion from etcd needs a larger quota only if it has used up the room', () => {
+  const needed = (etcd: number, own: number, quota = 100): number | undefined => {
+    const bytes = quotaAfterConversion(etcd * 2 ** 20, own * 2 ** 20, quota * 2 ** 20);
+    return bytes && bytes / 2 ** 20;
+  };
+  assert.deepEqual(
+    [needed(60, 90), needed(99, 98), needed(100, 150)],
+    [undefined, undefined, undefined],
+  );
+  assert.deepEqual([needed(64, 96), needed(99, 120)], [150, 150]);
+  assert.deepEqual([needed(64, 96, 150), needed(99, 120, 150)], [undefined, undefined]);
+  assert.equal(quotaAfterConversion(1, 1e12, undefined), undefined);
 });
 
 for (const [setting, notices] of [

@@ -32,6 +32,28 @@ export function hasSpace(sizeBytes: number, cost: number, quotaBytes: number | u
   return quotaBytes === undefined || cost === 0 || sizeBytes + cost < quotaBytes;
 }
 
+const mebibyte = 1024 * 1024;
+
+/** A quota to suggest, in whole MiB, of which the store fills `share` and at most four fifths. */
+export function quotaWithRoom(sizeBytes: number, share = 1): number {
+  return Math.ceil(sizeBytes / Math.min(share, 0.8) / mebibyte) * mebibyte;
+}
+
+/**
+ * The quota that a store needs after its conversion from etcd; undefined if the present one will
+ * do. It will if a twentieth of it stays free or the store has not grown. A database that was full
+ * under etcd already is converted as it is, so that it can be compacted.
+ */
+export function quotaAfterConversion(
+  etcdBytes: number,
+  ownBytes: number,
+  quotaBytes: number | undefined,
+): number | undefined {
+  if (quotaBytes === undefined || etcdBytes >= quotaBytes) return undefined;
+  if (ownBytes <= Math.max(etcdBytes, 0.95 * quotaBytes)) return undefined;
+  return quotaWithRoom(ownBytes, etcdBytes / quotaBytes);
+}
+
 export type QuotaNotice = {
   readonly level: 'info' | 'warn';
   readonly message: string;

@@ -1,5 +1,6 @@
 import { broken } from '../../base/assert.ts';
 import { emptyBytes } from '../../base/bytes.ts';
+import type { Log } from '../../base/log.ts';
 import { hasSpace, leaseGrantCost, putCost, txnCost } from '../alarm/quota.ts';
 import { limits } from '../config/limits.ts';
 import { EtcdError, StatusError } from '../errors.ts';
@@ -15,16 +16,13 @@ import {
   type PutRequest,
   type TxnRequest,
 } from '../proto/generated/etcdserverpb.ts';
-import {
-  type ConfChange,
-  decodeConfChange,
-  type Entry,
-  EntryType,
-} from '../proto/generated/raftpb.ts';
+import { type ConfChange, type Entry, EntryType } from '../proto/generated/raftpb.ts';
+import { requestKindOf } from '../proto/request-kind.ts';
 import { type RequestTiming, untimed } from '../timing/timing.ts';
 import { type Applied, readApplied, writeApplied } from './applied-index.ts';
 import { checkProposer } from './auth.ts';
 import { ApplyContext } from './context.ts';
+import { confChangeIn, requestIn, UnreadableEntryError } from './entry-request.ts';
 import { KeysAhead } from './keys-ahead.ts';
 import { applyRequest, type RequestEffect } from './request.ts';
 import type { State } from './state.ts';
@@ -82,6 +80,7 @@ export type ApplierOptions = {
   readonly quotaBytes: number | undefined;
   /** Defaults to `limits.answerBytesMax`. */
   readonly answerBytesMax?: number;
+  readonly log?: Log;
 };
 
 /** A fully decoded client request; exactly one field is set. */
@@ -112,6 +111,7 @@ export class Applier {
   readonly #state: State;
   readonly #options: ApplierOptions;
   #applied: Applied;
+  #hasMetV2Write = false;
   /** Reused for every request that this member proposed. */
   readonly #own: { -readonly [K in keyof InternalRaftRequest]: InternalRaftRequest[K] } =
     decodeInternalRaftRequest(emptyBytes);
@@ -144,8 +144,8 @@ export class Applier {
   /**
    * Applies committed entries in order in one backend transaction, which also stores the applied
    * index and term: after a crash an entry is applied entirely or not at all. A rejected request
-   * becomes its entry's outcome; any other error (undecodable bytes, a failing disk) is thrown and
-   * the member must stop. `ownRequest` saves decoding entries that this member proposed. The
+   * becomes its entry's outcome; any other error (an unreadable entry, a failing disk) is thrown
+   * and the member must stop. `ownRequest` saves decoding entries that this member proposed. The
    * batch ends early once it has changed many keys; the caller applies the rest later.
    */
   applyBatch(
@@ -193,7 +193,7 @@ export class Applier {
       return applied;
     }
     if (entry.type !== EntryType.EntryNormal) {
-      throw broken(`entry ${entry.index} has type ${entry.type}`);
+      throw new UnreadableEntryError(entry, `it has type ${entry.type}`);
     }
     const own = batch.ownRequest(entry);
     if (entry.data.length === 0) {
@@ -204,12 +204,27 @@ export class Applier {
       this.#own.txn = own.request.txn;
       this.#applyRequest(batch, this.#own, applied);
     } else {
-      const request = decodeInternalRaftRequest(entry.data);
+      const request = requestIn(entry);
+      if (request === 'v2-write') this.#warnOfV2Write(entry);
+      if (typeof request === 'string') return applied;
+      if (requestKindOf(request) === undefined) {
+        throw new UnreadableEntryError(entry, 'its request is of an unknown kind');
+      }
       const id = request.ID !== 0n ? request.ID : (request.header?.ID ?? 0n);
       if (id !== 0n && batch.isAwaited(id)) applied.requestId = id;
       this.#applyRequest(batch, request, applied);
     }
     return applied;
+  }
+
+  /** etcd 3.6 stops here. That would let one v2 client of a 3.5 member end all of ours for good. */
+  #warnOfV2Write({ index }: Entry): void {
+    if (this.#hasMetV2Write) return;
+    this.#hasMetV2Write = true;
+    this.#options.log?.warn(
+      "a client writes through etcd's v2 API; etcd-ts neither keeps nor serves those keys",
+      { index },
+    );
   }
 
   #applyRequest(batch: Batch, request: InternalRaftRequest, applied: AppliedEntry): void {
@@ -267,7 +282,7 @@ export class Applier {
 
   /** A rejected change is still passed to raft, as a no-op, because raft is waiting for it. */
   #applyConfChange({ context, isAwaited }: Batch, entry: Entry, applied: AppliedEntry): void {
-    const change = decodeConfChange(entry.data);
+    const change = confChangeIn(entry);
     const { membership, store } = this.#state;
     if (change.id !== 0n && isAwaited(change.id)) applied.requestId = change.id;
     try {
@@ -283,8 +298,12 @@ export class Applier {
     applied.membersChanged = true;
   }
 
+  /** Only a voter raises it: a member that is still joining must not stop the cluster's writes. */
   #alarmToRaise(): AlarmRequest | undefined {
-    if (this.#state.alarms.has(AlarmType.NOSPACE)) return undefined;
+    const { alarms, membership } = this.#state;
+    if (alarms.has(AlarmType.NOSPACE)) return undefined;
+    const { voters } = membership.confState();
+    if (voters.length > 0 && !voters.includes(this.#options.memberId)) return undefined;
     return {
       action: AlarmRequest_AlarmAction.ACTIVATE,
       memberID: this.#options.memberId,

@@ -1,12 +1,12 @@
 import { type KeyRange, keyRange } from '../mvcc/read-point.ts';
 import {
   Compare_CompareTarget,
-  decodeInternalRaftRequest,
   type InternalRaftRequest,
   type RequestOp,
   type TxnRequest,
 } from '../proto/generated/etcdserverpb.ts';
-import { type Entry, EntryType } from '../proto/generated/raftpb.ts';
+import type { Entry } from '../proto/generated/raftpb.ts';
+import { maybeRequestIn } from './entry-request.ts';
 
 /** The keys that entries will read, including both branches of each transaction. */
 export class KeysAhead {
@@ -17,9 +17,9 @@ export class KeysAhead {
   readonly leases: bigint[] = [];
 
   constructor(entries: readonly Entry[]) {
-    for (const { type, data } of entries) {
-      if (type !== EntryType.EntryNormal || data.length === 0) continue;
-      this.#addRequest(decodeInternalRaftRequest(data));
+    for (const entry of entries) {
+      const request = maybeRequestIn(entry);
+      if (request !== undefined) this.#addRequest(request);
     }
   }
 

@@ -145,6 +145,8 @@ test('a member joins if the reachable peers report no newer cluster version', as
   }
   assert.equal(await join({ versions: ['3.7.0', '3.8.0'] }), 'it runs version 3.8.0');
   assert.equal(await join({ versions: ['2.3.0'] }), 'it runs version 2.3.0');
+  assert.equal(await join({ versions: ['3.5.0'] }), 'fits');
+  assert.match(await join({ versions: ['3.4.0'] }), /3\.4\.0; upgrade it to etcd 3\.5 first/);
   assert.equal(await join({ versions: ['4.0.0'] }), 'it runs version 4.0.0');
 });
 

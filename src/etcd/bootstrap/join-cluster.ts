@@ -7,6 +7,7 @@ import {
   type EtcdVersion,
   maybeParseVersion,
   oldestClusterVersion,
+  oldestPeerVersion,
   versionText,
 } from '../membership/etcd-version.ts';
 import type { Member } from '../membership/member.ts';
@@ -136,10 +137,20 @@ export async function checkVersions(
     const range = allowedVersions(ownVersion, await isDowngrading(others, log, ask));
     const unfit = versions.find((version) => !isWithin(range, version));
     if (unfit !== undefined) throw incompatible(`it runs version ${versionText(unfit)}`);
+    const old = versions.find(isOfOldEtcd);
+    if (old !== undefined) {
+      throw incompatible(`it runs version ${versionText(old)}; upgrade it to etcd 3.5 first`);
+    }
     if (versions.length > 0) return;
     if (attempt === VERSION_ATTEMPTS_MAX) throw incompatible('no member names its version');
     await ask.pause();
   }
+}
+
+/** Such servers stop at the entry that publishes our client URLs. 3.0 means "not known yet". */
+function isOfOldEtcd(version: EtcdVersion): boolean {
+  const isKnown = compareVersions(version, oldestClusterVersion) > 0;
+  return isKnown && compareVersions(version, oldestPeerVersion) < 0;
 }
 
 function incompatible(why: string): Error {

@@ -2,8 +2,8 @@ import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import type { Log } from '../../base/log.ts';
+import { maybeRequestIn } from '../apply/entry-request.ts';
 import { type Disk, readWholeFile, replaceFile } from '../io/disk.ts';
-import { decodeInternalRaftRequest } from '../proto/generated/etcdserverpb.ts';
 import { type Entry, EntryType } from '../proto/generated/raftpb.ts';
 import { type RequestKind, requestKindOf } from '../proto/request-kind.ts';
 import { segmentsAmong } from '../wal/segment.ts';
@@ -121,14 +121,9 @@ const writes: readonly (RequestKind | undefined)[] = [
   'AuthRoleRevokePermission',
 ];
 
-function isWrite({ type, data }: Entry): boolean {
-  if (type !== EntryType.EntryNormal) return true;
-  try {
-    return writes.includes(requestKindOf(decodeInternalRaftRequest(data)));
-  } catch {
-    // etcd 3.5 publishes a member's client URLs in a different format.
-    return false;
-  }
+function isWrite(entry: Entry): boolean {
+  if (entry.type !== EntryType.EntryNormal) return true;
+  return writes.includes(requestKindOf(maybeRequestIn(entry) ?? {}));
 }
 
 async function filesOf(disk: Disk, member: string): Promise<string> {

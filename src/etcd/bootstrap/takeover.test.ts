@@ -9,6 +9,7 @@ import { CrashError, CrashingDisk } from '../../../test/support/storage/crashing
 import { type EtcdDataDir, makeEtcdDataDir } from '../../../test/support/storage/etcd-data-dir.ts';
 import { loggingDisk } from '../../../test/support/storage/logging-disk.ts';
 import { utf8Text } from '../../base/bytes.ts';
+import { messageWithCauses } from '../../base/error-text.ts';
 import { silentLog } from '../../base/log.ts';
 import { seededRandom } from '../../base/random.ts';
 import { withStoppedMember } from '../db/stopped-member.ts';
@@ -125,6 +126,32 @@ test('the rollback to etcd 3.6 is explained, even if only the log names the vers
   const downgrade = /too: etcdctl downgrade enable 3\.6 while .* stop it, etcd-ts db export /;
   assert.match(await wayBackTo('3.6.0'), downgrade);
   assert.match(await wayBackTo('3.5.0'), /too: etcd-ts db export /);
+});
+
+test('data that outgrows its quota is left to etcd, and the quota that is named is enough', async (t) => {
+  const dir = new DataDir(folder(t), '');
+  await makeEtcdDataDir({ dataDir: dir.root, keys: 4_000 });
+  const files = filesOf(dir.root);
+  const takeOverWith = (quotaBytes: number): Promise<void> =>
+    takeOverEtcd({
+      dir,
+      disk: nodeDisk,
+      clock: new ManualClock(),
+      log: silentLog,
+      ...options,
+      quotaBytes,
+    });
+  const refusal = await takeOverWith(readFileSync(dir.etcdDatabase).length + 1).then(
+    () => 'taken over',
+    messageWithCauses,
+  );
+  const needed = /left as it is: .* --quota-backend-bytes=(\d+) or more/.exec(refusal)?.[1];
+  assert.ok(needed !== undefined, refusal);
+  assert.deepEqual(filesOf(dir.root), files);
+  assert.deepEqual(readdirSync(dir.root), ['member']);
+  assert.equal(await dir.hasState(nodeDisk), false);
+  await takeOverWith(Number(needed));
+  assert.equal((await keysOf(dir)).length, 4_000);
 });
 
 test('what cannot be taken over is left as it was', async (t) => {

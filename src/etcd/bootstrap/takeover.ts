@@ -26,6 +26,8 @@ type TakeoverOptions = {
   readonly clock: Clock;
   readonly log: Log;
   readonly electionTimeoutMs: number;
+  readonly quotaBytes?: number | undefined;
+  readonly holdsClusterVersion?: boolean;
   /** Free space of the file system. Tests replace it. */
   readonly freeBytes?: (path: string) => Promise<number>;
 };
@@ -102,6 +104,7 @@ async function fill(options: TakeoverOptions): Promise<void> {
     walDir: dir.wal,
     walDirFlag: '--wal-dir',
     leaseTtlSecondsMin: leaseTtlSecondsMin(options.electionTimeoutMs),
+    quotaBytes: options.quotaBytes,
     log,
     progress: loggedProgress(clock, log),
   };
@@ -150,21 +153,26 @@ function causesOf(error: unknown): readonly unknown[] {
 type TakenOver = { readonly members: number; readonly clusterVersion: string | undefined };
 
 function tellWayBack(
-  { dir, log }: TakeoverOptions,
+  { dir, log, holdsClusterVersion = false }: TakeoverOptions,
   kept: string,
   { members, clusterVersion }: TakenOver,
 ): void {
   // etcd 3.6 refuses data of 3.7.
   const first =
-    clusterVersion === '3.6.0'
+    clusterVersion === '3.6.0' && !holdsClusterVersion
       ? 'etcdctl downgrade enable 3.6 while this member runs, then stop it, '
+      : '';
+  const until =
+    ['3.5.0', '3.6.0'].includes(clusterVersion ?? '') && !holdsClusterVersion
+      ? `, while the cluster's version is ${clusterVersion}: it rises when the last member of ` +
+        'etcd has gone, unless a member runs with --hold-cluster-version'
       : '';
   const wayBack =
     members <= 1
       ? `stop this member and start etcd with --data-dir=${kept}, without --wal-dir: it has what ` +
         'was there until now. To keep what is written from now on, too: ' +
         `${first}etcd-ts db export ${dir.root} FILE, then etcdutl snapshot restore FILE`
-      : 'remove this member from the cluster and add it again with an empty data directory';
+      : `remove this member from the cluster and add it again with an empty data directory${until}`;
   log.warn("etcd's own files are kept as they were; they take room until they are removed", {
     kept,
     'to-remove-them': `rm -r ${kept}`,

@@ -83,6 +83,7 @@ export type Config = {
   readonly watchProgressNotifyIntervalMs: number;
   readonly warningApplyDurationMs: number;
   readonly downgradeCheckMs: number;
+  readonly holdsClusterVersion: boolean;
   /** The interval between full corruption checks; 0 disables them. */
   readonly corruptCheckMs: number;
   readonly compactHashCheckMs: number;
@@ -363,7 +364,7 @@ function freeze(
     ...readCompactionBatch(settings),
     watchProgressNotifyIntervalMs: settings.number('watch-progress-notify-interval'),
     warningApplyDurationMs: settings.number('warning-apply-duration'),
-    downgradeCheckMs: settings.number('downgrade-check-time'),
+    ...readVersionSettings(settings),
     corruptCheckMs: settings.number('corrupt-check-time'),
     compactHashCheckMs: settings.number('compact-hash-check-time'),
     gates: readGates(settings.text('feature-gates')),
@@ -377,6 +378,15 @@ function freeze(
     auth,
     log,
   } satisfies Config);
+}
+
+function readVersionSettings(
+  settings: Settings,
+): Pick<Config, 'downgradeCheckMs' | 'holdsClusterVersion'> {
+  return {
+    downgradeCheckMs: settings.number('downgrade-check-time'),
+    holdsClusterVersion: settings.flag('hold-cluster-version'),
+  };
 }
 
 /** As in etcd, gRPC-Go's defaults apply unless both the ping interval and timeout are set. */

@@ -273,6 +273,12 @@ export const flagTable: readonly Flag[] = [
     '5s',
     'Interval between checks for a finished downgrade. 0: never.',
   ),
+  features(
+    'hold-cluster-version',
+    'bool',
+    'false',
+    "Keep the cluster's version from rising, so that etcd 3.5 or 3.6 can join again.",
+  ),
   logging(
     'warning-unary-request-duration',
     'duration',

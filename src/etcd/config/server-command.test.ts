@@ -84,6 +84,7 @@ test("the defaults match etcd's", () => {
     watchProgressNotifyIntervalMs: 600_000,
     warningApplyDurationMs: 100,
     downgradeCheckMs: 5_000,
+    holdsClusterVersion: false,
     corruptCheckMs: 0,
     compactHashCheckMs: 60_000,
     gates: readGates(''),

@@ -88,7 +88,7 @@ export class SnapshotExchange {
     const index = snapshot.metadata?.index ?? 0;
     const { owner, state, hub, policy, log } = this.#options;
     // Watchers that are catching up read the store in every turn: move them before it is closed.
-    const position = await state.install(index, () => hub.restored(state.current.store));
+    const position = await state.install(index, () => hub.restored(state.current.store), snapshot);
     // The leader may have been compacting. The next compaction starts where that one is to end, so
     // without this the old versions would outlive their tombstones, and deleted keys would return.
     state.current.store.resumeCompaction()?.catch((error: unknown) => owner.fail(error));

@@ -2,14 +2,13 @@ import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Log } from '../../base/log.ts';
 import { noProgress, type Progress } from '../../base/progress.ts';
+import { quotaAfterConversion } from '../alarm/quota.ts';
 import { readApplied } from '../apply/applied-index.ts';
 import type { LmdbBackend } from '../backend/lmdb-backend.ts';
 import { stateFolderName } from '../bootstrap/data-dir.ts';
 import { copyFile } from '../io/copy-file.ts';
 import { nodeDisk } from '../io/node-disk.ts';
-import { compareVersions, type EtcdVersion } from '../membership/etcd-version.ts';
 import { Membership } from '../membership/membership.ts';
-import { readStorageVersion } from '../membership/storage-version.ts';
 import { decodeMetadata } from '../proto/generated/etcdserverpb.ts';
 import { formatId } from '../proto/ids.ts';
 import { segmentsAmong } from '../wal/segment.ts';
@@ -22,9 +21,6 @@ import { fillState } from './fill-state.ts';
 import { withProgress } from './import-progress.ts';
 import { mendMembers } from './mend-members.ts';
 import { readTail, replayLog } from './replay-log.ts';
-
-/** The first etcd version that reads the cluster's members from its database. */
-const firstWithGoodMembers: EtcdVersion = { major: 3, minor: 6 };
 
 export type Imported = {
   readonly memberId: bigint;
@@ -48,6 +44,8 @@ export type EtcdSource = {
   readonly leaseTtlSecondsMin: number;
   readonly log: Log;
   readonly progress?: Progress;
+  /** The member's quota, if it is known and limited. */
+  readonly quotaBytes?: number | undefined;
 };
 
 /**
@@ -74,13 +72,27 @@ export async function importEtcd(source: EtcdSource, target: ImportTarget): Prom
   const imported = await withBbolt(database, async (file) => {
     const options = { path: target.statePath(index), disk: nodeDisk, log: source.log };
     const buckets = withProgress(file, file, source.progress ?? noProgress);
-    return await fillState(options, buckets, (backend) => replay(source, backend, walDir));
+    return await fillState(options, buckets, async (backend) => {
+      const replayed = await replay(source, backend, walDir);
+      checkQuota(file.sizeBytes, backend.sizeInUseBytes(), source.quotaBytes);
+      return replayed;
+    });
   });
   await refuseRunning(source.dataDir, files);
   if ((await fingerprint(files)) !== before) {
     throw new DbRefusal(`${source.dataDir} changed while it was read: stop its member first`);
   }
   return imported;
+}
+
+function checkQuota(etcdBytes: number, ownBytes: number, quotaBytes: number | undefined): void {
+  const needed = quotaAfterConversion(etcdBytes, ownBytes, quotaBytes);
+  if (needed === undefined) return;
+  throw new DbRefusal(
+    `its ${etcdBytes} bytes take ${ownBytes} in the store of etcd-ts, which leaves too little of ` +
+      `the quota of ${quotaBytes} for writes: start with --quota-backend-bytes=${needed} or more, ` +
+      'or compact with etcd first',
+  );
 }
 
 async function segmentsOf(walDir: string, flag: string): Promise<readonly string[]> {
@@ -138,10 +150,7 @@ async function replay(
   backend: LmdbBackend,
   walDir: string,
 ): Promise<Imported> {
-  const version = readStorageVersion(backend.latest);
-  if (version !== undefined && compareVersions(version, firstWithGoodMembers) < 0) {
-    await mendMembers({ dataDir, walDir, log }, backend);
-  }
+  await mendMembers({ dataDir, walDir, log }, backend);
   const tail = await readTail(walDir, readApplied(backend.latest), nodeDisk);
   await replayLog(backend, tail, leaseTtlSecondsMin);
   const { NodeID: memberId, ClusterID: clusterId } = decodeMetadata(tail.metadata);
@@ -149,6 +158,13 @@ async function replay(
   if (membership.isRemoved(memberId)) {
     throw new DbRefusal(`member ${formatId(memberId)} was removed from its cluster`);
   }
-  const revision = newestRevision(backend);
-  return { memberId, clusterId, revision, appliedIndex: readApplied(backend.latest).index };
+  const appliedIndex = readApplied(backend.latest).index;
+  if (appliedIndex > 0 && membership.confState().voters.length === 0) {
+    throw new DbRefusal(
+      `neither the database nor the log in ${dataDir} names a voting member, so it could never ` +
+        `serve: make a new cluster of its data with etcd-ts db restore --skip-hash-check ` +
+        join(dataDir, 'member', 'snap', 'db'),
+    );
+  }
+  return { memberId, clusterId, revision: newestRevision(backend), appliedIndex };
 }

@@ -1,27 +1,31 @@
 import { join } from 'node:path';
-import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import type { Log } from '../../base/log.ts';
-import { readApplied } from '../apply/applied-index.ts';
+import { readApplied, writeApplied } from '../apply/applied-index.ts';
+import { confChangeIn, maybeRequestIn } from '../apply/entry-request.ts';
+import type { ReadTxn } from '../backend/backend.ts';
 import type { LmdbBackend } from '../backend/lmdb-backend.ts';
+import { EtcdError } from '../errors.ts';
 import { readWholeFile } from '../io/disk.ts';
 import { nodeDisk } from '../io/node-disk.ts';
-import { idHex } from '../membership/member.ts';
-import { memberJson, parseMemberJson } from '../membership/member-json.ts';
-import { Membership } from '../membership/membership.ts';
 import {
-  ConfChangeType,
-  type ConfState,
-  decodeConfChange,
-  type Entry,
-} from '../proto/generated/raftpb.ts';
+  compareVersions,
+  type EtcdVersion,
+  maybeParseVersion,
+} from '../membership/etcd-version.ts';
+import { Membership, type MembershipWriter } from '../membership/membership.ts';
+import { trueRoster } from '../membership/roster.ts';
+import { readStorageVersion } from '../membership/storage-version.ts';
+import { ConfChangeType, type Entry, EntryType, type Snapshot } from '../proto/generated/raftpb.ts';
 import type { Snapshot as WalSnapshot } from '../proto/generated/walpb.ts';
-import { formatId } from '../proto/ids.ts';
 import { parseSnapFileBytes, snapFileName } from '../snap/snap-file.ts';
+import { takeMembers, treeOf } from '../state/snapshot-members.ts';
 import { Wal } from '../wal/wal.ts';
 
-type Role = 'voter' | 'learner';
-const confChangeEntry = 1;
+/** The first etcd version that reads the cluster's members from its database. */
+const firstWithGoodMembers: EtcdVersion = { major: 3, minor: 6 };
 const beginning: WalSnapshot = { index: 0, term: 0, confState: undefined };
+const nobody = { members: [], removed: [] };
+const nowhere: MembershipWriter = { put: () => {}, delete: () => {} };
 
 type LogSource = {
   readonly dataDir: string;
@@ -30,77 +34,82 @@ type LogSource = {
 };
 
 /**
- * Corrects the member list from raft's configuration: that of the log's newest snapshot, plus later
- * changes. Until 3.5.19 etcd wrote a learner's promotion only to its v2 store, and some of its
- * tools left removed members in the v3 store. 3.5 reads the v2 store and is unaffected, but
- * trusting the v3 store would leave voters out of the quorum.
+ * Corrects the member list in a stopped etcd's database the way etcd 3.5 finds it at a start: from
+ * its newest snapshot file and the log after it (see membership/roster.ts). A restored directory
+ * gets the same whatever its version, because etcdctl 3.4 puts no members into the database.
  */
 export async function mendMembers(source: LogSource, backend: LmdbBackend): Promise<void> {
-  const roles = await rolesAt(source, readApplied(backend.latest).index);
-  if (roles === undefined) {
-    source.log.warn('the log of etcd does not list the voters: using those in its database');
-    return;
-  }
-  for (const member of Membership.load(backend.latest).members()) {
-    const role = roles.get(member.id);
-    const key = utf8Bytes(idHex(member.id));
-    const fields = { 'member-id': formatId(member.id), name: member.name };
-    if (role === undefined) {
-      source.log.warn('etcd 3.5 left a removed member in its database; it is left out', fields);
-      backend.write((txn) => {
-        txn.delete('members', key);
-        txn.put('members_removed', key, utf8Bytes('removed'));
-      });
-    } else if (member.isLearner !== (role === 'learner')) {
-      source.log.warn('etcd 3.5 stored the wrong role for a member', { ...fields, role });
-      const mended = { ...member, isLearner: role === 'learner' };
-      backend.write((txn) => txn.put('members', key, utf8Bytes(memberJson(mended))));
-    }
-  }
-}
-
-/** The roles in raft's configuration when this entry of the log had been applied. */
-async function rolesAt(
-  source: LogSource,
-  index: number,
-): Promise<ReadonlyMap<bigint, Role> | undefined> {
-  const { walDir } = source;
+  const { walDir, log } = source;
+  const { index } = readApplied(backend.latest);
   const markers = await Wal.readSnapshots(walDir, index, nodeDisk);
   const marker = markers.findLast((found) => found.index <= index) ?? beginning;
-  const roles = new Map<bigint, Role>();
-  if (marker.index > 0) {
-    const confState = await confStateOf(source, marker);
-    if (confState === undefined) return undefined;
-    for (const id of confState.voters) roles.set(id, 'voter');
-    for (const id of confState.learners) roles.set(id, 'learner');
+  const isRestored = marker.index === index && marker.term === 1;
+  // etcdctl 3.4 also leaves the term of the former cluster.
+  if (isRestored) backend.write((txn) => writeApplied(txn, { index, term: marker.term }));
+  else if (!mayBeOfOldEtcd(backend.latest)) return;
+  const membership = await membershipAt(source, marker, backend.latest);
+  if (membership !== undefined) {
+    const { entries } = await Wal.read(walDir, marker, nodeDisk);
+    const stored = Membership.load(backend.latest);
+    for (const entry of entries) if (entry.index <= index) replay(membership, entry, stored);
   }
-  const { entries } = await Wal.read(walDir, marker, nodeDisk);
-  for (const entry of entries) if (entry.index <= index) change(roles, entry);
-  return [...roles.values()].includes('voter') ? roles : undefined;
+  if (membership !== undefined && membership.confState().voters.length > 0) {
+    takeMembers(backend, membership.roster(), membership.confState(), log);
+  } else if (index > 0) {
+    log.warn('the log of etcd does not list the voters: using those in its database');
+  }
 }
 
-/** Markers of etcd 3.4 have no configuration, so it is read from their snapshot file. */
-async function confStateOf(
+/** etcd 3.5 keeps the storage version of a newer server's snapshot, so both versions count. */
+function mayBeOfOldEtcd(txn: ReadTxn): boolean {
+  const cluster = maybeParseVersion(Membership.load(txn).clusterVersion ?? '');
+  return [readStorageVersion(txn), cluster].some(
+    (version) => version !== undefined && compareVersions(version, firstWithGoodMembers) < 0,
+  );
+}
+
+async function membershipAt(
+  source: LogSource,
+  marker: WalSnapshot,
+  txn: ReadTxn,
+): Promise<Membership | undefined> {
+  if (marker.index === 0) return Membership.of(nobody);
+  const snapshot = await maybeReadSnapshot(source, marker);
+  // Markers of etcd 3.4 have no configuration.
+  const confState = [marker.confState, snapshot?.metadata?.confState].find(
+    (found) => found !== undefined && found.voters.length > 0,
+  );
+  if (confState === undefined) return undefined;
+  const tree = snapshot && treeOf(snapshot, source.log);
+  // The database is ahead of the marker, so its removals must not count yet.
+  const { members } = trueRoster(Membership.load(txn).roster(), tree, confState);
+  return Membership.of({ members, removed: tree?.removed ?? [] });
+}
+
+async function maybeReadSnapshot(
   { dataDir }: LogSource,
-  { index, term, confState }: WalSnapshot,
-): Promise<ConfState | undefined> {
-  if (confState !== undefined && confState.voters.length > 0) return confState;
+  { index, term }: WalSnapshot,
+): Promise<Snapshot | undefined> {
   const path = join(dataDir, 'member', 'snap', snapFileName(term, index));
   if (!(await nodeDisk.exists(path))) return undefined;
   const parsed = parseSnapFileBytes(await readWholeFile(nodeDisk, path));
-  return 'reason' in parsed ? undefined : parsed.snapshot.metadata?.confState;
+  return 'reason' in parsed ? undefined : parsed.snapshot;
 }
 
-/** Applies a configuration change as raft does. Changes that etcd rejected have no effect. */
-function change(roles: Map<bigint, Role>, entry: Entry): void {
-  if (entry.type !== confChangeEntry || entry.data.length === 0) return;
-  const { type, nodeId, context } = decodeConfChange(entry.data);
-  const known = roles.get(nodeId);
-  const isPromotion = context.length > 0 && parseMemberJson(utf8Text(context)).isPromote;
-  if (type === ConfChangeType.ConfChangeRemoveNode) roles.delete(nodeId);
-  else if (type === ConfChangeType.ConfChangeAddNode) {
-    if (isPromotion ? known === 'learner' : known === undefined) roles.set(nodeId, 'voter');
-  } else if (type === ConfChangeType.ConfChangeAddLearnerNode && known === undefined) {
-    roles.set(nodeId, 'learner');
+/** Changes that etcd rejected are rejected here, too. */
+function replay(membership: Membership, entry: Entry, stored: Membership): void {
+  const published = maybeRequestIn(entry)?.clusterMemberAttrSet;
+  if (published?.memberAttributes !== undefined) {
+    membership.setAttributes(nowhere, published.memberID, published.memberAttributes);
+  }
+  if (entry.type !== EntryType.EntryConfChange || entry.data.length === 0) return;
+  const change = confChangeIn(entry);
+  // etcd's limit on learners is unknown here, but it stores every learner that it accepts.
+  const isStored = stored.member(change.nodeId) !== undefined || stored.isRemoved(change.nodeId);
+  if (change.type === ConfChangeType.ConfChangeAddLearnerNode && !isStored) return;
+  try {
+    membership.apply(nowhere, change);
+  } catch (error) {
+    if (!(error instanceof EtcdError)) throw error;
   }
 }

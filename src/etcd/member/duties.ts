@@ -5,7 +5,7 @@ import { CorruptionChecker } from '../leader/corruption-checker.ts';
 import { CorruptionMonitor } from '../leader/corruption-monitor.ts';
 import { LeaderDuties, type Leadership } from '../leader/leader-duties.ts';
 import { VersionMonitor } from '../leader/version-monitor.ts';
-import { versionText } from '../membership/etcd-version.ts';
+import { versionForPeers, versionText } from '../membership/etcd-version.ts';
 import type { Member } from '../membership/member.ts';
 import { isStorageBehind, moveStorageVersion } from '../membership/storage-version.ts';
 import { serverVersions } from '../peer/peer-client.ts';
@@ -61,14 +61,23 @@ function createLeaderDuties(member: OpenedMember, replicatedLog: ReplicatedLog):
 function createVersionMonitor(member: OpenedMember, replicatedLog: ReplicatedLog): VersionMonitor {
   const { config, boot, state, security } = member;
   const log = member.log.child('version');
+  const clusterVersion = (): string | undefined => state.current.membership.clusterVersion;
+  if (config.holdsClusterVersion) {
+    log.info("holding the cluster's version until no member runs with --hold-cluster-version", {
+      'cluster-version': clusterVersion() ?? 'not_decided',
+    });
+  }
   return new VersionMonitor({
     ...leadershipOf(member, replicatedLog),
     clock: systemClock,
     log,
     downgradeCheckMs: config.downgradeCheckMs,
-    serverVersions: () =>
-      serverVersions(boot.memberId, replicatedLog.members(), security.dialer, systemClock),
-    clusterVersion: () => state.current.membership.clusterVersion,
+    serverVersions: () => {
+      const version = versionForPeers(config.holdsClusterVersion, clusterVersion());
+      const self = { id: boot.memberId, version };
+      return serverVersions(self, replicatedLog.members(), security.dialer, systemClock);
+    },
+    clusterVersion,
     downgrade: () => state.current.membership.downgrade,
     followClusterVersion: (cluster) => {
       const { backend } = state.current;

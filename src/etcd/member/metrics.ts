@@ -69,10 +69,11 @@ function sampleServer(
     server.alarms.set({ server_id: formatId(memberID), alarm_type: name }, 1);
   }
   network.knownPeers.reset();
-  for (const { id } of membership.members()) {
-    if (id === loop.memberId) continue;
-    network.knownPeers.set({ Local: formatId(loop.memberId), Remote: formatId(id) }, 1);
-  }
+  const setKnown = (id: bigint, value: number): void =>
+    network.knownPeers.set({ Local: formatId(loop.memberId), Remote: formatId(id) }, value);
+  // As in etcd, a member counts itself.
+  for (const { id } of membership.members()) setKnown(id, 1);
+  for (const id of membership.removedIds()) setKnown(id, 0);
 }
 
 function sampleStore(metrics: EtcdMetrics, state: LiveState, hub: WatchHub): void {

@@ -52,9 +52,9 @@ export async function openMember(config: Config, log: Log): Promise<OpenedMember
   await tryPortsAtFirst(config, dir, nodeDisk);
   await nodeDisk.makeDir(join(dir.root, 'member'));
   const lock = await nodeDisk.lock(join(dir.root, 'member', 'lock'));
-  const { electionTimeoutMs } = config;
+  const { electionTimeoutMs, quotaBytes, holdsClusterVersion } = config;
   const takeover = { dir, disk: nodeDisk, clock: systemClock, log: log.child('takeover') };
-  await takeOverEtcd({ ...takeover, electionTimeoutMs });
+  await takeOverEtcd({ ...takeover, electionTimeoutMs, quotaBytes, holdsClusterVersion });
   const isForced = await isToBeForced(dir, config.forceNewClusterOnce, log.child('boot'));
   const metrics = new EtcdMetrics({ isExtensive: config.metrics === 'extensive' });
   const storage = await StorageWatch.open({

@@ -8,6 +8,7 @@ import { peerDialTimeoutMs } from '../config/config.ts';
 import type { ConsensusLoop } from '../consensus/loop.ts';
 import type { ReplicatedLog } from '../consensus/replicated-log.ts';
 import { EtcdError } from '../errors.ts';
+import { versionForPeers } from '../membership/etcd-version.ts';
 import type { Member } from '../membership/member.ts';
 import { HttpPeerTransport } from '../peer/http-transport.ts';
 import type {
@@ -71,12 +72,14 @@ class MemberPeerHandlers implements PeerHandlers {
   readonly #state: LiveState;
   readonly #log: Log;
   readonly #owner: PortOwner;
+  readonly #holdsVersion: boolean;
 
-  constructor({ boot, state, log }: OpenedMember, owner: PortOwner) {
+  constructor({ config, boot, state, log }: OpenedMember, owner: PortOwner) {
     this.#boot = boot;
     this.#state = state;
     this.#log = log.child('peer');
     this.#owner = owner;
+    this.#holdsVersion = config.holdsClusterVersion;
   }
 
   get #loop(): ConsensusLoop {
@@ -119,7 +122,8 @@ class MemberPeerHandlers implements PeerHandlers {
   }
 
   versionJson(): string {
-    return versionJson(this.#owner.version);
+    const { version } = this.#owner;
+    return versionJson(version, versionForPeers(this.#holdsVersion, version.clusterVersion()));
   }
 
   hashKv(revision: number, signal: AbortSignal): Promise<PeerHashKv> {

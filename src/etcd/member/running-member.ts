@@ -20,6 +20,7 @@ import { requestTiming, sampleBeforeScrapes } from './metrics.ts';
 import { type OpenedMember, openMember } from './open-member.ts';
 import { createPeerPort } from './peer-port.ts';
 import { openClientPorts } from './ports.ts';
+import { checkQuotaAtStart } from './quota-at-start.ts';
 import { createHub, createServices, type MemberServices } from './services.ts';
 
 export type MemberEnded =
@@ -177,6 +178,7 @@ export class RunningMember implements Participant {
     try {
       await publish(this);
       if (this.isStopping) return;
+      checkQuotaAtStart(this.#opened.state.current, this.id, this.config.quotaBytes, this.log);
       // The store must have committed before the first client is served. Otherwise a start without
       // the WAL would take the directory for a new one and found the cluster again.
       if (this.#beganEmpty) await this.#opened.state.current.backend.drain();

@@ -7,10 +7,18 @@ import {
   maybeParseTarget,
   maybeParseVersion,
   shortVersion,
+  versionForPeers,
   versionText,
 } from './etcd-version.ts';
 
 const v = (minor: number, major = 3) => ({ major, minor });
+
+test('a member that holds the version never tells its peers a higher one than the cluster’s', () => {
+  const told = ['3.5.0', '3.6.0', '3.7.0'].map((cluster) => versionForPeers(true, cluster));
+  assert.deepEqual(told, ['3.5.0', '3.6.0', '3.7.0']);
+  for (const unknown of [undefined, '3.0.0']) assert.equal(versionForPeers(true, unknown), '3.5.0');
+  assert.equal(versionForPeers(false, '3.5.0'), '3.7.0');
+});
 
 test('a version has three numbers, and may have a pre-release and metadata', () => {
   for (const text of ['3.7.0', '3.7.12', '3.7.0-rc.1', '3.7.0+git', '3.7.0-a.b-c+d.e', '03.07.1']) {

@@ -1,3 +1,5 @@
+import { servedEtcdVersion } from '../../version.ts';
+
 /**
  * A version as etcd compares it. Servers report three parts; cluster and storage versions always
  * have patch 0. Compatibility between members depends only on major and minor.
@@ -6,6 +8,20 @@ export type EtcdVersion = { readonly major: number; readonly minor: number };
 
 /** The cluster version used while some member's version is unknown. */
 export const oldestClusterVersion: EtcdVersion = { major: 3, minor: 0 };
+
+/** The oldest etcd that reads all entries that this server proposes. */
+export const oldestPeerVersion: EtcdVersion = { major: 3, minor: 5 };
+
+/**
+ * The server version that a member tells its peers. Leaders of either server raise the cluster's
+ * version to the lowest that they are told, so one member that tells the present one holds it. A
+ * member that does not know it yet tells the lowest that may be in use.
+ */
+export function versionForPeers(isHolding: boolean, clusterVersion: string | undefined): string {
+  if (!isHolding) return servedEtcdVersion;
+  const cluster = maybeParseVersion(clusterVersion ?? '') ?? oldestPeerVersion;
+  return versionText(compareVersions(cluster, oldestPeerVersion) > 0 ? cluster : oldestPeerVersion);
+}
 
 /**
  * Three numbers and an optional semver suffix. Leading zeros are accepted, as in etcd's library,

@@ -40,6 +40,12 @@ export function parseMemberJson(text: string): MemberContext {
   };
 }
 
+/** What a member of etcd 3.5 publishes at its start. Throws on anything that is not JSON. */
+export function parseAttributesJson(text: string): Pick<Member, 'name' | 'clientUrls'> {
+  const { name, clientURLs } = (JSON.parse(text) ?? {}) as Record<string, unknown>;
+  return { name: typeof name === 'string' ? name : '', clientUrls: strings(clientURLs) };
+}
+
 /** raft's configuration as etcd keeps it in `meta/confState`. */
 export function confStateJson(state: Partial<ConfState>): string {
   const fields: string[] = [];

@@ -12,6 +12,14 @@ import { confStateJson, memberJson, parseMemberJson } from './member-json.ts';
 
 export type Downgrade = { readonly enabled: boolean; readonly targetVersion: string };
 
+/** A cluster's members, and the ids that must never return. */
+export type Roster = { readonly members: readonly Member[]; readonly removed: readonly bigint[] };
+
+export type MembershipWriter = {
+  put(...record: Parameters<WriteTxn['put']>): void;
+  delete(...record: Parameters<WriteTxn['delete']>): void;
+};
+
 const clusterVersionKey = utf8Bytes('clusterVersion');
 const downgradeKey = utf8Bytes('downgrade');
 export const confStateKey = utf8Bytes('confState');
@@ -51,6 +59,18 @@ export class Membership {
     const downgrade = txn.get('cluster', downgradeKey);
     if (downgrade !== undefined) membership.#downgrade = parseDowngrade(utf8Text(downgrade));
     return membership;
+  }
+
+  /** A membership that is stored nowhere, for replaying a log. It takes any number of learners. */
+  static of({ members, removed }: Roster): Membership {
+    const membership = new Membership(Number.POSITIVE_INFINITY);
+    for (const member of members) membership.#members.set(member.id, member);
+    for (const id of removed) membership.#removed.add(id);
+    return membership;
+  }
+
+  roster(): Roster {
+    return { members: this.members(), removed: this.removedIds() };
   }
 
   /** The members, sorted by id. */
@@ -100,7 +120,7 @@ export class Membership {
    * Validates a change against the current members and applies it. A rejected change throws an
    * EtcdError and modifies nothing. Every member reaches the same decision.
    */
-  apply(txn: WriteTxn, change: ConfChange): void {
+  apply(txn: MembershipWriter, change: ConfChange): void {
     if (this.#removed.has(change.nodeId)) throw new EtcdError('MemberNotFound');
     switch (change.type) {
       case ConfChangeType.ConfChangeAddNode:
@@ -121,7 +141,7 @@ export class Membership {
 
   /** Stores the attributes a member publishes at startup. Ignores unknown and removed members. */
   setAttributes(
-    txn: WriteTxn,
+    txn: MembershipWriter,
     id: bigint,
     attributes: { readonly name: string; readonly clientUrls: readonly string[] },
   ): boolean {
@@ -132,7 +152,7 @@ export class Membership {
     return true;
   }
 
-  setClusterVersion(txn: WriteTxn, version: string): EtcdVersion {
+  setClusterVersion(txn: MembershipWriter, version: string): EtcdVersion {
     const parsed = fittingVersion(version);
     if (this.#clusterVersion !== undefined) this.#formerVersions.add(this.#clusterVersion);
     this.#formerVersions.delete(version);
@@ -141,7 +161,7 @@ export class Membership {
     return parsed;
   }
 
-  setDowngrade(txn: WriteTxn, { enabled, targetVersion }: Downgrade): void {
+  setDowngrade(txn: MembershipWriter, { enabled, targetVersion }: Downgrade): void {
     const downgrade = { enabled, targetVersion: enabled ? targetVersion : '' };
     this.#downgrade = downgrade;
     const target = JSON.stringify(downgrade.targetVersion);
@@ -149,7 +169,7 @@ export class Membership {
     txn.put('cluster', downgradeKey, utf8Bytes(json));
   }
 
-  #addOrPromote(txn: WriteTxn, change: ConfChange): void {
+  #addOrPromote(txn: MembershipWriter, change: ConfChange): void {
     const { isPromote, ...context } = contextOf(change);
     const known = this.#members.get(context.id);
     if (isPromote) {
@@ -166,7 +186,7 @@ export class Membership {
     this.#store(txn, { ...context, isLearner });
   }
 
-  #remove(txn: WriteTxn, id: bigint): void {
+  #remove(txn: MembershipWriter, id: bigint): void {
     if (!this.#members.delete(id)) throw new EtcdError('MemberNotFound');
     this.#removed.add(id);
     txn.delete('members', utf8Bytes(idHex(id)));
@@ -174,7 +194,7 @@ export class Membership {
   }
 
   /** Only the peer URLs change: an update must not promote a learner. */
-  #update(txn: WriteTxn, change: ConfChange): void {
+  #update(txn: MembershipWriter, change: ConfChange): void {
     const context = contextOf(change);
     const known = this.#members.get(context.id);
     if (known === undefined) throw new EtcdError('MemberNotFound');
@@ -190,7 +210,7 @@ export class Membership {
     }
   }
 
-  #store(txn: WriteTxn, member: Member): void {
+  #store(txn: MembershipWriter, member: Member): void {
     this.#members.set(member.id, member);
     txn.put('members', utf8Bytes(idHex(member.id)), utf8Bytes(memberJson(member)));
   }

@@ -1,7 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { utf8Text } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
-import { servedEtcdVersion } from '../../version.ts';
 import { limits } from '../config/limits.ts';
 import { EtcdError, mentions } from '../errors.ts';
 import { type EtcdVersion, maybeParseVersion } from '../membership/etcd-version.ts';
@@ -245,14 +244,14 @@ const VERSION_TIMEOUT_MS = 4_000;
 
 /** The versions of all members' servers; undefined for one that cannot be asked. */
 export function serverVersions(
-  selfId: bigint,
+  self: { readonly id: bigint; readonly version: string },
   members: readonly Member[],
   dialer: PeerDialer,
   clock: Clock,
 ): Promise<readonly (EtcdVersion | undefined)[]> {
-  const own = maybeParseVersion(servedEtcdVersion);
+  const own = maybeParseVersion(self.version);
   return Promise.all(
-    members.map((member) => (member.id === selfId ? own : serverVersionOf(member, dialer, clock))),
+    members.map((member) => (member.id === self.id ? own : serverVersionOf(member, dialer, clock))),
   );
 }
 

@@ -1,9 +1,9 @@
-import { utf8Bytes } from '../../base/bytes.ts';
+import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
 
 /**
  * The body of a raft snapshot: etcd's former key space, of which only the membership is left. Go
  * members of 3.6 and older rebuild their member list from it, so `Snapshot.data` of a message to
- * them and of `.snap` files must be this JSON.
+ * them and of `.snap` files must be this JSON. Of etcd 3.5 it is the only true list.
  */
 export type StoreV2Member = {
   readonly id: bigint;
@@ -42,6 +42,51 @@ export function encodeStoreV2(
   if (clusterVersion !== undefined) zero['version'] = value('/0/version', clusterVersion);
   const root = folder('/', { 0: folder('/0', zero), 1: folder('/1', {}) });
   return utf8Bytes(JSON.stringify(storeAround(root)));
+}
+
+export type StoreV2 = {
+  readonly members: readonly StoreV2Member[];
+  readonly removed: readonly bigint[];
+  /** Whether clients have stored keys through the v2 API. */
+  readonly hasKeys: boolean;
+};
+
+/** Returns undefined for an empty body. Throws on anything else that is not such a tree. */
+export function maybeDecodeStoreV2(data: Uint8Array): StoreV2 | undefined {
+  if (data.length === 0) return undefined;
+  try {
+    const root = (JSON.parse(utf8Text(data)) as { Root: Node }).Root.Children;
+    const zero = root?.['0']?.Children;
+    return {
+      members: Object.entries(zero?.['members']?.Children ?? {}).map(memberOf),
+      removed: Object.keys(zero?.['removed_members']?.Children ?? {}).map(idOf),
+      hasKeys: Object.keys(root?.['1']?.Children ?? {}).length > 0,
+    };
+  } catch (cause) {
+    throw new Error("the member list in etcd's snapshot cannot be read", { cause });
+  }
+}
+
+function memberOf([name, { Children }]: [string, Node]): StoreV2Member {
+  const raft = JSON.parse(Children?.['raftAttributes']?.Value ?? '') as {
+    peerURLs?: string[] | null;
+    isLearner?: boolean;
+  };
+  const published = JSON.parse(Children?.['attributes']?.Value ?? '{}') as {
+    name?: string;
+    clientURLs?: string[];
+  };
+  return {
+    id: idOf(name),
+    name: published.name ?? '',
+    peerUrls: raft.peerURLs ?? [],
+    clientUrls: published.clientURLs ?? [],
+    isLearner: raft.isLearner === true,
+  };
+}
+
+function idOf(name: string): bigint {
+  return BigInt(`0x${name}`);
 }
 
 function membersBelow(members: readonly StoreV2Member[]): Readonly<Record<string, Node>> {

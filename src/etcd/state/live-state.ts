@@ -21,12 +21,13 @@ import type { CompactionBatch } from '../mvcc/compaction.ts';
 import type { AnswerRoom } from '../mvcc/read-point.ts';
 import type { HashObserver } from '../mvcc/store.ts';
 import type { SnapshotDatabase } from '../peer/transport.ts';
-import type { ConfState } from '../proto/generated/raftpb.ts';
+import type { ConfState, Snapshot } from '../proto/generated/raftpb.ts';
 import { openBbolt } from '../snap/bbolt-reader.ts';
 import { planBboltInTurns, streamBbolt } from '../snap/bbolt-writer.ts';
 import { hashBucketsInTurns } from '../snap/bucket-hash.ts';
 import { writeChunks } from '../snap/snapshot-file.ts';
 import { encodeStoreV2 } from '../snap/store-v2.ts';
+import { takeSnapshotMembers } from './snapshot-members.ts';
 import type { StateMeter } from './state-meter.ts';
 
 /** The log position that the state has applied. */
@@ -125,8 +126,8 @@ export class LiveState {
   }
 
   /** `replace`, shown in the metrics while it runs. */
-  install(index: number, replaced: () => void): Promise<AppliedPosition> {
-    const done = this.replace(index, replaced);
+  install(index: number, replaced: () => void, snapshot?: Snapshot): Promise<AppliedPosition> {
+    const done = this.replace(index, replaced, snapshot);
     return this.#options.meter?.replacing(done) ?? done;
   }
 
@@ -222,7 +223,11 @@ export class LiveState {
    * before the rename leaves the old state, and after it the new one. `replaced` runs while the old
    * state is still readable, so that its holders can switch over.
    */
-  async replace(index: number, replaced: () => void = () => {}): Promise<AppliedPosition> {
+  async replace(
+    index: number,
+    replaced: () => void = () => {},
+    snapshot?: Snapshot,
+  ): Promise<AppliedPosition> {
     const { dir, disk } = this.#options;
     const path = dir.statePath(index);
     const filling = `${path}.tmp`;
@@ -232,6 +237,7 @@ export class LiveState {
     try {
       await importBuckets(backend, file, yieldToLoop);
       keepFirstRevision(this.#current.backend, backend);
+      if (snapshot !== undefined) takeSnapshotMembers(backend, snapshot, this.#options.log);
     } finally {
       file.close();
       await backend.close();
@@ -375,8 +381,8 @@ function withApplier(
   options: LiveStateOptions,
   memberId: bigint,
 ): OpenState {
-  const { quotaBytes } = options;
-  return { ...state, applier: new Applier(state, { memberId, quotaBytes }) };
+  const { quotaBytes, log } = options;
+  return { ...state, applier: new Applier(state, { memberId, quotaBytes, log }) };
 }
 
 function openBackend(options: LiveStateOptions, dir: string): Promise<LmdbBackend> {

@@ -33,6 +33,10 @@ export type EtcdDataDir = {
   readonly loggedPuts?: number;
   /** The cluster's version, which only the log has. */
   readonly loggedVersion?: string;
+  /** Further entries, at the end of the log. */
+  readonly logged?: readonly { readonly type: number; readonly data: Uint8Array }[];
+  /** The database has no members, and the term and storage version of the snapshot's cluster. */
+  readonly isRestoredByOldEtcdctl?: boolean;
 };
 
 /** Like etcdutl's restore: one voter, added by the log's first entry. */
@@ -50,7 +54,8 @@ export async function makeEtcdDataDir(options: EtcdDataDir): Promise<void> {
   const snapshot = { data: body, metadata: { index: 1, term: 1, confState } };
   await writeSnapFile(snap, snapshot, nodeDisk);
 
-  const one = Buffer.from('0000000000000001', 'hex');
+  const isOld = options.isRestoredByOldEtcdctl === true;
+  const term = Buffer.from(isOld ? '0000000000000005' : '0000000000000001', 'hex');
   const applied = Buffer.alloc(8);
   applied.writeBigUInt64BE(BigInt(options.appliedIndex ?? 1));
   const id = utf8Bytes(memberId.toString(16));
@@ -64,13 +69,14 @@ export async function makeEtcdDataDir(options: EtcdDataDir): Promise<void> {
     buckets: [
       { name: 'cluster', entries: () => [] },
       { name: 'key', entries: () => keyBucket(keys) },
-      { name: 'members', entries: () => members },
+      { name: 'members', entries: () => (isOld ? [] : members) },
       { name: 'members_removed', entries: () => [] },
       {
         name: 'meta',
         entries: () => [
           [utf8Bytes('consistent_index'), applied],
-          [utf8Bytes('term'), one],
+          ...(isOld ? [[utf8Bytes('storageVersion'), utf8Bytes('3.7.0')] as const] : []),
+          [utf8Bytes('term'), term],
         ],
       },
     ],
@@ -82,7 +88,7 @@ export async function makeEtcdDataDir(options: EtcdDataDir): Promise<void> {
 async function makeLog(
   walDir: string,
   memberJson: string,
-  { loggedPuts = 0, loggedVersion }: EtcdDataDir,
+  { loggedPuts = 0, loggedVersion, logged = [] }: EtcdDataDir,
 ): Promise<void> {
   const metadata = encodeMetadata({ NodeID: memberId, ClusterID: clusterId });
   const context = utf8Bytes(memberJson);
@@ -100,6 +106,7 @@ async function makeLog(
     const data = encodeInternalRaftRequest({ header: { ID: BigInt(i + 1) }, ...request });
     return { type: 0, term: 1, index: i + 2, data };
   });
+  for (const entry of logged) entries.push({ ...entry, term: 1, index: entries.length + 2 });
   if (entries.length > 0) await wal.append(entries, undefined, true);
   await wal.close();
 }

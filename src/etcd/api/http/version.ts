@@ -9,9 +9,9 @@ export interface VersionSource {
 }
 
 /** The body of /version, for clients and peers: etcd's three fields in order, then our own. */
-export function versionJson(source: VersionSource): string {
+export function versionJson(source: VersionSource, server: string = servedEtcdVersion): string {
   return JSON.stringify({
-    etcdserver: servedEtcdVersion,
+    etcdserver: server,
     etcdcluster: source.clusterVersion() ?? 'not_decided',
     storage: source.storageVersion() ?? 'unknown',
     server: `etcd-ts/${etcdTsVersion}`,

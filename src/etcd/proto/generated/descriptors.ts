@@ -449,6 +449,12 @@ export const messages: Readonly<Record<string, MessageDescriptor>> = {
     { name: 'password', jsonName: 'password', number: 2, type: 'string', repeated: false },
     { name: 'simple_token', jsonName: 'simpleToken', number: 3, type: 'string', repeated: false },
   ],
+  'etcdserverpb.V2Request': [
+    { name: 'ID', jsonName: 'ID', number: 1, type: 'uint64', repeated: false, big: true },
+    { name: 'method', jsonName: 'method', number: 2, type: 'string', repeated: false },
+    { name: 'path', jsonName: 'path', number: 3, type: 'bytes', repeated: false },
+    { name: 'val', jsonName: 'val', number: 4, type: 'bytes', repeated: false },
+  ],
   'etcdserverpb.WatchRequest': [
     { name: 'create_request', jsonName: 'createRequest', number: 1, type: 'message', repeated: false, typeName: 'etcdserverpb.WatchCreateRequest', oneof: 'request_union' },
     { name: 'cancel_request', jsonName: 'cancelRequest', number: 2, type: 'message', repeated: false, typeName: 'etcdserverpb.WatchCancelRequest', oneof: 'request_union' },

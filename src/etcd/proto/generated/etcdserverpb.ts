@@ -6183,6 +6183,77 @@ export function writeInternalAuthenticateRequest(w: Writer, m: InternalAuthentic
   }
 }
 
+/** A request to etcd's former key space, which servers up to 3.5 write to the log. It has more fields; none of them matters for the requests that a v3 member applies. */
+export interface V2Request {
+  readonly ID: bigint;
+  readonly method: string;
+  readonly path: Uint8Array;
+  readonly val: Uint8Array;
+}
+export type V2RequestInit = {
+  readonly ID?: bigint | undefined;
+  readonly method?: string | undefined;
+  readonly path?: Uint8Array | undefined;
+  readonly val?: Uint8Array | undefined;
+};
+
+export function encodeV2Request(m: V2RequestInit): Uint8Array {
+  return encodeWith(writeV2Request, m);
+}
+export function decodeV2Request(bytes: Uint8Array): V2Request {
+  return readV2Request(new Reader(bytes), undefined);
+}
+
+function newV2Request(): Draft<V2Request> {
+  return {
+    ID: 0n,
+    method: '',
+    path: emptyBytes,
+    val: emptyBytes,
+  };
+}
+
+export function readV2Request(r: Reader, into: V2Request | undefined): V2Request {
+  const m = (into as Draft<V2Request> | undefined) ?? newV2Request();
+  while (r.pos < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: {
+        m.ID = r.uint64Big();
+        break;
+      }
+      case 18: {
+        m.method = r.string();
+        break;
+      }
+      case 26: {
+        m.path = r.bytes();
+        break;
+      }
+      case 34: {
+        m.val = r.bytes();
+        break;
+      }
+      default:
+        r.skip(tag);
+    }
+  }
+  return m;
+}
+
+export function writeV2Request(w: Writer, m: V2RequestInit): void {
+  if (m.val !== undefined && m.val.length !== 0) {
+    w.bytes(m.val); w.byte(34);
+  }
+  if (m.path !== undefined && m.path.length !== 0) {
+    w.bytes(m.path); w.byte(26);
+  }
+  if (m.method !== undefined && m.method !== '') {
+    w.string(m.method); w.byte(18);
+  }
+  w.big(m.ID ?? 0n); w.byte(8);
+}
+
 export interface WatchRequest {
   readonly createRequest: WatchCreateRequest | undefined;
   readonly cancelRequest: WatchCancelRequest | undefined;
