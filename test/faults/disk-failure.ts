@@ -7,6 +7,7 @@ import type { MemberProcess, ServerKind } from '../support/processes/member-proc
 import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';
 import { ThinDisk } from '../support/storage/thin-disk.ts';
 import { until } from '../support/until.ts';
+import { Churn } from './churn.ts';
 import { Ledger } from './crash/ledger.ts';
 import { faultRandom, faultRounds } from './rounds.ts';
 
@@ -33,7 +34,7 @@ async function assertKept(cluster: ProcessCluster, ledger: Ledger): Promise<void
   assert.deepEqual(complaints.slice(0, 5), []);
 }
 
-/** Restarts the member without a reboot, writes, kills it, and then simulates a reboot. */
+/** Restarts the member without a reboot, writes, kills it, simulates a reboot and stops it. */
 export async function goOnAndRestart(
   t: TestContext,
   cluster: ProcessCluster,
@@ -43,11 +44,13 @@ export async function goOnAndRestart(
   const member = cluster.member(0);
   await cluster.restart(member);
   await assertKept(cluster, ledger);
+  const churn = new Churn(t, cluster.members, faultRandom(t));
   await write(member, ledger, 200);
   await member.kill('SIGKILL');
   disk.remount();
   await cluster.restart(member);
   await assertKept(cluster, ledger);
+  await churn.finish(t);
   t.diagnostic(`${ledger.acknowledgedCount} writes acknowledged`);
 }
 
@@ -81,7 +84,6 @@ export async function failUnderLoad(
         disk.heal();
         if (name.startsWith('leaves')) disk.remount();
         await goOnAndRestart(t, cluster, disk, ledger);
-        await member.kill('SIGKILL');
       });
     });
   }

@@ -8,8 +8,10 @@ import { EtcdClient } from '../support/etcd-client.ts';
 import type { MemberProcess } from '../support/processes/member-process.ts';
 import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';
 import { until } from '../support/until.ts';
+import { Churn } from './churn.ts';
 import { Ledger } from './crash/ledger.ts';
 import { faultRandom, faultRounds } from './rounds.ts';
+import { assertSoundStores } from './sound-stores.ts';
 
 const skip = cannotMount();
 
@@ -107,7 +109,7 @@ test('a member whose disk is full stops with a clear message and comes back with
         await cluster.restart(member);
         const complaints = await ledger.complaints(cluster.client(member));
         assert.deepEqual(complaints.slice(0, 5), []);
-        await member.kill('SIGKILL');
+        await assertSoundStores(t, [member]);
       }
     });
     assert.ok(ledger.acknowledgedCount > 0, 'some writes were acknowledged');
@@ -118,7 +120,7 @@ test('a member whose disk is full stops with a clear message and comes back with
 test('a cluster goes on when the disk of one member is full, and takes it back', {
   skip,
 }, async (t) => {
-  faultRandom(t);
+  const random = faultRandom(t);
   const flags = ['--snapshot-count=50', '--snapshot-catchup-entries=10'];
   await withCluster(t, { size: 3, flags }, async (cluster) => {
     const member = cluster.member(2);
@@ -129,6 +131,7 @@ test('a cluster goes on when the disk of one member is full, and takes it back',
     await onSmallDisk(member, 180, async (dataDir) => {
       execFileSync('cp', ['-a', join(kept, 'member'), dataDir]);
       await cluster.restart(member);
+      const churn = new Churn(t, cluster.members, random);
       fillUp(dataDir, 1_000_000);
       const ledger = new Ledger('w/');
       const client = new EtcdClient((others[0] as MemberProcess).endpoint, 5_000);
@@ -142,9 +145,9 @@ test('a cluster goes on when the disk of one member is full, and takes it back',
       assert.match(member.logTail(8), saysWhatFailed);
       rmSync(join(dataDir, 'ballast'));
       await cluster.restart(member);
-      await cluster.assertSameState();
       assert.deepEqual((await ledger.complaints(cluster.client(member))).slice(0, 5), []);
       client.close();
+      await churn.finish(t);
     });
   });
 });

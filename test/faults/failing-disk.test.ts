@@ -39,7 +39,6 @@ test('one write to the log fails, and the next restarts lose nothing', { skip },
         assert.match(await member.exited(), /^code [1-9]/);
         disk.heal();
         await goOnAndRestart(t, cluster, disk, ledger);
-        await member.kill('SIGKILL');
       });
     });
   }

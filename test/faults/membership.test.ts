@@ -11,10 +11,12 @@ import type { MemberProcess } from '../support/processes/member-process.ts';
 import { missingPeers } from '../support/processes/peers.ts';
 import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';
 import { until } from '../support/until.ts';
+import { Churn } from './churn.ts';
 import { Ledger } from './crash/ledger.ts';
 import { Load } from './crash/load.ts';
 import { RegisterLoad } from './register-load.ts';
 import { faultRandom, faultRounds } from './rounds.ts';
+import { assertSoundStores } from './sound-stores.ts';
 
 const skip = missingPeers('etcdctl');
 
@@ -62,6 +64,7 @@ test('transferring leadership under load loses nothing, and clients see only etc
     const load = new RegisterLoad({ random, clientsPerMember: 2 }).start(t, cluster.members);
     const writers = cluster.members.map((member) => new GapWriter().start(cluster.client(member)));
     t.after(() => Promise.all(writers.map((writer) => writer.stop())));
+    const churn = new Churn(t, cluster.members, random);
     for (let move = 0; move < 12 * faultRounds; move += 1) {
       const leader = await cluster.leader();
       const others = cluster.members.filter((member) => member !== leader);
@@ -74,7 +77,7 @@ test('transferring leadership under load loses nothing, and clients see only etc
     const count = writers.reduce((sum, writer) => sum + writer.count, 0);
     t.diagnostic(`${count} puts, ${errors.length} errors, longest gap per member ${gaps} ms`);
     await load.assertLinearizable(t, cluster.member(0));
-    await cluster.assertSameState();
+    await churn.finish(t);
   });
 });
 
@@ -114,7 +117,7 @@ test('a learner joins a cluster of 50,000 keys under load and is promoted', {
     assert.deepEqual((await ledger.complaints(learnerClient)).slice(0, 5), []);
     const all = { key: utf8Bytes('many/'), rangeEnd: utf8Bytes('many0'), countOnly: true };
     assert.equal((await learnerClient.range(all)).count, keyCount);
-    await cluster.assertSameState();
+    await assertSoundStores(t, cluster.members);
     t.diagnostic(`${ledger.acknowledgedCount} writes acknowledged meanwhile`);
   });
 });

@@ -40,6 +40,7 @@ import { freePort } from '../support/network/ports.ts';
 import { MemberProcess } from '../support/processes/member-process.ts';
 import { repositoryRoot } from '../support/processes/peers.ts';
 import { until } from '../support/until.ts';
+import { assertSoundStores } from './sound-stores.ts';
 
 const deletePath = '/etcdserverpb.KV/DeleteRange';
 const soakSpeed = Number(process.env['SOAK_SPEED'] ?? 1);
@@ -347,4 +348,6 @@ test('three members limited to 128 MiB each serve with flat memory', { skip }, a
   t.diagnostic(`MiB in the last rounds: ${samples.slice(-30).join(' ')}`);
   assert.ok(timeouts <= samples.length * timeoutShareMax, timedOut);
   assert.ok(last < middle + 16, `memory grew from ${middle} to ${last} MiB`);
+  watchers.close();
+  await assertSoundStores(t, members);
 });

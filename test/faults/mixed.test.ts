@@ -6,12 +6,13 @@ import { EtcdClient } from '../support/etcd-client.ts';
 import { missingPeers } from '../support/processes/peers.ts';
 import { withCluster } from '../support/processes/process-cluster.ts';
 import { until } from '../support/until.ts';
+import { Churn } from './churn.ts';
 import { Ledger } from './crash/ledger.ts';
 import { Load } from './crash/load.ts';
 import { RegisterLoad } from './register-load.ts';
 import { faultRandom, faultRounds } from './rounds.ts';
 
-const skip = missingPeers('etcd', 'etcdctl');
+const skip = missingPeers('etcd');
 
 /** Forces snapshots between the two servers, in both directions. */
 const flags = ['--snapshot-count=50', '--snapshot-catchup-entries=10'];
@@ -32,6 +33,7 @@ for (const kinds of [
       const load = new Load(ledger, () => clients, random);
       load.start(4);
       t.after(() => load.stop());
+      const churn = new Churn(t, cluster.members, random);
       for (let round = 0; round < faultRounds; round += 1) {
         for (const member of cluster.members) {
           await member.kill('SIGKILL');
@@ -50,8 +52,7 @@ for (const kinds of [
         const complaints = await ledger.complaints(cluster.client(member));
         assert.deepEqual(complaints.slice(0, 5), [], member.name);
       }
-      await cluster.etcdctl('compaction', '--physical', '50');
-      await cluster.assertSameState();
+      await churn.finish(t);
       t.diagnostic(`${ledger.acknowledgedCount} writes acknowledged`);
     });
   });

@@ -10,6 +10,7 @@ import { PeerNetwork, type ProxiedPort } from '../support/network/peer-proxy.ts'
 import { freePort } from '../support/network/ports.ts';
 import { kindUnderTest, MemberProcess } from '../support/processes/member-process.ts';
 import { until } from '../support/until.ts';
+import { Churn } from './churn.ts';
 import { RegisterLoad } from './register-load.ts';
 import { faultRandom, faultRounds } from './rounds.ts';
 
@@ -85,10 +86,9 @@ test('a leader cut off steps down and reads nothing stale; healed, all agree', a
   const random = faultRandom(t);
   await withNetwork(t, [], async (nodes, network) => {
     const load = new RegisterLoad({ random, clientsPerMember: 2 });
-    load.start(
-      t,
-      nodes.map(({ member }) => member),
-    );
+    const members = nodes.map(({ member }) => member);
+    load.start(t, members);
+    const churn = new Churn(t, members, random);
     for (let round = 0; round < faultRounds; round += 1) {
       const old = await leaderAmong(nodes);
       const rest = nodes.filter((node) => node !== old);
@@ -109,7 +109,7 @@ test('a leader cut off steps down and reads nothing stale; healed, all agree', a
       });
     }
     await load.assertLinearizable(t, (nodes[0] as Node).member);
-    await assertSameState(nodes);
+    await churn.finish(t);
   });
 });
 

@@ -8,6 +8,7 @@ import type { MemberProcess } from '../support/processes/member-process.ts';
 import { withCluster } from '../support/processes/process-cluster.ts';
 import { UpCluster } from '../support/processes/up-cluster.ts';
 import { until } from '../support/until.ts';
+import { Churn } from './churn.ts';
 import { Ledger } from './crash/ledger.ts';
 import { Load } from './crash/load.ts';
 import { HeldLease } from './held-lease.ts';
@@ -28,6 +29,7 @@ test('a leader paused for three seconds under load loses nothing and serves noth
     const load = new Load(ledger, () => clients, random);
     load.start(4);
     t.after(() => load.stop());
+    const churn = new Churn(t, cluster.members, random);
     for (let round = 0; round < faultRounds; round += 1) {
       const paused = await cluster.leader();
       await paused.kill('SIGSTOP');
@@ -40,8 +42,8 @@ test('a leader paused for three seconds under load loses nothing and serves noth
     await load.stop();
     await registers.assertLinearizable(t, cluster.member(0));
     assert.deepEqual((await ledger.complaints(cluster.client(cluster.member(1)))).slice(0, 5), []);
-    await cluster.assertSameState();
     for (const client of clients) client.close();
+    await churn.finish(t);
   });
 });
 

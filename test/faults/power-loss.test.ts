@@ -13,6 +13,7 @@ import { EtcdClient } from '../support/etcd-client.ts';
 import type { MemberProcess } from '../support/processes/member-process.ts';
 import { withCluster } from '../support/processes/process-cluster.ts';
 import { until } from '../support/until.ts';
+import { Churn, slowCompaction } from './churn.ts';
 import { Ledger } from './crash/ledger.ts';
 import { Load } from './crash/load.ts';
 import { faultRandom, faultRounds } from './rounds.ts';
@@ -95,10 +96,12 @@ function cutThePower(member: MemberProcess, looks: readonly [Files, Files], rand
 
 test('pages lost since the last checkpoint cost no acknowledged write', async (t) => {
   const random = faultRandom(t);
-  await withCluster(t, { size: 1, flags: ['--snapshot-count=200'] }, async (cluster) => {
+  const flags = ['--snapshot-count=200', slowCompaction];
+  await withCluster(t, { size: 1, flags }, async (cluster) => {
     const member = cluster.member(0);
     const ledger = new Ledger('w/');
     const client = new EtcdClient(member.endpoint, 4_000);
+    const churn = new Churn(t, cluster.members, random);
     let lost = 0;
     for (let round = 0; round < 3 * faultRounds; round += 1) {
       const load = new Load(ledger, () => [client], random);
@@ -119,6 +122,7 @@ test('pages lost since the last checkpoint cost no acknowledged write', async (t
       assert.deepEqual((await ledger.complaints(cluster.client(member))).slice(0, 5), []);
     }
     client.close();
+    await churn.finish(t);
     assert.ok(lost > 0, 'no page was lost: nothing was tested');
     t.diagnostic(`${lost} pages lost, ${ledger.acknowledgedCount} writes acknowledged`);
   });

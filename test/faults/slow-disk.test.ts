@@ -9,6 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { MemberProcess } from '../support/processes/member-process.ts';
 import { withCluster } from '../support/processes/process-cluster.ts';
 import { until } from '../support/until.ts';
+import { Churn } from './churn.ts';
 import { HeldLease } from './held-lease.ts';
 import { RegisterLoad } from './register-load.ts';
 import { faultRandom, faultRounds } from './rounds.ts';
@@ -101,6 +102,7 @@ test('a leader whose log hangs for three election timeouts keeps leading and rea
       await client.put('before', 'the disk hangs');
       const { raftTerm } = await client.status();
       const load = new RegisterLoad({ random }).start(t, cluster.members);
+      const churn = new Churn(t, cluster.members, random);
       for (let round = 0; round < faultRounds; round += 1) {
         disk.freeze();
         const thawAtMs = performance.now() + hangMs;
@@ -120,7 +122,7 @@ test('a leader whose log hangs for three election timeouts keeps leading and rea
       }
       await load.assertLinearizable(t, cluster.member(1));
       assert.equal((await client.status()).raftTerm, raftTerm);
-      await cluster.assertSameState();
+      await churn.finish(t);
     } finally {
       disk.close();
     }

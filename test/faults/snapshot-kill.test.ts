@@ -8,12 +8,18 @@ import { EtcdClient } from '../support/etcd-client.ts';
 import type { MemberProcess } from '../support/processes/member-process.ts';
 import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';
 import { until } from '../support/until.ts';
+import { Churn, slowCompaction } from './churn.ts';
 import { Ledger } from './crash/ledger.ts';
 import { Load } from './crash/load.ts';
 import { faultRandom, faultRounds } from './rounds.ts';
 
 /** A snapshot every 50 entries; the log in memory is cut in steps of 1000. */
-const flags = ['--snapshot-count=50', '--snapshot-catchup-entries=10', '--max-wals=1'];
+const flags = [
+  '--snapshot-count=50',
+  '--snapshot-catchup-entries=10',
+  '--max-wals=1',
+  slowCompaction,
+];
 
 /** Large enough that a snapshot takes a while to send and install. */
 const largeValue = 'x'.repeat(20_000);
@@ -77,7 +83,6 @@ async function assertCaughtUp(
     const value = await cluster.client(follower).get(`large/${largeCount - 1}`, true);
     return value === largeValue;
   });
-  await cluster.assertSameState();
   // The new state serves before the old one's files are gone.
   await until('nothing received is left lying around', () => {
     assert.deepEqual(snapLeftovers(follower), []);
@@ -91,6 +96,7 @@ test('a member killed while it receives and installs snapshots catches up in the
   await withCluster(t, { size: 3, flags }, async (cluster) => {
     const leader = await cluster.leader();
     const follower = cluster.members.find((member) => member !== leader) as MemberProcess;
+    const churn = new Churn(t, cluster.members, random);
     await follower.kill('SIGKILL');
     await leaveBehind(cluster, follower);
     for (let kill = 0; kill < 3 * faultRounds; kill += 1) {
@@ -104,6 +110,7 @@ test('a member killed while it receives and installs snapshots catches up in the
     }
     await cluster.restart(follower);
     await assertCaughtUp(t, cluster, follower);
+    await churn.finish(t);
   });
 });
 
@@ -112,6 +119,7 @@ test('a sender killed while it sends a snapshot is replaced by the next leader',
   await withCluster(t, { size: 3, flags }, async (cluster) => {
     const leader = await cluster.leader();
     const follower = cluster.members.find((member) => member !== leader) as MemberProcess;
+    const churn = new Churn(t, cluster.members, random);
     await follower.kill('SIGKILL');
     for (let kill = 0; kill < 2 * faultRounds; kill += 1) {
       await leaveBehind(cluster, follower);
@@ -132,6 +140,7 @@ test('a sender killed while it sends a snapshot is replaced by the next leader',
     }
     await follower.ready();
     await assertCaughtUp(t, cluster, follower);
+    await churn.finish(t);
   });
 });
 
@@ -143,6 +152,7 @@ test('all members killed at once, again and again, with a snapshot every 50 entr
     const load = new Load(ledger, () => clients, random);
     load.start(8);
     t.after(() => load.stop());
+    const churn = new Churn(t, cluster.members, random);
     for (let round = 0; round < 5 * faultRounds; round += 1) {
       const acknowledged = ledger.acknowledgedCount;
       await until('writes are acknowledged', () => {
@@ -158,7 +168,7 @@ test('all members killed at once, again and again, with a snapshot every 50 entr
     await cluster.leader();
     const complaints = await ledger.complaints(cluster.client(cluster.member(0)));
     assert.deepEqual(complaints.slice(0, 5), []);
-    await cluster.assertSameState();
+    await churn.finish(t);
     t.diagnostic(`${ledger.acknowledgedCount} writes acknowledged`);
   });
 });

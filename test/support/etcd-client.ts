@@ -15,6 +15,7 @@ import {
   decodeMoveLeaderResponse,
   decodePutResponse,
   decodeRangeResponse,
+  decodeSnapshotResponse,
   decodeStatusResponse,
   decodeWatchResponse,
   encodeAuthenticateRequest,
@@ -85,6 +86,18 @@ export class EtcdClient {
   hashKv(revision: number): Promise<HashKVResponse> {
     const path = '/etcdserverpb.Maintenance/HashKV';
     return this.call(path, encodeHashKVRequest({ revision }), decodeHashKVResponse);
+  }
+
+  /** The file that `etcdctl snapshot save` would write. */
+  async snapshot(): Promise<Buffer> {
+    const stream = this.#client.makeServerStreamRequest(
+      '/etcdserverpb.Maintenance/Snapshot',
+      () => Buffer.alloc(0),
+      (bytes: Buffer) => decodeSnapshotResponse(bytes).blob,
+      {},
+      { deadline: Date.now() + this.#timeoutMs },
+    );
+    return Buffer.concat(await stream.toArray());
   }
 
   memberList(): Promise<MemberListResponse> {

@@ -10,6 +10,7 @@ import type { MemberProcess } from '../../support/processes/member-process.ts';
 import { type ProcessCluster, withCluster } from '../../support/processes/process-cluster.ts';
 import { testSeed } from '../../support/seed.ts';
 import { until } from '../../support/until.ts';
+import { Churn, slowCompaction } from '../churn.ts';
 import { Ledger } from './ledger.ts';
 import { Load } from './load.ts';
 
@@ -17,7 +18,7 @@ const kills = Number(process.env['CRASH_KILLS'] ?? 200);
 const seed = testSeed();
 
 /** Small, so that snapshots, log truncation and WAL segment changes happen between the kills. */
-const flags = ['--snapshot-count=500', '--snapshot-catchup-entries=100'];
+const flags = ['--snapshot-count=500', '--snapshot-catchup-entries=100', slowCompaction];
 
 for (const size of [1, 3]) {
   const share = Math.ceil(kills / 2);
@@ -29,6 +30,7 @@ for (const size of [1, 3]) {
       const up = (): MemberProcess[] => cluster.members.filter((member) => member.isRunning);
       const load = new Load(ledger, () => up().map((m) => cluster.client(m)), random);
       load.start(8);
+      const churn = new Churn(t, cluster.members, random);
       const startMs = performance.now();
       try {
         await killMany(t, cluster, ledger, share, random);
@@ -38,7 +40,7 @@ for (const size of [1, 3]) {
       await cluster.leader();
       const client = cluster.client(cluster.member(0));
       assert.deepEqual((await ledger.complaints(client)).slice(0, 10), []);
-      await cluster.assertSameState();
+      await churn.finish(t);
       assert.ok(ledger.acknowledgedCount > share, 'hardly a write was acknowledged');
       const seconds = Math.round((performance.now() - startMs) / 1000);
       const { acknowledgedCount, issuedCount } = ledger;
