@@ -1,5 +1,6 @@
 # One image for both programs: `etcd-ts server …` and `etcd-ts operator …`. It also accepts commands
-# written for etcd's own image: `etcd …`, `/usr/local/bin/etcd …`, flags alone, `etcdctl …`.
+# written for etcd's own image: `etcd …`, `/usr/local/bin/etcd …`, flags alone, `etcdctl …`,
+# `etcdutl …`.
 #
 #   docker build .                      builds everything in containers
 #   docker build --build-arg BASE=… .   on a base of yours: Node.js 26 with npm, glibc, a POSIX shell

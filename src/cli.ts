@@ -16,8 +16,8 @@ const usage = `usage: etcd-ts <command> [flags]
   db         work on a stopped member's data: snapshots, copies, figures; etcd-ts db --help
   version    versions of this program and of the etcd API that it serves
 
-Started as etcd or etcdctl, or with one of these as the first word, it takes their arguments; with
-flags alone it is the server.
+Started as etcd, etcdctl or etcdutl, or with one of these as the first word, it takes their
+arguments; with flags alone it is the server.
 `;
 
 /**
@@ -68,6 +68,10 @@ async function runCommand(name: string | undefined, argv: readonly string[]): Pr
       const { runDb } = await import('./etcd/db/db.ts');
       flushCompileCache();
       return await runDb(argv, { out: process.stdout, err: process.stderr });
+    }
+    case 'etcdutl': {
+      const { runEtcdutl } = await import('./etcdutl.ts');
+      return await runEtcdutl(argv, { out: process.stdout, err: process.stderr });
     }
     case 'version':
     case '--version':

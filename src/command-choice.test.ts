@@ -15,6 +15,8 @@ const rows: readonly Row[] = [
   ['etcdctl', ['--help'], 'ctl', ['--help']],
   ['etcdctl', ['version'], 'ctl', ['version']],
   ['/usr/local/bin/etcdctl', ['get', 'a'], 'ctl', ['get', 'a']],
+  ['etcdutl', ['version'], 'etcdutl', ['version']],
+  [undefined, ['/usr/local/bin/etcdutl', 'version'], 'etcdutl', ['version']],
   ['etcd', [], 'server', []],
   ['etcd', ['--version'], 'server', ['--version']],
   ['etcd', ['--name', 'm1'], 'server', ['--name', 'm1']],

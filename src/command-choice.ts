@@ -5,7 +5,11 @@ export type CommandChoice = {
 };
 
 /** Maps the names of etcd's programs to our equivalent commands. */
-const namesakes: Readonly<Record<string, string>> = { etcd: 'server', etcdctl: 'ctl' };
+const namesakes: Readonly<Record<string, string>> = {
+  etcd: 'server',
+  etcdctl: 'ctl',
+  etcdutl: 'etcdutl',
+};
 const ownFlags: readonly string[] = ['--help', '-h', '--version'];
 
 /**

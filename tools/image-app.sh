@@ -35,3 +35,6 @@ for name in etcd etcdctl; do
   ln -s etcd-ts "$folder/app/bin/$name"
   ln -s /app/bin/etcd-ts "$folder/links/$name"
 done
+printf '#!/bin/sh\nexec /app/bin/etcd-ts etcdutl "$@"\n' >"$folder/app/bin/etcdutl"
+chmod 755 "$folder/app/bin/etcdutl"
+ln -s /app/bin/etcdutl "$folder/links/etcdutl"

@@ -62,7 +62,9 @@ function findCommand(root: Command, argv: readonly string[]): Found {
     const argument = rest[at] ?? '';
     if (argument === '--') break;
     if (/^-./.test(argument)) {
-      if (takesNextArgument(flagsOf(path), argument)) at += 1;
+      // A subcommand's flag may come before that command's name, and is not known yet.
+      const isBeforeCommand = nextCommand(path.at(-1) ?? root, rest[at + 1] ?? '') !== undefined;
+      if (takesNextArgument(flagsOf(path), argument) ?? !isBeforeCommand) at += 1;
       continue;
     }
     const next = nextCommand(path.at(-1) ?? root, argument);
@@ -81,14 +83,13 @@ function nextCommand({ commands = [] }: Command, word: string): Command | undefi
   return begun.length === 1 ? begun[0] : undefined;
 }
 
-function takesNextArgument(flags: readonly Flag[], argument: string): boolean {
-  if (argument.includes('=')) return false;
-  if (argument.startsWith('--')) {
-    const flag = flags.find(({ name }) => `--${name}` === argument);
-    return flag !== undefined && flag.type !== 'bool';
-  }
-  const flag = flags.find(({ short }) => short !== undefined && `-${short}` === argument);
-  return flag !== undefined && flag.type !== 'bool';
+/** Undefined for an unknown flag. */
+function takesNextArgument(flags: readonly Flag[], argument: string): boolean | undefined {
+  if (!/^(--[^=]+|-.)$/s.test(argument)) return false;
+  const flag = [helpFlag, ...flags].find(
+    ({ name, short }) => argument === `--${name}` || argument === `-${short}`,
+  );
+  return flag === undefined ? undefined : flag.type !== 'bool';
 }
 
 type ReadFlags = {

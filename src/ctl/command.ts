@@ -2,7 +2,7 @@
 import type { FlagValues } from './flag-values.ts';
 import type { Session } from './session.ts';
 
-export type FlagType = 'bool' | 'text' | 'list' | 'integer' | 'duration';
+export type FlagType = 'bool' | 'text' | 'list' | 'integer' | 'unsigned' | 'duration';
 
 export type Flag = {
   readonly name: string;

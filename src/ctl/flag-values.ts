@@ -4,6 +4,7 @@ import {
   parseGoBool,
   parseGoDurationMs,
   parseGoInteger,
+  uint64Range,
 } from '../etcd/config/go-values.ts';
 import type { Flag } from './command.ts';
 import { quoted } from './go-text.ts';
@@ -88,11 +89,12 @@ function readValue({ type }: Flag, text: string): Read {
       const read = parseGoBool(text);
       return read.ok ? read : { error: parsing('ParseBool', text, 'invalid syntax') };
     }
-    case 'integer': {
-      const read = parseGoInteger(text, int64Range);
+    case 'integer':
+    case 'unsigned': {
+      const read = parseGoInteger(text, type === 'integer' ? int64Range : uint64Range);
       if (read.ok) return read;
       const why = read.error === 'parse error' ? 'invalid syntax' : read.error;
-      return { error: parsing('ParseInt', text, why) };
+      return { error: parsing(type === 'integer' ? 'ParseInt' : 'ParseUint', text, why) };
     }
     case 'duration': {
       const read = parseGoDurationMs(text);

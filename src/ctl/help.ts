@@ -1,6 +1,6 @@
 /** Help texts: a command's description, usage, subcommands and flags. */
 import type { Command, Flag } from './command.ts';
-import { flagsOf } from './command-line.ts';
+import { flagsOf, type Misread } from './command-line.ts';
 import { shownInitial } from './flag-values.ts';
 
 /** What `--help` prints. */
@@ -8,16 +8,25 @@ export function helpText(path: readonly Command[]): string {
   const command = path.at(-1);
   const [root] = path;
   const about = command?.details ?? command?.about ?? '';
-  const hasOptions = root?.commands !== undefined;
   const options = `Use "${root?.name} options" to see what every command takes.\n`;
-  return `${about}\n\n${usageText(path)}${hasOptions ? options : ''}`;
+  return `${about}\n\n${usageText(path)}${hasOptions(path) ? options : ''}`;
 }
 
-/** The text printed after a command-line error. */
-export function usageText(path: readonly Command[]): string {
+/** Whether the program lists its global flags by a command of their own. */
+function hasOptions([root]: readonly Command[]): boolean {
+  return root?.commands?.some(({ name }) => name === 'options') === true;
+}
+
+/** What a command-line error prints. */
+export function misreadText({ path, message, isUnknownCommand }: Misread): string {
+  const name = path.map((command) => command.name).join(' ');
+  const advice = isUnknownCommand ? `Run '${name} --help' for usage.` : usageText(path);
+  return `Error: ${message}\n${advice}`;
+}
+
+function usageText(path: readonly Command[]): string {
   const command = path.at(-1);
-  // Global flags are omitted unless the program has no subcommands.
-  const flags = flagsOf(path[0]?.commands === undefined ? path : path.slice(1));
+  const flags = flagsOf(hasOptions(path) ? path.slice(1) : path);
   const name = path.map((one) => one.name).join(' ');
   const { commands = [], usage = '' } = command ?? {};
   const parts = [
@@ -51,6 +60,7 @@ const valueNames = {
   text: ' string',
   list: ' strings',
   integer: ' int',
+  unsigned: ' uint',
   duration: ' duration',
 } as const;
 

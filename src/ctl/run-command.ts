@@ -4,7 +4,6 @@ import { CallError, exitCodes, Failure } from './failure.ts';
 import { type FlagValues, shownValue } from './flag-values.ts';
 import { globalFlags, takeEnvironment, variableOf } from './global-flags.ts';
 import { takeLocalCluster } from './local-cluster.ts';
-import type { Output } from './output.ts';
 import { Session, type Surroundings } from './session.ts';
 
 /** Returns the exit code. */
@@ -15,7 +14,10 @@ export async function runCommand(
   const { output, environment } = surroundings;
   try {
     const read = await understand();
-    if (read.kind === 'misread') return await complain(read, output);
+    if (read.kind === 'misread') {
+      output.complaint((await import('./help.ts')).misreadText(read));
+      return exitCodes.error;
+    }
     const { path, args, behindDashes, flags, wantsHelp } = read;
     const command = path.at(-1);
     if (wantsHelp || command?.run === undefined) {
@@ -57,19 +59,4 @@ function settingLines(flags: FlagValues): string[] {
     const isSecret = secretFlags.includes(flag.name) && value !== '';
     return `${variableOf(flag)}=${isSecret ? '(given)' : value}`;
   });
-}
-
-async function complain(
-  { path, message, isUnknownCommand }: Misread,
-  output: Output,
-): Promise<number> {
-  output.complaint(`Error: ${message}`);
-  const name = path.map((command) => command.name).join(' ');
-  if (isUnknownCommand) {
-    output.complaint(`Run '${name} --help' for usage.`);
-  } else {
-    const { usageText } = await import('./help.ts');
-    output.complaint(usageText(path));
-  }
-  return exitCodes.error;
 }

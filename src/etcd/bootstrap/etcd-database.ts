@@ -18,13 +18,17 @@ Files of the etcd that was here before, if any: ${root}/before-etcd-ts
 
 /** Whether Go etcd has a database here. */
 export async function hasEtcdDatabase(disk: Disk, { etcdDatabase }: DataDir): Promise<boolean> {
-  if (!(await disk.exists(etcdDatabase))) return false;
-  const file = await disk.open(etcdDatabase, 'read');
+  return (await disk.exists(etcdDatabase)) && !(await isNotice(disk, etcdDatabase));
+}
+
+/** Whether the file is that text, or a copy of it. */
+export async function isNotice(disk: Disk, path: string): Promise<boolean> {
+  const file = await disk.open(path, 'read');
   try {
     const notice = utf8Bytes(firstWords);
     const start = new Uint8Array(notice.length);
     await file.read(start, 0);
-    return !equalBytes(start, notice);
+    return equalBytes(start, notice);
   } finally {
     await file.close();
   }

@@ -63,6 +63,9 @@ export class DbRefusal extends Error {
   }
 }
 
+/** Another process holds the data's lock, so the same command may succeed later. */
+export class DbInUse extends DbRefusal {}
+
 export function operand(call: DbCall, at: number): string {
   return call.operands[at] as string;
 }

@@ -1,10 +1,11 @@
 import { stat } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { messageOf } from '../../base/error-text.ts';
+import { isNotice } from '../bootstrap/etcd-database.ts';
 import { nodeDisk } from '../io/node-disk.ts';
 import { type BboltFile, openBbolt } from '../snap/bbolt-reader.ts';
 import { type BboltSource, planBbolt } from '../snap/bbolt-writer.ts';
-import { type DbCall, DbRefusal, operand, textFlag } from './command.ts';
+import { type DbCall, DbInUse, DbRefusal, operand, textFlag } from './command.ts';
 import { isLockedByAnother } from './file-locks.ts';
 import { positionOf } from './file-position.ts';
 import { readTail } from './replay-log.ts';
@@ -54,7 +55,13 @@ export async function withDatabase<T>(
 }
 
 export async function placeOf(path: string): Promise<DataPlace> {
-  if (!(await isDirectory(path))) return { kind: 'file', path };
+  if (!(await isDirectory(path))) {
+    // Scripts for etcd name DATA_DIR/member/snap/db where they mean the member's data.
+    const dataDir = await memberOfNotice(path);
+    if (dataDir !== undefined) return { kind: 'member', dataDir };
+    await assertFile(path);
+    return { kind: 'file', path };
+  }
   if (await nodeDisk.exists(join(path, 'member', 'state'))) {
     return { kind: 'member', dataDir: path };
   }
@@ -62,6 +69,15 @@ export async function placeOf(path: string): Promise<DataPlace> {
   if (await nodeDisk.exists(database)) return { kind: 'etcd', dataDir: path, database };
   const why = 'it has neither member/state nor member/snap/db';
   throw new DbRefusal(`${path} is not a data directory: ${why}${await nearbyDataDir(path)}`);
+}
+
+/** The data directory whose own `member/snap/db` this is, if it is one of etcd-ts. */
+async function memberOfNotice(path: string): Promise<string | undefined> {
+  const dataDir = dirname(dirname(dirname(resolve(path))));
+  const isOwn =
+    resolve(path) === join(dataDir, 'member', 'snap', 'db') &&
+    (await nodeDisk.exists(join(dataDir, 'member', 'state')));
+  return isOwn && (await isNotice(nodeDisk, path)) ? dataDir : undefined;
 }
 
 /** Explains why a Go etcd's database may be incomplete; undefined if it is complete. */
@@ -97,7 +113,7 @@ export async function withBbolt<T>(
   use: (file: BboltFile) => T | Promise<T>,
 ): Promise<T> {
   if (isLockedByAnother(path)) {
-    throw new DbRefusal(`another process, probably a running etcd, is using ${path}`);
+    throw new DbInUse(`another process, probably a running etcd, is using ${path}`);
   }
   let file: BboltFile | undefined;
   try {
@@ -117,12 +133,19 @@ function sourceOf(file: BboltFile): BboltSource {
   };
 }
 
-/** Throws etcdutl's message if the path is not a file. */
+/** Throws etcdutl's message if the path is not a file, and ours if it is only our notice. */
 export async function assertFile(path: string): Promise<void> {
   if (!(await nodeDisk.exists(path))) {
     throw new DbRefusal(`open ${path}: no such file or directory`);
   }
   if (await isDirectory(path)) throw new DbRefusal(`read ${path}: is a directory`);
+  if (!(await isNotice(nodeDisk, path))) return;
+  const dataDir = (await memberOfNotice(path)) ?? 'DATA_DIR';
+  throw new DbRefusal(
+    `${path} holds no data: it is the note that etcd-ts leaves as member/snap/db, while the data ` +
+      `is in member/state. "etcd-ts db export ${dataDir} FILE" makes a snapshot of a stopped ` +
+      'member, and "etcdctl snapshot save FILE" of a running one',
+  );
 }
 
 async function isDirectory(path: string): Promise<boolean> {

@@ -53,7 +53,7 @@ export async function runDb(argv: readonly string[], streams: DbStreams): Promis
     return ExitCode.failed;
   }
   try {
-    return await runCommand(command, rest, streams);
+    return await runDbCommand(command, rest, streams);
   } catch (error) {
     streams.err.write(`Error: ${messageWithCauses(error)}\n`);
     return error instanceof DbRefusal ? error.exitCode : ExitCode.failed;
@@ -71,7 +71,8 @@ function commandName(argv: readonly string[]): {
   return { name: first, rest: argv.slice(1) };
 }
 
-async function runCommand(
+/** Parses the arguments that follow the command's name and runs it. Failures are thrown. */
+export async function runDbCommand(
   command: DbCommand,
   argv: readonly string[],
   { out, err }: DbStreams,

@@ -13,7 +13,7 @@ import { DataDir } from '../bootstrap/data-dir.ts';
 import type { Disk, DiskLock } from '../io/disk.ts';
 import { DiskLockedError } from '../io/disk.ts';
 import type { BboltSource } from '../snap/bbolt-writer.ts';
-import { DbRefusal } from './command.ts';
+import { DbInUse } from './command.ts';
 import { electionTimeoutMsDefault, leaseTtlSecondsMin, readTail, replayLog } from './replay-log.ts';
 
 export type StoppedMember = {
@@ -61,7 +61,7 @@ export async function lockMember(dataDir: string, disk: Disk): Promise<DiskLock>
     return await disk.lock(join(dataDir, 'member', 'lock'));
   } catch (cause) {
     if (!(cause instanceof DiskLockedError)) throw cause;
-    throw new DbRefusal(`a running member is using ${dataDir}: stop it first`);
+    throw new DbInUse(`a running member is using ${dataDir}: stop it first`);
   }
 }
 

@@ -117,6 +117,18 @@ test('health checks and `exec` find two shells and the small utilities', async (
   assert.equal(await inShell(script), 'c\n65532');
 });
 
+test('a script for etcd’s image checks and restores a snapshot with etcdutl', async () => {
+  using network = new Network('one');
+  await using member = image.run({ network });
+  await member.waitFor(ready);
+  const script = `cd "$(mktemp -d)"; etcdctl put k v; etcdctl snapshot save s.db
+    etcdutl snapshot status s.db -w json
+    /usr/local/bin/etcdutl snapshot restore s.db --data-dir new; test -d new/member/state`;
+  await using shell = image.run({ entrypoint: ['/bin/sh', '-ec', script], network });
+  assert.equal(await shell.ended(), 0, shell.output);
+  assert.match(shell.output, /"revision":2,"totalKey":1,/);
+});
+
 test('every program and native package finds its libraries', async () => {
   const script = `for file in /usr/bin/* /usr/local/bin/node $(find /app -name '*.node'); do
     [ "$(head -c 4 "$file" | tail -c 3)" != ELF ] || /usr/lib/*/ld-linux-*.so.? --list "$file"
