@@ -102,7 +102,8 @@ async function startLimited(t: TestContext, size: number, limitMib: number, spee
     });
     members.push(member);
     t.after(async () => {
-      if (!member.isRunning) t.diagnostic(`${await member.exited()}\n${member.logTail(5)}`);
+      const how = member.isRunning ? undefined : await member.exited();
+      if (how !== undefined && how !== 'code 0') t.diagnostic(`${how}\n${member.logTail(5)}`);
       await member.kill('SIGKILL');
       await until('the control group is removed', () => {
         rmdirSync(group);

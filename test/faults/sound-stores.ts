@@ -36,12 +36,17 @@ export async function assertSoundStores(
   const members = all.filter((member) => member.isRunning);
   assert.ok(members.length > 0, 'no member is running');
   const clients = members.map((member) => new EtcdClient(member.endpoint));
+  let leads: boolean[];
   try {
     await assertSameExports(members, clients);
+    const statuses = await Promise.all(clients.map((client) => client.status()));
+    leads = statuses.map(({ leader, header }) => leader === header?.memberId);
   } finally {
     for (const client of clients) client.close();
   }
-  // A member that stops makes a checkpoint, so that the check sees its newest state.
+  // A member that stops makes a checkpoint, so that the check sees its newest state. The leader
+  // goes last, or it would wait for a successor that is stopping too.
+  await Promise.all(members.filter((_, i) => leads[i] === false).map((member) => member.stop()));
   await Promise.all(members.map((member) => member.stop()));
   for (const { name, config } of members) {
     if (!config.kind.startsWith('etcd-ts')) continue;
