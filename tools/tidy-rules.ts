@@ -75,7 +75,7 @@ const server = rules('src/etcd', '../base ../version.ts proto errors.ts config/l
   ],
   service: [`consensus watch config ${state} ${timing}`, 'node:crypto', 'metrics snap'],
   transport: ['', 'node:*', 'config/tls-settings.ts'],
-  api: [`transport service config membership ${timing}`, 'node:* fastify', 'consensus metrics'],
+  api: [`transport service config membership ${timing}`, 'node:* fastify ws', 'consensus metrics'],
   peer: ['transport membership', 'node:*', 'consensus leader metrics config/tls-settings.ts'],
   timing: ['', '', 'metrics'],
   tracing: ['transport api/forwarded-stream.ts', '@opentelemetry/*', 'config'],

@@ -1,10 +1,12 @@
-import type { Agent as NodeAgent, OutgoingMessage } from 'node:http';
+import type { Agent as NodeAgent } from 'node:http';
+import type { Writable } from 'node:stream';
 
 /**
  * Loads `node:http` without `import`, which saves 30 ms at startup. An import reads every export,
  * including WebSocket, and that compiles Node's whole fetch implementation.
  */
-export const { Agent, createServer, request } = process.getBuiltinModule('node:http');
+export const { Agent, createServer, IncomingMessage, request, ServerResponse } =
+  process.getBuiltinModule('node:http');
 export type Agent = NodeAgent;
 
 /** These take 20 ms each to load, so they are loaded only when TLS is used. */
@@ -12,7 +14,7 @@ export const nodeHttps = () => process.getBuiltinModule('node:https');
 export const nodeTls = () => process.getBuiltinModule('node:tls');
 
 /** Resolves when a request or response can take more data, or has closed. */
-export function drained(message: OutgoingMessage): Promise<void> {
+export function drained(message: Writable): Promise<void> {
   return new Promise((resolve) => {
     const done = (): void => {
       message.off('drain', done);

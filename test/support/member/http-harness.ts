@@ -35,6 +35,7 @@ type Parts = {
   readonly clock?: Clock;
   readonly metricsOnly?: boolean;
   readonly allowedHosts?: readonly string[];
+  readonly allowedOrigins?: readonly string[];
   readonly page?: PageOptions;
 };
 type Running = {
@@ -69,7 +70,10 @@ export async function withServer(
             access: { isEnabled: false, requireUser: async () => {} },
           },
         },
-    browsers: { allowedOrigins: ['*'], allowedHosts: parts.allowedHosts ?? ['*'] },
+    browsers: {
+      allowedOrigins: parts.allowedOrigins ?? ['*'],
+      allowedHosts: parts.allowedHosts ?? ['*'],
+    },
     clock: parts.clock ?? systemClock,
     log: silentLog,
   });

@@ -24,6 +24,18 @@ export function crossOriginHeaders(
 }
 
 /**
+ * Whether the request comes from a page that is neither allowed nor this member's own. A browser
+ * applies no CORS headers to a WebSocket, so the server has to refuse it.
+ */
+export function isForeignOrigin(
+  allowedOrigins: readonly string[],
+  { origin, host }: IncomingHttpHeaders,
+): boolean {
+  if (origin === undefined || allowedOrigins.includes('*')) return false;
+  return !allowedOrigins.includes(origin) && origin.replace(/^https?:\/\//, '') !== host;
+}
+
+/**
  * Returns the refusal text if the Host header is not on the list, otherwise undefined. As in etcd,
  * the comparison ignores the port and is case-sensitive.
  */

@@ -1,9 +1,10 @@
-import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { IncomingMessage } from 'node:http';
 import type { Clock } from '../../../base/clock.ts';
 import { Code, StatusError } from '../../errors.ts';
 import { connectionEnds } from '../../transport/connection-ends.ts';
 import type { Call, Cancelable } from '../../transport/rpc.ts';
 import { callCanceled, callDeadlineExceeded } from '../../transport/status.ts';
+import type { Exchange } from './gateway-exchange.ts';
 
 const timeoutUnitNanoseconds: Readonly<Record<string, bigint>> = {
   H: 3_600_000_000_000n,
@@ -30,7 +31,7 @@ export class GatewayCall implements Call {
   readonly #answered = new AbortController();
 
   /** Throws InvalidArgument if the request's headers are malformed. */
-  constructor(request: IncomingMessage, response: ServerResponse, clock: Clock) {
+  constructor({ request, response }: Exchange, clock: Clock) {
     this.#clock = clock;
     this.#headers = request.headers;
     const { local, remote } = connectionEnds(request.socket);

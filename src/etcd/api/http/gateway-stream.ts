@@ -1,8 +1,8 @@
-import type { ServerResponse } from 'node:http';
 import { concatBytes } from '../../../base/bytes.ts';
 import { drained } from '../../../base/node-http.ts';
 import type { RpcStream } from '../../transport/rpc.ts';
 import { type Status, statusOf } from '../../transport/status.ts';
+import type { GatewayResponse } from './gateway-exchange.ts';
 import { httpStatusOf, statusJson } from './http-status.ts';
 
 export const streamHeaders = {
@@ -20,13 +20,13 @@ export class GatewayStream implements RpcStream {
   onHalfClose: () => void = () => {};
   /** Set by the reader of the request's body. */
   onPause: (paused: boolean) => void = () => {};
-  readonly #response: ServerResponse;
+  readonly #response: GatewayResponse;
   readonly #toJson: (message: Uint8Array) => string;
   readonly #over: (status: Status | undefined) => void;
   #isOver = false;
 
   constructor(
-    response: ServerResponse,
+    response: GatewayResponse,
     toJson: (message: Uint8Array) => string,
     over: (status: Status | undefined) => void,
   ) {

@@ -1,5 +1,5 @@
-import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
+import type { Readable } from 'node:stream';
+import type { FastifyInstance } from 'fastify';
 import { concatBytes } from '../../../base/bytes.ts';
 import type { Clock } from '../../../base/clock.ts';
 import type { Log } from '../../../base/log.ts';
@@ -9,12 +9,14 @@ import { services } from '../../proto/generated/descriptors.ts';
 import { callInParts, type RpcTable, type StreamRpc, type UnaryRpc } from '../../transport/rpc.ts';
 import { isUnforeseen, messageTooLarge, type Status, statusOf } from '../../transport/status.ts';
 import { GatewayCall } from './gateway-call.ts';
+import { type Exchange, type GatewayResponse, httpExchange } from './gateway-exchange.ts';
 import { GatewayStream, streamHeaders } from './gateway-stream.ts';
 import { httpStatusOf, statusJson } from './http-status.ts';
 import { JsonSplitter } from './json-stream.ts';
 import { isLong, messageJson, rangeJson, sendLong } from './long-answer.ts';
 import type { OpenCalls } from './open-calls.ts';
 import { messageFromJson, messageToJson, parseJson } from './protojson.ts';
+import { WebSockets } from './web-sockets.ts';
 
 export type GatewayOptions = {
   readonly rpcs: RpcTable;
@@ -28,29 +30,42 @@ export type GatewayOptions = {
 /** The allowed ratio of JSON size to message size, which covers base64, names and punctuation. */
 const jsonGrowth = 2;
 
-/** Registers a POST handler with a JSON body for every route in proto/. */
+const notFound: Status = { code: Code.notFound, message: 'Not Found' };
+const wrongMethod: Status = { code: Code.unimplemented, message: 'Method Not Allowed' };
+
+/** Serves every route in proto/ by POST with a JSON body, and as a WebSocket. */
 export function registerGateway(app: FastifyInstance, options: GatewayOptions): void {
-  const routes = new Set<string>();
+  const routes = new Map<string, (exchange: Exchange) => Promise<void>>();
   for (const method of services.flatMap((service) => service.methods)) {
     const rpc = options.rpcs.get(method.path);
     if (rpc === undefined) continue;
+    const answer = (exchange: Exchange): Promise<void> =>
+      rpc.kind === 'unary'
+        ? answerUnary(options, method, rpc, exchange)
+        : answerStream(options, method, rpc, exchange);
     for (const route of method.routes) {
-      routes.add(route);
-      app.post(route, (request, reply) =>
-        rpc.kind === 'unary'
-          ? answerUnary(options, method, rpc, request, reply)
-          : answerStream(options, method, rpc, request, reply),
-      );
+      routes.set(route, answer);
+      app.post(route, async (request, reply) => {
+        await answer(httpExchange(request, reply));
+        return reply;
+      });
     }
   }
+  const webSockets = new WebSockets(app, options.receiveBytesMax * jsonGrowth);
   app.route({
     method: ['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE'],
     url: '/v3/*',
-    handler: (request, reply) => {
-      const isKnown = routes.has(request.url.split('?', 1)[0] ?? '');
-      return isKnown
-        ? sendStatus(reply, { code: Code.unimplemented, message: 'Method Not Allowed' })
-        : sendStatus(reply, { code: Code.notFound, message: 'Not Found' });
+    handler: async (request, reply) => {
+      const answer = routes.get(request.url.split('?', 1)[0] ?? '');
+      if (!webSockets.isAskedBy(request)) {
+        sendStatus(httpExchange(request, reply), answer === undefined ? notFound : wrongMethod);
+        return reply;
+      }
+      const exchange = await webSockets.accept(request, reply);
+      if (exchange === undefined) return reply;
+      if (answer === undefined) sendStatus(exchange, notFound);
+      else await answer(exchange);
+      return reply;
     },
   });
 }
@@ -59,35 +74,32 @@ async function answerUnary(
   options: GatewayOptions,
   method: MethodDescriptor,
   rpc: UnaryRpc,
-  request: FastifyRequest,
-  reply: FastifyReply,
-): Promise<FastifyReply> {
-  let json = '';
-  let failure: Status | undefined;
+  exchange: Exchange,
+): Promise<void> {
   let call: GatewayCall | undefined;
+  let response: GatewayResponse | undefined;
   try {
-    call = new GatewayCall(request.raw, reply.raw, options.clock);
+    call = new GatewayCall(exchange, options.clock);
     options.calls.enter(call, 'unary');
-    const message = await readOne(options, method, request.raw);
+    const message = await readOne(options, method, exchange);
     call.assertInTime();
     const parts = await untilAborted(call, (open) => callInParts(rpc, message, open));
     if (isLong(parts)) {
       const chunks = longJson(method, parts);
-      takeOver(reply).writeHead(200, streamHeaders);
-      await sendLong(reply.raw, chunks, call.signal);
+      response = exchange.takeOver();
+      response.writeHead(200, streamHeaders);
+      await sendLong(response, chunks, call.signal);
     } else {
-      json = messageToJson(method.response, method.decodeResponse(joined(parts)));
+      const json = messageToJson(method.response, method.decodeResponse(joined(parts)));
+      exchange.send(200, json, { 'grpc-metadata-content-type': 'application/grpc' });
     }
   } catch (error) {
-    failure = statusOf(error);
-    noteUnforeseen(options.log, method, failure);
+    const status = statusOf(error);
+    noteUnforeseen(options.log, method, status);
+    if (response === undefined) sendStatus(exchange, status);
   } finally {
     call?.close();
   }
-  if (reply.sent) return reply;
-  if (failure !== undefined) return sendStatus(reply, failure);
-  reply.header('grpc-metadata-content-type', 'application/grpc');
-  return sendJson(reply, 200, json);
 }
 
 function longJson(method: MethodDescriptor, parts: readonly Uint8Array[]): Iterable<string> {
@@ -97,15 +109,6 @@ function longJson(method: MethodDescriptor, parts: readonly Uint8Array[]): Itera
 
 function joined(parts: readonly Uint8Array[]): Uint8Array {
   return parts.length === 1 ? (parts[0] as Uint8Array) : concatBytes(parts);
-}
-
-/** Takes the response over from the framework, so that it can be written chunk by chunk. */
-function takeOver(reply: FastifyReply): ServerResponse {
-  reply.hijack();
-  for (const [name, value] of Object.entries(reply.getHeaders())) {
-    if (value !== undefined) reply.raw.setHeader(name, value);
-  }
-  return reply.raw;
 }
 
 /** Returns the result of `run`, or rejects with the abort reason if the call is aborted first. */
@@ -132,24 +135,22 @@ async function answerStream(
   options: GatewayOptions,
   method: MethodDescriptor,
   rpc: StreamRpc,
-  request: FastifyRequest,
-  reply: FastifyReply,
-): Promise<FastifyReply> {
+  exchange: Exchange,
+): Promise<void> {
   let call: GatewayCall | undefined;
   let first: Uint8Array | undefined;
   try {
-    call = new GatewayCall(request.raw, reply.raw, options.clock);
-    if (rpc.kind === 'server-stream') first = await readOne(options, method, request.raw);
+    call = new GatewayCall(exchange, options.clock);
+    if (rpc.kind === 'server-stream') first = await readOne(options, method, exchange);
     call.assertInTime();
   } catch (error) {
     call?.close();
-    return sendStatus(reply, statusOf(error));
+    return sendStatus(exchange, statusOf(error));
   }
   options.calls.enter(call, 'stream');
-  const stream = openStream(options, method, rpc, call, takeOver(reply));
-  if (first === undefined) pumpRequests(options, method, request.raw, stream, call);
+  const stream = openStream(options, method, rpc, call, exchange.takeOver());
+  if (first === undefined) pumpRequests(options, method, exchange.body, stream, call);
   else deliverOnly(first, stream, call);
-  return reply;
 }
 
 function openStream(
@@ -157,7 +158,7 @@ function openStream(
   method: MethodDescriptor,
   rpc: StreamRpc,
   call: GatewayCall,
-  response: ServerResponse,
+  response: GatewayResponse,
 ): GatewayStream {
   const toJson = (message: Uint8Array) =>
     messageToJson(method.response, method.decodeResponse(message));
@@ -192,7 +193,7 @@ function deliverOnly(message: Uint8Array, stream: GatewayStream, call: GatewayCa
 function pumpRequests(
   options: GatewayOptions,
   method: MethodDescriptor,
-  body: IncomingMessage,
+  body: Readable,
   stream: GatewayStream,
   call: GatewayCall,
 ): void {
@@ -228,7 +229,7 @@ function pumpRequests(
 async function readOne(
   options: GatewayOptions,
   method: MethodDescriptor,
-  body: IncomingMessage,
+  { body, doesBodyEnd }: Exchange,
 ): Promise<Uint8Array> {
   const splitter = new JsonSplitter(options.receiveBytesMax * jsonGrowth);
   let first: string | undefined;
@@ -236,7 +237,10 @@ async function readOne(
   for await (const chunk of body.iterator({ destroyOnReturn: false })) {
     // What follows the first value is read and ignored, so that the connection stays usable.
     if (first === undefined) first = firstOf(splitter.push(chunk as Buffer));
+    if (first !== undefined && !doesBodyEnd) break;
   }
+  // A WebSocket is read on, so that the call ends when its client leaves.
+  body.resume();
   first ??= firstOf(splitter.finish());
   return encodeRequest(options, method, first ?? '{}');
 }
@@ -263,12 +267,8 @@ function noteUnforeseen(log: Log, method: MethodDescriptor, status: Status): voi
   log.warn('a call failed unexpectedly', { path: method.path, error: status.message });
 }
 
-function sendStatus(reply: FastifyReply, status: Status): FastifyReply {
-  if (status.code === Code.unauthenticated) reply.header('www-authenticate', status.message);
-  return sendJson(reply, httpStatusOf(status.code), statusJson(status));
-}
-
-function sendJson(reply: FastifyReply, httpStatus: number, json: string): FastifyReply {
-  // The body is sent as bytes, or the framework would add a charset that etcd does not send.
-  return reply.code(httpStatus).header('content-type', 'application/json').send(Buffer.from(json));
+function sendStatus(exchange: Exchange, status: Status): void {
+  const headers =
+    status.code === Code.unauthenticated ? { 'www-authenticate': status.message } : {};
+  exchange.send(httpStatusOf(status.code), statusJson(status), headers);
 }

@@ -9,7 +9,7 @@ import type { Clock } from '../../../base/clock.ts';
 import { createServer } from '../../../base/node-http.ts';
 import { limits } from '../../config/limits.ts';
 import { cleanTarget, redirectPage } from './clean-path.ts';
-import { crossOriginHeaders, unknownHostAnswer } from './cross-origin.ts';
+import { crossOriginHeaders, isForeignOrigin, unknownHostAnswer } from './cross-origin.ts';
 import { registerDebugVars } from './debug-vars.ts';
 import { registerGateway } from './gateway.ts';
 import { type HealthOptions, registerHealth } from './health.ts';
@@ -19,6 +19,7 @@ import { registerPage } from './page.ts';
 import { notFound, refuse, send } from './plain-answer.ts';
 import { registerProfiles } from './profiles.ts';
 import { registerVersion } from './version.ts';
+import { asksForWebSocket, GatewayRequest } from './web-sockets.ts';
 
 /** The Fastify app with all routes, and the Node server that feeds it requests. */
 export type HttpApp = { readonly app: FastifyInstance; readonly server: Server };
@@ -37,12 +38,14 @@ export async function createHttpApp(
   isNamed: (socket: Duplex) => boolean,
 ): Promise<HttpApp> {
   let server: Server | undefined;
+  const upgrades =
+    options.client?.servesGateway === true ? { IncomingMessage: GatewayRequest } : {};
   const app = Fastify({
     rewriteUrl: (request) => (request.url ?? '/').replace(/^\/v3beta\//, '/v3/'),
     forceCloseConnections: true,
     exposeHeadRoutes: false,
     serverFactory: (handler) => {
-      server = createServer(timeouts, (request, response) => {
+      server = createServer({ ...timeouts, ...upgrades }, (request, response) => {
         dropLateBody(request, response, options.clock);
         handler(request, response);
       });
@@ -142,6 +145,11 @@ function admit(
   const isGateway = request.routeOptions.url?.startsWith('/v3/') === true;
   if (isGateway && isNamed(socket) && client?.isAuthEnabled() === true) {
     send(reply, { status: 400, body: `${certificateIsIgnored}\n`, nosniff: true });
+    return false;
+  }
+  if (asksForWebSocket(request.raw) && isForeignOrigin(rules.allowedOrigins, headers)) {
+    const body = `the origin ${JSON.stringify(headers.origin)} is not allowed by --cors\n`;
+    send(reply, { status: 403, body, nosniff: true });
     return false;
   }
   reply.headers(crossOriginHeaders(rules.allowedOrigins, headers.origin));

@@ -1,4 +1,4 @@
-import type { ServerResponse } from 'node:http';
+import type { Writable } from 'node:stream';
 import { sizeOf } from '../../../base/bytes.ts';
 import { yieldToLoop } from '../../../base/end-of-turn.ts';
 import { drained } from '../../../base/node-http.ts';
@@ -81,7 +81,7 @@ function scalarField(reader: Reader, field: number): string {
  * so that the client cannot mistake it for a complete one.
  */
 export async function sendLong(
-  response: ServerResponse,
+  response: Writable,
   chunks: Iterable<string>,
   signal: AbortSignal,
 ): Promise<void> {

@@ -1,0 +1,43 @@
+import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http';
+import type { Readable, Writable } from 'node:stream';
+import type { FastifyReply, FastifyRequest } from 'fastify';
+
+/** The body of a response that is written bit by bit. */
+export type GatewayResponse = Writable & {
+  readonly headersSent: boolean;
+  writeHead(httpStatus: number, headers: OutgoingHttpHeaders): unknown;
+};
+
+/** Both directions of one gateway call: an HTTP request with its response, or a WebSocket. */
+export type Exchange = {
+  readonly request: Pick<IncomingMessage, 'headers' | 'socket'>;
+  readonly body: Readable;
+  /** False if the client waits for the answer without ending the body. */
+  readonly doesBodyEnd: boolean;
+  /** Emits `close` when the client has left. Call `takeOver` before writing to it. */
+  readonly response: GatewayResponse;
+  takeOver(): GatewayResponse;
+  /** Sends the whole response. */
+  send(httpStatus: number, json: string, headers: Readonly<Record<string, string>>): void;
+};
+
+export function httpExchange({ raw }: FastifyRequest, reply: FastifyReply): Exchange {
+  return {
+    request: raw,
+    body: raw,
+    doesBodyEnd: true,
+    response: reply.raw,
+    takeOver: () => {
+      reply.hijack();
+      for (const [name, value] of Object.entries(reply.getHeaders())) {
+        if (value !== undefined) reply.raw.setHeader(name, value);
+      }
+      return reply.raw;
+    },
+    send: (httpStatus, json, headers) => {
+      reply.code(httpStatus).headers(headers).header('content-type', 'application/json');
+      // The body is sent as bytes, or the framework would add a charset that etcd does not send.
+      reply.send(Buffer.from(json));
+    },
+  };
+}
