@@ -28,12 +28,17 @@ const operatorPure = 'api resources model certificates users status reconcile fa
 
 const outer = rules('src', '', {
   base: ['', 'node:crypto pino'],
-  'base/x509': ['', 'node:crypto node:net'],
+  'base/x509': ['base/decode-text.ts', 'node:crypto node:net'],
+  'base/net': ['base', 'node:*'],
+  'base/net/grpc-client.ts': ['base', 'node:* @grpc/grpc-js'],
   'base/c-library.ts base/container-limits.ts base/progress-output.ts': ['base', 'node:*'],
   'base/node-http.ts base/process-identity.ts base/typed-program.ts': ['', 'node:*'],
   'version.ts command-choice.ts embedded-api.ts etcd/errors.ts etcd/config/limits.ts': [''],
   'start.ts': ['cli.ts'],
-  'cli.ts': ['version.ts command-choice.ts etcdutl.ts etcd/db/db.ts ctl operator backup', 'node:*'],
+  'cli.ts': [
+    'base version.ts command-choice.ts etcdutl.ts etcd/db/db.ts ctl operator backup',
+    'node:*',
+  ],
   'etcdutl.ts': ['base version.ts ctl etcd/db'],
   'embedded.ts': ['embedded-api.ts embedded-folder.ts embedded-member.ts', 'node:*'],
   'embedded-folder.ts': ['', 'node:*', 'etcd/io'],
@@ -49,7 +54,7 @@ const clients = rules('src', 'base version.ts etcd/proto etcd/errors.ts', {
   'backup/s3-store.ts backup/s3-failure.ts': ['backup', 'node:* @aws-sdk/client-s3', 'ctl'],
   operator: ['', '*'],
   'operator/local': ['operator', 'node:* yaml pino', kubernetes],
-  'operator/member-client': ['operator/api', '@grpc/grpc-js node:net node:tls'],
+  'operator/member-client': ['operator/api', '@grpc/grpc-js'],
 });
 
 const server = rules('src/etcd', '../base ../version.ts proto errors.ts config/limits.ts', {
@@ -171,7 +176,8 @@ export const effectRules: readonly EffectRule[] = [
   {
     name: 'reads the environment (configuration comes as an argument)',
     pattern: /\bprocess\.env\b|\bprocess\.argv\b/,
-    allowed: programs,
+    // As in Go, proxies, the system's authorities and signals are set for the whole process.
+    allowed: ['src/base/net/', 'src/base/signals.ts', ...programs],
   },
   { name: 'writes to the console (take a Log)', pattern: /\bconsole\.\w+\(/, allowed: [] },
   {

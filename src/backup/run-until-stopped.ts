@@ -1,9 +1,9 @@
 import { systemClock } from '../base/clock.ts';
 import type { Progress } from '../base/progress.ts';
 import { progressOn } from '../base/progress-output.ts';
+import { endSignals } from '../base/signals.ts';
 import { CallError, exitCodes, Failure } from '../ctl/failure.ts';
 
-const endSignals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 /** The time allowed for cleanup; Kubernetes kills after thirty seconds. */
 const tidyMs = 20_000;
 

@@ -77,7 +77,7 @@ function launched(t: TestContext, system: Record<string, string>, environment = 
   for (const [path, content] of Object.entries(system)) write(path, content);
   const env = { PATH: process.env['PATH'], ...environment };
   const output = execFileSync(join(root, 'bin/etcd-ts'), ['server', 'a b'], { env });
-  return output.toString().trim().replace(`${root}/`, '');
+  return output.toString().trim().replace(`${root}/`, '').replace('--disable-sigusr1 ', '');
 }
 
 test('the launcher gives the heap half of the smallest enclosing memory limit', (t) => {

@@ -61,6 +61,6 @@ test('a TLS client of a plaintext member is told to drop TLS', async (t) => {
 
 test('an unknown CA produces a hint about --cacert', async (t) => {
   const hint = await hintFrom(t, 'https', securedOne(t));
-  const words = 'unable to verify the first certificate';
+  const words = 'tls: failed to verify certificate: x509: certificate signed by unknown authority';
   assert.equal(hint, `${words}; pass the CA file of the members with --cacert`);
 });

@@ -5,19 +5,14 @@ const advice: readonly (readonly [cause: RegExp, toDo: string])[] = [
     /^(?:Client network socket disconnected before|wrong version number)/,
     'if the members have no TLS, use http:// and leave out --cacert',
   ],
-  [
-    /^(?:unable to (?:verify the first|get (?:local )?issuer) certificate|self-signed certificate)/,
-    'pass the CA file of the members with --cacert',
-  ],
+  [/certificate signed by unknown authority/, 'pass the CA file of the members with --cacert'],
 ];
 
 /** Tidies a Node.js connection error and adds a hint if flags are the likely cause. */
 export function withAdvice(cause: string): string {
   const plain = cause
     // Strip OpenSSL's error codes and source locations.
-    .replace(/^\w+:error:\w+:SSL routines:[^:]*:([^:]+):.*$/, '$1')
-    // Strip Node's own advice, which is meant for programmers.
-    .replace(/; if the root CA is installed locally.*$/, '');
+    .replace(/^\w+:error:\w+:SSL routines:[^:]*:([^:]+):.*$/, '$1');
   const toDo = advice.find(([words]) => words.test(plain))?.[1];
   return toDo === undefined ? plain : `${plain}; ${toDo}`;
 }

@@ -1,12 +1,13 @@
 import {
   type ChannelOptions,
-  Client,
+  type Client,
   type ClientDuplexStream,
   type ClientReadableStream,
   Metadata,
   type ServiceError,
   status,
 } from '@grpc/grpc-js';
+import { grpcClient, lookupFailureOf, targetOf } from '../base/net/grpc-client.ts';
 import { type EtcdErrorName, etcdMessage } from '../etcd/errors.ts';
 import {
   decodeAuthenticateResponse,
@@ -15,7 +16,7 @@ import {
 import { withAdvice } from './connection-advice.ts';
 import { parseEndpoint } from './endpoint.ts';
 import { CallError } from './failure.ts';
-import { securityOf, type TlsSettings } from './tls.ts';
+import { type TlsSettings, tlsFor } from './tls.ts';
 
 export type Method<Q, R> = {
   /** `/package.Service/Method`. */
@@ -81,8 +82,8 @@ export class Connection {
     this.#token = settings.token;
     this.#clients = settings.endpoints.map((text) => {
       const endpoint = parseEndpoint(text);
-      const { credentials, options } = securityOf(endpoint, settings.tls);
-      return new Client(endpoint.target, credentials, { ...optionsOf(settings), ...options });
+      const server = { target: endpoint.target, tls: tlsFor(endpoint, settings.tls) };
+      return grpcClient(server, optionsOf(settings));
     });
     if (this.#clients.length === 1) this.#current = this.#clients[0];
   }
@@ -229,7 +230,6 @@ function optionsOf(settings: ConnectionSettings): ChannelOptions {
     'grpc.max_receive_message_length': settings.receiveBytesMax,
     'grpc.initial_reconnect_backoff_ms': 100,
     'grpc.max_reconnect_backoff_ms': 1_000,
-    'grpc.service_config_disable_resolution': 1,
   };
 }
 
@@ -264,12 +264,12 @@ async function lastErrorOf(client: Client): Promise<string | undefined> {
     client.makeUnaryRequest(path, none, () => null, null, new Metadata(), options, resolve);
   });
   const found = /No connection established\. Last error: (.*?)\.?(?: Resolution note: .*)?$/s;
-  const reason = found.exec(error?.details ?? '')?.[1];
+  const reason = found.exec(error?.details ?? '')?.[1] ?? lookupFailureOf(client);
   if (reason === undefined) return undefined;
   // Strip the error's class name and the timestamp that gRPC adds.
   const line = reason.trim().replace(/\s*\n\s*/g, ' ');
   const words = line.replace(/^(?:\w*Error(?: \[\w+\])?: )+| \(\d{4}-[^)]*\)$/g, '');
-  return `${client.getChannel().getTarget().replace(/^dns:/, '')}: ${withAdvice(words)}`;
+  return `${targetOf(client)}: ${withAdvice(words)}`;
 }
 
 function hintOf(details: readonly (string | undefined)[]): string | undefined {

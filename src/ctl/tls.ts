@@ -1,28 +1,11 @@
 import { readFileSync } from 'node:fs';
-import { isIP } from 'node:net';
-import { type ChannelCredentials, type ChannelOptions, credentials } from '@grpc/grpc-js';
-import { identityProblem } from '../base/x509/server-identity.ts';
+import type { ClientTls } from '../base/net/grpc-client.ts';
+import { TlsContext } from '../base/net/tls-context.ts';
 import type { Endpoint } from './endpoint.ts';
 import { badArguments } from './failure.ts';
 import type { FlagValues } from './flag-values.ts';
 
-export type TlsSettings = {
-  /** The trusted CAs; null means the system's. */
-  readonly authorities: Buffer | null;
-  readonly key: Buffer | null;
-  readonly certificate: Buffer | null;
-  readonly isUnchecked: boolean;
-  /** The name expected in the server's certificate; empty means the endpoint's host. */
-  readonly serverName: string;
-};
-
-const plainTls: TlsSettings = {
-  authorities: null,
-  key: null,
-  certificate: null,
-  isUnchecked: false,
-  serverName: '',
-};
+export type TlsSettings = ClientTls;
 
 /** Returns undefined if no flag asks for TLS. A certificate or CA flag does. */
 export function readTls(flags: FlagValues): TlsSettings | undefined {
@@ -44,7 +27,7 @@ export function readOtherTls(flags: FlagValues, prefix: string): TlsSettings | u
 function tlsOf(
   flags: FlagValues,
   prefix: string,
-  { isUnchecked, serverName }: Pick<TlsSettings, 'isUnchecked' | 'serverName'>,
+  { isUnchecked, serverName }: { readonly isUnchecked: boolean; readonly serverName: string },
 ): TlsSettings | undefined {
   const [cert = '', key = '', authority = ''] = ['cert', 'key', 'cacert'].map((name) =>
     flags.text(prefix + name),
@@ -56,55 +39,26 @@ function tlsOf(
     const given = `[key: ${key}, cert: ${cert}]`;
     throw badArguments(`KeyFile and CertFile must both be present${given}`);
   }
-  const settings = {
+  const files = {
     certificate: readFile(cert),
     key: readFile(key),
     authorities: readFile(authority),
-    isUnchecked,
-    serverName,
   };
-  secured('localhost', settings); // Reject invalid files now, not at the first call.
-  return settings;
-}
-
-export type ChannelSecurity = {
-  readonly credentials: ChannelCredentials;
-  readonly options: ChannelOptions;
-};
-
-export function securityOf(
-  { target, security }: Endpoint,
-  tls: TlsSettings | undefined,
-): ChannelSecurity {
-  if (security === 'never' || (security === 'given' && tls === undefined)) {
-    return { credentials: credentials.createInsecure(), options: {} };
-  }
-  const host = target.replace(/:\d*$/, '').replace(/^\[(.*)\]$/, '$1');
-  return secured(host, tls ?? plainTls);
-}
-
-/** SNI does not allow IP addresses, so this name is sent instead. */
-const nameForAddresses = 'localhost';
-
-function secured(host: string, tls: TlsSettings): ChannelSecurity {
-  const { authorities, key, certificate, isUnchecked, serverName } = tls;
-  const expected = serverName === '' ? host : serverName;
-  const name = isIP(expected) === 0 ? expected : nameForAddresses;
   try {
-    return {
-      credentials: credentials.createSsl(authorities, key, certificate, {
-        rejectUnauthorized: !isUnchecked,
-        checkServerIdentity: (_greeted, { raw }) => identityProblem(expected, raw),
-      }),
-      options: { 'grpc.ssl_target_name_override': name },
-    };
+    return { context: new TlsContext(files), isUnchecked, serverName: serverName || undefined };
   } catch (error) {
-    throw badArguments(`tls: ${(error as Error).message}`);
+    throw badArguments((error as Error).message);
   }
 }
 
-function readFile(path: string): Buffer | null {
-  if (path === '') return null;
+/** The TLS of one endpoint. Its scheme decides; without one the flags do. */
+export function tlsFor({ security }: Endpoint, given: TlsSettings | undefined) {
+  if (security === 'never') return undefined;
+  return security === 'always' ? (given ?? { context: new TlsContext({}) }) : given;
+}
+
+function readFile(path: string): Buffer | undefined {
+  if (path === '') return undefined;
   try {
     return readFileSync(path);
   } catch (error) {

@@ -66,30 +66,129 @@ export function derTime(time: Date): Buffer {
   return der(tag, Buffer.from(isShort ? digits.slice(2) : digits, 'latin1'));
 }
 
-export type DerValue = { readonly tag: number; readonly content: Buffer };
+export type DerValue = {
+  readonly tag: number;
+  readonly content: Buffer;
+  /** The tag, the length and the content. */
+  readonly whole: Buffer;
+};
 
-/** Parses consecutive DER values. Throws if one is truncated. */
-export function readDer(bytes: Buffer): readonly DerValue[] {
-  const values: DerValue[] = [];
-  for (let at = 0; at < bytes.length; ) {
-    const tag = bytes[at] as number;
-    let length = byteAt(bytes, at + 1);
-    at += 2;
-    if (length >= 0x80) {
-      const count = length & 0x7f;
-      if (count === 0 || count > 4 || at + count > bytes.length) throw new Error('malformed DER');
-      length = bytes.readUIntBE(at, count);
-      at += count;
-    }
-    if (at + length > bytes.length) throw new Error('malformed DER: a value is cut off');
-    values.push({ tag, content: bytes.subarray(at, at + length) });
-    at += length;
+/**
+ * Reads consecutive values, and accepts only their shortest encoding, as Go does. Every method
+ * throws `x509: malformed WHAT` if the next value is cut off or of another type.
+ */
+export class DerReader {
+  readonly #what: string;
+  #rest: Buffer;
+
+  constructor(bytes: Buffer, what: string) {
+    this.#rest = bytes;
+    this.#what = what;
   }
-  return values;
+
+  get isEmpty(): boolean {
+    return this.#rest.length === 0;
+  }
+
+  /** Whether the next value has this tag. */
+  has(tag: number): boolean {
+    return this.#rest[0] === tag;
+  }
+
+  /** Reads a value of any type, or of the given one. */
+  next(wanted?: number): DerValue {
+    const bytes = this.#rest;
+    const [tag = 0, first = 0] = bytes;
+    const count = first < 0x80 ? 0 : first & 0x7f;
+    const start = 2 + count;
+    this.require((tag & 0x1f) !== 0x1f && first !== 0x80 && count <= 4 && start <= bytes.length);
+    const length = count === 0 ? first : bytes.readUIntBE(2, count);
+    this.require(count === 0 || (length >= 0x80 && bytes[2] !== 0));
+    this.require(start + length <= bytes.length && tag === (wanted ?? tag));
+    const whole = bytes.subarray(0, start + length);
+    this.#rest = bytes.subarray(whole.length);
+    return { tag, content: whole.subarray(start), whole };
+  }
+
+  /** Reads a constructed value and returns a reader of its content. */
+  enter(tag: number = derTag.sequence, what = this.#what): DerReader {
+    return new DerReader(this.next(tag).content, what);
+  }
+
+  /** Calls `read` until no value is left. */
+  all<T>(read: (from: DerReader) => T): T[] {
+    const found: T[] = [];
+    while (!this.isEmpty) found.push(read(this));
+    return found;
+  }
+
+  boolean(): boolean {
+    const { content } = this.next(derTag.boolean);
+    this.require(content.length === 1 && (content[0] === 0 || content[0] === 0xff));
+    return content[0] !== 0;
+  }
+
+  integer(tag: number = derTag.integer): bigint {
+    const { content } = this.next(tag);
+    const head = content.length > 1 ? content.readUInt16BE(0) >>> 7 : undefined;
+    this.require(content.length > 0 && head !== 0 && head !== 0x1ff);
+    return BigInt.asIntN(8 * content.length, BigInt(`0x${content.toString('hex')}`));
+  }
+
+  /** An integer that fits in Go's `int`. */
+  smallInteger(tag: number = derTag.integer): number {
+    const value = this.integer(tag);
+    this.require(BigInt.asIntN(64, value) === value);
+    return Number(value);
+  }
+
+  /** A bit string: its bytes, and the number of unused bits in the last one. */
+  bits(): { readonly bytes: Buffer; readonly unused: number } {
+    const { content } = this.next(derTag.bitString);
+    const [unused = 8] = content;
+    const last = content.length > 1 ? (content.at(-1) as number) : 0xff;
+    this.require(unused < 8 && (last & ((1 << unused) - 1)) === 0);
+    return { bytes: content.subarray(1), unused };
+  }
+
+  /** An object identifier such as `2.5.4.3`. */
+  objectId(): string {
+    const { content } = this.next(derTag.objectId);
+    this.require((content.at(-1) ?? 0x80) < 0x80);
+    const arcs: number[] = [];
+    let arc = 0;
+    for (const byte of content) {
+      this.require(arc < 2 ** 24 && (arc > 0 || byte !== 0x80));
+      arc = arc * 0x80 + (byte & 0x7f);
+      if (byte >= 0x80) continue;
+      const top = Math.min(2, Math.floor(arc / 40));
+      arcs.push(...(arcs.length === 0 ? [top, arc - 40 * top] : [arc]));
+      arc = 0;
+    }
+    return arcs.join('.');
+  }
+
+  /** A UTCTime or GeneralizedTime, in Unix milliseconds. */
+  time(): number {
+    const isShort = this.has(derTag.utcTime);
+    const text = this.next(isShort ? undefined : derTag.generalizedTime).content.toString('latin1');
+    const century = text < '50' ? '20' : '19';
+    const full = isShort ? century + text.replace(/^\d{10}(?!\d)/, '$&00') : text;
+    const [, y, month, d, h, m, s, zone = ''] = timeText.exec(full) ?? [];
+    const local = `${y}-${month}-${d}T${h}:${m}:${s}`;
+    // A date that does not exist, such as 30 February, comes back as another.
+    this.require(new Date(`${local}Z`).toJSON()?.startsWith(local) === true);
+    return Date.parse(local + zone.replace(/\d\d$/, ':$&'));
+  }
+
+  require(isRight: boolean): void {
+    if (!isRight) throw new Error(`x509: malformed ${this.#what}`);
+  }
 }
 
-function byteAt(bytes: Buffer, at: number): number {
-  const byte = bytes[at];
-  if (byte === undefined) throw new Error('malformed DER: a value is cut off');
-  return byte;
+const timeText = /^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)(Z|[+-](?!0000)(?:[01]\d|2[0-3])[0-5]\d)$/;
+
+/** Parses consecutive DER values. Throws if one is malformed. */
+export function readDer(bytes: Buffer): readonly DerValue[] {
+  return new DerReader(bytes, 'DER').all((from) => from.next());
 }

@@ -1,8 +1,15 @@
-import { createPrivateKey, generateKeyPairSync, type KeyObject, sign } from 'node:crypto';
+import {
+  createHash,
+  createPrivateKey,
+  generateKeyPairSync,
+  type KeyObject,
+  sign,
+} from 'node:crypto';
 import { isIP } from 'node:net';
-import { contextTag, der, derInteger, derObjectId, derTag, derTime } from './der.ts';
+import { parseCertificate } from './certificate.ts';
+import { contextTag, DerReader, der, derInteger, derObjectId, derTag, derTime } from './der.ts';
 import { ipBytes } from './ip-bytes.ts';
-import { keyIdOf, readIssuer } from './issuer.ts';
+import { certificatesIn, pemText } from './pem.ts';
 
 /*
  * RFC 5280, 4.1:
@@ -78,7 +85,7 @@ export function issueCertificate(options: CertificateOptions): CertificatePair {
   );
   const signature = sign(digest, toBeSigned, signer);
   const certificate = der(derTag.sequence, toBeSigned, algorithm, bitString(signature));
-  return { certPem: pem('CERTIFICATE', certificate), keyPem: privateKey };
+  return { certPem: pemText('CERTIFICATE', certificate), keyPem: privateKey };
 
   /** Key identifiers distinguish CAs with the same name; strict clients require them. */
   function keyIds(): Buffer[] {
@@ -89,6 +96,17 @@ export function issueCertificate(options: CertificateOptions): CertificatePair {
     const id = der(derTag.sequence, der(contextTag(0, false), issuer.keyId));
     return [...found, extension(oid.authorityKeyIdentifier, false, id)];
   }
+}
+
+function readIssuer(certPem: string) {
+  return parseCertificate(certificatesIn(Buffer.from(certPem))[0] ?? Buffer.alloc(0));
+}
+
+/** The standard key identifier (RFC 5280, 4.2.1.2): a digest of the public key's bits. */
+function keyIdOf(publicKey: Buffer): Buffer {
+  const fields = new DerReader(publicKey, 'public key').enter();
+  fields.next();
+  return createHash('sha1').update(fields.bits().bytes).digest();
 }
 
 function signatureOf(key: KeyObject): {
@@ -148,9 +166,4 @@ function nameOf({ organization, commonName }: CertificateName): Buffer {
 /** A whole number of bytes: no unused bits at the end. */
 function bitString(bytes: Uint8Array): Buffer {
   return der(derTag.bitString, Buffer.of(0), bytes);
-}
-
-function pem(label: string, content: Buffer): string {
-  const lines = content.toString('base64').replace(/.{64}(?=.)/g, '$&\n');
-  return `-----BEGIN ${label}-----\n${lines}\n-----END ${label}-----\n`;
 }

@@ -1,14 +1,9 @@
 import { readFileSync } from 'node:fs';
-import {
-  type ChannelCredentials,
-  Client,
-  credentials,
-  Metadata,
-  type ServiceError,
-} from '@grpc/grpc-js';
+import { type Client, Metadata, type ServiceError } from '@grpc/grpc-js';
 import { prefixEnd, utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
-import { plainPem } from '../../base/decode-text.ts';
+import { type ClientTls, grpcClient } from '../../base/net/grpc-client.ts';
+import { TlsContext } from '../../base/net/tls-context.ts';
 import { clientSocketFile, parseSocketUrl } from '../../base/socket-url.ts';
 import type { ServiceDiscovery } from '../config/discovery-settings.ts';
 import { limits } from '../config/limits.ts';
@@ -52,10 +47,11 @@ export class DiscoveryClient implements DiscoveryService {
   private constructor(settings: ServiceDiscovery, clock: Clock) {
     this.#settings = settings;
     this.#clock = clock;
-    const secured = tlsCredentials(settings);
+    const secured = tlsOf(settings);
     this.#clients = settings.endpoints.map((endpoint) => {
       const { target, security } = read(endpoint, settings);
-      return new Client(target, security === 'tls' ? secured() : credentials.createInsecure(), {
+      const server = { target, tls: security === 'tls' ? secured() : undefined };
+      return grpcClient(server, {
         'grpc.keepalive_time_ms': settings.keepaliveTimeMs,
         'grpc.keepalive_timeout_ms': settings.keepaliveTimeoutMs,
         'grpc.max_receive_message_length': -1,
@@ -196,21 +192,18 @@ function read(endpoint: string, settings: ServiceDiscovery): { target: string; s
   return { target: endpoint, security: isPlain ? 'plain' : 'tls' };
 }
 
-function tlsCredentials(settings: ServiceDiscovery): () => ChannelCredentials {
+function tlsOf(settings: ServiceDiscovery): () => ClientTls {
   const { certFile, keyFile, caFile, skipsVerification } = settings;
   if ((certFile === '') !== (keyFile === '')) {
     throw new Error(
       `KeyFile and CertFile must both be present[key: ${keyFile}, cert: ${certFile}]`,
     );
   }
-  const bytes = (path: string): Buffer | null =>
-    path === '' ? null : plainPem(readFileSync(path));
-  const files = [bytes(caFile), bytes(keyFile), bytes(certFile)] as const;
-  return () =>
-    credentials.createSsl(...files, {
-      rejectUnauthorized: !skipsVerification,
-      ...(skipsVerification ? { checkServerIdentity: () => undefined } : {}),
-    });
+  const [certificate, key, authorities] = [certFile, keyFile, caFile].map((path) =>
+    path === '' ? undefined : readFileSync(path),
+  );
+  const files = { certificate, key, authorities };
+  return () => ({ context: new TlsContext(files), isUnchecked: skipsVerification });
 }
 
 function registered({ key, value, createRevision }: KeyValue): RegisteredMember {

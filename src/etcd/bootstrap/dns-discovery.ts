@@ -1,5 +1,6 @@
-import { lookup, Resolver } from 'node:dns/promises';
+import { Resolver } from 'node:dns/promises';
 import type { Log } from '../../base/log.ts';
+import { LookupError, nameLookup } from '../../base/net/name-lookup.ts';
 import type { Config } from '../config/config.ts';
 import { type NamedPeerUrls, parseInitialCluster } from '../config/urls.ts';
 
@@ -20,10 +21,7 @@ export function systemNames(servers: readonly string[]): NameService {
       return records.sort((a, b) => a.priority - b.priority);
     },
     // Go prefers the IPv4 address when a host has both.
-    address: async (host) => {
-      const found = await lookup(host, { family: 4 }).catch(() => lookup(host));
-      return found.address;
-    },
+    address: async (host) => (await nameLookup.addresses(host))[0] ?? host,
   };
 }
 
@@ -109,7 +107,7 @@ async function membersOf(
           `with expected peer ${ownUrl}`;
       }
     } catch (error) {
-      problem = `lookup ${host}: ${reasonOf(error)}`;
+      problem = error instanceof LookupError ? error.message : `lookup ${host}: ${reasonOf(error)}`;
     }
   }
   if (members.length === 0) throw queried(problem);

@@ -1,5 +1,5 @@
-import { lookup } from 'node:dns/promises';
 import { messageOf } from '../../base/error-text.ts';
+import { nameLookup } from '../../base/net/name-lookup.ts';
 import { parseSocketUrl } from '../../base/socket-url.ts';
 import type { Config } from './config.ts';
 import { formatInitialCluster } from './urls.ts';
@@ -104,6 +104,6 @@ export async function resolveUrl(url: string): Promise<string> {
   if (parseSocketUrl(url) !== undefined) return url;
   const parsed = new URL(url);
   if (parsed.hostname === 'localhost') return url;
-  const { address } = await lookup(parsed.hostname);
+  const [address] = await nameLookup.addresses(parsed.hostname);
   return `${parsed.protocol}//${address}:${parsed.port}`;
 }

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { equalBytes } from '../../base/bytes.ts';
 import type { Log } from '../../base/log.ts';
+import { endSignals } from '../../base/signals.ts';
 import { readApplied } from '../apply/applied-index.ts';
 import { exportBuckets } from '../apply/state-transfer.ts';
 import { readCheckpoint } from '../backend/checkpoint-file.ts';
@@ -23,9 +24,6 @@ export type StoppedMember = {
   readonly disk: Disk;
   readonly log: Log;
 };
-
-/** Without a handler these signals end the process before it can clean up. */
-const endSignals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 /**
  * Provides the buckets that the member would have after its next start, including the log's

@@ -9,7 +9,7 @@ import type { GrpcServer, ServeOther } from '../transport/grpc-server.ts';
 import { bridgeToHttp1 } from '../transport/http2/http1-bridge.ts';
 import { addressText, type ListenAddress } from '../transport/listen.ts';
 import { PortMux, type PortMuxSides, type PortSecurity } from '../transport/port-mux.ts';
-import { certificateSubject } from '../transport/tls/peer-certificate.ts';
+import { certificateSubject } from '../transport/tls/tls-acceptor.ts';
 
 type ClientPortsOptions = {
   readonly clientUrls: readonly MemberUrl[];
@@ -56,7 +56,7 @@ export class ClientPorts {
     const { grpc, http, httpUrls, tls } = this.#options;
     const refuse = (socket: Socket): void => void socket.destroy();
     const subjectOf = (socket: Socket): string | undefined =>
-      isTlsSocket(socket) && tls.clientCertAuth ? certificateSubject(socket) : undefined;
+      tls.clientCertAuth ? certificateSubject(socket) : undefined;
     const http1: PortMuxSides['http1'] = (socket) => http.accept(socket, subjectOf(socket));
     const isSplit = httpUrls.length > 0;
     const http2 = (socket: Socket): void => {

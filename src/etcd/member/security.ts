@@ -3,6 +3,8 @@ import { systemClock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import { systemRandom } from '../../base/random.ts';
 import { issueCertificate } from '../../base/x509/issue-certificate.ts';
+import { DataDir } from '../bootstrap/data-dir.ts';
+import { hasEtcdDatabase } from '../bootstrap/etcd-database.ts';
 import type { Config } from '../config/config.ts';
 import type { TlsSettings } from '../config/tls-settings.ts';
 import { isSecured, type MemberUrl, peerAddress } from '../config/urls.ts';
@@ -10,7 +12,8 @@ import { replaceFile } from '../io/disk.ts';
 import { nodeDisk } from '../io/node-disk.ts';
 import type { PeerListener } from '../peer/http-transport.ts';
 import { findLocalAddress } from '../peer/local-address.ts';
-import { PeerDialer } from '../peer/peer-dialer.ts';
+import { PeerDialer, peerProxy } from '../peer/peer-dialer.ts';
+import { CertificateFiles } from '../transport/tls/certificate-files.ts';
 import { portsOf } from './client-ports.ts';
 
 /** The TLS settings in effect, with either configured or self-signed certificates. */
@@ -20,20 +23,73 @@ export type MemberSecurity = {
   readonly dialer: PeerDialer;
 };
 
-/** Throws etcd's error if certificate files cannot be used. */
+/**
+ * Throws if certificate files cannot be used, and before a takeover also for settings under which
+ * etcd admitted callers that this member would refuse. It changes nothing in `member/`.
+ */
 export async function openSecurity(config: Config, log: Log): Promise<MemberSecurity> {
   const { security } = config;
+  const differences = differencesFromEtcd(config);
+  if (differences.length > 0) {
+    if (await hasEtcdDatabase(nodeDisk, new DataDir(config.dataDir, config.walDir))) {
+      throw new Error(`etcd's data directory is not taken over: ${differences.join('; ')}`);
+    }
+    for (const difference of differences) log.warn(difference);
+  }
   const clients = security.clientAutoTls
     ? await withOwnCertificate(config, security.clients, 'client', log)
     : security.clients;
   const peers = security.peerAutoTls
     ? await withOwnCertificate(config, security.peers, 'peer', log)
     : security.peers;
+  if (hasSecuredClients(config)) void new CertificateFiles(clients, 'clients', log);
+  if (config.listenPeerUrls.some(isSecured)) void new CertificateFiles(peers, 'clients', log);
   const peerLog = log.child('peer');
   const localAddress = config.gates.SetMemberLocalAddr
     ? findLocalAddress(config.initialAdvertisePeerUrls, peerLog)
     : undefined;
   return { clients, peers, dialer: new PeerDialer({ tls: peers, log: peerLog, localAddress }) };
+}
+
+function hasSecuredClients(config: Config): boolean {
+  const { listenClientUrls, http, listenMetricsUrls } = config;
+  return [...listenClientUrls, ...http.listenUrls, ...listenMetricsUrls].some(isSecured);
+}
+
+/** docs/compatibility.md lists these. Each says what to do. */
+function differencesFromEtcd(config: Config): readonly string[] {
+  const { clients, peers, clientAutoTls, peerAutoTls } = config.security;
+  const ports = [
+    hasSecuredClients(config) && ignoredCheck(clients, clientAutoTls, ''),
+    config.listenPeerUrls.some(isSecured) && ignoredCheck(peers, peerAutoTls, 'peer-'),
+  ];
+  const others = config.initialCluster.filter(({ name }) => name !== config.name);
+  const proxies = others.flatMap(({ peerUrls }) => peerUrls).flatMap((url) => peerProxy(url) ?? []);
+  const proxy = proxies.find(({ scheme }) => scheme !== 'http');
+  const unusedProxy =
+    proxy &&
+    `members are dialed without the proxy ${proxy.scheme}://${proxy.host}: ` +
+      `name an http:// proxy, or add ${proxy.to.host} to NO_PROXY`;
+  return [...ports, unusedProxy].filter((one) => typeof one === 'string');
+}
+
+/** etcd silently skips these checks and admits every caller. Here they hold. */
+function ignoredCheck(tls: TlsSettings, isAuto: boolean, prefix: string): string | undefined {
+  const [auth, authorities] = [`--${prefix}client-cert-auth`, `--${prefix}trusted-ca-file`];
+  const allowList = `--${prefix || 'client-'}cert-allowed-…`;
+  const asksForCertificate = tls.clientCertAuth || tls.trustedCaFile !== '';
+  const hasAllowList = tls.allowedCommonNames.length + tls.allowedHostnames.length > 0;
+  if (isAuto && (asksForCertificate || hasAllowList)) {
+    return (
+      `etcd ignores ${auth}, ${authorities} and ${allowList} beside --${prefix}auto-tls, ` +
+      'and etcd-ts refuses callers by them: remove them to admit the same callers'
+    );
+  }
+  if (!hasAllowList || asksForCertificate) return undefined;
+  return (
+    `etcd ignores ${allowList} without ${authorities}, and etcd-ts refuses every caller then: ` +
+    'remove the one or add the other'
+  );
 }
 
 /** The peer ports. Unix sockets skip the address check, since their clients have no address. */

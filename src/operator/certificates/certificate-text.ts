@@ -1,4 +1,7 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { messageOf } from '../../base/error-text.ts';
+import { parseCertificate } from '../../base/x509/certificate.ts';
+import { anchorsOf, type Demands, trustProblem } from '../../base/x509/verify.ts';
 import type { Pair } from '../api/secret-plan.ts';
 
 const block = /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g;
@@ -39,22 +42,26 @@ export function isTrusted(
   chain: readonly X509Certificate[],
   authorities: readonly X509Certificate[],
 ): boolean {
-  let [current, ...rest] = chain;
-  while (current !== undefined) {
-    const child: X509Certificate = current;
-    if (authorities.some((one) => isSame(one, child) || isIssuedBy(child, one))) return true;
-    current = rest.find((one) => isIssuedBy(child, one));
-    rest = rest.filter((one) => one !== current);
+  return verdictOn(chain, authorities) === undefined;
+}
+
+/** Returns why a member would refuse the first certificate. */
+export function verdictOn(
+  chain: readonly X509Certificate[],
+  authorities: readonly X509Certificate[],
+  demands: Omit<Demands, 'anchors'> = {},
+): string | undefined {
+  try {
+    const [own, ...others] = chain.map(({ raw }) => parseCertificate(raw));
+    const anchors = anchorsOf(authorities.map(({ raw }) => parseCertificate(raw)));
+    return own ? trustProblem(own, others, { ...demands, anchors }) : 'there is no certificate';
+  } catch (error) {
+    return messageOf(error);
   }
-  return false;
 }
 
 export function isSelfSigned(one: X509Certificate): boolean {
-  return isIssuedBy(one, one);
-}
-
-function isIssuedBy(child: X509Certificate, parent: X509Certificate): boolean {
-  return child.checkIssued(parent) && child.verify(parent.publicKey);
+  return one.checkIssued(one) && one.verify(one.publicKey);
 }
 
 export function isKeyFor({ certificate, key }: Pair): boolean {

@@ -1,15 +1,20 @@
 import type { X509Certificate } from 'node:crypto';
+import type { usageIds } from '../../base/x509/verify.ts';
 import type { ObservedSecret } from '../model/observed.ts';
 import { tlsFiles } from '../resources/tls-names.ts';
-import { isKeyFor, isSelfSigned, isTrusted, readCertificates } from './certificate-text.ts';
+import {
+  isKeyFor,
+  isSelfSigned,
+  isTrusted,
+  readCertificates,
+  verdictOn,
+} from './certificate-text.ts';
 import { pairOf } from './surface-secrets.ts';
-
-const usages = { server: '1.3.6.1.5.5.7.3.1', client: '1.3.6.1.5.5.7.3.2' };
 
 export type LeafNeeds = {
   /** The hosts that the certificate must cover: a name to test, and its form for messages. */
   readonly hosts: readonly (readonly [probe: string, name: string])[];
-  readonly usages: readonly (keyof typeof usages)[];
+  readonly usages: readonly (keyof typeof usageIds)[];
 };
 
 /** Returns why an externally issued certificate is unusable, or undefined if it is usable. */
@@ -27,24 +32,23 @@ export function leafProblem(
   if (authorities.length === 0) {
     return tell('SecretIncomplete', `${tlsFiles.authorities} contains no CA certificate`);
   }
-  if (!isTrusted(chain, authorities)) {
-    return tell('UnknownAuthority', `no authority in ${tlsFiles.authorities} has signed it`);
+  const verdict = (demands = {}) => verdictOn(chain, authorities, demands);
+  const untrusted = verdict({ nowMs });
+  if (untrusted !== undefined) {
+    const what = `no authority in ${tlsFiles.authorities} vouches for it (${untrusted})`;
+    return tell('UnknownAuthority', what);
   }
-  const [own] = chain;
-  // Without the extension a certificate may be used for everything.
-  const lacking = needs.usages.filter((use) => own?.keyUsage?.includes(usages[use]) === false);
+  const lacking = needs.usages.filter((usage) => verdict({ usage }) !== undefined);
   if (lacking.length > 0) {
     return tell(
       'WrongUsage',
       `its extended key usage lacks ${lacking.join(' and ')} authentication`,
     );
   }
-  const missing = needs.hosts.filter(([probe]) => own?.checkHost(probe, onlyNames) === undefined);
+  const missing = needs.hosts.filter(([host]) => verdict({ host }) !== undefined);
   if (missing.length === 0) return undefined;
   return tell('NamesMissing', `it is not for ${missing.map(([, text]) => text).join(', ')}`);
 }
-
-const onlyNames = { subject: 'never' } as const;
 
 /** Checks that an authority can sign: it must be a CA certificate and its key must be present. */
 export function authorityProblem(

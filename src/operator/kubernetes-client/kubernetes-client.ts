@@ -1,6 +1,7 @@
 import { request as httpRequest, type IncomingMessage } from 'node:http';
 import { Agent, request as httpsRequest, type RequestOptions } from 'node:https';
 import type { KubeConfig, KubernetesObject } from '@kubernetes/client-node';
+import { nameLookup } from '../../base/net/name-lookup.ts';
 import { fieldManager } from '../resources/names.ts';
 import { collectionPath, type ObjectName, objectPath, type Resource } from './resources.ts';
 
@@ -67,7 +68,12 @@ const PAGE_OBJECTS = 500;
 export class KubernetesClient {
   readonly #kubeConfig: KubeConfig;
   readonly #times: KubernetesTimes;
-  readonly #agent = new Agent({ keepAlive: true, scheduling: 'fifo', maxFreeSockets: 8 });
+  readonly #agent = new Agent({
+    keepAlive: true,
+    scheduling: 'fifo',
+    maxFreeSockets: 8,
+    lookup: nameLookup.forSockets(),
+  });
 
   constructor(kubeConfig: KubeConfig, times = usualTimes) {
     this.#kubeConfig = kubeConfig;

@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
+import { httpGet } from '../../base/net/http-get.ts';
 import { typedProgram } from '../../base/typed-program.ts';
 import type { EtcdCluster, EtcdClusterStatus, RestoredStatus } from '../api/etcd-cluster.ts';
 import type { MemberPlan, VolumePlan } from '../api/member-plan.ts';
@@ -501,14 +502,13 @@ function byOrdinal(a: LocalWorkload, b: LocalWorkload): number {
 
 /** A member that takes longer to answer its probe is not ready. */
 const ANSWER_MS_MAX = 2_000;
+const ANSWER_BYTES_MAX = 64 * 1024;
 
 /** Queries the member's readiness endpoint. */
 async function isMemberReady(plan: MemberPlan): Promise<boolean> {
   try {
     const signal = AbortSignal.timeout(ANSWER_MS_MAX);
-    const answer = await fetch(`${probesOf(plan)}/readyz`, { signal });
-    await answer.arrayBuffer();
-    return answer.ok;
+    return (await httpGet(`${probesOf(plan)}/readyz`, signal, ANSWER_BYTES_MAX)).ok;
   } catch {
     return false;
   }

@@ -44,17 +44,17 @@ const met = /UNIMPLEMENTED/;
 test('a certificate must cover the dialed host; its common name does not count', async (t) => {
   const dialNamed = await serve(t, ['localhost']);
   assert.match(await dialNamed('localhost'), met);
-  assert.match(await dialNamed('127.0.0.1'), /not for 127\.0\.0\.1/);
-  assert.match(await dialNamed('[::1]'), /not for ::1/);
+  assert.match(await dialNamed('127.0.0.1'), /cannot validate certificate for 127\.0\.0\.1/);
+  assert.match(await dialNamed('[::1]'), /cannot validate certificate for ::1/);
 
   const dialAddressed = await serve(t, ['127.0.0.1', '::1']);
   assert.match(await dialAddressed('127.0.0.1'), met);
   assert.match(await dialAddressed('[::1]'), met);
-  assert.match(await dialAddressed('localhost'), /not for localhost/);
+  assert.match(await dialAddressed('localhost'), /but wanted to match localhost/);
 });
 
 test('an expected server name is verified instead of the address', async (t) => {
   const dial = await serve(t, ['main-0.example']);
   assert.match(await dial('127.0.0.1', 'main-0.example'), met);
-  assert.match(await dial('127.0.0.1', 'main-1.example'), /not for main-1\.example/);
+  assert.match(await dial('127.0.0.1', 'main-1.example'), /, not main-1\.example/);
 });

@@ -1,6 +1,6 @@
-import { isIP } from 'node:net';
-import { type ChannelCredentials, Client, credentials } from '@grpc/grpc-js';
-import { identityProblem } from '../../base/x509/server-identity.ts';
+import type { Client } from '@grpc/grpc-js';
+import { type ClientTls, grpcClient } from '../../base/net/grpc-client.ts';
+import { TlsContext } from '../../base/net/tls-context.ts';
 import { isSameTls, type TlsCredentials } from './member-credentials.ts';
 
 type Connection = {
@@ -57,28 +57,25 @@ export class MemberChannel {
   }
 }
 
-function connect(endpoint: URL, tls: TlsCredentials | undefined): Client {
-  const name = tls?.serverName ?? endpoint.hostname.replace(/^\[(.*)\]$/, '$1');
-  const isSecured = endpoint.protocol === 'https:';
-  const port = endpoint.port || (isSecured ? '443' : '80');
-  return new Client(
-    `${endpoint.hostname}:${port}`,
-    isSecured ? secured(name, tls) : credentials.createInsecure(),
+/** Members run beside the operator, so no proxy is asked. */
+function connect({ protocol, hostname, port }: URL, tls: TlsCredentials | undefined): Client {
+  const isSecured = protocol === 'https:';
+  const target = `${hostname}:${port || (isSecured ? '443' : '80')}`;
+  return grpcClient(
+    { target, tls: isSecured ? secured(tls) : undefined, isDirect: true },
     {
       // A short back-off reconnects quickly to a restarted member.
       'grpc.initial_reconnect_backoff_ms': 20,
       'grpc.min_reconnect_backoff_ms': 20,
       'grpc.max_reconnect_backoff_ms': 500,
-      // TLS does not allow an IP address as the server name, which grpc-js would otherwise send.
-      ...(isSecured ? { 'grpc.ssl_target_name_override': isIP(name) ? 'localhost' : name } : {}),
     },
   );
 }
 
-function secured(name: string, tls: TlsCredentials | undefined): ChannelCredentials {
-  const bytes = (pem: string | undefined): Buffer | null =>
-    pem === undefined ? null : Buffer.from(pem);
-  return credentials.createSsl(bytes(tls?.authorities), bytes(tls?.key), bytes(tls?.certificate), {
-    checkServerIdentity: (_greeted, { raw }) => identityProblem(name, raw),
-  });
+function secured(tls: TlsCredentials | undefined): ClientTls {
+  const [certificate, key, authorities] = [tls?.certificate, tls?.key, tls?.authorities].map(
+    (pem) => (pem === undefined ? undefined : Buffer.from(pem)),
+  );
+  const context = new TlsContext({ certificate, key, authorities });
+  return { context, serverName: tls?.serverName };
 }

@@ -1,6 +1,6 @@
 /** The credentials for calling a member: PEM texts for TLS, and an etcd user. */
 export type MemberCredentials = {
-  /** Used for `https://` endpoints. Without it, the default authorities are trusted. */
+  /** Used for `https://` endpoints. Without it, the system's authorities are trusted. */
   readonly tls?: TlsCredentials;
   readonly user?: UserCredentials;
 };

@@ -1,10 +1,13 @@
 import { status } from '@grpc/grpc-js';
+import { httpGet } from '../../base/net/http-get.ts';
 import { mentions } from '../../etcd/errors.ts';
 import type { GuardedReport } from '../model/observed.ts';
 import { ports } from '../resources/names.ts';
 
 /** The same timeout as for gRPC calls; a member that exceeds it is unreachable. */
 const REQUEST_TIMEOUT_MS = 2_000;
+/** Many times the size of a member's extensive metrics. */
+const ANSWER_BYTES_MAX = 16 * 1024 * 1024;
 
 /** Whether the member refused a call that had no user, or a user without the needed rights. */
 export function asksForUser(error: unknown): boolean {
@@ -29,10 +32,7 @@ export function isAuthRefusal(error: unknown): boolean {
 export async function guardedReportOf(endpoint: string): Promise<GuardedReport> {
   const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
   const at = endpoint.startsWith('https:') ? probesOf(endpoint) : endpoint;
-  const ask = async (path: string): Promise<{ readonly ok: boolean; readonly text: string }> => {
-    const answer = await fetch(new URL(path, at), { signal, redirect: 'error' });
-    return { ok: answer.ok, text: await answer.text() };
-  };
+  const ask = (path: string) => httpGet(new URL(path, at), signal, ANSWER_BYTES_MAX);
   const [ready, health, version, metrics] = await Promise.all(
     ['/readyz/linearizable_read', '/health', '/version', '/metrics'].map(ask),
   );
@@ -63,8 +63,8 @@ export async function knownPeerUrls(endpoint: string): Promise<readonly string[]
   const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
   const url = `http://${new URL(endpoint).hostname}:${ports.peer}/members`;
   try {
-    const answer = await fetch(url, { signal, redirect: 'error' });
-    const members = (await answer.json()) as readonly { readonly peerURLs?: readonly string[] }[];
+    const { text } = await httpGet(url, signal, ANSWER_BYTES_MAX);
+    const members = JSON.parse(text) as readonly { readonly peerURLs?: readonly string[] }[];
     return members.flatMap(({ peerURLs = [] }) => peerURLs);
   } catch {
     return undefined;

@@ -4,10 +4,8 @@ import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { type Random, seededRandom } from '../../../src/base/random.ts';
-import {
-  isCertificateFor,
-  readCertificateNames,
-} from '../../../src/etcd/transport/tls/certificate-names.ts';
+import { parseCertificate } from '../../../src/base/x509/certificate.ts';
+import { isCertificateFor } from '../../../src/base/x509/host-names.ts';
 import {
   type RawAltName,
   type RawAttribute,
@@ -100,7 +98,7 @@ test('random certificates yield the same names as in etcd', {
 
 function ours(raw: Buffer) {
   try {
-    const names = readCertificateNames(raw);
+    const names = parseCertificate(raw);
     return {
       commonName: names.commonName,
       hosts: hosts.map((host) => isCertificateFor(names, host)),

@@ -1,12 +1,7 @@
 import { readFileSync, statSync } from 'node:fs';
-import type { SecureContext, SecureContextOptions } from 'node:tls';
-import { plainPem } from '../../../base/decode-text.ts';
 import type { Log } from '../../../base/log.ts';
-import { nodeTls } from '../../../base/node-http.ts';
+import { TlsContext } from '../../../base/net/tls-context.ts';
 import type { TlsSettings } from '../../config/tls-settings.ts';
-
-/** Go's key exchange groups, the post-quantum ones first. */
-const keyExchanges = 'X25519MLKEM768:SecP256r1MLKEM768:SecP384r1MLKEM1024:X25519:P-256:P-384:P-521';
 
 /** Selects the certificate: a member may present a different one when it dials other servers. */
 export type ShownTo = 'clients' | 'servers';
@@ -22,8 +17,7 @@ export class CertificateFiles {
   readonly #certFile: string;
   readonly #keyFile: string;
   #stamp: string;
-  #options: SecureContextOptions;
-  #context: SecureContext;
+  #context: TlsContext;
 
   /** Throws when a file is missing or does not fit the others. */
   constructor(settings: TlsSettings, shownTo: ShownTo, log: Log) {
@@ -33,36 +27,23 @@ export class CertificateFiles {
     this.#certFile = hasOwn ? settings.clientCertFile : settings.certFile;
     this.#keyFile = hasOwn ? settings.clientKeyFile : settings.keyFile;
     this.#stamp = this.#currentStamp();
-    this.#options = this.#read();
-    this.#context = nodeTls().createSecureContext(this.#options);
+    this.#context = this.#read();
   }
 
-  get options(): SecureContextOptions {
-    return this.#options;
-  }
-
-  /** Reloads changed files and returns whether there were any. */
-  refresh(): boolean {
+  /** Reloads the files if they have changed; the result is another object then. */
+  context(): TlsContext {
     const stamp = this.#currentStamp();
-    if (stamp === this.#stamp) return false;
+    if (stamp === this.#stamp) return this.#context;
     this.#stamp = stamp;
     try {
-      const options = this.#read();
-      this.#context = nodeTls().createSecureContext(options);
-      this.#options = options;
+      this.#context = this.#read();
       this.#log.info('certificate files have changed and were read anew', this.#names());
-      return true;
     } catch (error) {
       this.#log.warn('failed to read certificate files, the ones read before stay in use', {
         ...this.#names(),
         error,
       });
-      return false;
     }
-  }
-
-  context(): SecureContext {
-    this.refresh();
     return this.#context;
   }
 
@@ -75,33 +56,33 @@ export class CertificateFiles {
     };
   }
 
-  #read(): SecureContextOptions {
+  #read(): TlsContext {
     const { trustedCaFile, cipherSuites, minVersion, maxVersion } = this.#settings;
-    const options: SecureContextOptions = {
-      minVersion,
-      maxVersion,
-      ciphers: cipherSuites.join(':'),
-      ecdhCurve: keyExchanges,
-    };
-    if (this.#certFile !== '' || this.#keyFile !== '') {
-      options.cert = readPart(this.#certFile);
-      options.key = readPart(this.#keyFile);
+    const [certificate, key, authorities] = [this.#certFile, this.#keyFile, trustedCaFile].map(
+      (path) => (path === '' ? undefined : readPart(path)),
+    );
+    try {
+      const files = { certificate, key, authorities };
+      return new TlsContext({ ...files, cipherSuites, minVersion, maxVersion });
+    } catch (cause) {
+      throw new Error(`cannot use ${this.#paths().join(', ')}`, { cause });
     }
-    if (trustedCaFile !== '') options.ca = readPart(trustedCaFile);
-    return options;
+  }
+
+  #paths(): readonly string[] {
+    const { trustedCaFile } = this.#settings;
+    return [this.#certFile, this.#keyFile, trustedCaFile].filter((path) => path !== '');
   }
 
   /** The stamp changes whenever a file does, including when a symlink is redirected. */
   #currentStamp(): string {
-    const { trustedCaFile } = this.#settings;
-    const files = [this.#certFile, this.#keyFile, trustedCaFile].filter((path) => path !== '');
-    return files.map(stampOf).join(' ');
+    return this.#paths().map(stampOf).join(' ');
   }
 }
 
 function readPart(path: string): Buffer {
   try {
-    return plainPem(readFileSync(path));
+    return readFileSync(path);
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     throw new Error(`open ${path}: ${code === 'ENOENT' ? 'no such file or directory' : message}`);

@@ -1,43 +1,51 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { configOf } from '../../../../test/support/member/parsed-command.ts';
-import {
-  type RawAltName,
-  rawCertificate,
-} from '../../../../test/support/network/raw-certificate.ts';
-import { derTag } from '../../../base/x509/der.ts';
-import { serverProblem } from './peer-certificate.ts';
+import { make, extensions as x } from '../../../../test/support/network/certificate-maker.ts';
+import { LookupError } from '../../../base/net/name-lookup.ts';
+import { parseCertificate } from '../../../base/x509/certificate.ts';
+import { callerProblem, type Names } from './peer-certificate.ts';
 
-function certificate(commonName: string, ...altNames: readonly RawAltName[]): Buffer {
-  const value = Buffer.from(commonName);
-  return rawCertificate([[{ type: '2.5.4.3', tag: derTag.utf8String, value }]], altNames);
+const never = new Promise<never>(() => {});
+const names: Names = {
+  addresses: async (name) => {
+    if (name === 'silent') return await never;
+    if (name === 'gone') throw new LookupError(name, 'ENOTFOUND');
+    return [name === 'here' ? '10.0.0.1' : '10.0.0.9'];
+  },
+  names: async (address) => (address === '10.0.0.2' ? ['a.pods'] : []),
+};
+
+function problem(address: string, altNames: readonly string[], ...flags: string[]) {
+  const extensions = altNames.length === 0 ? [] : [x.names(...altNames)];
+  const own = parseCertificate(make({ subject: 'member', extensions }).raw);
+  return callerProblem([own], address, configOf(flags).security.peers, names);
 }
 
-const forHost: RawAltName = { choice: 2, value: Buffer.from('a.example') };
-const open = configOf([]).security.peers;
-const closed = configOf(['--peer-cert-allowed-cn=member']).security.peers;
-
-test('the certificate of a dialed member must match its host', () => {
-  const reasonOf = (host: string, shown: Buffer, settings = open) =>
-    serverProblem(host, shown, settings)?.message;
-  assert.equal(reasonOf('a.example', certificate('x', forHost)), undefined);
-  assert.match(
-    reasonOf('b.example', certificate('b.example', forHost)) ?? '',
-    /certificate is valid for a.example, not b.example$/,
-  );
-  assert.match(reasonOf('10.0.0.1', certificate('10.0.0.1')) ?? '', /doesn't contain any IP SANs$/);
-  assert.match(reasonOf('a.example', Buffer.of(1)) ?? '', /malformed/);
-});
-
-test('a dialed member must have an allowed name', () => {
-  assert.equal(serverProblem('a.example', certificate('member', forHost), closed), undefined);
+test('a member must call from an address of its certificate', async () => {
+  assert.equal(await problem('10.0.0.1', []), undefined);
+  assert.equal(await problem('10.0.0.1', ['IP:10.0.0.1', 'DNS:silent']), undefined);
+  assert.equal(await problem('10.0.0.2', ['DNS:*.pods']), undefined);
   assert.equal(
-    serverProblem('a.example', certificate('other', forHost), closed)?.message,
-    'client certificate authentication failed',
+    await problem('10.0.0.1', ['IP:10.0.0.2']),
+    'x509: certificate is valid for 10.0.0.2, not 10.0.0.1',
+  );
+  assert.equal(
+    await problem('10.0.0.1', ['DNS:gone', 'DNS:there', 'DNS:*.pods']),
+    'tls: "10.0.0.1" does not match any of DNSNames ["gone" "there" "*.pods"] ' +
+      '(lookup gone: no such host)',
   );
 });
 
-test('a certificate from before alternative names still names a host by its subject', () => {
-  assert.equal(serverProblem('a.example', certificate('a.example'), open), undefined);
-  assert.ok(serverProblem('a.example', certificate('b.example'), open) instanceof Error);
+test('a dead member’s name in a shared certificate does not hold up the living', async () => {
+  assert.equal(await problem('10.0.0.1', ['DNS:silent', 'DNS:gone', 'DNS:here']), undefined);
+});
+
+test('with an allow list only its names pass', async () => {
+  const refusal = 'client certificate authentication failed';
+  const own = ['IP:10.0.0.1', 'DNS:here'];
+  assert.equal(await problem('10.0.0.1', own, '--peer-cert-allowed-cn=member'), undefined);
+  assert.equal(await problem('10.0.0.1', own, '--peer-cert-allowed-cn=here'), refusal);
+  assert.equal(await problem('10.0.0.1', own, '--peer-cert-allowed-hostname=here'), undefined);
+  assert.equal(await problem('10.0.0.1', own, '--peer-cert-allowed-hostname=member'), refusal);
 });

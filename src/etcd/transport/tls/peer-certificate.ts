@@ -1,134 +1,88 @@
-import type { X509Certificate } from 'node:crypto';
-import { lookup, reverse } from 'node:dns/promises';
+/** What etcd asks of a trusted certificate besides: its names, its address, no revocation. */
 import { readFile } from 'node:fs/promises';
-import { isIP } from 'node:net';
-import type { TLSSocket } from 'node:tls';
-import { ipText } from '../../../base/x509/ip-bytes.ts';
+import { messageOf } from '../../../base/error-text.ts';
+import type { NameLookup } from '../../../base/net/name-lookup.ts';
+import type { Shown } from '../../../base/net/tls-context.ts';
+import type { Certificate } from '../../../base/x509/certificate.ts';
+import { hostProblem, isCertificateFor } from '../../../base/x509/host-names.ts';
 import type { TlsSettings } from '../../config/tls-settings.ts';
-import { plainAddress } from '../connection-ends.ts';
-import {
-  type CertificateNames,
-  isCertificateFor,
-  readCertificateNames,
-} from './certificate-names.ts';
 import { revokedSerials } from './revocation-list.ts';
 
-/**
- * Checks what the handshake has not: the certificate's name, its revocation and, between members,
- * that it matches the remote address. Returns the reason for a refusal in etcd's words, or
- * undefined.
- */
-export async function certificateProblem(
-  socket: TLSSocket,
+export type Names = Pick<NameLookup, 'addresses' | 'names'>;
+
+/** Returns the reason to refuse a caller from `address`, in etcd's words. */
+export async function callerProblem(
+  shown: Shown | undefined,
+  address: string,
   settings: TlsSettings,
+  names: Names,
 ): Promise<string | undefined> {
-  const shown = socket.getPeerX509Certificate();
-  const names = shown && readCertificateNames(shown.raw);
-  if (!isAllowed(names, settings)) return 'client certificate authentication failed';
-  if (shown === undefined || names === undefined) return undefined;
-  if (settings.verifiesClientAddress) {
-    const problem = await addressProblem(names, plainAddress(socket.remoteAddress ?? ''));
-    if (problem !== undefined) return problem;
-  }
-  return settings.crlFile === '' ? undefined : await revocationProblem(shown, settings.crlFile);
+  const problem = allowListProblem(shown?.[0], settings);
+  if (problem !== undefined || shown === undefined) return problem;
+  const { verifiesClientAddress, crlFile } = settings;
+  return (
+    (verifiesClientAddress ? await addressProblem(shown[0], address, names) : undefined) ??
+    (crlFile === '' ? undefined : await revocationProblem(shown, crlFile))
+  );
 }
 
 /** Without an allow list, any certificate signed by a trusted authority is accepted. */
-function isAllowed(names: CertificateNames | undefined, settings: TlsSettings): boolean {
-  const { allowedCommonNames, allowedHostnames } = settings;
-  if (allowedCommonNames.length > 0) {
-    return names !== undefined && allowedCommonNames.includes(names.commonName);
-  }
-  if (allowedHostnames.length === 0) return true;
-  return names !== undefined && allowedHostnames.some((host) => isCertificateFor(names, host));
-}
-
-/**
- * Returns the CommonName of the client's certificate, which is the user name when auth is on. It is
- * empty if the certificate has no CommonName.
- */
-export function certificateSubject(socket: TLSSocket): string | undefined {
-  const shown = socket.getPeerX509Certificate();
-  return shown && readCertificateNames(shown.raw).commonName;
-}
-
-/**
- * Checks a dialed member's certificate: it must match the URL's host and have one of the allowed
- * names. Never throws.
- */
-export function serverProblem(
-  host: string,
-  certificate: Buffer,
-  settings: TlsSettings | undefined,
-): Error | undefined {
-  try {
-    const names = readCertificateNames(certificate);
-    if (!isCertificateFor(names, host) && !isNamedAlone(names, host)) {
-      return new Error(notFor(names, host));
-    }
-    const isLetIn = settings === undefined || isAllowed(names, settings);
-    return isLetIn ? undefined : new Error('client certificate authentication failed');
-  } catch (error) {
-    return error as Error;
-  }
-}
-
-/** Members still accept each other's certificates that name the host only in the subject. */
-function isNamedAlone({ dnsNames, commonName }: CertificateNames, host: string): boolean {
-  if (dnsNames.length > 0 || isIP(host) !== 0) return false;
-  return isCertificateFor({ dnsNames: [commonName], addresses: [], commonName }, host);
+export function allowListProblem(
+  own: Certificate | undefined,
+  { allowedCommonNames, allowedHostnames }: TlsSettings,
+): string | undefined {
+  const refusal = 'client certificate authentication failed';
+  if (allowedCommonNames.length + allowedHostnames.length === 0) return undefined;
+  if (own === undefined) return refusal;
+  const isAllowed =
+    allowedCommonNames.length > 0
+      ? allowedCommonNames.includes(own.commonName)
+      : allowedHostnames.some((host) => isCertificateFor(own, host));
+  return isAllowed ? undefined : refusal;
 }
 
 /** A certificate without addresses and names may come from anywhere. */
 async function addressProblem(
-  names: CertificateNames,
+  own: Certificate,
   address: string,
+  names: Names,
 ): Promise<string | undefined> {
-  const { dnsNames, addresses } = names;
-  if (dnsNames.length === 0 && addresses.length === 0) return undefined;
-  if (addresses.length > 0) {
-    if (isCertificateFor(names, address)) return undefined;
-    if (dnsNames.length === 0) return notFor(names, address);
-  }
-  if (await namesResolveTo(dnsNames, address)) return undefined;
+  const { dnsNames, addresses } = own;
+  if (dnsNames.length === 0) return addresses.length === 0 ? undefined : hostProblem(own, address);
+  if (isCertificateFor(own, address)) return undefined;
+  const failures = await resolveTo(dnsNames, address, names);
+  if (failures === undefined) return undefined;
   const list = dnsNames.map((name) => JSON.stringify(name)).join(' ');
-  return `tls: ${JSON.stringify(address)} does not match any of DNSNames [${list}]`;
+  const why = failures.length === 0 ? '' : ` (${failures.join('; ')})`;
+  return `tls: ${JSON.stringify(address)} does not match any of DNSNames [${list}]${why}`;
 }
 
-function notFor({ dnsNames, addresses }: CertificateNames, host: string): string {
-  const start = 'tls: failed to verify certificate: x509:';
-  const isAddress = isIP(host) !== 0;
-  const valid = isAddress ? addresses.map(ipText) : dnsNames;
-  if (valid.length > 0) return `${start} certificate is valid for ${valid.join(', ')}, not ${host}`;
-  return isAddress
-    ? `${start} cannot validate certificate for ${host} because it doesn't contain any IP SANs`
-    : `${start} certificate is not valid for any names, but wanted to match ${host}`;
-}
-
-/** Tries a reverse lookup first, then forward lookups. Only the former can match a wildcard. */
-async function namesResolveTo(names: readonly string[], address: string): Promise<boolean> {
-  const found = await reverse(address).catch(() => []);
+/**
+ * Returns undefined as soon as one name proves to be the address's, and otherwise the failed
+ * lookups. All run at once, because members often share a certificate that names a dead one too.
+ * Only the reverse lookup can match a wildcard.
+ */
+async function resolveTo(
+  dnsNames: readonly string[],
+  address: string,
+  names: Names,
+): Promise<readonly string[] | undefined> {
   const fits = (host: string): boolean =>
-    names.some((name) => (name.startsWith('*.') ? host.endsWith(name.slice(1)) : host === name));
-  if (found.some((host) => fits(host.replace(/\.$/, '')))) return true;
-  for (const name of names) {
-    if (name.startsWith('*.')) continue;
-    const resolved = await lookup(name, { all: true }).catch(() => []);
-    if (resolved.some((each) => each.address === address)) return true;
-  }
-  return false;
+    dnsNames.some((name) => (name.startsWith('*.') ? host.endsWith(name.slice(1)) : host === name));
+  const proofs = [
+    names.names(address).then((hosts) => hosts.some(fits)),
+    ...dnsNames
+      .filter((name) => !name.startsWith('*.'))
+      .map(async (name) => (await names.addresses(name)).includes(address)),
+  ];
+  const mismatch = new Error('another address');
+  return await Promise.any(
+    proofs.map(async (proof) => ((await proof) ? undefined : Promise.reject(mismatch))),
+  ).catch(({ errors }: AggregateError) => errors.filter((one) => one !== mismatch).map(messageOf));
 }
 
-async function revocationProblem(
-  shown: X509Certificate,
-  crlFile: string,
-): Promise<string | undefined> {
+async function revocationProblem(shown: Shown, crlFile: string): Promise<string | undefined> {
   const revoked = revokedSerials(await readFile(crlFile));
-  for (let at: X509Certificate | undefined = shown; at !== undefined; at = at.issuerCertificate) {
-    if (revoked.has(at.serialNumber)) {
-      return `transport: certificate serial ${at.serialNumber.toLowerCase()} revoked`;
-    }
-    if (at.issuerCertificate?.fingerprint256 === at.fingerprint256) break;
-  }
-  return undefined;
+  const hex = shown.find(({ serial }) => revoked.has(serial))?.serial.toString(16);
+  return hex && `transport: certificate serial ${hex.length % 2 === 0 ? '' : '0'}${hex} revoked`;
 }

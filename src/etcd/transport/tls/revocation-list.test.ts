@@ -20,7 +20,7 @@ const none = Buffer.from(
 test('serial numbers are read from DER and from PEM', () => {
   const pem = `-----BEGIN X509 CRL-----\n${one.toString('base64')}\n-----END X509 CRL-----\n`;
   for (const file of [one, Buffer.from(pem)]) {
-    assert.deepEqual([...revokedSerials(file)], ['490C15DDDA2C0BA8EC077ED45C66CAF310004010']);
+    assert.deepEqual([...revokedSerials(file)], [0x490c15ddda2c0ba8ec077ed45c66caf310004010n]);
   }
 });
 

@@ -1,5 +1,5 @@
-import { plainPem } from '../../../base/decode-text.ts';
 import { type DerValue, derTag, readDer } from '../../../base/x509/der.ts';
+import { readPem } from '../../../base/x509/pem.ts';
 
 /*
  * RFC 5280, 5.1:
@@ -10,11 +10,11 @@ import { type DerValue, derTag, readDer } from '../../../base/x509/der.ts';
  */
 
 /**
- * Returns the serial numbers of a DER or PEM list in upper-case hex, as Node prints them. As in
- * etcd, the file is trusted and its signature is not verified.
+ * Returns the serial numbers of a DER or PEM list. As in etcd, the file is trusted and its
+ * signature is not verified.
  */
-export function revokedSerials(file: Buffer): ReadonlySet<string> {
-  const [list] = readDer(derOf(file));
+export function revokedSerials(file: Buffer): ReadonlySet<bigint> {
+  const [list] = readDer(readPem(file).find(({ label }) => label === 'X509 CRL')?.bytes ?? file);
   const [toBeSigned] = readDer(contentOf(list, derTag.sequence));
   const fields = readDer(contentOf(toBeSigned, derTag.sequence));
   const isTime = ({ tag }: DerValue): boolean =>
@@ -26,22 +26,9 @@ export function revokedSerials(file: Buffer): ReadonlySet<string> {
   return new Set(
     readDer(revoked.content).map((entry) => {
       const [serial] = readDer(contentOf(entry, derTag.sequence));
-      return formatSerial(contentOf(serial, derTag.integer));
+      return BigInt(`0x0${contentOf(serial, derTag.integer).toString('hex')}`);
     }),
   );
-}
-
-/** Omits the leading zero byte that DER adds to keep a number positive. */
-function formatSerial(bytes: Buffer): string {
-  const hex = bytes.toString('hex').toUpperCase();
-  return hex.replace(/^(00)+(?=..)/, '');
-}
-
-function derOf(file: Buffer): Buffer {
-  const pem = /-----BEGIN X509 CRL-----([^-]*)-----END X509 CRL-----/.exec(
-    plainPem(file).toString('latin1'),
-  );
-  return pem === null ? file : Buffer.from(pem[1] as string, 'base64');
 }
 
 function contentOf(value: DerValue | undefined, tag: number): Buffer {

@@ -1,14 +1,14 @@
-import type { X509Certificate } from 'node:crypto';
-import { constants } from 'node:crypto';
 import type { Socket } from 'node:net';
 import type { Server, TLSSocket } from 'node:tls';
 import type { Log } from '../../../base/log.ts';
+import { nameLookup } from '../../../base/net/name-lookup.ts';
+import type { TlsContext } from '../../../base/net/tls-context.ts';
 import { nodeTls } from '../../../base/node-http.ts';
 import { limits } from '../../config/limits.ts';
 import type { TlsSettings } from '../../config/tls-settings.ts';
 import { plainAddress } from '../connection-ends.ts';
 import { CertificateFiles } from './certificate-files.ts';
-import { certificateProblem } from './peer-certificate.ts';
+import { callerProblem } from './peer-certificate.ts';
 import { RefusalLog, reasonOf } from './refusal-log.ts';
 
 export type TlsAcceptorOptions = {
@@ -22,6 +22,16 @@ export type TlsAcceptorOptions = {
   readonly secured: (socket: TLSSocket) => void;
 };
 
+const subjects = new WeakMap<Socket, string>();
+
+/**
+ * Returns the CommonName of the certificate with which a client was admitted, which is the user
+ * name when auth is on. It is empty if the certificate has no CommonName.
+ */
+export function certificateSubject(socket: Socket): string | undefined {
+  return subjects.get(socket);
+}
+
 /**
  * Runs the server side of TLS on already accepted connections. A handshake that fails or times out
  * is logged and closes only its own connection.
@@ -32,6 +42,7 @@ export class TlsAcceptor {
   readonly #server: Server;
   readonly #asksForCertificate: boolean;
   readonly #refusals: RefusalLog;
+  #context: TlsContext;
 
   /** Throws when the certificate files cannot be used. */
   constructor(options: TlsAcceptorOptions) {
@@ -39,16 +50,15 @@ export class TlsAcceptor {
     const { settings, protocols, log } = options;
     this.#files = new CertificateFiles(settings, 'clients', log);
     this.#asksForCertificate = settings.trustedCaFile !== '' || settings.clientCertAuth;
+    this.#context = this.#files.context();
     this.#refusals = new RefusalLog(log);
     this.#server = nodeTls().createServer({
-      ...this.#files.options,
+      ...this.#context.options,
       ALPNProtocols: [...protocols],
       requestCert: this.#asksForCertificate,
-      // `#check` rejects instead, while the remote address and the reason are still available.
+      // `#check` judges the certificate, and nothing reads from the socket until it has.
       rejectUnauthorized: false,
       handshakeTimeout: limits.tlsHandshakeTimeoutMs,
-      // A resumed session would skip the current certificate checks.
-      secureOptions: constants.SSL_OP_NO_TICKET,
       noDelay: true,
     });
     this.#server.on('secureConnection', (socket) => {
@@ -58,12 +68,9 @@ export class TlsAcceptor {
   }
 
   accept(socket: Socket): void {
-    if (this.#files.refresh()) {
-      this.#server.setSecureContext({
-        ...this.#files.options,
-        secureOptions: constants.SSL_OP_NO_TICKET,
-      });
-    }
+    const context = this.#files.context();
+    if (context !== this.#context) this.#server.setSecureContext(context.options);
+    this.#context = context;
     // Reading the address caches it; it is unavailable once the client has hung up.
     void socket.remoteAddress;
     this.#server.emit('connection', socket);
@@ -71,11 +78,11 @@ export class TlsAcceptor {
 
   async #check(socket: TLSSocket): Promise<void> {
     socket.on('error', () => socket.destroy());
-    if (this.#asksForCertificate && !socket.authorized) {
-      throw new Error(verificationProblem(socket));
-    }
-    const problem = await certificateProblem(socket, this.#options.settings);
+    const shown = this.#asksForCertificate ? this.#context.verifyClient(socket) : undefined;
+    const address = plainAddress(socket.remoteAddress ?? '');
+    const problem = await callerProblem(shown, address, this.#options.settings, nameLookup);
     if (problem !== undefined) throw new Error(problem);
+    if (shown !== undefined) subjects.set(socket, shown[0].commonName);
     if (!socket.destroyed) this.#options.secured(socket);
   }
 
@@ -94,34 +101,4 @@ export class TlsAcceptor {
 /** Returns the accepted socket. Node passes only the TLS wrapper, which has lost the address. */
 function underlying(socket: TLSSocket): Socket {
   return (socket as { readonly _parent?: Socket })._parent ?? socket;
-}
-
-const failed = 'tls: failed to verify certificate: x509:';
-
-const reasons: ReadonlyMap<string, string> = new Map([
-  ...[
-    'UNABLE_TO_GET_ISSUER_CERT',
-    'UNABLE_TO_GET_ISSUER_CERT_LOCALLY',
-    'UNABLE_TO_VERIFY_LEAF_SIGNATURE',
-    'SELF_SIGNED_CERT_IN_CHAIN',
-    'DEPTH_ZERO_SELF_SIGNED_CERT',
-  ].map((code) => [code, 'certificate signed by unknown authority'] as const),
-  [
-    'INVALID_PURPOSE',
-    'certificate specifies an incompatible key usage: its extended key usage lacks clientAuth',
-  ],
-]);
-
-/** Explains in the words of Go's library why a client's certificate failed verification. */
-function verificationProblem(socket: TLSSocket): string {
-  const shown = socket.getPeerX509Certificate();
-  if (shown === undefined) return "tls: client didn't provide a certificate";
-  const code = String(socket.authorizationError);
-  return `${failed} ${reasons.get(code) ?? timeProblem(code, shown) ?? code}`;
-}
-
-function timeProblem(code: string, { validFrom, validTo }: X509Certificate): string | undefined {
-  const start = 'certificate has expired or is not yet valid: it is valid';
-  if (code === 'CERT_HAS_EXPIRED') return `${start} until ${validTo}`;
-  return code === 'CERT_NOT_YET_VALID' ? `${start} from ${validFrom}` : undefined;
 }

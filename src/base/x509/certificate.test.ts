@@ -3,9 +3,10 @@ import { test } from 'node:test';
 import {
   type RawAttribute,
   rawCertificate,
-} from '../../../../test/support/network/raw-certificate.ts';
-import { derTag } from '../../../base/x509/der.ts';
-import { isCertificateFor, readCertificateNames } from './certificate-names.ts';
+} from '../../../test/support/network/raw-certificate.ts';
+import { parseCertificate } from './certificate.ts';
+import { derTag } from './der.ts';
+import { isCertificateFor } from './host-names.ts';
 
 const text = (type: string, value: string): RawAttribute => ({
   type,
@@ -34,7 +35,7 @@ const rows: readonly (readonly [string, RawAttribute[][], string])[] = [
 ];
 for (const [what, subject, expected] of rows) {
   test(`a certificate names ${what}`, () => {
-    assert.equal(readCertificateNames(rawCertificate(subject)).commonName, expected);
+    assert.equal(parseCertificate(rawCertificate(subject)).commonName, expected);
   });
 }
 
@@ -48,7 +49,7 @@ const unreadable: readonly (readonly [string, RawAttribute])[] = [
 for (const [what, attribute] of unreadable) {
   test(`a certificate is refused for ${what}, also beside a good name`, () => {
     const raw = rawCertificate([[attribute], [cn('root')]]);
-    assert.throws(() => readCertificateNames(raw), /failed to parse certificate/);
+    assert.throws(() => parseCertificate(raw), /invalid RDNSequence/);
   });
 }
 
@@ -62,7 +63,7 @@ test('a certificate is for the hosts among its alternative names, never for its 
       { choice: 7, value: Buffer.from(`fd${'00'.repeat(14)}01`, 'hex') },
     ],
   );
-  const names = readCertificateNames(raw);
+  const names = parseCertificate(raw);
   const yes = ['a.example', 'A.Example.', 'one.b.example', '10.0.0.1', '::ffff:10.0.0.1'];
   const no = ['subject.example', 'b.example', 'a.one.b.example', 'c.example', 'foo.d.example'];
   for (const host of [...yes, 'fd00::1', '[fd00::1]'])

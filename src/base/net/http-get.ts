@@ -1,0 +1,29 @@
+import { once } from 'node:events';
+import type { IncomingMessage } from 'node:http';
+import { request } from '../node-http.ts';
+import { nameLookup } from './name-lookup.ts';
+
+export type HttpAnswer = { readonly ok: boolean; readonly text: string };
+
+/**
+ * Gets a plain HTTP URL, without a proxy, and follows no redirect. `fetch` would use Node's own
+ * name lookup.
+ */
+export async function httpGet(
+  url: string | URL,
+  signal: AbortSignal,
+  bytesMax: number,
+): Promise<HttpAnswer> {
+  const sent = request(url, { signal, agent: false, lookup: nameLookup.forSockets() }).end();
+  // An error after the head also ends the body, and is thrown there.
+  sent.on('error', () => {});
+  const [response] = (await once(sent, 'response')) as [IncomingMessage];
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  for await (const chunk of response as AsyncIterable<Buffer>) {
+    bytes += chunk.length;
+    if (bytes > bytesMax) throw new Error('the answer is too large');
+    chunks.push(chunk);
+  }
+  return { ok: response.statusCode === 200, text: Buffer.concat(chunks).toString() };
+}

@@ -1,0 +1,81 @@
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { nodeTls } from '../node-http.ts';
+import { type Certificate, parseCertificate } from '../x509/certificate.ts';
+import { certificatesIn } from '../x509/pem.ts';
+import type { Anchors } from '../x509/verify.ts';
+
+/** Where the distributions keep their authorities. Go reads the first file and every directory. */
+const usualPlaces = {
+  files: [
+    '/etc/ssl/certs/ca-certificates.crt',
+    '/etc/pki/tls/certs/ca-bundle.crt',
+    '/etc/ssl/ca-bundle.pem',
+    '/etc/pki/tls/cacert.pem',
+    '/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem',
+    '/etc/ssl/cert.pem',
+  ],
+  directories: ['/etc/ssl/certs', '/etc/pki/tls/certs'],
+};
+
+let ofThisProcess: Anchors | undefined;
+
+/** The authorities that count when no CA file is given. As in Go, they are read once. */
+export function systemAuthorities(): Anchors {
+  ofThisProcess ??= findAuthorities(process.env);
+  return ofThisProcess;
+}
+
+/**
+ * `SSL_CERT_FILE` replaces the usual files, and `SSL_CERT_DIR` the usual directories. Without
+ * either, Node's own list stands in on a system that has none, such as our image.
+ */
+export function findAuthorities(env: NodeJS.ProcessEnv, places = usualPlaces): Anchors {
+  const { SSL_CERT_FILE: file, SSL_CERT_DIR: directories } = env;
+  const bundle = file || places.files.find((path) => existsSync(path));
+  const singles = (directories ? directories.split(':') : places.directories).flatMap(filesIn);
+  const found = [...(bundle ? orNothing(() => [readFileSync(bundle)]) : []), ...singles].flatMap(
+    certificatesIn,
+  );
+  const needsNodes = !file && !directories && (found.length === 0 || process.platform !== 'linux');
+  return lazily(needsNodes ? [...found, ...knownToNode()] : found);
+}
+
+/** Outside Linux, Node can also read the operating system's store. */
+function knownToNode(): readonly Buffer[] {
+  const tls = nodeTls();
+  const canAsk = process.platform !== 'linux' && 'getCACertificates' in tls;
+  const all = [...tls.rootCertificates, ...(canAsk ? tls.getCACertificates('system') : [])];
+  return certificatesIn(Buffer.from(all.join('\n')));
+}
+
+/** Parses only the certificates that are asked for, and skips those that Go cannot parse. */
+function lazily(all: readonly Buffer[]): Anchors {
+  const distinct = [...new Map(all.map((raw) => [raw.toString('latin1'), raw])).values()];
+  const parsed = new Map<Buffer, readonly Certificate[]>();
+  const parse = (raw: Buffer): readonly Certificate[] => {
+    const found = parsed.get(raw) ?? orNothing(() => [parseCertificate(raw)]);
+    parsed.set(raw, found);
+    return found;
+  };
+  return (subject) =>
+    distinct
+      .filter((raw) => raw.includes(subject))
+      .flatMap(parse)
+      .filter((one) => one.subject.equals(subject));
+}
+
+function filesIn(directory: string): readonly Buffer[] {
+  const paths = orNothing(() => readdirSync(directory)).map((name) => join(directory, name));
+  return paths.flatMap((path) =>
+    orNothing(() => (statSync(path).isFile() ? [readFileSync(path)] : [])),
+  );
+}
+
+function orNothing<T>(find: () => readonly T[]): readonly T[] {
+  try {
+    return find();
+  } catch {
+    return [];
+  }
+}

@@ -1,0 +1,201 @@
+import { constants, createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
+import { isIP } from 'node:net';
+import type {
+  ConnectionOptions,
+  DetailedPeerCertificate,
+  SecureContext,
+  SecureContextOptions,
+  SecureVersion,
+  TLSSocket,
+} from 'node:tls';
+import { systemClock } from '../clock.ts';
+import { messageOf } from '../error-text.ts';
+import { nodeTls } from '../node-http.ts';
+import { type Certificate, parseCertificate } from '../x509/certificate.ts';
+import { certificatesIn, pemText, readPem } from '../x509/pem.ts';
+import { rsaBits, rsaProblem } from '../x509/signature.ts';
+import { type Anchors, anchorsOf, trustProblem } from '../x509/verify.ts';
+import { systemAuthorities } from './system-authorities.ts';
+
+export type TlsContextOptions = {
+  /** The contents of PEM files. The certificate and its key come together or not at all. */
+  readonly certificate?: Uint8Array | undefined;
+  readonly key?: Uint8Array | undefined;
+  /** Without these, the system's authorities are trusted. */
+  readonly authorities?: Uint8Array | undefined;
+  /** OpenSSL's names. */
+  readonly cipherSuites?: readonly string[];
+  readonly minVersion?: SecureVersion;
+  readonly maxVersion?: SecureVersion;
+};
+
+/** What a dialed server has to show. */
+export type ExpectedServer = {
+  readonly host: string;
+  /** Whether any certificate will do. */
+  readonly isUnchecked?: boolean;
+  /** A further check of a trusted certificate. Returns the reason for a refusal. */
+  readonly problemOf?: (certificate: Certificate) => string | undefined;
+};
+
+/** The other side's certificate, and those that came with it. */
+export type Shown = readonly [own: Certificate, ...others: Certificate[]];
+
+/** Go's defaults, the post-quantum key exchanges first. */
+const keyExchanges = 'X25519MLKEM768:SecP256r1MLKEM768:SecP384r1MLKEM1024:X25519:P-256:P-384:P-521';
+const usualSuites = ['ECDHE+AESGCM', 'ECDHE+CHACHA20', 'ECDHE+AES+SHA1'];
+const handshakeSignatures = [
+  ...['rsa_pss_rsae_sha256', 'ecdsa_secp256r1_sha256', 'ed25519'],
+  ...['rsa_pss_rsae_sha384', 'rsa_pss_rsae_sha512'],
+  ...['rsa_pkcs1_sha256', 'rsa_pkcs1_sha384', 'rsa_pkcs1_sha512'],
+  ...['ecdsa_secp384r1_sha384', 'ecdsa_secp521r1_sha512'],
+].join(':');
+const rsaBitsMax = 8192;
+
+/**
+ * One side of TLS connections. Server, members, ctl, operator and discovery all use this class.
+ * OpenSSL runs the handshake, in which the other side proves that it has the key of its
+ * certificate. OpenSSL's opinion of that certificate is ignored: `verify.ts` judges it.
+ */
+export class TlsContext {
+  /** For `tls.createServer`, which makes its own context. */
+  readonly options: SecureContextOptions;
+  readonly #context: SecureContext;
+  readonly #anchors: Anchors;
+
+  /** Throws if a file is unusable or does not fit the others. */
+  constructor(given: TlsContextOptions) {
+    const { certificate, key, authorities, cipherSuites = usualSuites } = given;
+    const trusted = authorities && readAuthorities(authorities);
+    this.#anchors = trusted ? anchorsOf(trusted) : (subject) => systemAuthorities()(subject);
+    // OpenSSL's own names for the suites of TLS 1.3 begin with TLS_.
+    const needsTls13 = cipherSuites.every((name) => name.startsWith('TLS_'));
+    if (needsTls13 && given.maxVersion === 'TLSv1.2') {
+      refuse('tls: none of the cipher suites can be offered with TLS 1.2');
+    }
+    this.options = {
+      ...((certificate ?? key) && readPair(certificate, key)),
+      // OpenSSL names these to clients, and completes our own chain from them.
+      ca: trusted?.map(({ raw }) => pemText('CERTIFICATE', raw)) ?? [],
+      minVersion: needsTls13 ? 'TLSv1.3' : (given.minVersion ?? 'TLSv1.2'),
+      maxVersion: given.maxVersion ?? 'TLSv1.3',
+      // Every algorithm is listed here, so OpenSSL's levels would only refuse what Go takes.
+      ciphers: [...cipherSuites, ...(needsTls13 ? usualSuites : []), '@SECLEVEL=0'].join(':'),
+      ecdhCurve: keyExchanges,
+      sigalgs: handshakeSignatures,
+      // A resumed session proves no key, and a renegotiation could swap a judged certificate.
+      secureOptions: constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION,
+    };
+    this.#context = nodeTls().createSecureContext(this.options);
+  }
+
+  /** Judges the caller after the handshake. Throws the reason for a refusal. */
+  verifyClient(socket: TLSSocket): Shown {
+    const shown = shownBy('client', socket);
+    this.#requireTrust(shown, { usage: 'client' });
+    return shown;
+  }
+
+  /**
+   * Dials a server. What is written to the socket is sent only if the server passes; otherwise the
+   * socket is destroyed with the reason, before later listeners get `secureConnect`.
+   */
+  connect(to: ConnectionOptions, { host, isUnchecked, problemOf }: ExpectedServer): TLSSocket {
+    const socket = nodeTls().connect({
+      ...to,
+      // SNI allows host names but not IP addresses (RFC 6066, section 3).
+      servername: isIP(host) === 0 ? host.replace(/\.$/, '') : '',
+      secureContext: this.#context,
+      rejectUnauthorized: false,
+      checkServerIdentity: () => undefined,
+    });
+    // Node.js describes the chain for that check, and 26.10 crashes on a curve without a NIST name.
+    socket.getPeerCertificate = () => ({}) as DetailedPeerCertificate;
+    return socket.once('secureConnect', () => {
+      try {
+        const shown = shownBy('server', socket);
+        if (isUnchecked === true) return;
+        this.#requireTrust(shown, { usage: 'server', host });
+        refuse(problemOf?.(shown[0]));
+      } catch (error) {
+        socket.destroy(error as Error);
+      }
+    });
+  }
+
+  #requireTrust([own, ...others]: Shown, as: { usage: 'client' | 'server'; host?: string }): void {
+    const demands = { ...as, anchors: this.#anchors, nowMs: systemClock.wallMs() };
+    const problem = trustProblem(own, others, demands);
+    refuse(problem && `tls: failed to verify certificate: ${problem}`);
+  }
+}
+
+function refuse(problem: string | undefined): void {
+  if (problem !== undefined) throw new Error(problem);
+}
+
+/** Must be called once for a socket: Node.js 22 forgets the certificates that it has handed out. */
+function shownBy(side: 'client' | 'server', socket: TLSSocket): Shown {
+  if (socket.isSessionReused()) throw new Error('tls: sessions cannot be resumed');
+  const shown: Certificate[] = [];
+  for (let at = socket.getPeerX509Certificate(); at !== undefined; at = at.issuerCertificate) {
+    shown.push(parsed(at.raw, `tls: failed to parse ${side} certificate`));
+  }
+  const [own, ...others] = shown;
+  if (own === undefined) throw new Error(`tls: ${side} didn't provide a certificate`);
+  if (shown.some(({ key }) => rsaBits(key) > rsaBitsMax)) {
+    refuse(`tls: ${side} sent certificate containing RSA key larger than ${rsaBitsMax} bits`);
+  }
+  refuse(keyProblem(own));
+  return [own, ...others];
+}
+
+/** Why a handshake cannot be signed with this certificate's key. */
+function keyProblem({ key }: Certificate): string | undefined {
+  const isUnsupported = key.kind === 'other' || (key.kind === 'ecdsa' && key.curve === 'secp224r1');
+  if (!isUnsupported) return rsaProblem(key);
+  return 'tls: unsupported public key: use RSA, Ed25519, or ECDSA with P-256, P-384 or P-521';
+}
+
+function parsed(raw: Buffer, failure: string): Certificate {
+  try {
+    return parseCertificate(raw);
+  } catch (error) {
+    throw new Error(`${failure}: ${messageOf(error)}`);
+  }
+}
+
+function readAuthorities(file: Uint8Array): readonly Certificate[] {
+  return readPem(file)
+    .filter(({ label }) => label.endsWith('CERTIFICATE'))
+    .map(({ bytes }, at) => parsed(bytes, `certificate ${at + 1} of the CA file`));
+}
+
+function readPair(certificate: Uint8Array = Buffer.of(), keyFile: Uint8Array = Buffer.of()) {
+  const chain = certificatesIn(certificate);
+  const [own] = chain;
+  if (own === undefined) throw new Error('tls: failed to find any PEM data in certificate input');
+  const block = readPem(keyFile).find(({ label }) => /(^| )PRIVATE KEY$/.test(label));
+  if (block === undefined) throw new Error('tls: failed to find any PEM data in key input');
+  refuse(keyProblem(parseCertificate(own)));
+  const key = readKey(block.bytes);
+  if (!new X509Certificate(own).checkPrivateKey(key)) {
+    throw new Error('tls: private key does not match public key');
+  }
+  return {
+    cert: chain.map((raw) => pemText('CERTIFICATE', raw)).join(''),
+    key: key.export({ type: 'pkcs8', format: 'pem' }),
+  };
+}
+
+/** As in Go, the block's label does not decide its format. */
+function readKey(key: Buffer): KeyObject {
+  for (const type of ['pkcs8', 'pkcs1', 'sec1'] as const) {
+    try {
+      return createPrivateKey({ key, format: 'der', type });
+    } catch {
+      // The next format may fit.
+    }
+  }
+  throw new Error('tls: failed to parse private key');
+}
