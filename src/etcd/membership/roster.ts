@@ -1,8 +1,8 @@
-import { utf8Bytes } from '../../base/bytes.ts';
+import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import type { WriteTxn } from '../backend/backend.ts';
 import type { ConfState } from '../proto/generated/raftpb.ts';
 import { idHex, type Member, sortMembers } from './member.ts';
-import { confStateJson, memberJson } from './member-json.ts';
+import { confStateJson, memberJson, parseConfStateJson } from './member-json.ts';
 import { confStateKey, Membership, type Roster } from './membership.ts';
 
 /**
@@ -70,4 +70,18 @@ export function mendRoster(
     txn.put('meta', confStateKey, utf8Bytes(confStateJson(Membership.load(txn).confState())));
   }
   return changed;
+}
+
+/**
+ * For a snapshot file, which has no tree. Its copy of raft's configuration may date from before a
+ * restore, so it is trusted only for the promotion of members that are listed.
+ */
+export function mendPromotions(txn: WriteTxn): void {
+  const text = txn.get('meta', confStateKey);
+  if (text === undefined) return;
+  const { voters, learners } = Membership.load(txn).confState();
+  const promoted = parseConfStateJson(utf8Text(text)).voters.filter((id) => learners.includes(id));
+  if (promoted.length === 0) return;
+  const left = learners.filter((id) => !promoted.includes(id));
+  mendRoster(txn, undefined, { voters: [...voters, ...promoted], learners: left });
 }

@@ -3,9 +3,11 @@ import { test } from 'node:test';
 import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
 import { emptyBytes, utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import { silentLog } from '../../base/log.ts';
+import type { WriteTxn } from '../backend/backend.ts';
 import { idHex, type Member } from '../membership/member.ts';
 import { memberJson } from '../membership/member-json.ts';
 import { confStateKey, Membership } from '../membership/membership.ts';
+import { mendPromotions } from '../membership/roster.ts';
 import { decodeSnapshot, encodeSnapshot } from '../proto/generated/raftpb.ts';
 import { encodeStoreV2 } from '../snap/store-v2.ts';
 import { takeSnapshotMembers } from './snapshot-members.ts';
@@ -17,6 +19,10 @@ function member(id: bigint, more: Partial<Member> = {}): Member {
 
 const asAdded = { name: '', clientUrls: [] };
 
+function put(txn: WriteTxn, one: Member): void {
+  txn.put('members', utf8Bytes(idHex(one.id)), utf8Bytes(memberJson(one)));
+}
+
 function received(
   stored: readonly Member[],
   data: Uint8Array,
@@ -25,8 +31,7 @@ function received(
 ) {
   const backend = new MemoryBackend();
   backend.write((txn) => {
-    for (const one of stored)
-      txn.put('members', utf8Bytes(idHex(one.id)), utf8Bytes(memberJson(one)));
+    for (const one of stored) put(txn, one);
   });
   const metadata = { index: 9, term: 2, confState: { voters, learners } };
   takeSnapshotMembers(backend, decodeSnapshot(encodeSnapshot({ data, metadata })), silentLog);
@@ -61,6 +66,18 @@ test('a right list is not written to, with or without a tree', () => {
     const expected = { members, removed: [], confState: undefined };
     assert.deepEqual(received(members, data, [1n, 2n]), expected);
   }
+});
+
+test('a snapshot file of etcd 3.5 has its promotions in the stored configuration', () => {
+  const backend = new MemoryBackend();
+  const stored = [member(1n, { isLearner: true }), member(2n, { isLearner: true }), member(3n)];
+  const found = backend.write((txn) => {
+    for (const one of stored) put(txn, one);
+    txn.put('meta', confStateKey, utf8Bytes('{"voters":[1,9],"learners":[2]}'));
+    mendPromotions(txn);
+    return Membership.load(txn).members();
+  });
+  assert.deepEqual(found, [member(1n), ...stored.slice(1)]);
 });
 
 test('a voter is never left out: a snapshot that does not describe it is refused', () => {
