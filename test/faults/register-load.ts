@@ -17,6 +17,8 @@ import { until } from '../support/until.ts';
 export type RegisterLoadOptions = {
   readonly random: Random;
   readonly clientsPerMember?: number;
+  /** Between a client's requests; 1 unless given. */
+  readonly pauseMs?: number;
   /** The canary: sends serializable reads but records them as linearizable. */
   readonly serializable?: boolean;
 };
@@ -100,7 +102,7 @@ export class RegisterLoad {
         else if (choice < 7) seen.set(key, await this.#put(client, key));
         else seen.set(key, await this.#swap(client, key, seen.get(key) ?? 0));
         // Leave CPU to the servers: this checks order, not throughput.
-        await sleep(1);
+        await sleep(this.#options.pauseMs ?? 1);
       } catch {
         await sleep(20);
       }

@@ -115,6 +115,7 @@ test('version and metrics are served on the client port', { skip }, async () => 
   for (const line of [/^etcd_server_has_leader 1$/m, /^etcd_server_is_leader 1$/m]) {
     assert.match(metrics, line);
   }
+  assert.match(metrics, /^etcd_network_known_peers\{Local="(\w+)",Remote="\1"\} 1$/m);
   assert.match(metrics, /^etcd_disk_wal_fsync_duration_seconds_count [1-9]/m);
   assert.match(metrics, /^etcd_server_proposals_committed_total [1-9]/m);
 });

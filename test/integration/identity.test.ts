@@ -125,16 +125,41 @@ for (const order of ['later', 'first'] as const) {
   });
 }
 
+test('a rolling restore serves once the second member is replaced', { skip }, async (t) => {
+  await withCluster(t, { size: 3 }, async (cluster) => {
+    const [one, two, three] = cluster.members as [MemberProcess, MemberProcess, MemberProcess];
+    await writePrecious(cluster, one);
+    const snapshot = join(cluster.folder, 'snapshot.db');
+    await cluster.run('etcdctl', [`--endpoints=${one.endpoint}`, 'snapshot', 'save', snapshot]);
+    await cluster.client(one).put('p1', 'wrong');
+    const replace = async (member: MemberProcess): Promise<void> => {
+      await member.stop();
+      rmSync(member.config.dataDir, { recursive: true });
+      await restore(cluster, member, snapshot, 'etcd-ts', 'restored');
+      member.start(cluster.initialCluster(), 'new');
+    };
+    await replace(one);
+    await endsWith(one, /other members belong to cluster .* stop the former members and start it/);
+    await replace(two);
+    await cluster.restart(one);
+    await assertServed(cluster, one);
+    await replace(three);
+    await assertServed(cluster, three);
+    await cluster.assertSameState();
+  });
+});
+
 /** Restores with the previous cluster's flags. */
 async function restore(
   cluster: ProcessCluster,
   { name, peerUrl, config: { dataDir } }: MemberProcess,
   snapshot: string,
   tool: 'etcdutl' | 'etcd-ts' = 'etcdutl',
+  token = 'etcd-cluster',
 ): Promise<void> {
   const flags = [
     ...[snapshot, `--name=${name}`, `--data-dir=${dataDir}`],
-    ...['--bump-revision=1000', '--mark-compacted'],
+    ...['--bump-revision=1000', '--mark-compacted', `--initial-cluster-token=${token}`],
     ...[
       `--initial-cluster=${cluster.initialCluster()}`,
       `--initial-advertise-peer-urls=${peerUrl}`,

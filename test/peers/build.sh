@@ -3,7 +3,8 @@
 # script, and the etcd one minor version older: the real programs that tests compare with. Two to
 # three minutes the first time, nothing afterwards. ETCD_PEERS_DIR names a folder that already holds
 # them. Without Go the tests that need them skip. With --missing it also builds a program that was
-# removed; a suite does not, so that its tests say that they lack it.
+# removed; a suite does not, so that its tests say that they lack it. With --3.5 it builds only etcd
+# 3.5, which one long suite needs.
 set -eu
 cd "$(dirname "$0")"
 
@@ -23,7 +24,10 @@ workloads=$(cat ../clients/go/go.sum ../clients/go/*.go | cksum)
 is_built() {
   [ "$(cat "$out/$1" 2>/dev/null || true)" = "$2" ]
 }
-if is_built .stamp "$stamp" && is_built .stamp-3.6 "$older" &&
+oldest=$(cksum <etcd35/go.sum)
+if [ "${1:-}" = --3.5 ]; then
+  if is_built .stamp-3.5 "$oldest"; then exit 0; fi
+elif is_built .stamp "$stamp" && is_built .stamp-3.6 "$older" &&
   is_built .stamp-clients "$workloads"; then
   exit 0
 fi
@@ -34,6 +38,13 @@ if ! command -v go >/dev/null; then
 fi
 mkdir -p "$out"
 export GOBIN="$out" CGO_ENABLED=0 GOFLAGS='-trimpath -ldflags=-s -ldflags=-w'
+if [ "${1:-}" = --3.5 ]; then
+  echo 'peers: building etcd 3.5 (a minute or two)'
+  (cd etcd35 && go install tool)
+  mv "$out/server" "$out/etcd-3.5"
+  echo "$oldest" >"$out/.stamp-3.5"
+  exit 0
+fi
 if ! is_built .stamp-3.6 "$older"; then
   echo 'peers: building etcd 3.6 (a minute)'
   (cd etcd36 && go install tool)

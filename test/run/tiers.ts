@@ -150,8 +150,16 @@ export const longSuites: readonly Suite[] = [
   },
   {
     name: 'mixed',
-    files: ['test/against-etcd/mixed/*.test.ts', 'test/{integration,faults}/mixed.test.ts'],
+    files: [
+      'test/against-etcd/mixed/{live-move,quota}.test.ts',
+      'test/{integration,faults}/mixed.test.ts',
+    ],
     tools: withPeers,
+  },
+  {
+    name: 'older-etcd',
+    files: ['test/against-etcd/mixed/older-etcd.test.ts'],
+    tools: [...withPeers, 'etcd-3.5'],
   },
   {
     name: 'round-trip',

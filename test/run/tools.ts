@@ -11,6 +11,7 @@ export const tools = {
   // Real processes run the bundle: users run that, and it starts three times as fast.
   bundle: (env) => ({ LAUNCHER: env['LAUNCHER'] ?? installBundle(repositoryRoot) }),
   peers: (env) => run(env, 'test/peers/build.sh'),
+  'etcd-3.5': (env) => run(env, 'test/peers/build.sh', '--3.5'),
   s3: (env) => run(env, 'test/integration/backup/versitygw/build.sh'),
   'cert-manager': (env) => run(env, 'test/e2e/cert-manager/build.sh'),
   lab: (env) => run(env, 'test/e2e/lab/build.sh'),

@@ -67,7 +67,8 @@ export function foreignCluster(claimed: ClaimedIdentity, others: readonly bigint
     `the other members belong to cluster ${found}, this one to ${formatId(claimed.clusterId)} ` +
     `(data directory ${claimed.dataDir}): start it on the data of that cluster, or correct ` +
     '--initial-cluster and --initial-cluster-token; to make it a new member there, add it with ' +
-    'MemberAdd and start it with --initial-cluster-state=existing on an empty directory'
+    'MemberAdd and start it with --initial-cluster-state=existing on an empty directory; if it ' +
+    'is the first member of a restored cluster, stop the former members and start it again'
   );
 }
 

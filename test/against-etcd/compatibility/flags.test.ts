@@ -74,7 +74,7 @@ const otherNotation: ReadonlySet<string> = new Set([
 ]);
 
 /** Flags that etcd does not have; docs/compatibility.md names them. */
-const oursAlone = ['force-new-cluster-once', 'hold-cluster-version'];
+const oursAlone = ['hold-cluster-version', 'force-new-cluster-once'];
 
 test('our help has every flag of etcd’s, in the same group, with the same default', {
   skip,

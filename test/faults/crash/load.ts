@@ -17,8 +17,8 @@ export class Load {
     this.#random = random;
   }
 
-  start(writerCount: number): void {
-    for (let i = 0; i < writerCount; i += 1) this.#writers.push(this.#write());
+  start(writerCount: number, pauseMs = 0): void {
+    for (let i = 0; i < writerCount; i += 1) this.#writers.push(this.#write(pauseMs));
   }
 
   async stop(): Promise<void> {
@@ -26,7 +26,7 @@ export class Load {
     await Promise.all(this.#writers);
   }
 
-  async #write(): Promise<void> {
+  async #write(pauseMs: number): Promise<void> {
     while (!this.#isStopping) {
       const clients = this.#clients();
       const client = clients[this.#random.below(Math.max(1, clients.length))];
@@ -35,6 +35,7 @@ export class Load {
         // Mostly small, sometimes larger than a disk page and a WAL sector.
         const valueBytes = this.#random.below(20) === 0 ? 20_000 : 20 + this.#random.below(200);
         await this.#ledger.writeNext(client, valueBytes);
+        if (pauseMs > 0) await sleep(pauseMs);
       } catch {
         // The member is down or has no leader: whether the write took place is unknown.
         await sleep(5);

@@ -122,9 +122,13 @@ export class ProcessCluster {
     await member.ready();
   }
 
-  /** Adds a member and starts it; a learner serves without being promoted. */
-  async addMember(kind: 'voter' | 'learner', server?: ServerKind): Promise<MemberProcess> {
-    const member = await this.#makeMember(server);
+  /** Adds a member and starts it, with further `flags`; a learner serves without being promoted. */
+  async addMember(
+    kind: 'voter' | 'learner',
+    server?: ServerKind,
+    flags: readonly string[] = [],
+  ): Promise<MemberProcess> {
+    const member = await this.#makeMember(server, flags);
     const request = encodeMemberAddRequest({
       peerURLs: [member.peerUrl],
       isLearner: kind === 'learner',
@@ -270,12 +274,15 @@ export class ProcessCluster {
     rmSync(this.folder, { recursive: true, force: true, maxRetries: 3 });
   };
 
-  async #makeMember(kind = this.#options.kind): Promise<MemberProcess> {
+  async #makeMember(
+    kind = this.#options.kind,
+    flags: readonly string[] = [],
+  ): Promise<MemberProcess> {
     this.#madeCount += 1;
     const name = `m${this.#madeCount}`;
     return new MemberProcess({
       kind,
-      flags: [...this.#options.flags, ...tlsFlags(this.#options.tls)],
+      flags: [...this.#options.flags, ...tlsFlags(this.#options.tls), ...flags],
       isSecured: this.#options.isSecured,
       runBy: this.#options.runBy,
       name,
