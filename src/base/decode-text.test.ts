@@ -11,6 +11,7 @@ const readable: readonly (readonly [saved: string, bytes: Buffer, read: string])
   ['UTF-8 with a mark', Buffer.from(`\ufeff${text}`), unix],
   ['UTF-16, little endian', utf16le, unix],
   ['UTF-16, big endian', Buffer.from(utf16le).swap16(), unix],
+  ['with CR alone', Buffer.from(text.replaceAll('\r\n', '\r')), unix],
   ['nothing', Buffer.alloc(0), ''],
   ['a replacement that was typed', Buffer.from('a: \ufffd\n'), 'a: \ufffd\n'],
 ];

@@ -19,7 +19,7 @@ export function decodeText(bytes: Uint8Array): string {
     const hint = code === '0000' ? '; if the file was saved as UTF-16, save it as UTF-8' : '';
     throw new Error(`line ${lineAt(text, found.index)}: control character U+${code}${hint}`);
   }
-  return text.replaceAll('\r\n', '\n');
+  return text.replace(/\r\n?/g, '\n');
 }
 
 /**

@@ -24,6 +24,32 @@ test('the configuration file may be named by a variable and may be JSON', () => 
   assert.equal(configOf([], { ETCD_CONFIG_FILE: 'f' }, '{"name": "n2"}').name, 'n2');
 });
 
+test('a comment ends at every line break that Go’s parser knows', () => {
+  for (const end of ['\r', '\r\n', '\n\r', '\r\r\n', '\u0085', '\u2028', '\u2029']) {
+    const file = ['# One member', 'name: n1', 'data-dir: d1', ''].join(end);
+    const { name, dataDir } = configOf(['--config-file=f'], {}, file);
+    assert.deepEqual([name, dataDir], ['n1', 'd1'], JSON.stringify(end));
+  }
+});
+
+const noSettings = 'f has no settings, so every setting has its default';
+const onlyFirst = 'only the first YAML document of f is used';
+
+for (const [file, dataDir, warnings] of [
+  ['---\ndata-dir: d1\n---\n# The end\n', 'd1', []],
+  ['%YAML 1.1\n---\ndata-dir: 2026-01-01\n', '2026-01-01', []],
+  ['data-dir: d1\n---\ndata-dir: d2\n', 'd1', [onlyFirst]],
+  ['---\n---\ndata-dir: d2\n', 'default.etcd', [onlyFirst, noSettings]],
+  ['# One member\\ndata-dir: d1', 'default.etcd', [noSettings]],
+  ['', 'default.etcd', [noSettings]],
+] as const) {
+  test(`${JSON.stringify(file)} is read as by etcd, and what is left out is named`, () => {
+    assert.equal(configOf(['--config-file=f'], {}, file).dataDir, dataDir);
+    const aboutFile = warningsOf(['--config-file=f'], {}, file).filter((one) => /\bf\b/.test(one));
+    assert.deepEqual(aboutFile, warnings);
+  });
+}
+
 test('settings that the file has in sections reach the member', () => {
   const file = `
 socket-options: {reuse-port: yes}

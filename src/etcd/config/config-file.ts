@@ -23,8 +23,11 @@ export function applyConfigFile(
   warnings: string[],
 ): FlagRefusal | undefined {
   const fatal = (message: string): FlagRefusal => ({ exitCode: 1, message });
-  const document = parseDocument(text);
+  const document = parseDocument(text, path, warnings);
   if (!document.ok) return fatal(document.error);
+  if (Object.keys(document.value).length === 0) {
+    warnings.push(`${path} has no settings, so every setting has its default`);
+  }
   const reader = new FileReader(path, warnings);
   reader.read(fileKeys, document.value, [], 'configYAML');
   const refusal = reader.refusal;
@@ -126,10 +129,12 @@ function inOrderOfNames(values: object): readonly (readonly [string, unknown])[]
   return Object.entries(values).sort(([a], [b]) => isPresent(a) - isPresent(b) || (a < b ? -1 : 1));
 }
 
-function parseDocument(text: string): Parsed<Readonly<Record<string, unknown>>> {
+function parseDocument(text: string, path: string, warnings: string[]): Parsed<Readonly<Record<string, unknown>>> {
   let document: unknown;
   try {
-    document = parseGoYaml(text);
+    const { value, hasMoreDocuments } = parseGoYaml(text);
+    if (hasMoreDocuments) warnings.push(`only the first YAML document of ${path} is used`);
+    document = value;
   } catch (error) {
     const reason = (error as Error).message.split('\n')[0] ?? '';
     return refused(`error converting YAML to JSON: yaml: ${reason}`);

@@ -1,4 +1,4 @@
-/** Parses YAML with the number syntax of etcd's Go parser, which extends YAML 1.1. */
+/** Parses YAML with the line breaks and numbers of etcd's Go parser, which extends YAML 1.1. */
 import { createRequire } from 'node:module';
 import type * as Yaml from 'yaml';
 import { int64Range, parseGoInteger } from './go-values.ts';
@@ -30,17 +30,23 @@ const goIntegers: Yaml.ScalarTag = {
   resolve: (text) => maybeGoNumber(text),
 };
 
-/** Throws on invalid YAML. */
-export function parseGoYaml(text: string): unknown {
+/** Our parser takes only LF and CR LF. After any other, a comment would swallow the next lines. */
+const lineBreaks = /\r\n?|[\u0085\u2028\u2029]/g;
+
+/** Reads the first document, as Go does. Throws if that is invalid. */
+export function parseGoYaml(text: string): { value: unknown; hasMoreDocuments: boolean } {
   // Load the parser's seventy modules only when there is a configuration file.
-  const { parseDocument, visit } = createRequire(import.meta.url)('yaml') as typeof Yaml;
-  const document = parseDocument(text, {
+  const { parseAllDocuments, visit } = createRequire(import.meta.url)('yaml') as typeof Yaml;
+  const [document, ...more] = parseAllDocuments(text.replace(lineBreaks, '\n'), {
     // The parser's warnings would bypass the log.
     logLevel: 'error',
+    // With `%YAML 1.1` the parser would choose a schema that reads dates.
+    schema: 'core',
     uniqueKeys: false,
     merge: true,
     customTags: (tags) => [goIntegers, ...tags],
   });
+  if (document === undefined) return { value: null, hasMoreDocuments: false };
   const [error] = document.errors;
   if (error !== undefined) throw error;
   visit(document, {
@@ -51,7 +57,8 @@ export function parseGoYaml(text: string): unknown {
       if (number !== undefined) scalar.value = new NumberOrText(number, value);
     },
   });
-  return document.toJS();
+  const hasMoreDocuments = more.some((one) => one.errors.length > 0 || one.toJS() !== null);
+  return { value: document.toJS(), hasMoreDocuments };
 }
 
 /** An explicit tag decides the type. Without one, only an unquoted scalar can be a number. */
