@@ -101,7 +101,9 @@ test('the Dockerfile and tools/image.sh give the same files and settings', () =>
     .filter((path) => ours.get(path) !== theirs.get(path))
     .map((path) => `${path}: ${ours.get(path)} / ${theirs.get(path)}`);
   assert.deepEqual(differing, []);
-  assert.deepEqual({ ...released.config, Labels: {} }, { ...tested.config, Labels: {} });
+  // The order of variables means nothing, and depends on the base image's.
+  const settings = ({ config }: Image) => ({ ...config, Env: config.Env.toSorted(), Labels: {} });
+  assert.deepEqual(settings(released), settings(tested));
 });
 
 test('the image for the other processor has no binary of the builder’s', () => {
