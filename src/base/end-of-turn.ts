@@ -30,6 +30,14 @@ export function yieldToLoop(): Promise<void> {
   });
 }
 
+/** The event loop as an argument, so that a simulation can decide when deferred work runs. */
+export type Turns = {
+  readonly atEndOfTurn: typeof atEndOfTurn;
+  readonly yieldToLoop: typeof yieldToLoop;
+};
+
+export const systemTurns: Turns = { atEndOfTurn, yieldToLoop };
+
 function end(work: () => void): void {
   isEnding = true;
   try {

@@ -215,6 +215,13 @@ export function statusText(code: number, message: string): string {
   return `rpc error: code = ${codeNames[code] ?? `Code(${code})`} desc = ${message}`;
 }
 
+/** A member cannot read keys while it loads a leader's snapshot. Clients retry on another one. */
+export class LoadingError extends StatusError {
+  constructor() {
+    super(Code.unavailable, "etcdserver: this member is loading the leader's snapshot");
+  }
+}
+
 const noRoomWords = {
   read: ['', 'ask for fewer keys at once'],
   write: ['the request was applied, but there is ', 'ask for fewer keys at once'],

@@ -80,6 +80,8 @@ export type ApplierOptions = {
   readonly quotaBytes: number | undefined;
   /** Defaults to `limits.answerBytesMax`. */
   readonly answerBytesMax?: number;
+  /** Defaults to `limits.applyChangesMax`. */
+  readonly changesMax?: number;
   readonly log?: Log;
 };
 
@@ -163,7 +165,8 @@ export class Applier {
     let { index, term } = this.#applied;
     let changes = 0;
     store.write((txn) => {
-      const { answerBytesMax = limits.answerBytesMax } = this.#options;
+      const { answerBytesMax = limits.answerBytesMax, changesMax = limits.applyChangesMax } =
+        this.#options;
       const context = new ApplyContext(this.#state, store.begin(txn), nowMs, answerBytesMax);
       const batch = { context, isAwaited, ownRequest, sizeBytes, timing, scheduled };
       for (const entry of entries) {
@@ -175,7 +178,7 @@ export class Applier {
         const result = this.#applyEntry(batch, entry);
         applied.push(result);
         changes += result.changes.length;
-        if (changes >= limits.applyChangesMax) break;
+        if (changes >= changesMax) break;
       }
       writeApplied(txn, { index, term });
     });

@@ -27,7 +27,7 @@ export function placedEntries(source: BucketImport, bucket: string): PlacedCurso
 }
 
 /** The size of one import transaction. */
-type ImportStep = { readonly records: number; readonly bytes: number };
+export type ImportStep = { readonly records: number; readonly bytes: number };
 
 /**
  * Fills an empty backend from etcd's buckets and makes it durable. This takes many transactions and
@@ -97,12 +97,9 @@ export class Importer {
     while (!this.isDone) {
       backend.write((txn) => this.step(new TxnTarget(txn, this.index, seen), size));
       // Pages are reused only across checkpoints, and each step writes the same ones again.
-      if (backend.growthSinceCheckpointBytes() > limits.checkpointGrowthBytesMax) {
-        await backend.checkpoint();
-      }
+      await backend.checkpoint();
       await yieldToLoop();
     }
-    await backend.checkpoint();
   }
 
   /** Adds the bucket and key to an error, so that the damaged entry can be found in the file. */

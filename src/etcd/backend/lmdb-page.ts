@@ -28,6 +28,8 @@ export const headerBytes = 24;
 export const rootBytes = 48;
 export const nodeHeadBytes = 8;
 export const bodyBytes = pageBytes - headerBytes;
+/** lmdb moves a value to overflow pages if its node would be larger, so that any two nodes fit. */
+export const nodeBytesMax = bodyBytes / 2 - 2;
 export const overflowRefBytes = 24;
 
 export const pageFlag = { branch: 1, leaf: 2, overflow: 4, meta: 8 } as const;

@@ -20,6 +20,7 @@ import { systemClock } from '../../base/clock.ts';
 import { yieldToLoop } from '../../base/end-of-turn.ts';
 import { silentLog } from '../../base/log.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
+import { limits } from '../config/limits.ts';
 import type { Disk } from '../io/disk.ts';
 import { nodeDisk } from '../io/node-disk.ts';
 import { type Backend, buckets } from './backend.ts';
@@ -56,7 +57,10 @@ function openAt(root: string, opening: Opening = {}): Promise<ReplaceableBackend
     log: silentLog,
     open,
     yieldToLoop: opening.yieldToLoop ?? yieldToLoop,
-    ...(opening.journalBytesMax === undefined ? {} : { journalBytesMax: opening.journalBytesMax }),
+    limits: {
+      ...limits,
+      defragmentJournalBytesMax: opening.journalBytesMax ?? limits.defragmentJournalBytesMax,
+    },
   });
 }
 

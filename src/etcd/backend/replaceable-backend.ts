@@ -1,5 +1,5 @@
 import type { Log } from '../../base/log.ts';
-import { limits } from '../config/limits.ts';
+import { type Limits, limits as usualLimits } from '../config/limits.ts';
 import type { Disk } from '../io/disk.ts';
 import {
   type Backend,
@@ -28,7 +28,7 @@ export type ReplaceableOptions = {
   readonly log: Log;
   readonly open: (dir: string) => Promise<FileBackend>;
   readonly yieldToLoop: () => Promise<void>;
-  readonly journalBytesMax?: number;
+  readonly limits?: Limits;
 };
 
 /** A backend and its folder. A replaced backend stays open while it has pins. */
@@ -162,13 +162,11 @@ export class ReplaceableBackend implements Backend {
 
   async #defragment(): Promise<void> {
     this.#assertGoingOn();
-    const { disk } = this.#options;
+    const { disk, limits = usualLimits } = this.#options;
     const old = this.#live;
     const dir = defragmentedDir(old.dir);
     const filling = `${dir}.tmp`;
-    const journal = new WriteJournal(
-      this.#options.journalBytesMax ?? limits.defragmentJournalBytesMax,
-    );
+    const journal = new WriteJournal(limits.defragmentJournalBytesMax);
     this.#journal = journal;
     try {
       // Flush the writes that predate the journal into the file.
@@ -253,7 +251,7 @@ export class ReplaceableBackend implements Backend {
   }
 
   /**
-   * Replays the journal into the copy. Each step copies more keys than were written since the last,
+   * Replays the journal into the copy. Each step copies more than was written since the last,
    * so it finishes at any write rate. `caughtUp` runs before any further write.
    */
   async #catchUp(
@@ -261,15 +259,20 @@ export class ReplaceableBackend implements Backend {
     journal: WriteJournal,
     caughtUp: () => void = () => {},
   ): Promise<void> {
+    const { limits = usualLimits } = this.#options;
     journal.takeRecorded();
     for (;;) {
       this.#assertGoingOn();
       if (journal.isFull) {
         throw new Error('too many keys were written while the store was defragmented, try again');
       }
-      const keys = limits.defragmentKeysPerTurn + 2 * journal.takeRecorded();
+      const recorded = journal.takeRecorded();
+      const room = {
+        keys: limits.defragmentKeysPerTurn + 2 * recorded.keys,
+        bytes: limits.defragmentBytesPerTurn + 2 * recorded.bytes,
+      };
       const isMore = this.#live.backend.read((live) =>
-        copy.write((txn) => journal.copySome(live, txn, keys)),
+        copy.write((txn) => journal.copySome(live, txn, room)),
       );
       if (!isMore) return caughtUp();
       await copy.room();

@@ -6,6 +6,7 @@ import {
   headerBytes,
   keyAt,
   nodeAt,
+  nodeBytesMax,
   nodeFlag,
   nodeHeadBytes,
   overflowPagesFor,
@@ -14,9 +15,6 @@ import {
   type TreeRoot,
 } from './lmdb-page.ts';
 import { pageBytes } from './prepare-file.ts';
-
-/** lmdb moves a value to overflow pages if its node would be larger, so that any two nodes fit. */
-const nodeBytesMax = bodyBytes / 2 - 2;
 
 /** New pages at the end of a file, in two buffers: one fills while the other is being written. */
 export class NewPages {

@@ -409,7 +409,7 @@ function compareRanges(found: ReadTxn, expected: ReadTxn, random: Random): void 
 
 void test('a small memory limit applies backpressure earlier', async () => {
   for (const memoryBytes of [0, 128 * 1024 * 1024]) {
-    const backend = new WriteBehindBackend(new MemoryBackend(), new ManualClock(), memoryBytes);
+    const backend = new WriteBehindBackend(new MemoryBackend(), new ManualClock(), { memoryBytes });
     backend.write((txn) => txn.put('history', Uint8Array.of(1), new Uint8Array(5 * 1024 * 1024)));
     assert.equal(backend.room() !== undefined, memoryBytes > 0);
     await backend.close();

@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
 import { memoryShare } from '../../base/memory-share.ts';
-import { limits } from '../config/limits.ts';
+import { type Limits, limits as usualLimits } from '../config/limits.ts';
 import { EtcdError } from '../errors.ts';
 import type { Bucket, CommittingBackend, PinnedRead, ReadTxn, WriteTxn } from './backend.ts';
 import { partsOf } from './commit-parts.ts';
@@ -46,7 +46,14 @@ export class WriteBehindBackend implements FileBackend {
   #failure: Error | undefined;
 
   /** `memoryBytes` defaults to the container's limit; a small one shrinks commits and the cache. */
-  constructor(below: CommittingBackend & FileBackend, clock: Clock, memoryBytes?: number) {
+  constructor(
+    below: CommittingBackend & FileBackend,
+    clock: Clock,
+    {
+      memoryBytes,
+      limits = usualLimits,
+    }: { memoryBytes?: number | undefined; limits?: Limits } = {},
+  ) {
     const { historyBytes, keysBytes, partChangesMax } = limits.commit;
     // lmdb holds a copy of each changed page in memory, and every key may be on its own page.
     this.#partChangesMax = memoryShare(partChangesMax, 1 / 16 / pageBytes, memoryBytes);
@@ -76,7 +83,7 @@ export class WriteBehindBackend implements FileBackend {
   }
 
   pin(): PinnedRead {
-    if (this.#pins >= limits.storePinsMax) throw new EtcdError('RequestTooManyRequests');
+    if (this.#pins >= usualLimits.storePinsMax) throw new EtcdError('RequestTooManyRequests');
     const [history, keys] = [frozenView(this.#history), frozenView(this.#keys)];
     const layers = [...history.layers, ...keys.layers];
     const below = this.#below.pin();
@@ -187,7 +194,7 @@ export class WriteBehindBackend implements FileBackend {
   async #commitLater(): Promise<void> {
     try {
       const wholeCommits = this.#wholeCommits;
-      await this.#clock.after(limits.pendingWriteMs, this.#closing.signal);
+      await this.#clock.after(usualLimits.pendingWriteMs, this.#closing.signal);
       if (wholeCommits === this.#wholeCommits) await this.drain();
       this.#isTimed = false;
       if (this.#history.isEmpty && this.#keys.isEmpty) this.#pool.clear();

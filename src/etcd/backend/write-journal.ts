@@ -12,6 +12,9 @@ import type { ValuePlace } from './value-place.ts';
 /** The approximate overhead of a Set entry. */
 const entryBytes = 64;
 
+/** An amount of work. */
+type Amount = { keys: number; bytes: number };
+
 const markOf = new Map(buckets.map((bucket, at) => [bucket, String.fromCharCode(at)]));
 
 /**
@@ -26,7 +29,7 @@ export class WriteJournal {
   readonly #appendedFrom = new Map<Bucket, Uint8Array>();
   #bytes = 0;
   #isFull = false;
-  #recorded = 0;
+  #recorded: Amount = { keys: 0, bytes: 0 };
 
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
@@ -37,10 +40,10 @@ export class WriteJournal {
     return this.#isFull;
   }
 
-  /** Returns the number of operations recorded since the last call. */
-  takeRecorded(): number {
+  /** Returns what was written since the last call. */
+  takeRecorded(): Amount {
     const recorded = this.#recorded;
-    this.#recorded = 0;
+    this.#recorded = { keys: 0, bytes: 0 };
     return recorded;
   }
 
@@ -49,8 +52,9 @@ export class WriteJournal {
     return new RecordingTxn(txn, this);
   }
 
-  changed(bucket: Bucket, key: Uint8Array): void {
-    this.#recorded += 1;
+  changed(bucket: Bucket, key: Uint8Array, valueBytes: number): void {
+    this.#recorded.keys += 1;
+    this.#recorded.bytes += valueBytes;
     if (this.#isFull) return;
     const name = latin1Text(key);
     const entry = `${markOf.get(bucket)}${name}`;
@@ -60,52 +64,41 @@ export class WriteJournal {
     else this.#keys.add(entry);
   }
 
-  appended(bucket: Bucket, key: Uint8Array): void {
-    this.#recorded += 1;
+  appended(bucket: Bucket, key: Uint8Array, valueBytes: number): void {
+    this.#recorded.keys += 1;
+    this.#recorded.bytes += valueBytes;
     if (!this.#appendedFrom.has(bucket)) this.#appendedFrom.set(bucket, Uint8Array.from(key));
   }
 
-  /** Copies up to `keysMax` keys as `live` has them now; false when nothing is left to copy. */
-  copySome(live: ReadTxn, copy: WriteTxn, keysMax: number): boolean {
-    let room = keysMax;
+  /** Copies keys as `live` has them now, until `room` is used up; false when nothing is left. */
+  copySome(live: ReadTxn, copy: WriteTxn, room: Amount): boolean {
+    const isUsedUp = (): boolean => room.keys <= 0 || room.bytes <= 0;
+    const copyKey = (bucket: Bucket, key: Uint8Array, value: Uint8Array | undefined): void => {
+      room.keys -= 1;
+      room.bytes -= value?.length ?? 0;
+      // Not `append`: the copy may have it already.
+      if (value === undefined) copy.delete(bucket, key);
+      else copy.put(bucket, key, value);
+    };
     for (const [bucket, from] of [...this.#appendedFrom]) {
-      room -= this.#copyAppended(live, copy, bucket, from, room);
-      if (room <= 0) return true;
+      for (const [key, value] of live.range(bucket, from, undefined, { limit: room.keys + 1 })) {
+        if (isUsedUp()) {
+          this.#appendedFrom.set(bucket, key);
+          return true;
+        }
+        copyKey(bucket, key, value);
+      }
+      this.#appendedFrom.delete(bucket);
     }
     for (const entry of this.#keys) {
-      if (room <= 0) return true;
-      room -= 1;
+      if (isUsedUp()) return true;
       this.#keys.delete(entry);
       this.#bytes -= entryBytes + entry.length;
       const bucket = buckets[entry.charCodeAt(0)] as Bucket;
       const key = Buffer.from(entry.slice(1), 'latin1');
-      const value = live.get(bucket, key);
-      if (value === undefined) copy.delete(bucket, key);
-      else copy.put(bucket, key, value);
+      copyKey(bucket, key, live.get(bucket, key));
     }
     return false;
-  }
-
-  /** Returns how many keys it copied. */
-  #copyAppended(
-    live: ReadTxn,
-    copy: WriteTxn,
-    bucket: Bucket,
-    from: Uint8Array,
-    keysMax: number,
-  ): number {
-    let copied = 0;
-    for (const [key, value] of live.range(bucket, from, undefined, { limit: keysMax + 1 })) {
-      if (copied === keysMax) {
-        this.#appendedFrom.set(bucket, key);
-        return copied;
-      }
-      // Not `append`: the copy may have it already.
-      copy.put(bucket, key, value);
-      copied += 1;
-    }
-    this.#appendedFrom.delete(bucket);
-    return copied;
   }
 }
 
@@ -140,17 +133,17 @@ class RecordingTxn implements WriteTxn {
   }
 
   put(bucket: Bucket, key: Uint8Array, value: Uint8Array): void {
-    this.#journal.changed(bucket, key);
+    this.#journal.changed(bucket, key, value.length);
     this.#txn.put(bucket, key, value);
   }
 
   append(bucket: Bucket, key: Uint8Array, value: Uint8Array): void {
-    this.#journal.appended(bucket, key);
+    this.#journal.appended(bucket, key, value.length);
     this.#txn.append(bucket, key, value);
   }
 
   delete(bucket: Bucket, key: Uint8Array): void {
-    this.#journal.changed(bucket, key);
+    this.#journal.changed(bucket, key, 0);
     this.#txn.delete(bucket, key);
   }
 }

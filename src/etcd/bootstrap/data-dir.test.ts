@@ -54,8 +54,14 @@ test('a start makes its state’s name durable, wherever the last process was ki
   assert.equal(await dir.currentState(disk), dir.statePath(255));
 });
 
-test('received databases are removed up to the installed index', async () => {
-  const disk = await diskWith(dir.receivedDatabase(10), dir.receivedDatabase(20));
-  await dir.removeReceived(disk, 15);
+test('an outline follows older states, keeps its database, and gives way to the whole state', async () => {
+  const received = [dir.receivedDatabase(10), dir.receivedDatabase(20)];
+  const disk = await diskWith(`${dir.statePath(9)}-00000001`, dir.outlinePath(20), ...received);
+  assert.equal(await dir.currentState(disk), dir.outlinePath(20));
+  await dir.removeLeftovers(disk, dir.outlinePath(20));
   assert.deepEqual(await disk.list(dir.snap), ['0000000000000014.snap.db']);
+  for (const newer of [dir.statePath(20), `${dir.statePath(20)}-00000001`]) {
+    await disk.makeDir(newer);
+    assert.equal(await dir.currentState(disk), newer);
+  }
 });

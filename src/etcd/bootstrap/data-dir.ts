@@ -1,5 +1,5 @@
 import { basename, join } from 'node:path';
-import type { Disk } from '../io/disk.ts';
+import type { Disk, DiskLock } from '../io/disk.ts';
 
 /**
  * A member's folder, as etcd lays it out, except that the state is an lmdb folder of ours:
@@ -8,13 +8,14 @@ import type { Disk } from '../io/disk.ts';
  *   <data-dir>/member/snap/%016x.snap.db       a database received from a leader, bbolt format
  *   <data-dir>/member/state/%016x/             the state; named by the log index it was made from
  *   <data-dir>/member/state/%016x-%08x/        the same, defragmented that many times
+ *   <data-dir>/member/state/%016x+outline/     a received database, until its keys are loaded
  *
  *   <data-dir>/member/snap/db                  Go etcd's database, before a takeover
  *   <data-dir>/before-etcd-ts/member/          the files of the Go etcd that was here before
  *   <data-dir>/member/before-etcd-ts.json      the record of those files: see kept-etcd.ts
  *   <data-dir>/before-recovery-WORD/member/    the data before --force-new-cluster-once=WORD
  *
- * The state whose name sorts last is current. A new one is built under `….tmp` and renamed once it
+ * The newest state is current. A new one is built under `….tmp` and renamed once it
  * is durable, so a crash leaves either the old state or the complete new one.
  */
 export class DataDir {
@@ -42,6 +43,16 @@ export class DataDir {
 
   statePath(index: number): string {
     return join(this.state, stateFolderName(index));
+  }
+
+  outlinePath(index: number): string {
+    return `${this.statePath(index)}${outlineSuffix}`;
+  }
+
+  /** Takes the lock that a member holds while it runs. */
+  async lock(disk: Disk): Promise<DiskLock> {
+    await disk.makeDir(join(this.root, 'member'));
+    return await disk.lock(join(this.root, 'member', 'lock'));
   }
 
   /** Throws if a restore or import is unfinished: its data is not valid yet. */
@@ -75,7 +86,10 @@ export class DataDir {
   }
 
   async #states(disk: Disk): Promise<readonly string[]> {
-    return (await disk.list(this.state)).filter((name) => stateName.test(name)).toSorted();
+    const names = (await disk.list(this.state)).filter((name) => stateName.test(name));
+    // The suffix of an outline sorts before that of any whole state of the same index.
+    const age = (name: string): string => (name.length === 16 ? `${name}-` : name);
+    return names.toSorted((a, b) => (age(a) < age(b) ? -1 : 1));
   }
 
   /** The path of the state to open. A new member's state is named for index 0. */
@@ -94,19 +108,10 @@ export class DataDir {
     for (const name of await disk.list(this.state)) {
       if (join(this.state, name) !== current) await disk.removeDir(join(this.state, name));
     }
-    await this.removeReceived(disk, Number.MAX_SAFE_INTEGER);
+    const needed = isOutline(current) ? this.receivedDatabase(indexOfState(current)) : undefined;
     for (const name of await disk.list(this.snap)) {
-      if (name.endsWith('.part')) await disk.remove(join(this.snap, name));
-    }
-  }
-
-  /** Removes received databases up to this index, which are no longer needed. */
-  async removeReceived(disk: Disk, index: number): Promise<void> {
-    for (const name of await disk.list(this.snap)) {
-      const found = receivedName.exec(name);
-      if (found !== null && Number.parseInt(found[1] ?? '', 16) <= index) {
-        await disk.remove(join(this.snap, name));
-      }
+      const path = join(this.snap, name);
+      if (receivedName.test(name) && path !== needed) await disk.remove(path);
     }
   }
 }
@@ -117,9 +122,10 @@ export const stagingName = 'member.tmp';
 export const keptName = 'before-etcd-ts';
 /** A sibling of `member`: a copy of the data from before a forced new cluster (force-once.ts). */
 export const beforeRecoveryName = 'before-recovery';
-const stateName = /^[0-9a-f]{16}(-[0-9a-f]{8})?$/;
+const outlineSuffix = '+outline';
+const stateName = /^[0-9a-f]{16}(-[0-9a-f]{8}|\+outline)?$/;
 const keptNames = new RegExp(`^${keptName}(-\\d+)?$`);
-const receivedName = /^([0-9a-f]{16})\.snap\.db$/;
+const receivedName = /^[0-9a-f]{16}\.snap\.db$|\.part$/;
 
 export function stateFolderName(index: number): string {
   return index.toString(16).padStart(16, '0');
@@ -128,6 +134,11 @@ export function stateFolderName(index: number): string {
 /** The log index that the state in this folder was made from. */
 export function indexOfState(path: string): number {
   return Number.parseInt(basename(path).slice(0, 16), 16);
+}
+
+/** True for the folder of a state whose keys are still in a received database. */
+export function isOutline(path: string): boolean {
+  return path.endsWith(outlineSuffix);
 }
 
 /** Matches `keptName` and its variants: each takeover of a directory leaves one. */

@@ -99,6 +99,20 @@ export const limits = Object.freeze({
   snapshotHoldBytesMax: 256 * 1024 * 1024,
   /** etcd holds the log for 30 s after a snapshot was delivered. */
   snapshotHoldMs: 30_000,
+  /** The log in memory is cut in steps of this many entries, not entry by entry. */
+  logCutEntries: 1_000,
+  /**
+   * Entries that a member takes while it loads a snapshot. They wait in memory; it ignores further
+   * ones until it has loaded, and may then need another snapshot.
+   */
+  loadBacklogBytesMax: 256 * 1024 * 1024,
+  /** The pause after a member has failed to take two snapshots in a row; it doubles up to `max`. */
+  snapshotRetryMs: Object.freeze({ min: 250, max: 4_000 }),
+  /**
+   * A snapshot must leave `spareBytes` of the volume, a WAL segment; that is checked after every
+   * `stepBytes`. After a refusal, more are refused unread for `refusedMs` unless room grows.
+   */
+  snapshotRoom: Object.freeze({ spareBytes: 16_000_000, stepBytes: 4_000_000, refusedMs: 60_000 }),
   /** Committed changes that are worth a sync before the next checkpoint. */
   flushedChangesMin: 4_000,
   /** Database file growth that triggers an early checkpoint, which makes freed pages reusable. */
@@ -214,7 +228,8 @@ export const limits = Object.freeze({
    * writes queue behind the checkpoint's disk writes.
    */
   compactionGrowthBytesMax: 4 * 1024 * 1024,
-  /** Bytes of records that one step of a compaction reads; it reads few records anyway. */
+  /** Records that one step of a compaction reads or deletes, and the bytes that it reads. */
+  compactionStepRecords: 500,
   compactionStepBytesMax: 1024 * 1024,
   /** etcd's default `--compaction-batch-limit` and `--compaction-sleep-interval`; also for 0. */
   compactionBatchRecords: 1_000,
@@ -297,14 +312,13 @@ export const limits = Object.freeze({
   snapFilesKeptDefault: 5,
   /** Chunk size for reading, hashing and streaming a database image (etcd sends 32 KiB). */
   bboltChunkBytes: 256 * 1024,
-  /** How much of a received database a member imports per turn of the event loop. */
-  importStep: Object.freeze({ records: 500, bytes: 16 * 1024 * 1024 }),
   /**
-   * The import step of offline tools, which block no clients. Each transaction copies the pages it
-   * touches and none is reused before a checkpoint, so small steps quadruple the file size.
+   * One transaction of an import that has outgrown its bulk load: in a member a turn of the event
+   * loop, in an offline tool more.
    */
+  importStep: Object.freeze({ records: 2_000, bytes: 4 * 1024 * 1024 }),
   importStepAlone: Object.freeze({ records: 20_000, bytes: 16 * 1024 * 1024 }),
-  /** The index that an offline import builds in memory: about a million keys of 40 bytes. */
+  /** The index that an import builds in memory: about a million keys of 40 bytes. */
   bulkLoadBytesMax: 96 * 1024 * 1024,
   /** A bulk load checks its memory, and hands pages to the disk, after this much. */
   bulkLoadStep: Object.freeze({ records: 500, bytes: 1024 * 1024 }),
@@ -331,6 +345,8 @@ export const limits = Object.freeze({
   defragmentJournalBytesMax: 64 * 1024 * 1024,
   /** Keys copied per turn to catch up with writes, in addition to twice the number written. */
   defragmentKeysPerTurn: 1_000,
+  /** Ends such a turn early when values are large. */
+  defragmentBytesPerTurn: 4 * 1024 * 1024,
   /** Disk space left free during the copy, for the next WAL segment and for writes. */
   defragmentSpareBytes: 128 * 1024 * 1024,
   // client connections
@@ -424,3 +440,8 @@ export const limits = Object.freeze({
   grpcIdlePingMsMin: 7_200_000,
   grpcPingStrikesMax: 2,
 });
+
+/** The same limits with other values: a simulated member gets ones that a small run reaches. */
+export type Limits = Numbers<typeof limits>;
+
+type Numbers<T> = { readonly [K in keyof T]: T[K] extends number ? number : Numbers<T[K]> };

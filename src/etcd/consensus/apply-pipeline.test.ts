@@ -6,7 +6,7 @@ import type { AppliedEntry, Applier } from '../apply/applier.ts';
 import { EtcdError } from '../errors.ts';
 import type { Change } from '../mvcc/store.ts';
 import type { ConfChange } from '../proto/generated/raftpb.ts';
-import type { OpenState } from '../state/live-state.ts';
+import type { OpenState } from '../state/open-state.ts';
 import { untimed } from '../timing/timing.ts';
 import { ApplyPipeline } from './apply-pipeline.ts';
 import { type Caller, promised } from './caller.ts';
@@ -55,7 +55,7 @@ function setUp(results: readonly AppliedEntry[] | Error) {
       compactionStarted: ({ revision }) => void done.push(`compaction ${revision}`),
       raiseAlarm: async () => void done.push('alarm'),
     },
-    state: { current: { applier, store: { currentRevision: 4 } } as OpenState },
+    state: { loading: undefined, current: { applier, store: { currentRevision: 4 } } as OpenState },
     proposals,
     hub: {
       publish: (changes) => void done.push(`publish ${changes.map(({ main }) => main).join()}`),

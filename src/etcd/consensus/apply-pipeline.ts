@@ -24,7 +24,7 @@ export interface PipelineOwner {
 
 type PipelineOptions = {
   readonly owner: PipelineOwner;
-  readonly state: Pick<LiveState, 'current'>;
+  readonly state: Pick<LiveState, 'current' | 'loading'>;
   readonly proposals: Proposals;
   readonly hub: Pick<WatchHub, 'publish'>;
   readonly policy: Pick<SnapshotPolicy, 'applied'>;
@@ -48,8 +48,13 @@ export class ApplyPipeline implements StateMachine {
     return this.#options.state.current.applier.appliedIndex;
   }
 
+  get isLoading(): boolean {
+    return this.#options.state.loading !== undefined;
+  }
+
   room(): Promise<void> | undefined {
-    return this.#options.state.current.backend.room();
+    const { state } = this.#options;
+    return state.loading ?? state.current.backend.room();
   }
 
   readAhead(entries: readonly Entry[]): Promise<void> | undefined {

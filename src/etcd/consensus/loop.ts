@@ -1,5 +1,5 @@
 import type { Clock } from '../../base/clock.ts';
-import { atEndOfTurn, yieldToLoop } from '../../base/end-of-turn.ts';
+import type { Turns } from '../../base/end-of-turn.ts';
 import type { Log } from '../../base/log.ts';
 import { StepSize } from '../../base/step-size.ts';
 import type { DecodedRequest } from '../apply/applier.ts';
@@ -37,6 +37,8 @@ import { areTooMany } from './too-many-requests.ts';
 /** What the loop applies committed entries to; `ApplyPipeline` in a member. */
 export interface StateMachine {
   readonly appliedIndex: number;
+  /** True while the state at `appliedIndex` cannot be read yet. */
+  readonly isLoading?: boolean;
   /** Applies at least the first of the entries, synchronously; returns the new applied index. */
   apply(entries: readonly Entry[]): number;
   /** Prefetches what the entries touch; undefined if that is in memory. Never rejects. */
@@ -64,8 +66,9 @@ type LoopOptions = {
   readonly wal: Pick<Wal, 'append'>;
   readonly peers: Pick<PeerTransport, 'send'>;
   readonly machine: StateMachine;
-  readonly snapshots: Pick<SnapshotExchange, 'send' | 'install'>;
+  readonly snapshots: Pick<SnapshotExchange, 'send' | 'install' | 'appended' | 'isBacklogFull'>;
   readonly clock: Clock;
+  readonly turns: Turns;
   readonly log: Log;
   readonly heartbeatMs: number;
   readonly electionTimeoutMs: number;
@@ -183,6 +186,7 @@ export class ConsensusLoop implements Consensus {
   /** Handles a message from a peer. */
   step(message: Message): void {
     if (this.#stopped) return;
+    if (message.type === MessageType.MsgApp && this.#options.snapshots.isBacklogFull) return;
     if (message.from === this.#soft?.lead && isFromLeader(message)) {
       this.#leaderHeardMs = this.#options.clock.monotonicMs();
     }
@@ -425,7 +429,7 @@ export class ConsensusLoop implements Consensus {
   #schedule(): void {
     if (this.#driveScheduled || this.#stopped) return;
     this.#driveScheduled = true;
-    atEndOfTurn(() => {
+    this.#options.turns.atEndOfTurn(() => {
       this.#driveScheduled = false;
       this.#drive();
     });
@@ -450,7 +454,8 @@ export class ConsensusLoop implements Consensus {
           break;
         }
       }
-      this.#readIndex.applied(this.#options.machine.appliedIndex);
+      const { machine } = this.#options;
+      if (machine.isLoading !== true) this.#readIndex.applied(machine.appliedIndex);
       this.#scheduleCommitBroadcast();
     } catch (error) {
       this.#fail(error);
@@ -538,6 +543,7 @@ export class ConsensusLoop implements Consensus {
 
   async #persist(work: AppendWork): Promise<void> {
     if (work.snapshot !== undefined) await this.#options.snapshots.install(work.snapshot);
+    this.#options.snapshots.appended(work.entries);
     if (work.entries.length > 0 || work.hardState !== undefined) {
       await this.#options.wal.append(work.entries, work.hardState, work.mustSync);
     }
@@ -561,14 +567,14 @@ export class ConsensusLoop implements Consensus {
 
   /** Applies `batch`, the start of `entries`, as far as the state machine takes it. */
   #applyBatch(batch: readonly Entry[], entries: readonly Entry[]): void {
-    const { raft, machine } = this.#options;
+    const { raft, machine, turns } = this.#options;
     const index = machine.apply(batch);
     raft.appliedTo(index);
     const count = index - (entries[0] as Entry).index + 1;
     if (count === entries.length) return;
     const rest = entries.slice(count);
     if (count === batch.length) this.#applyRest(rest);
-    else this.#resumeApply(yieldToLoop(), rest, () => this.#applyRest(rest));
+    else this.#resumeApply(turns.yieldToLoop(), rest, () => this.#applyRest(rest));
   }
 
   /** Waits for room first: a few large deletions together could exceed the memory limit. */

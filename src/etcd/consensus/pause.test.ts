@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import { turns } from '../../../test/support/manual-clock.ts';
 import type { Clock } from '../../base/clock.ts';
+import { systemTurns } from '../../base/end-of-turn.ts';
 import { silentLog } from '../../base/log.ts';
 import { seededRandom } from '../../base/random.ts';
 import { type Entry, type Message, MessageType } from '../proto/generated/raftpb.ts';
@@ -75,7 +76,13 @@ class LonelyMember {
         pendingBytesMax: 1_000,
       }),
       machine,
-      snapshots: { install: () => Promise.resolve(), send: () => {} },
+      snapshots: {
+        install: () => Promise.resolve(),
+        send: () => {},
+        appended: () => {},
+        isBacklogFull: false,
+      },
+      turns: systemTurns,
       owner: {
         members: () => [],
         isLearner: () => false,

@@ -1,12 +1,10 @@
 import { EventEmitter } from 'node:events';
-import type { Clock } from '../../base/clock.ts';
 import { humanBytes } from '../../base/human-bytes.ts';
 import type { Log } from '../../base/log.ts';
 import { memoryShare } from '../../base/memory-share.ts';
-import { plainRandom } from '../../base/random.ts';
+import type { Random } from '../../base/random.ts';
 import type { Boot } from '../bootstrap/boot.ts';
 import { type Config, requestTimeoutMs } from '../config/config.ts';
-import { limits } from '../config/limits.ts';
 import type { Member } from '../membership/member.ts';
 import type { PeerTransport } from '../peer/transport.ts';
 import type { AlarmRequest } from '../proto/generated/etcdserverpb.ts';
@@ -14,7 +12,8 @@ import type { ConfChange } from '../proto/generated/raftpb.ts';
 import { etcdRaftConfig } from '../raft/config.ts';
 import { Raft } from '../raft/raft.ts';
 import type { SoftState } from '../raft/ready.ts';
-import type { AppliedPosition, LiveState } from '../state/live-state.ts';
+import type { LiveState } from '../state/live-state.ts';
+import type { Machine } from '../state/machine.ts';
 import type { RequestTiming } from '../timing/timing.ts';
 import type { WatchHub } from '../watch/watch-hub.ts';
 import { ApplyPipeline, type PipelineOwner } from './apply-pipeline.ts';
@@ -30,7 +29,7 @@ type ReplicatedLogOptions = {
   readonly hub: WatchHub;
   readonly config: Config;
   readonly timing: RequestTiming;
-  readonly clock: Clock;
+  readonly environment: Pick<Machine, 'clock' | 'turns' | 'limits'> & { readonly random: Random };
   readonly log: Log;
 };
 
@@ -77,9 +76,10 @@ export class ReplicatedLog
 
   constructor(options: ReplicatedLogOptions) {
     super();
-    const { boot, state, peers, hub, config, timing, clock } = options;
+    const { boot, state, peers, hub, config, timing } = options;
+    const { clock, turns, limits } = options.environment;
     const { memberId, clusterId, wal } = boot;
-    const raft = createRaft(config, boot, state.position());
+    const raft = createRaft(options);
     const proposals = new Proposals({
       memberId,
       clock,
@@ -90,14 +90,24 @@ export class ReplicatedLog
     });
     const log = options.log.child('snapshot');
     const policy = new SnapshotPolicy(
-      { owner: this, state, raft, wal, config, clock, log },
+      { owner: this, state, raft, wal, config, clock, limits, log },
       boot.snapshotIndex,
     );
     this.#options = options;
     this.#raft = raft;
     this.#policy = policy;
     this.proposals = proposals;
-    this.snapshots = new SnapshotExchange({ owner: this, state, peers, hub, policy, log });
+    this.snapshots = new SnapshotExchange({
+      owner: this,
+      state,
+      raft,
+      peers,
+      hub,
+      policy,
+      clock,
+      limits,
+      log,
+    });
     this.loop = new ConsensusLoop({
       memberId,
       clusterId,
@@ -109,6 +119,7 @@ export class ReplicatedLog
       machine: new ApplyPipeline({ owner: this, state, proposals, hub, policy, clock, timing }),
       snapshots: this.snapshots,
       clock,
+      turns,
       log: options.log.child('raft'),
       heartbeatMs: config.heartbeatIntervalMs,
       electionTimeoutMs: config.electionTimeoutMs,
@@ -121,6 +132,7 @@ export class ReplicatedLog
   /** Connects to the peers and starts checkpointing. Raft stays idle until `loop.start()`. */
   async start(): Promise<void> {
     this.updatePeers();
+    this.snapshots.start(this.#options.boot.entries);
     await this.#options.peers.start();
     this.#policy.start();
   }
@@ -129,6 +141,7 @@ export class ReplicatedLog
   async stop(): Promise<void> {
     await this.loop.stop();
     await this.#options.peers.stop();
+    await this.snapshots.stop();
     await this.#policy.stop();
   }
 
@@ -202,16 +215,19 @@ export function membersOf(state: LiveState, { knownMembers }: Boot): readonly Me
 }
 
 /** Creates raft with etcd's settings, restored from the WAL and the applied state. */
-function createRaft(config: Config, boot: Boot, applied: AppliedPosition): Raft {
+function createRaft({ config, boot, state, environment }: ReplicatedLogOptions): Raft {
   const { memberId, hardState, snapshotIndex, snapshotTerm, entries } = boot;
-  const { index: appliedIndex, confState } = applied;
-  const settings = etcdRaftConfig({
-    id: memberId,
-    electionTicks: config.electionTimeoutTicks,
-    heartbeatTicks: 1,
-    preVote: config.preVote,
-    random: plainRandom,
-  });
+  const { index: appliedIndex, confState } = state.position();
+  const settings = etcdRaftConfig(
+    {
+      id: memberId,
+      electionTicks: config.electionTimeoutTicks,
+      heartbeatTicks: 1,
+      preVote: config.preVote,
+      random: environment.random,
+    },
+    environment.limits,
+  );
   return new Raft(
     { ...settings, tellsCommitAtOnce: false },
     { hardState, confState, snapshotIndex, snapshotTerm, entries, appliedIndex },

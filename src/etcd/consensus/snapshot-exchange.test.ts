@@ -1,21 +1,24 @@
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { test } from 'node:test';
-import { turns } from '../../../test/support/manual-clock.ts';
+import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
 import { noConfState } from '../../../test/support/raft/raft-member.ts';
 import { emptyBytes } from '../../base/bytes.ts';
 import { silentLog } from '../../base/log.ts';
+import { limits } from '../config/limits.ts';
 import type { PeerTransport, SnapshotDatabase } from '../peer/transport.ts';
-import { type Message, MessageType } from '../proto/generated/raftpb.ts';
+import { type Message, MessageType, type Snapshot } from '../proto/generated/raftpb.ts';
 import { buildMessage } from '../raft/message.ts';
-import type { LiveState, OpenState } from '../state/live-state.ts';
+import type { LiveState } from '../state/live-state.ts';
+import type { OpenState } from '../state/open-state.ts';
 import { SnapshotExchange } from './snapshot-exchange.ts';
 
 const positionAt = (index: number) => ({ index, term: 3, confState: noConfState });
 
-function snapshotMessage(to: bigint, index: number): Message {
+function snapshotMessage(to: bigint, index: number, term = 3): Message {
   const metadata = { confState: noConfState, index, term: 3 };
   const snapshot = { data: emptyBytes, metadata };
-  return buildMessage({ type: MessageType.MsgSnap, to, snapshot }, 1n, 3);
+  return buildMessage({ type: MessageType.MsgSnap, to, snapshot }, 1n, term);
 }
 
 function setUp(changes: Partial<Pick<LiveState, 'openDatabase' | 'receive'>> = {}) {
@@ -26,12 +29,21 @@ function setUp(changes: Partial<Pick<LiveState, 'openDatabase' | 'receive'>> = {
       sent.push({ message, database });
     },
   } as PeerTransport;
+  const clock = new ManualClock();
+  const load = Promise.withResolvers<boolean>();
+  const seen = { loading: undefined as Promise<void> | undefined, isAccepted: true };
   const exchange = new SnapshotExchange({
     log: silentLog,
     peers,
+    clock,
+    limits: { ...limits, loadBacklogBytesMax: 1_000 },
+    raft: { isPending: () => seen.isAccepted, setLoading: () => {} },
     hub: { restored: () => {} },
     state: {
-      current: { store: { resumeCompaction: () => undefined } } as OpenState,
+      current: { applier: {}, store: { resumeCompaction: () => undefined } } as OpenState,
+      get loading() {
+        return seen.loading;
+      },
       openDatabase: async () => ({
         position: positionAt(42),
         storeV2: emptyBytes,
@@ -40,17 +52,25 @@ function setUp(changes: Partial<Pick<LiveState, 'openDatabase' | 'receive'>> = {
         close: () => void done.push('close'),
       }),
       receive: async (index) => void done.push(`store ${index}`),
-      install: async (index) => {
-        done.push(`replace ${index}`);
+      install: async ({ metadata }) => {
+        const index = metadata?.index ?? 0;
+        done.push(`outline ${index}`);
+        seen.loading = new Promise(() => {});
         return positionAt(index);
       },
+      load: () => {
+        done.push('load');
+        return load.promise.finally(() => {
+          seen.loading = undefined;
+        });
+      },
+      discard: async (index) => void done.push(`discard ${index}`),
       ...changes,
     },
     policy: {
-      saveMarker: async ({ index }) => void done.push(`marker ${index}`),
       transferStarted: () => void done.push('started'),
       transferEnded: () => void done.push('ended'),
-      installed: (index) => void done.push(`installed ${index}`),
+      installed: async ({ index }) => void done.push(`marker ${index}`),
     },
     owner: {
       loop: {
@@ -61,8 +81,10 @@ function setUp(changes: Partial<Pick<LiveState, 'openDatabase' | 'receive'>> = {
       fail: (error) => void done.push(`fail ${String(error)}`),
     },
   });
-  return { exchange, done, sent };
+  return { exchange, done, sent, clock, load, seen };
 }
+
+const noChunks = (): AsyncIterable<Uint8Array> => (async function* () {})();
 
 test('a snapshot carries the current state and its position', async () => {
   const { exchange, done, sent } = setUp();
@@ -93,35 +115,74 @@ test('a state that cannot be opened counts as not delivered', async () => {
 
 test('raft hears of a received snapshot only when it is stored', async () => {
   const { exchange, done } = setUp();
-  await exchange.receive(snapshotMessage(1n, 90), (async function* () {})());
+  await exchange.receive(snapshotMessage(1n, 90), noChunks());
   assert.deepEqual(done, ['store 90', 'step 90']);
 });
 
 test('a snapshot that cannot be stored is not stepped', async () => {
   const { exchange, done } = setUp({ receive: () => Promise.reject(new Error('ENOSPC')) });
-  const received = exchange.receive(snapshotMessage(1n, 90), (async function* () {})());
+  const received = exchange.receive(snapshotMessage(1n, 90), noChunks());
   await assert.rejects(received, /ENOSPC/);
   assert.deepEqual(done, []);
 });
 
-test('two transfers of one index never write the same file at once', async () => {
-  let finish = (): void => {};
-  const storing = new Promise<void>((resolve) => {
-    finish = resolve;
-  });
-  const { exchange, done } = setUp({ receive: () => storing });
-  const first = exchange.receive(snapshotMessage(1n, 90), (async function* () {})());
-  const second = exchange.receive(snapshotMessage(1n, 90), (async function* () {})());
-  await assert.rejects(second, /being received already/);
-  finish();
-  await first;
-  assert.deepEqual(done, ['step 90']);
+test('a member that fails to take snapshots gets the next ones ever later, up to a bound', async () => {
+  const { exchange, sent, clock } = setUp();
+  const waits: number[] = [];
+  for (let attempt = 1; attempt <= 9; attempt += 1) {
+    const startMs = clock.monotonicMs();
+    exchange.send(snapshotMessage(2n, 40));
+    for (await turns(1); sent.length < attempt; await turns(1)) clock.advance(250);
+    waits.push(clock.monotonicMs() - startMs);
+    exchange.delivered(2n, attempt === 8);
+  }
+  assert.deepEqual(waits, [0, 0, 250, 500, 1_000, 2_000, 4_000, 4_000, 0]);
 });
 
-test('a snapshot replaces the state before its marker is written', async () => {
-  const { exchange, done } = setUp();
-  const { snapshot } = snapshotMessage(1n, 90);
-  assert.ok(snapshot);
-  await exchange.install(snapshot);
-  assert.deepEqual(done, ['replace 90', 'marker 90', 'installed 90']);
+test('a snapshot that raft does not need leaves no file', async () => {
+  const { exchange, done, seen } = setUp();
+  seen.isAccepted = false;
+  await exchange.receive(snapshotMessage(1n, 90), noChunks());
+  assert.deepEqual(done, ['store 90', 'step 90', 'discard 90']);
+});
+
+test('a transfer ends a stalled one first, unless that is of a newer leader', async () => {
+  const { exchange, done } = setUp({
+    receive: async (index, _chunks, signal) => {
+      if (index === 90) await once(signal, 'abort');
+      signal.throwIfAborted();
+    },
+  });
+  const stalled = exchange.receive(snapshotMessage(1n, 90, 4), noChunks());
+  await assert.rejects(exchange.receive(snapshotMessage(1n, 80, 3), noChunks()), /newer leader/);
+  const next = exchange.receive(snapshotMessage(1n, 95, 4), noChunks());
+  await assert.rejects(stalled, /a newer snapshot/);
+  await next;
+  assert.deepEqual(done, ['step 95']);
+});
+
+test('a snapshot is acknowledged before it is loaded, and no other is taken meanwhile', async () => {
+  const { exchange, done, load } = setUp();
+  await exchange.install(snapshotMessage(1n, 90).snapshot as Snapshot);
+  assert.deepEqual(done, ['outline 90', 'marker 90', 'load']);
+  await assert.rejects(exchange.receive(snapshotMessage(1n, 99), noChunks()), /still being loaded/);
+  load.resolve(true);
+  await turns(1);
+  await exchange.receive(snapshotMessage(1n, 99), noChunks());
+  assert.equal(done.at(-1), 'step 99');
+});
+
+test('the entries that wait for a load have a bound', async () => {
+  const { exchange, load } = setUp();
+  const entries = [{ type: 0, term: 3, index: 91, data: new Uint8Array(400) }] as const;
+  const isFullAfterMore = (): boolean => {
+    exchange.appended(entries);
+    return exchange.isBacklogFull;
+  };
+  assert.deepEqual([isFullAfterMore(), isFullAfterMore()], [false, false]);
+  await exchange.install(snapshotMessage(1n, 90).snapshot as Snapshot);
+  assert.deepEqual([isFullAfterMore(), isFullAfterMore()], [false, true]);
+  load.resolve(true);
+  await turns(1);
+  assert.equal(isFullAfterMore(), false);
 });

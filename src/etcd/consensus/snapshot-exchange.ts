@@ -1,9 +1,14 @@
+import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
+import { memoryShare } from '../../base/memory-share.ts';
+import type { Limits } from '../config/limits.ts';
 import type { PeerTransport } from '../peer/transport.ts';
-import type { Message, Snapshot } from '../proto/generated/raftpb.ts';
+import type { Entry, Message, Snapshot } from '../proto/generated/raftpb.ts';
 import { formatId } from '../proto/ids.ts';
+import type { Raft } from '../raft/raft.ts';
 import type { LiveState } from '../state/live-state.ts';
 import type { WatchHub } from '../watch/watch-hub.ts';
+import { sumOfBytes } from './log-bytes.ts';
 import type { SnapshotPolicy } from './snapshot-policy.ts';
 
 /** The exchange's way back to raft and to the peer list; `ReplicatedLog` in a member. */
@@ -18,25 +23,70 @@ export interface ExchangeOwner {
 
 type ExchangeOptions = {
   readonly owner: ExchangeOwner;
-  readonly state: Pick<LiveState, 'current' | 'openDatabase' | 'receive' | 'install'>;
+  readonly state: Pick<
+    LiveState,
+    'current' | 'loading' | 'openDatabase' | 'receive' | 'discard' | 'install' | 'load'
+  >;
+  readonly raft: Pick<Raft, 'isPending' | 'setLoading'>;
   readonly peers: Pick<PeerTransport, 'sendSnapshot'>;
   readonly hub: Pick<WatchHub, 'restored'>;
-  readonly policy: Pick<
-    SnapshotPolicy,
-    'saveMarker' | 'installed' | 'transferStarted' | 'transferEnded'
-  >;
+  readonly policy: Pick<SnapshotPolicy, 'installed' | 'transferStarted' | 'transferEnded'>;
+  readonly clock: Clock;
+  readonly limits: Limits;
   readonly log: Log;
 };
 
-/** Sends and receives snapshots, for members that need entries the log no longer has. */
+/** A transfer to this member, until raft has accepted or ignored its snapshot. */
+type Receipt = { readonly term: number; readonly abort: AbortController; done: Promise<unknown> };
+
+/** What an entry takes in memory besides its data. */
+const ENTRY_BYTES = 200;
+
+/**
+ * Sends and receives snapshots, for members that need entries the log no longer has. A member takes
+ * one at a time, which bounds the copies on its volume; `LiveState` describes the steps.
+ */
 export class SnapshotExchange {
   readonly #options: ExchangeOptions;
   readonly #sendingTo = new Set<bigint>();
-  /** Indexes of the databases being received. Each index has a single file. */
-  readonly #receiving = new Set<number>();
+  /** The transfers to each member that have failed in a row. */
+  readonly #failures = new Map<bigint, number>();
+  readonly #stopping = new AbortController();
+  readonly #backlogBytesMax: number;
+  #receipt: Receipt | undefined;
+  /** From raft's acceptance of a snapshot until its keys are loaded. */
+  #isInstalling = false;
+  #backlogBytes = 0;
 
   constructor(options: ExchangeOptions) {
     this.#options = options;
+    this.#backlogBytesMax = memoryShare(options.limits.loadBacklogBytesMax, 1 / 4);
+  }
+
+  /** Takes up what the last process left: a load, with these entries waiting, or a compaction. */
+  start(entries: readonly Entry[]): void {
+    this.#continue();
+    this.appended(entries);
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    this.#receipt?.abort.abort();
+    await this.#receipt?.done;
+  }
+
+  /** True while no more entries fit into the memory where they wait for the load. */
+  get isBacklogFull(): boolean {
+    return this.#backlogBytes > this.#backlogBytesMax;
+  }
+
+  appended(entries: readonly Entry[]): void {
+    if (!this.#isInstalling || this.isBacklogFull) return;
+    this.#backlogBytes += sumOfBytes(entries) + ENTRY_BYTES * entries.length;
+    if (!this.isBacklogFull) return;
+    this.#options.log.warn('takes no more entries until the snapshot is loaded', {
+      'waiting-bytes': this.#backlogBytes,
+    });
   }
 
   /** Sends the snapshot that raft asked for. The transport reports the outcome to `delivered`. */
@@ -49,6 +99,7 @@ export class SnapshotExchange {
     this.#sendingTo.add(message.to);
     this.#options.policy.transferStarted();
     this.#open(message).catch((error: unknown) => {
+      if (this.#stopping.signal.aborted) return;
       log.error('failed to open a snapshot for a member', { to: formatId(message.to), error });
       this.delivered(message.to, false);
     });
@@ -57,57 +108,108 @@ export class SnapshotExchange {
   /** The transport is done with the snapshot for this member. */
   delivered(member: bigint, ok: boolean): void {
     if (this.#sendingTo.delete(member)) this.#options.policy.transferEnded();
+    if (ok) this.#failures.delete(member);
+    else this.#failures.set(member, (this.#failures.get(member) ?? 0) + 1);
     this.#options.log.info(ok ? 'delivered a snapshot' : 'failed to deliver a snapshot', {
       to: formatId(member),
     });
     this.#options.owner.loop.reportSnapshot(member, ok);
   }
 
-  /** Stores a leader's snapshot, and only then passes its message to raft. */
+  /**
+   * Stores a leader's snapshot, and only then passes its message to raft. It ends an earlier
+   * transfer, whose sender has given up or is no longer the leader.
+   */
   async receive(message: Message, chunks: AsyncIterable<Uint8Array>): Promise<void> {
-    const index = message.snapshot?.metadata?.index ?? 0;
-    const from = formatId(message.from);
-    if (this.#receiving.has(index)) {
-      throw new Error(`a snapshot of index ${index} is being received already`);
+    const earlier = this.#receipt;
+    if (earlier !== undefined && earlier.term > message.term) {
+      throw new Error('a newer leader is sending a snapshot');
     }
-    this.#receiving.add(index);
-    this.#options.log.info('receiving a snapshot', { from, index });
+    earlier?.abort.abort(new Error('a newer snapshot is being sent'));
+    const abort = new AbortController();
+    const receipt: Receipt = { term: message.term, abort, done: Promise.resolve() };
+    const stored = (earlier?.done ?? receipt.done).then(() =>
+      this.#store(message, chunks, abort.signal),
+    );
+    receipt.done = stored.catch(() => {});
+    this.#receipt = receipt;
     try {
-      await this.#options.state.receive(index, chunks);
+      await stored;
     } finally {
-      this.#receiving.delete(index);
+      if (this.#receipt === receipt) this.#receipt = undefined;
     }
-    this.#options.owner.loop.step(message);
+  }
+
+  async #store(
+    message: Message,
+    chunks: AsyncIterable<Uint8Array>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { owner, state, raft, log } = this.#options;
+    const snapshot = message.snapshot as Snapshot;
+    const index = snapshot.metadata?.index ?? 0;
+    if (this.#isInstalling) throw new Error('an earlier snapshot is still being loaded');
+    log.info('receiving a snapshot', { from: formatId(message.from), index });
+    await state.receive(index, chunks, signal);
+    owner.loop.step(message);
+    if (raft.isPending(snapshot)) this.#isInstalling = true;
+    else await state.discard(index);
   }
 
   /**
-   * Installs a snapshot that raft accepted. The new state is durable under its final name before
-   * the WAL mentions it. After a crash in between, the next start writes the marker.
+   * Installs a snapshot that raft accepted, and resolves when it may be acknowledged: its keys load
+   * afterwards, while the log goes on. The outline is durable under its final name before the WAL
+   * mentions it. After a crash in between, the next start writes the marker.
    */
   async install(snapshot: Snapshot): Promise<void> {
-    const index = snapshot.metadata?.index ?? 0;
-    const { owner, state, hub, policy, log } = this.#options;
-    // Watchers that are catching up read the store in every turn: move them before it is closed.
-    const position = await state.install(index, () => hub.restored(state.current.store), snapshot);
-    // The leader may have been compacting. The next compaction starts where that one is to end, so
-    // without this the old versions would outlive their tombstones, and deleted keys would return.
-    state.current.store.resumeCompaction()?.catch((error: unknown) => owner.fail(error));
+    const { owner, state, policy } = this.#options;
+    const position = await state.install(snapshot, () => this.#replaced());
     owner.updatePeers();
-    await policy.saveMarker(position);
-    policy.installed(position.index);
-    log.info('applied snapshot', { index: position.index, term: position.term });
+    await policy.installed(position);
+    this.#continue();
+  }
+
+  /** Watchers that are catching up read the store in every turn: move them before it is closed. */
+  #replaced(): void {
+    const { state, raft, hub } = this.#options;
+    raft.setLoading(state.loading !== undefined);
+    hub.restored(state.current.store);
+  }
+
+  #continue(): void {
+    const { owner, state } = this.#options;
+    const work = state.loading ? this.#load() : state.current.store.resumeCompaction();
+    work?.catch((error: unknown) => owner.fail(error));
+  }
+
+  async #load(): Promise<void> {
+    const { state, raft, clock, log } = this.#options;
+    const { appliedIndex: index, appliedTerm: term } = state.current.applier;
+    const startMs = clock.monotonicMs();
+    this.#isInstalling = true;
+    raft.setLoading(true);
+    log.info('loading a snapshot; reads wait until it is done', { index, term });
+    if (!(await state.load(() => this.#replaced()))) return;
+    this.#isInstalling = false;
+    this.#backlogBytes = 0;
+    const seconds = Math.round(clock.monotonicMs() - startMs) / 1_000;
+    log.info('applied snapshot', { index, term, seconds });
+    this.#continue();
   }
 
   /** Sends the current state. If that is newer than raft asked for, the receiver starts later. */
   async #open(message: Message): Promise<void> {
-    const database = await this.#options.state.openDatabase();
+    const { state, peers, clock, limits, log } = this.#options;
+    const failures = this.#failures.get(message.to) ?? 0;
+    // Each attempt reads the whole store, and a member that lacks room refuses them all.
+    if (failures > 1) {
+      const { min, max } = limits.snapshotRetryMs;
+      await clock.after(Math.min(min * 2 ** (failures - 2), max), this.#stopping.signal);
+    }
+    const database = await state.openDatabase();
     const { index, term, confState } = database.position;
     const snapshot = { data: database.storeV2, metadata: { confState, index, term } };
-    this.#options.log.info('sending a snapshot', {
-      to: formatId(message.to),
-      index,
-      bytes: database.sizeBytes,
-    });
-    this.#options.peers.sendSnapshot({ ...message, snapshot }, database);
+    log.info('sending a snapshot', { to: formatId(message.to), index, bytes: database.sizeBytes });
+    peers.sendSnapshot({ ...message, snapshot }, database);
   }
 }

@@ -35,6 +35,7 @@ function setUp(options: { snapshotCount?: number; failAt?: string } = {}) {
   const policy = new SnapshotPolicy(
     {
       clock,
+      limits,
       log: silentLog,
       state: {
         position: () => ({ index: state.index, term: 1, confState: noConfState }),
@@ -128,10 +129,10 @@ test('a checkpoint overtaken by a leader’s snapshot writes no marker', async (
   const { applied, done, policy, holdCheckpoints } = setUp();
   const release = holdCheckpoints();
   applied(100);
-  policy.installed(5_000);
+  const installed = policy.installed({ index: 5_000, term: 1, confState: noConfState });
   release();
-  await turns(2);
-  assert.deepEqual(done, ['checkpoint 100']);
+  await installed;
+  assert.deepEqual(done, ['checkpoint 100', 'marker 5000']);
 });
 
 test('a failure at any step is fatal', async () => {

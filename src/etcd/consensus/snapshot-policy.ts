@@ -2,9 +2,10 @@ import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import { memoryShare } from '../../base/memory-share.ts';
 import type { Config } from '../config/config.ts';
-import { limits } from '../config/limits.ts';
+import type { Limits } from '../config/limits.ts';
 import type { Raft } from '../raft/raft.ts';
-import type { AppliedPosition, LiveState } from '../state/live-state.ts';
+import type { LiveState } from '../state/live-state.ts';
+import type { AppliedPosition } from '../state/open-state.ts';
 import type { Wal } from '../wal/wal.ts';
 import { LogBytes } from './log-bytes.ts';
 
@@ -15,6 +16,7 @@ type PolicyOptions = {
   readonly wal: Pick<Wal, 'append' | 'commitIndex' | 'saveSnapshot' | 'releaseBefore'>;
   readonly config: Pick<Config, 'snapshotCount' | 'snapshotCatchUpEntries'>;
   readonly clock: Clock;
+  readonly limits: Limits;
   readonly log: Log;
 };
 
@@ -27,8 +29,6 @@ const CHECKPOINT_STEP_MS = 1_000;
  * reaches etcd's default ten times a second, and each checkpoint rewrites the index's pages.
  */
 const TIMED_COUNT_MIN = 10_000;
-/** The log in memory is cut in steps of this many entries, not entry by entry. */
-const LOG_CUT_STEP = 1_000;
 /**
  * Log that a leader keeps although every member has it, so that early joiners need no snapshot.
  * Once the first entry is gone they need one anyway, and replicated entries are dropped at once.
@@ -59,8 +59,8 @@ export class SnapshotPolicy {
   readonly #logBytes = new LogBytes();
   #running: Promise<void> | undefined;
   #bytesSinceMarker = 0;
-  readonly #logBytesMax = memoryShare(limits.logBytesMax, 1 / 16);
-  readonly #heldBytesMax = memoryShare(limits.snapshotHoldBytesMax, 1 / 4);
+  readonly #logBytesMax: number;
+  readonly #heldBytesMax: number;
   #transfers = 0;
   #holdUntilMs = 0;
   #stopStep: (() => void) | undefined;
@@ -68,6 +68,8 @@ export class SnapshotPolicy {
   /** `snapshotIndex`: the newest marker that the WAL already has. */
   constructor(options: PolicyOptions, snapshotIndex: number) {
     this.#options = options;
+    this.#logBytesMax = memoryShare(options.limits.logBytesMax, 1 / 16);
+    this.#heldBytesMax = memoryShare(options.limits.snapshotHoldBytesMax, 1 / 4);
     this.#snapshotted = snapshotIndex;
     this.#checkpointed = snapshotIndex;
   }
@@ -93,7 +95,7 @@ export class SnapshotPolicy {
     if (!isUnneeded || !isLong) return;
     try {
       await state.checkpoint();
-      await this.saveMarker(position);
+      await this.#saveMarker(position);
     } catch (error) {
       log.warn('failed to save a last snapshot; the next start reads more of the log', { error });
     }
@@ -109,14 +111,14 @@ export class SnapshotPolicy {
     const { snapshotCount } = this.#options.config;
     const due = snapshotCount < TIMED_COUNT_MIN && index - this.#snapshotted >= snapshotCount;
     const isLarge = this.#bytesSinceMarker >= Math.max(MARKER_BYTES, this.#logBytesMax);
-    if (due || isLarge || growth > limits.checkpointGrowthBytesMax) this.#step();
+    if (due || isLarge || growth > this.#options.limits.checkpointGrowthBytesMax) this.#step();
   }
 
   /**
    * Durably writes the WAL marker that the next start replays from. A hard state goes first,
    * because a restart ignores a marker beyond the last written commit index.
    */
-  async saveMarker(position: AppliedPosition): Promise<void> {
+  async #saveMarker(position: AppliedPosition): Promise<void> {
     const { raft, wal } = this.#options;
     const { term, vote } = raft.hardState();
     // The log has usually advanced during the checkpoint, and its commit index must not go back.
@@ -124,11 +126,13 @@ export class SnapshotPolicy {
     await wal.saveSnapshot(position);
   }
 
-  /** A snapshot was received and installed; its marker is in the WAL already. */
-  installed(index: number): void {
-    this.#snapshotted = index;
-    this.#checkpointed = index;
+  /** Writes the marker of a snapshot that was installed, after any older one that is under way. */
+  async installed(position: AppliedPosition): Promise<void> {
+    this.#checkpointed = position.index;
+    await this.#running;
+    this.#snapshotted = position.index;
     this.#bytesSinceMarker = 0;
+    await this.#saveMarker(position);
   }
 
   /** Keeps more log during a transfer: the receiver will need the entries after the snapshot. */
@@ -138,7 +142,7 @@ export class SnapshotPolicy {
 
   transferEnded(): void {
     this.#transfers -= 1;
-    this.#holdUntilMs = this.#options.clock.monotonicMs() + limits.snapshotHoldMs;
+    this.#holdUntilMs = this.#options.clock.monotonicMs() + this.#options.limits.snapshotHoldMs;
   }
 
   #step(): void {
@@ -164,18 +168,19 @@ export class SnapshotPolicy {
     const entries = position.index - this.#snapshotted;
     if (entries < this.#options.config.snapshotCount && bytes < MARKER_BYTES) return;
     this.#bytesSinceMarker -= bytes;
-    await this.saveMarker(position);
+    await this.#saveMarker(position);
     this.#snapshotted = position.index;
     await this.#options.wal.releaseBefore(position.index);
     this.#options.log.info('saved snapshot to disk', { snapshot_index: position.index });
   }
 
   #cutLog(appliedIndex: number): void {
+    const { limits } = this.#options;
     const first = this.#options.raft.firstIndex;
     const held = this.#transfers > 0 || this.#options.clock.monotonicMs() < this.#holdUntilMs;
     const keep = held ? limits.snapshotHoldEntriesMax : this.#options.config.snapshotCatchUpEntries;
     const cut = appliedIndex - keep;
-    if (cut - first >= LOG_CUT_STEP) this.#compactLog(cut);
+    if (cut - first >= limits.logCutEntries) this.#compactLog(cut);
     const tooLarge = Math.min(this.#cutByBytes(held), appliedIndex);
     if (tooLarge >= this.#options.raft.firstIndex) this.#compactLog(tooLarge);
   }

@@ -1,13 +1,13 @@
-import { systemClock } from '../../base/clock.ts';
 import { humanBytes } from '../../base/human-bytes.ts';
 import { silentLog } from '../../base/log.ts';
 import { SimpleTokens } from '../auth/simple-token.ts';
 import { DataDir } from '../bootstrap/data-dir.ts';
 import { nodeDisk } from '../io/node-disk.ts';
 import { LiveState } from '../state/live-state.ts';
+import { systemMachine } from '../state/machine.ts';
 import { type DbCommand, DbRefusal, operand } from './command.ts';
 import { placeOf } from './database.ts';
-import { lockMember } from './stopped-member.ts';
+import { lockMember, wholeState } from './stopped-member.ts';
 
 /** docs/adr/0012-defragmentation.md describes the steps, and what a kill leaves at each. */
 export const defragCommand: DbCommand = {
@@ -43,10 +43,11 @@ export const defragCommand: DbCommand = {
 
 /** The log is not touched, so the next start replays the same entries as before. */
 async function defragment(dataDir: string): Promise<{ before: number; after: number }> {
+  const dir = new DataDir(dataDir, '');
+  await wholeState(dir, nodeDisk);
   const state = await LiveState.open({
-    dir: new DataDir(dataDir, ''),
-    disk: nodeDisk,
-    clock: systemClock,
+    ...systemMachine,
+    dir,
     log: silentLog,
     leaseTtlSecondsMin: 1,
     quotaBytes: undefined,

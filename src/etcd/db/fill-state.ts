@@ -5,7 +5,7 @@ import { memoryShare } from '../../base/memory-share.ts';
 import { type Applied, writeApplied } from '../apply/applied-index.ts';
 import { BulkTarget } from '../apply/import-target.ts';
 import { loadState } from '../apply/state.ts';
-import { type BucketImport, Importer } from '../apply/state-import.ts';
+import { type BucketImport, Importer, type ImportStep } from '../apply/state-import.ts';
 import { SimpleTokens } from '../auth/simple-token.ts';
 import type { WriteTxn } from '../backend/backend.ts';
 import { BulkLoad } from '../backend/bulk-load.ts';
@@ -26,6 +26,9 @@ export type FillOptions = {
   readonly log: Log;
   /** Defaults to the value in limits.ts, or less in a small container. */
   readonly heldBytesMax?: number;
+  /** The size of lmdb's transactions; by default that of a tool that keeps no client waiting. */
+  readonly step?: ImportStep;
+  readonly isSynced?: boolean;
   /** Ends the work with its reason. */
   readonly signal?: AbortSignal | undefined;
 };
@@ -41,6 +44,8 @@ export async function fillState<T>(
     disk,
     log,
     signal,
+    isSynced = true,
+    step = limits.importStepAlone,
     heldBytesMax = memoryShare(limits.bulkLoadBytesMax, 1 / 16),
   }: FillOptions,
   source: BucketImport,
@@ -60,12 +65,12 @@ export async function fillState<T>(
   if (!importer.isDone) {
     const filling = await LmdbBackend.open(unsynced);
     try {
-      await importer.finish(filling, limits.importStepAlone, pause);
+      await importer.finish(filling, step, pause);
     } finally {
       await filling.close();
     }
   }
-  const backend = await LmdbBackend.open({ ...options, disk });
+  const backend = await LmdbBackend.open({ ...options, disk, isSynced });
   try {
     const result = await change(backend);
     assertLoads(backend);

@@ -63,6 +63,7 @@ export async function replayLog(
   const applier = new Applier(state, { memberId, quotaBytes: undefined });
   const nobodyWaits = (): boolean => false;
   try {
+    await state.store.resumeCompaction();
     for (let at = 0; at < entries.length; ) {
       const count = nextBatch(entries, at, commit, state, memberId);
       if (count === 0) break;

@@ -10,11 +10,12 @@ import { exportBuckets } from '../apply/state-transfer.ts';
 import { readCheckpoint } from '../backend/checkpoint-file.ts';
 import { LmdbBackend, openLmdbToRead } from '../backend/lmdb-backend.ts';
 import { checkpointName, dataName, metaBytes } from '../backend/prepare-file.ts';
-import { DataDir } from '../bootstrap/data-dir.ts';
+import { DataDir, isOutline } from '../bootstrap/data-dir.ts';
 import type { Disk, DiskLock } from '../io/disk.ts';
 import { DiskLockedError } from '../io/disk.ts';
+import { mayHoldOrphans } from '../mvcc/compaction.ts';
 import type { BboltSource } from '../snap/bbolt-writer.ts';
-import { DbInUse } from './command.ts';
+import { DbInUse, DbRefusal } from './command.ts';
 import { electionTimeoutMsDefault, leaseTtlSecondsMin, readTail, replayLog } from './replay-log.ts';
 
 export type StoppedMember = {
@@ -37,12 +38,12 @@ export async function withStoppedMember<T>(
   const lock = await lockMember(member.dataDir, member.disk);
   try {
     const dir = new DataDir(member.dataDir, member.walDir);
-    const path = await dir.currentState(member.disk);
+    const path = await wholeState(dir, member.disk);
     if (await isReadable(member.disk, path)) {
       const pin = openLmdbToRead(path);
       try {
         const tail = await readTail(dir.wal, readApplied(pin), member.disk);
-        if (tail.entries.length === 0) return await use(exportBuckets(pin));
+        if (tail.entries.length === 0 && !mayHoldOrphans(pin)) return await use(exportBuckets(pin));
       } finally {
         pin.close();
       }
@@ -51,6 +52,15 @@ export async function withStoppedMember<T>(
   } finally {
     await lock.release();
   }
+}
+
+/** The folder of the state that the next start would open, unless that has yet to load its keys. */
+export async function wholeState(dir: DataDir, disk: Disk): Promise<string> {
+  const path = await dir.currentState(disk);
+  if (!isOutline(path)) return path;
+  throw new DbRefusal(
+    `the member of ${dir.root} was stopped while it loaded a snapshot: start it, and let it finish`,
+  );
 }
 
 /** Takes the lock that a running member holds. */

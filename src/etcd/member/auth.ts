@@ -1,20 +1,26 @@
 import { readFile } from 'node:fs/promises';
-import { PasswordHasher } from '../auth/password-hasher.ts';
+import type { PasswordHasher } from '../auth/password-hasher.ts';
 import { SimpleTokens } from '../auth/simple-token.ts';
 import type { AuthSettings, TokenSettings } from '../config/auth-settings.ts';
 import { limits } from '../config/limits.ts';
 import type { Tokens } from '../service/access.ts';
+import type { Environment } from './environment.ts';
+
+export type Passwords = Pick<PasswordHasher, 'hash' | 'matches'>;
 
 /** The local, unreplicated parts of authentication. */
 export type MemberAuth = {
   readonly tokens: Tokens;
   /** Filled by log entries from members that use simple tokens, even if this member does not. */
   readonly simpleTokens: SimpleTokens;
-  readonly passwords: PasswordHasher;
+  readonly passwords: Passwords;
 };
 
 /** Throws if a key is unreadable or unsuitable: the member must not start without it. */
-export async function openAuth(settings: AuthSettings): Promise<MemberAuth> {
+export async function openAuth(
+  settings: AuthSettings,
+  environment: Environment,
+): Promise<MemberAuth> {
   const simpleTokens = new SimpleTokens({
     ttlMs: settings.simpleTokenTtlMs,
     tokensMax: limits.simpleTokensMax,
@@ -22,7 +28,7 @@ export async function openAuth(settings: AuthSettings): Promise<MemberAuth> {
   return {
     tokens: await openTokens(settings.token, simpleTokens),
     simpleTokens,
-    passwords: new PasswordHasher({
+    passwords: environment.passwords({
       cost: settings.bcryptCost,
       hashesMax: limits.passwordHashesMax,
       queuedMax: limits.passwordHashesQueuedMax,

@@ -1,4 +1,3 @@
-import { systemClock } from '../../base/clock.ts';
 import { requestTimeoutMs } from '../config/config.ts';
 import type { ReplicatedLog } from '../consensus/replicated-log.ts';
 import { CorruptionChecker } from '../leader/corruption-checker.ts';
@@ -46,7 +45,7 @@ function createLeaderDuties(member: OpenedMember, replicatedLog: ReplicatedLog):
   const { config, state, metrics, log } = member;
   return new LeaderDuties({
     ...leadershipOf(member, replicatedLog),
-    clock: systemClock,
+    clock: member.environment.clock,
     log: log.child('leader'),
     leases: () => state.current.lessor,
     ensureLeadership: () => replicatedLog.loop.ensureLeadership(),
@@ -69,13 +68,18 @@ function createVersionMonitor(member: OpenedMember, replicatedLog: ReplicatedLog
   }
   return new VersionMonitor({
     ...leadershipOf(member, replicatedLog),
-    clock: systemClock,
+    clock: member.environment.clock,
     log,
     downgradeCheckMs: config.downgradeCheckMs,
     serverVersions: () => {
       const version = versionForPeers(config.holdsClusterVersion, clusterVersion());
       const self = { id: boot.memberId, version };
-      return serverVersions(self, replicatedLog.members(), security.dialer, systemClock);
+      return serverVersions(
+        self,
+        replicatedLog.members(),
+        security.dialer,
+        member.environment.clock,
+      );
     },
     clusterVersion,
     downgrade: () => state.current.membership.downgrade,
@@ -119,7 +123,7 @@ function createCorruptionMonitor(
   };
   return new CorruptionMonitor({
     memberId: boot.memberId,
-    clock: systemClock,
+    clock: opened.environment.clock,
     log,
     isLeader: () => replicatedLog.isLeader(),
     periodicMs: config.corruptCheckMs,
@@ -139,7 +143,7 @@ function createCorruptionMonitor(
  */
 export async function checkAtStart(member: OpenedMember): Promise<void> {
   const { config, boot, state } = member;
-  if (!boot.isRestart || !config.gates.InitialCorruptCheck) return;
+  if (!boot.isRestart || !config.gates.InitialCorruptCheck || state.loading !== undefined) return;
   const checker = checkerOf(member, {
     members: () => state.current.membership.members(),
     stopping: new AbortController().signal,
@@ -170,7 +174,7 @@ function checkerOf(member: OpenedMember, actions: Actions): CorruptionChecker {
     log: member.log.child('corruption'),
     ...actions,
   };
-  const asking = { ...common, clusterId, dialer: security.dialer, clock: systemClock };
+  const asking = { ...common, clusterId, dialer: security.dialer, clock: member.environment.clock };
   return new CorruptionChecker({
     ...common,
     hash: (revision) => state.current.store.hashKv(revision),

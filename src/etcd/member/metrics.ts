@@ -1,7 +1,5 @@
-import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import { memoryLimit } from '../../base/memory-share.ts';
-import { systemRandom } from '../../base/random.ts';
 import { servedEtcdVersion } from '../../version.ts';
 import type { Config } from '../config/config.ts';
 import { type GateName, gateStage } from '../config/feature-gates.ts';
@@ -15,6 +13,7 @@ import type { StorageWatch } from '../storage/storage-watch.ts';
 import { MemberTiming } from '../timing/request-timing.ts';
 import type { RequestTiming } from '../timing/timing.ts';
 import type { WatchHub } from '../watch/watch-hub.ts';
+import type { Environment } from './environment.ts';
 import { NodeMemory } from './process-memory.ts';
 
 /** Registers gauges that are sampled at each scrape and cost nothing in between. */
@@ -136,13 +135,13 @@ export function walMetrics(metrics: EtcdMetrics, storage: StorageWatch) {
 export function requestTiming(
   config: Config,
   metrics: EtcdMetrics,
-  clock: Clock,
+  { clock, random }: Environment,
   log: Log,
 ): RequestTiming {
   return new MemberTiming({
     metrics: metrics.server,
     clock,
-    random: systemRandom,
+    random,
     log: log.child('requests'),
     warnApplyMs: config.warningApplyDurationMs,
     warnCallMs: config.warningUnaryRequestDurationMs,

@@ -1,37 +1,30 @@
-import { join } from 'node:path';
-import { systemClock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import { quotaNotices } from '../alarm/quota.ts';
 import { type Boot, boot } from '../bootstrap/boot.ts';
-import { DataDir } from '../bootstrap/data-dir.ts';
-import { checkDataDirKind } from '../bootstrap/data-dir-kind.ts';
+import type { DataDir } from '../bootstrap/data-dir.ts';
 import { noteFirstRevision } from '../bootstrap/first-revision.ts';
-import { isToBeForced, noteForced } from '../bootstrap/force-once.ts';
+import { noteForced } from '../bootstrap/force-once.ts';
 import { requireOwnData } from '../bootstrap/own-data.ts';
-import { takeOverEtcd } from '../bootstrap/takeover.ts';
 import type { Config } from '../config/config.ts';
-import { limits } from '../config/limits.ts';
 import { membersOf } from '../consensus/replicated-log.ts';
 import type { Disk, DiskLock } from '../io/disk.ts';
-import { nodeDisk } from '../io/node-disk.ts';
 import { unsyncedDisk } from '../io/unsynced-disk.ts';
 import { EtcdMetrics } from '../metrics/etcd-metrics.ts';
 import { LiveState } from '../state/live-state.ts';
-import { PageWaits, processPageFacts } from '../state/page-waits.ts';
-import { fileDescriptors, StateMeter } from '../state/state-meter.ts';
+import { StateMeter } from '../state/state-meter.ts';
 import { StorageWatch } from '../storage/storage-watch.ts';
-import { clientConnectionsMax } from '../transport/connection-limit.ts';
 import { answerRoom } from './answer-room.ts';
 import { type MemberAuth, openAuth } from './auth.ts';
-import { tryPortsAtFirst } from './listening-trial.ts';
+import type { Environment } from './environment.ts';
 import { walMetrics } from './metrics.ts';
 import { NodeMemory } from './process-memory.ts';
-import { type MemberSecurity, openSecurity } from './security.ts';
+import type { MemberSecurity } from './security.ts';
 
 /** A member's files, keys and meters: opened and checked, with nothing running yet. */
 export type OpenedMember = {
   readonly config: Config;
   readonly log: Log;
+  readonly environment: Environment;
   readonly dir: DataDir;
   readonly lock: DiskLock;
   readonly security: MemberSecurity;
@@ -43,68 +36,87 @@ export type OpenedMember = {
 };
 
 /** Locks the data directory, opens the state and the WAL, and checks that they are this member's. */
-export async function openMember(config: Config, log: Log): Promise<OpenedMember> {
-  clientConnectionsMax(fileDescriptors()?.limit); // Throws before anything is touched.
-  const dir = new DataDir(config.dataDir, config.walDir);
-  await checkDataDirKind(nodeDisk, dir.root, log);
-  const disk = config.isSynced ? nodeDisk : unsyncedDisk(nodeDisk);
-  await dir.refuseUnfinished(nodeDisk);
-  await tryPortsAtFirst(config, dir, nodeDisk);
-  await nodeDisk.makeDir(join(dir.root, 'member'));
-  const lock = await nodeDisk.lock(join(dir.root, 'member', 'lock'));
-  const { electionTimeoutMs, quotaBytes, holdsClusterVersion } = config;
-  const takeover = { dir, disk: nodeDisk, clock: systemClock, log: log.child('takeover') };
-  await takeOverEtcd({ ...takeover, electionTimeoutMs, quotaBytes, holdsClusterVersion });
-  const isForced = await isToBeForced(dir, config.forceNewClusterOnce, log.child('boot'));
+export async function openMember(
+  config: Config,
+  log: Log,
+  environment: Environment,
+): Promise<OpenedMember> {
+  const { clock } = environment;
+  const { dir, lock, security, isForced } = await environment.claim(config, log);
+  const disk = config.isSynced ? environment.disk : unsyncedDisk(environment.disk);
   const metrics = new EtcdMetrics({ isExtensive: config.metrics === 'extensive' });
   const storage = await StorageWatch.open({
     dataDir: dir.root,
     walDir: dir.wal,
     disk,
-    clock: systemClock,
+    clock,
     log: log.child('storage'),
     gauge: metrics.disk.storageWarnings,
+    readFacts: (path) => environment.storageFacts(path),
   });
-  const meter = new StateMeter(metrics, systemClock);
-  const auth = await openAuth(config.auth);
-  const state = await openState({ config, dir, auth, log }, disk, meter);
-  const security = await openSecurity(config, log);
+  const meter = new StateMeter(metrics, clock);
+  const auth = await openAuth(config.auth, environment);
+  const state = await openState({ config, dir, auth, log, environment }, disk, meter);
   const booted = await boot({
     config: isForced ? { ...config, forceNewCluster: true } : config,
     dir,
     disk,
     state: state.position(),
     dialer: security.dialer,
-    clock: systemClock,
+    clock,
     log: log.child('boot'),
     walOptions: {
+      clock,
+      segmentBytes: environment.limits.walSegmentBytes,
       segmentsKept: config.walFilesMax,
       isSynced: config.isSynced,
       metrics: walMetrics(metrics, storage),
     },
   });
   if (isForced) await noteForced(dir, config.forceNewClusterOnce);
-  await requireOwnData(config, booted, membersOf(state, booted), security.dialer, systemClock);
+  await requireOwnData(config, booted, membersOf(state, booted), security.dialer, clock);
   state.identify(booted.memberId);
   await noteFirstRevision(state.current, booted);
   auth.simpleTokens.ignoreUpTo(booted.entries.at(-1)?.index ?? booted.snapshotIndex);
-  return { config, log, dir, lock, security, state, auth, boot: booted, metrics, storage };
+  return {
+    config,
+    log,
+    environment,
+    dir,
+    lock,
+    security,
+    state,
+    auth,
+    boot: booted,
+    metrics,
+    storage,
+  };
 }
 
 /** Opens the state on disk, and defragments it if the flags ask for that. */
 async function openState(
-  { config, dir, auth, log }: Pick<OpenedMember, 'config' | 'dir' | 'auth' | 'log'>,
+  {
+    config,
+    dir,
+    auth,
+    log,
+    environment,
+  }: Pick<OpenedMember, 'config' | 'dir' | 'auth' | 'log' | 'environment'>,
   disk: Disk,
   meter: StateMeter,
 ): Promise<LiveState> {
   for (const { level, message, fields } of quotaNotices(config.quotaSetting)) {
     log[level](message, fields);
   }
+  const { clock, turns, stores, limits } = environment;
   const state: LiveState = await LiveState.open({
-    dir,
+    clock,
+    turns,
+    stores,
+    limits,
     disk,
+    dir,
     isSynced: config.isSynced,
-    clock: systemClock,
     log: log.child('state'),
     leaseTtlSecondsMin: Math.ceil((1.5 * config.electionTimeoutMs) / 1_000),
     leaseCheckpoints: {
@@ -112,19 +124,18 @@ async function openState(
       areStored: config.gates.LeaseCheckpointPersist,
     },
     answerRoom: answerRoom(new NodeMemory(), process.constrainedMemory(), log),
-    waitsForDisk: () => waits.areFrequent,
+    waitsForDisk: () => waitsForDisk(),
     compactionBatch: {
       recordsMax: config.compactionBatchLimit,
       rest: (signal, restedMs) =>
-        systemClock.after(Math.max(0, config.compactionSleepIntervalMs - restedMs), signal),
+        clock.after(Math.max(0, config.compactionSleepIntervalMs - restedMs), signal),
     },
     quotaBytes: config.quotaBytes,
     learnersMax: config.learnersMax,
     tokens: auth.simpleTokens,
     meter,
   });
-  const facts = processPageFacts(() => state.current.backend.sizeBytes());
-  const waits = new PageWaits(systemClock, facts);
+  const waitsForDisk = environment.diskWaits(() => state.current.backend.sizeBytes());
   const { defragmentAboveBytes } = config;
   if (defragmentAboveBytes > 0) await state.defragmentAbove(defragmentAboveBytes);
   return state;

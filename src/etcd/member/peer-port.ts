@@ -1,4 +1,4 @@
-import { systemClock } from '../../base/clock.ts';
+import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import { servedEtcdVersion } from '../../version.ts';
 import { type VersionSource, versionJson } from '../api/http/version.ts';
@@ -10,7 +10,6 @@ import type { ReplicatedLog } from '../consensus/replicated-log.ts';
 import { EtcdError } from '../errors.ts';
 import { versionForPeers } from '../membership/etcd-version.ts';
 import type { Member } from '../membership/member.ts';
-import { HttpPeerTransport } from '../peer/http-transport.ts';
 import type {
   DisconnectEvidence,
   PeerHandlers,
@@ -41,8 +40,8 @@ interface PortOwner {
 
 /** Creates the transport that connects this member to its peers. */
 export function createPeerPort(opened: OpenedMember, owner: PortOwner): PeerTransport {
-  const { config, boot, state, security, metrics } = opened;
-  return new HttpPeerTransport({
+  const { config, boot, state, security, metrics, environment } = opened;
+  return environment.peerTransport({
     identity: {
       memberId: boot.memberId,
       clusterId: boot.clusterId,
@@ -52,7 +51,7 @@ export function createPeerPort(opened: OpenedMember, owner: PortOwner): PeerTran
     },
     handlers: new MemberPeerHandlers(opened, owner),
     metrics: metrics.peerMeter(boot.memberId),
-    clock: systemClock,
+    clock: environment.clock,
     log: opened.log.child('peer'),
     listen: peerListeners(config, security),
     dialer: security.dialer,
@@ -70,11 +69,13 @@ const APPLY_WAIT_STEP_MS = 10;
 class MemberPeerHandlers implements PeerHandlers {
   readonly #boot: Boot;
   readonly #state: LiveState;
+  readonly #clock: Clock;
   readonly #log: Log;
   readonly #owner: PortOwner;
   readonly #holdsVersion: boolean;
 
-  constructor({ config, boot, state, log }: OpenedMember, owner: PortOwner) {
+  constructor({ config, boot, state, log, environment }: OpenedMember, owner: PortOwner) {
+    this.#clock = environment.clock;
     this.#boot = boot;
     this.#state = state;
     this.#log = log.child('peer');
@@ -169,10 +170,10 @@ class MemberPeerHandlers implements PeerHandlers {
   }
 
   async #applied(commitIndex: number): Promise<void> {
-    const deadlineMs = systemClock.monotonicMs() + APPLY_WAIT_MS;
+    const deadlineMs = this.#clock.monotonicMs() + APPLY_WAIT_MS;
     while (this.#state.current.applier.appliedIndex < commitIndex) {
-      if (systemClock.monotonicMs() > deadlineMs) throw new EtcdError('TimeoutWaitAppliedIndex');
-      await systemClock.after(APPLY_WAIT_STEP_MS);
+      if (this.#clock.monotonicMs() > deadlineMs) throw new EtcdError('TimeoutWaitAppliedIndex');
+      await this.#clock.after(APPLY_WAIT_STEP_MS);
     }
   }
 }

@@ -22,7 +22,7 @@ import { type RpcTable } from '../transport/rpc.ts';
 import { ClientPorts } from './client-ports.ts';
 import type { MemberServices } from './services.ts';
 
-type MemberPortsParts = {
+export type MemberPortsParts = {
   readonly config: Config;
   readonly consensus: Consensus;
   readonly state: LiveState;
@@ -41,17 +41,7 @@ export async function openClientPorts(parts: MemberPortsParts): Promise<ClientPo
   const { access, page } = parts.services;
   const log = parts.log.child('api');
   const telemetry = await openTelemetry(parts);
-  const metered = meteredRpcs(
-    rpcTable(parts.services, {
-      consensus,
-      clock,
-      electionTimeoutMs: config.electionTimeoutMs,
-      requestBytesMax: config.requestBytesMax,
-      countRequest: requestCounter(metrics),
-    }),
-    metrics.rpcs,
-    parts.timing,
-  );
+  const metered = memberRpcs(parts);
   const rpcs = telemetry === undefined ? metered : telemetry.traced(metered);
   const receiveBytesMax = config.requestBytesMax + limits.requestOverheadBytes;
   const common = {
@@ -99,6 +89,19 @@ export async function openClientPorts(parts: MemberPortsParts): Promise<ClientPo
     }),
     metricsHttp: new HttpServer({ ...common, client: undefined }),
   });
+}
+
+/** Every method of a member, counted and timed. */
+export function memberRpcs(parts: MemberPortsParts): RpcTable {
+  const { config, consensus, metrics, clock } = parts;
+  const table = rpcTable(parts.services, {
+    consensus,
+    clock,
+    electionTimeoutMs: config.electionTimeoutMs,
+    requestBytesMax: config.requestBytesMax,
+    countRequest: requestCounter(metrics),
+  });
+  return meteredRpcs(table, metrics.rpcs, parts.timing);
 }
 
 type Telemetry = {
@@ -189,7 +192,10 @@ function healthSource(consensus: Consensus, state: LiveState, timing: RequestTim
   };
   return {
     memberId: consensus.memberId,
-    serializableRead: () => read(() => undefined),
+    // A member that loads a snapshot is alive, and a restart would only begin the load again.
+    serializableRead: async () => {
+      if (state.loading === undefined) await read(() => undefined);
+    },
     linearizableRead: (signal) => read(() => consensus.readBarrier(signal)),
     isLearner: () => consensus.status().isLearner,
     hasLeader: () => consensus.status().leader !== 0n,

@@ -1,4 +1,4 @@
-import { type Clock, systemClock } from '../../base/clock.ts';
+import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import type { VersionSource } from '../api/http/version.ts';
 import { readFirstRevision } from '../bootstrap/first-revision.ts';
@@ -12,14 +12,13 @@ import { formatId } from '../proto/ids.ts';
 import type { LiveState } from '../state/live-state.ts';
 import type { RequestTiming } from '../timing/timing.ts';
 import type { WatchHub } from '../watch/watch-hub.ts';
-import type { ClientPorts } from './client-ports.ts';
 import { checkAtStart, MemberDuties } from './duties.ts';
+import { type OpenPorts, systemEnvironment } from './environment.ts';
 import { EntryGate, hearPeers } from './first-contact.ts';
 import { advanceElection, handOver, type Participant, publish } from './joining.ts';
 import { requestTiming, sampleBeforeScrapes } from './metrics.ts';
 import { type OpenedMember, openMember } from './open-member.ts';
 import { createPeerPort } from './peer-port.ts';
-import { openClientPorts } from './ports.ts';
 import { checkQuotaAtStart } from './quota-at-start.ts';
 import { createHub, createServices, type MemberServices } from './services.ts';
 
@@ -39,7 +38,7 @@ const REMOVED_STOP_MS = 1_000;
 export class RunningMember implements Participant {
   readonly config: Config;
   readonly log: Log;
-  readonly clock: Clock = systemClock;
+  readonly clock: Clock;
   readonly gate: EntryGate;
   readonly version: VersionSource;
   readonly peers: PeerTransport;
@@ -50,7 +49,7 @@ export class RunningMember implements Participant {
   readonly #timing: RequestTiming;
   readonly #hub: WatchHub;
   readonly #duties: MemberDuties;
-  #ports: ClientPorts | undefined;
+  #ports: OpenPorts | undefined;
   #stopping: Promise<void> | undefined;
   readonly #serving = Promise.withResolvers<void>();
   readonly #ended = Promise.withResolvers<MemberEnded>();
@@ -59,8 +58,12 @@ export class RunningMember implements Participant {
   /** Resolves when the member cannot continue. The caller of `start` must then call `stop`. */
   readonly stopped: Promise<MemberEnded> = this.#ended.promise;
 
-  static async start(config: Config, log: Log): Promise<RunningMember> {
-    const opened = await openMember(config, log);
+  static async start(
+    config: Config,
+    log: Log,
+    environment = systemEnvironment,
+  ): Promise<RunningMember> {
+    const opened = await openMember(config, log, environment);
     await checkAtStart(opened);
     const member = new RunningMember(opened);
     await member.#run();
@@ -68,11 +71,11 @@ export class RunningMember implements Participant {
   }
 
   private constructor(opened: OpenedMember) {
-    const { config, log, boot, state, metrics } = opened;
-    const { clock } = this;
-    const timing = requestTiming(config, metrics, clock, log);
+    const { config, log, boot, state, metrics, environment } = opened;
+    const { clock } = environment;
+    const timing = requestTiming(config, metrics, environment, log);
     const peers = createPeerPort(opened, this);
-    const hub = createHub(config, state.current.store, clock);
+    const hub = createHub(config, state.current.store, environment);
     const replicatedLog = new ReplicatedLog({
       boot,
       state,
@@ -80,7 +83,7 @@ export class RunningMember implements Participant {
       hub,
       config,
       timing,
-      clock,
+      environment,
       log,
     });
     replicatedLog.on('leaderChanged', () => metrics.server.leaderChanges.inc());
@@ -88,6 +91,7 @@ export class RunningMember implements Participant {
     replicatedLog.on('failed', (error) => this.#fail(error));
     this.config = config;
     this.log = log;
+    this.clock = clock;
     this.gate = new EntryGate(boot.isUntried && replicatedLog.members().length > 1);
     this.version = versionSource(state);
     this.peers = peers;
@@ -110,6 +114,8 @@ export class RunningMember implements Participant {
       compactionDone: (revision) => replicatedLog.compactionDone(revision),
       storageWarnings: () => opened.storage.warnings,
       clock,
+      turns: environment.turns,
+      secretRandom: environment.secretRandom,
       log: log.child('service'),
       timing,
       metrics,
@@ -126,13 +132,12 @@ export class RunningMember implements Participant {
 
   async #run(): Promise<void> {
     const { config, log, clock, version, services, replicatedLog } = this;
-    const { state, metrics, security } = this.#opened;
+    const { state, metrics, security, environment } = this.#opened;
     await replicatedLog.start();
     if (!this.gate.isClosed) replicatedLog.loop.start();
     this.#duties.start();
-    state.current.store.resumeCompaction()?.catch((error: unknown) => this.#fail(error));
     sampleBeforeScrapes(this.#opened, replicatedLog, this.#hub);
-    this.#ports = await openClientPorts({
+    this.#ports = await environment.clientPorts({
       config,
       consensus: replicatedLog.loop,
       state,

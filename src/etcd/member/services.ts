@@ -1,15 +1,15 @@
 import type { Clock } from '../../base/clock.ts';
+import type { Turns } from '../../base/end-of-turn.ts';
 import type { Log } from '../../base/log.ts';
 import { memoryLimit } from '../../base/memory-share.ts';
-import { systemRandom } from '../../base/random.ts';
+import type { Random } from '../../base/random.ts';
 import { servedEtcdVersion } from '../../version.ts';
 import type { RpcServices } from '../api/grpc/rpcs.ts';
 import type { VersionSource } from '../api/http/version.ts';
 import type { State } from '../apply/state.ts';
 import { type Config, requestTimeoutMs } from '../config/config.ts';
-import { limits } from '../config/limits.ts';
 import type { Consensus } from '../consensus/consensus.ts';
-import { EtcdError } from '../errors.ts';
+import { EtcdError, LoadingError } from '../errors.ts';
 import type { Member } from '../membership/member.ts';
 import type { EtcdMetrics } from '../metrics/etcd-metrics.ts';
 import type { MvccStore } from '../mvcc/store.ts';
@@ -39,9 +39,10 @@ import type { StorageWarning } from '../storage/storage-warnings.ts';
 import { pageTiming, type RequestTiming } from '../timing/timing.ts';
 import { WatchHub } from '../watch/watch-hub.ts';
 import type { MemberAuth } from './auth.ts';
+import type { Environment } from './environment.ts';
 
 /** The part of the live state that services use. */
-type ServedState = Pick<LiveState, 'hash' | 'defragment'> & {
+type ServedState = Pick<LiveState, 'hash' | 'defragment' | 'loading'> & {
   readonly current: State & Pick<LiveState['current'], 'applier'>;
   openDatabase(reader: 'client'): Promise<SnapshotSource>;
 };
@@ -61,6 +62,8 @@ type ServiceParts = {
   readonly compactionDone: (revision: number) => Promise<void>;
   readonly storageWarnings: () => readonly StorageWarning[];
   readonly clock: Clock;
+  readonly turns: Turns;
+  readonly secretRandom: Random;
   readonly log: Log;
   readonly timing: RequestTiming;
   readonly metrics: EtcdMetrics;
@@ -102,8 +105,9 @@ export function createRpcServices(parts: ServiceParts, peers: PeerRequests): Rpc
     consensus,
     access,
     store,
+    loaded: () => loaded(parts),
     space,
-    deletions: new DeletionGuard({ ...parts, access, store, memoryLimitBytes }),
+    deletions: new DeletionGuard({ ...parts, ...parts.turns, access, store, memoryLimitBytes }),
     txnOpsMax: config.txnOpsMax,
     compactionDone: parts.compactionDone,
   };
@@ -160,6 +164,15 @@ async function defragment({ config, state }: ServiceParts, serving: ServingStatu
   }
 }
 
+/** As in etcd, a read waits while a snapshot loads; unlike there, not beyond the request timeout. */
+async function loaded({ state, clock, config }: ServiceParts): Promise<void> {
+  const over = new AbortController();
+  const late = clock.after(requestTimeoutMs(config), over.signal).then(() => {
+    throw new LoadingError();
+  });
+  await Promise.race([state.loading, late]).finally(() => over.abort());
+}
+
 function createAccess(parts: ServiceParts): Access {
   const { config, consensus, state, clock } = parts;
   return new Access({
@@ -182,7 +195,7 @@ function createAuthService(parts: ServiceParts, access: Access): AuthService {
     auth: () => state.current.auth,
     tokens,
     passwords,
-    random: systemRandom,
+    random: parts.secretRandom,
     clock,
   });
 }
@@ -296,12 +309,16 @@ function hasOwnAlarm(state: ServedState, memberId: bigint): boolean {
 }
 
 /** The member's watchers, with etcd's bounds. */
-export function createHub(config: Config, store: MvccStore, clock: Clock): WatchHub {
+export function createHub(
+  config: Config,
+  store: MvccStore,
+  { clock, turns, random, limits }: Environment,
+): WatchHub {
   return new WatchHub({
     store,
     clock,
-    random: systemRandom,
-    schedule: (run) => void setImmediate(run),
+    random,
+    schedule: turns.atEndOfTurn,
     progressIntervalMs: config.watchProgressNotifyIntervalMs,
     streamLimits: {
       fragmentBytesMax: config.requestBytesMax + limits.requestOverheadBytes,

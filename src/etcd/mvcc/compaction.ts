@@ -1,11 +1,11 @@
 import { assert } from '../../base/assert.ts';
+import { equalBytes } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Pace } from '../../base/pace.ts';
 import type { Backend, Entry, ReadTxn, WriteTxn } from '../backend/backend.ts';
 import { limits } from '../config/limits.ts';
 import { type DoomedRecord, DoomedRecords } from './doomed-records.ts';
 import { HashFeed } from './hash-feed.ts';
-import { isNewestAt } from './hash-kv.ts';
 import { isTombstone, keyValueOf, readHistoryHeader } from './history-record.ts';
 import { IndexHead } from './index-record.ts';
 import type { KeyIndex } from './key-index.ts';
@@ -16,28 +16,32 @@ import {
   historyKey,
   mainOf,
   parseEtcdRevisionKey,
+  type Revision,
   subOf,
   writeHistoryKey,
 } from './revision.ts';
+import { versionAt } from './version-walk.ts';
 
 export const finishedCompactKey = Buffer.from('finishedCompactRev');
 export const scheduledCompactKey = Buffer.from('scheduledCompactRev');
 
-/** Records that one turn of the event loop reads, or deletes. */
-const recordsPerStep = 500;
+/**
+ * In the bucket `local`: the finished revision, as long as only compactions that check every old
+ * record have run. Those of 0.2.0 and before could miss versions, which then outlived their keys.
+ */
+const sweptKey = Buffer.from('sweptRev');
+
 /**
  * Each revision that clients write lets this many records be read or deleted without a rest, so
  * that compaction outruns the clients of a saturated member. Unused credit is kept up to a bound.
  */
 const creditPerWrite = 4;
-const creditMax = 8 * recordsPerStep;
+const creditMax = 8 * limits.compactionStepRecords;
 /** Pages that one commit may change: a checkpoint writes them, and the log waits behind it. */
 const pagesPerCommit = 400;
 const recordsPerPage = 8;
 
 export type CompactionJob = {
-  /** The previous compaction's revision, or -1. */
-  readonly from: number;
   readonly to: number;
   /** Whether etcd would remember the hash of this compaction. */
   readonly wantsHash: boolean;
@@ -53,6 +57,7 @@ export type CompactionBatch = {
 type CompactionContext = {
   readonly backend: Backend;
   readonly index: KeyIndex;
+  readonly stepRecords: number;
   readonly ahead: Pick<ReadAhead, 'history' | 'indexOf' | 'keysOf'>;
   /** Resolves when the next step may run. False means stop; a restart resumes the job. */
   readonly nextStep: (rests: boolean) => Promise<boolean>;
@@ -73,27 +78,28 @@ export type CompactionMeter = {
   readonly ended: (ms: number, deletedCount: number) => void;
 };
 
-export type CompactionEnd = { readonly finished: boolean; readonly hash: number | undefined };
-
-const stopped: CompactionEnd = { finished: false, hash: undefined };
+export type CompactionEnd = {
+  readonly hash: number | undefined;
+  /** The deleted versions whose keys the index no longer had. */
+  readonly orphans: number;
+};
 
 /**
  * Deletes the versions that no read at or after `to` needs: those superseded at or before `to`, and
- * tombstones before `to`. Scanning [from, to] is enough, because each such version is the
- * predecessor of a record in that range; earlier compactions removed the rest.
+ * tombstones before `to`. It reads the history up to `to`, and returns undefined if it is stopped.
  *
- * It alternates between finding such records and deleting them in revision order. The hash matches
- * etcd's compaction hash, which covers all records up to `to` before deletion: a record is hashed
- * when the scan passes it, and deleted only afterwards. Records below `from` are read only for
- * that.
+ * A record up to `from` is compared with the index, so whatever an earlier compaction left goes
+ * now. A later one dooms its predecessor, which is cheaper; `from` must be late enough that no
+ * record after it has been deleted.
  *
- * After a crash the job is rerun from the start. That finds the remaining work, because a record is
- * deleted only after its predecessor.
+ * It alternates between finding such records and deleting them in revision order, so a tombstone
+ * goes after the versions that it hides and every state in between is sound. The hash matches
+ * etcd's compaction hash: a record is hashed when the scan passes it, and deleted only afterwards.
  */
 export async function runCompaction(
   context: CompactionContext,
-  job: CompactionJob,
-): Promise<CompactionEnd> {
+  job: CompactionJob & { readonly from: number },
+): Promise<CompactionEnd | undefined> {
   const { timed } = context;
   const startedMs = timed?.clock.monotonicMs() ?? 0;
   const compaction = new Compaction(context, job);
@@ -111,94 +117,117 @@ class Compaction {
   /** Versions, counted as etcd does. */
   deletedCount = 0;
   readonly #context: CompactionContext;
-  readonly #job: CompactionJob;
+  readonly #from: number;
+  readonly #to: number;
   readonly #feed: HashFeed | undefined;
   readonly #doomed = new DoomedRecords();
   #seenRevision: number;
   #credit = 0;
+  #orphans = 0;
   /** Records deleted since the last sleep. */
   #batched = 0;
   /** An estimate of the pages that uncommitted deletions change, and of the last one's number. */
   #pages = 0;
   #lastPage = -1;
 
-  constructor(context: CompactionContext, job: CompactionJob) {
+  constructor(context: CompactionContext, job: CompactionJob & { readonly from: number }) {
     this.#context = context;
-    this.#job = job;
+    this.#from = job.from;
+    this.#to = job.to;
     this.#feed = job.wantsHash ? new HashFeed() : undefined;
     this.#seenRevision = context.revision();
   }
 
-  async run(): Promise<CompactionEnd> {
+  async run(): Promise<CompactionEnd | undefined> {
     const { backend } = this.#context;
-    const { from, to } = this.#job;
     // Later writes go after the records to visit and deletions before them, so scans rarely merge.
     await backend.drain();
-    let next: Uint8Array | undefined = historyKey(this.#job.wantsHash ? 0 : Math.max(from, 0), 0);
+    let next: Uint8Array | undefined = historyKey(0, 0);
     while (next !== undefined) {
-      if (!(await this.#nextStep())) return stopped;
+      if (!(await this.#nextStep())) return undefined;
       next = await this.#scan(next);
       if (next !== undefined && !this.#doomed.isFull) continue;
-      if (!(await this.#deleteDoomed())) return stopped;
+      if (!(await this.#deleteDoomed())) return undefined;
     }
-    backend.write((txn) => txn.put('meta', finishedCompactKey, etcdRevisionKey(to, 0, false)));
-    return { finished: true, hash: this.#feed?.sum() };
+    backend.write((txn) => {
+      const mark = etcdRevisionKey(this.#to, 0, false);
+      txn.put('meta', finishedCompactKey, mark);
+      txn.put('local', sweptKey, mark);
+    });
+    return { hash: this.#feed?.sum(), orphans: this.#orphans };
   }
 
   #nextStep(): Promise<boolean> {
     const written = this.#context.revision() - this.#seenRevision;
     this.#seenRevision += written;
     this.#credit = Math.min(Math.max(this.#credit, 0) + creditPerWrite * written, creditMax);
-    return this.#context.nextStep(this.#credit < recordsPerStep);
+    return this.#context.nextStep(this.#credit < this.#context.stepRecords);
   }
 
   /** Reads one step's records. Returns where the next step starts; undefined after the last. */
   async #scan(start: Uint8Array): Promise<Uint8Array | undefined> {
-    const { backend, index, ahead } = this.#context;
-    const [job, feed] = [this.#job, this.#feed];
-    const stepMax = Math.min(await ahead.history(start), recordsPerStep);
-    const end = historyKey(job.to + 1, 0);
+    const { backend, index, ahead, stepRecords } = this.#context;
+    const stepMax = Math.min(await ahead.history(start), stepRecords);
+    const end = historyKey(this.#to + 1, 0);
     const { batch, next } = backend.read((txn) => takeStep(txn, start, end, stepMax));
     this.#credit -= batch.length;
-    if (feed !== undefined) await ahead.indexOf(batch.filter(([key]) => mainOf(key) <= job.from));
+    await ahead.indexOf(batch.filter(([key]) => mainOf(key) <= this.#from));
     backend.read((txn) => {
       index.gathering(txn, () => {
         for (const [key, record] of batch) {
-          if (feed !== undefined) feedRecord(txn, index, job, feed, key, record);
-          this.#noteDoomed(key, record);
+          const main = mainOf(key);
+          if (main <= this.#from) this.#visitOld(txn, main, subOf(key), record);
+          else this.#visitNew(main, subOf(key), record);
         }
       });
     });
     return next;
   }
 
-  #noteDoomed(key: Uint8Array, record: Uint8Array): void {
-    const { from, to } = this.#job;
-    const main = mainOf(key);
-    if (main < from) return;
-    const { previous, previousIsTombstone, tombstone } = readHistoryHeader(record, main);
-    if (previous !== undefined) {
-      const isNoted = previousIsTombstone && previous.main >= from && previous.main < to;
-      if (!isNoted) this.#doomed.add(previous.main, previous.sub, false);
-      // Tombstones are counted when they are visited, and the previous compaction already removed
-      // the predecessors of records at `from`.
-      if (!previousIsTombstone && main > from) this.deletedCount += 1;
+  #visitOld(txn: ReadTxn, main: number, sub: number, record: Uint8Array): void {
+    const tombstone = isTombstone(record);
+    const keyValue = keyValueOf(record);
+    const key = keyOf(keyValue);
+    // A record with an empty key, which only a restore writes, is not indexed and stays.
+    const newest = key.length === 0 ? { main, sub } : this.#newest(txn, key);
+    if (newest?.main === main && newest.sub === sub && (!tombstone || main === this.#to)) {
+      if (!tombstone) this.#feed?.record(main, sub, false, keyValue);
+      return;
     }
-    if (!tombstone || main >= to) return;
-    this.#doomed.add(main, subOf(key), true);
+    this.#doomed.add(main, sub, tombstone);
+    this.deletedCount += 1;
+    if (newest === undefined && !tombstone) this.#orphans += 1;
+  }
+
+  #newest(txn: ReadTxn, key: Uint8Array): Revision | undefined {
+    const indexRecord = this.#context.index.get(txn, key);
+    return indexRecord && versionAt(txn, indexRecord, this.#to);
+  }
+
+  #visitNew(main: number, sub: number, record: Uint8Array): void {
+    const { previous, previousIsTombstone, tombstone } = readHistoryHeader(record, main);
+    this.#feed?.record(main, sub, tombstone, keyValueOf(record));
+    // An old predecessor, or a tombstone before `to`, was doomed when it was visited.
+    if (previous !== undefined && previous.main > this.#from) {
+      const isDoomed = previousIsTombstone && previous.main < this.#to;
+      if (!isDoomed) this.#doomed.add(previous.main, previous.sub, false);
+      if (!previousIsTombstone) this.deletedCount += 1;
+    }
+    if (!tombstone || main >= this.#to) return;
+    this.#doomed.add(main, sub, true);
     this.deletedCount += 1;
   }
 
   /** Returns false if the job was stopped. */
   async #deleteDoomed(): Promise<boolean> {
-    const { backend, index, batch, timed } = this.#context;
+    const { backend, index, batch, timed, stepRecords } = this.#context;
     const batchMax = batch?.recordsMax ?? Number.POSITIVE_INFINITY;
     const doomed = this.#doomed.take();
     while (this.#doomed.size > 0) {
       if (this.#batched >= batchMax) await this.#sleep();
       await this.#letPagesGo();
       if (!(await this.#nextStep())) return false;
-      const length = Math.min(recordsPerStep, batchMax - this.#batched, this.#doomed.size);
+      const length = Math.min(stepRecords, batchMax - this.#batched, this.#doomed.size);
       const records = Array.from({ length }, () => doomed.next().value as DoomedRecord);
       await this.#context.ahead.keysOf(records.filter((record) => record.isTombstone));
       const beganMs = timed?.clock.monotonicMs() ?? 0;
@@ -277,24 +306,6 @@ function takeStep(
   return { batch, next: undefined };
 }
 
-function feedRecord(
-  txn: ReadTxn,
-  index: KeyIndex,
-  { from, to }: CompactionJob,
-  feed: HashFeed,
-  key: Uint8Array,
-  record: Uint8Array,
-): void {
-  const main = mainOf(key);
-  const sub = subOf(key);
-  const tombstone = isTombstone(record);
-  const keyValue = keyValueOf(record);
-  if (main <= from) {
-    if (tombstone || !isNewestAt(txn, index, keyOf(keyValue), main, sub, to)) return;
-  }
-  feed.record(main, sub, tombstone, keyValue);
-}
-
 /** Reads the latest revision and those of the last scheduled and finished compactions. */
 export function readMarks(txn: ReadTxn): { last: number; scheduled: number; finished: number } {
   const mark = (name: Uint8Array): number => {
@@ -309,4 +320,12 @@ export function readMarks(txn: ReadTxn): { last: number; scheduled: number; fini
     last = mainOf(key);
   }
   return { last, scheduled: mark(scheduledCompactKey), finished: mark(finishedCompactKey) };
+}
+
+/** True if a compaction that could miss versions may have run since the last that cannot. */
+export function mayHoldOrphans(txn: ReadTxn): boolean {
+  const finished = txn.get('meta', finishedCompactKey);
+  const scheduled = txn.get('meta', scheduledCompactKey) ?? finished;
+  const swept = txn.get('local', sweptKey);
+  return scheduled !== undefined && (swept === undefined || !equalBytes(swept, scheduled));
 }

@@ -88,7 +88,7 @@ async function hashPass(
 }
 
 /** A record with an empty key, which only etcdutl writes, is not indexed and counts as live. */
-export function isNewestAt(
+function isNewestAt(
   txn: ReadTxn,
   index: KeyIndex,
   key: Uint8Array,

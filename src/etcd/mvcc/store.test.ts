@@ -79,32 +79,21 @@ void test('compaction refuses older reads at once and deletes in the background'
   );
 });
 
-void test('compaction looks only at what changed since the last one', async () => {
-  let reads = 0;
-  const backend = new MemoryBackend();
-  const machine = new StateMachine(backend);
-  for (let i = 0; i < 2_000; i++) machine.apply({ put: { key: b(`key-${i}`), value: b('v') } });
-  await machine.apply({ compaction: { revision: 2_000 } }).compaction?.done;
-  // Skip the hash, which needs a full pass, as a compaction after a restart does.
-  machine.apply({ put: { key: b('key-1'), value: b('w') } });
-  const job = backend.write((txn) => machine.state.store.scheduleCompaction(txn, 2_002));
-  const read = backend.read.bind(backend);
-  backend.read = (fn) =>
-    read((txn) =>
-      fn({
-        get: (bucket, key) => txn.get(bucket, key),
-        find: (bucket, key, place) => txn.find(bucket, key, place),
-        count: (bucket, from, to) => txn.count(bucket, from, to),
-        *range(bucket, from, to, options) {
-          for (const entry of txn.range(bucket, from, to, options)) {
-            reads++;
-            yield entry;
-          }
-        },
-      }),
-    );
-  await machine.state.store.startCompaction({ ...job, wantsHash: false });
-  assert.ok(reads > 0 && reads <= 5, `${reads} records read`);
+void test('compactions that wait behind a running one are done in one pass', async () => {
+  let passes = 0;
+  const compactionMeter = { paused: () => {}, ended: () => void passes++ };
+  const machine = new StateMachine(new MemoryBackend(), {
+    compactionMeter,
+    clock: new ManualClock(),
+  });
+  const whole = new StateMachine(new MemoryBackend());
+  fill(machine, 300);
+  fill(whole, 300);
+  await whole.apply({ compaction: { revision: 250 } }).compaction?.done;
+  const revisions = [50, 100, 150, 200, 250];
+  const jobs = revisions.map((revision) => machine.apply({ compaction: { revision } }).compaction);
+  for (const job of jobs) await job?.done;
+  assert.deepEqual([passes, historySize(machine)], [2, historySize(whole)]);
 });
 
 void test('a compaction that a crash interrupts is finished by the next start', async () => {

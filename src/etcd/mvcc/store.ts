@@ -4,14 +4,15 @@ import type { Clock } from '../../base/clock.ts';
 import { Pace } from '../../base/pace.ts';
 import type { Backend, PinnedRead, WriteTxn } from '../backend/backend.ts';
 import { isAttached } from '../backend/lease-keys.ts';
-import { limits } from '../config/limits.ts';
-import { EtcdError } from '../errors.ts';
+import { type Limits, limits } from '../config/limits.ts';
+import { EtcdError, LoadingError } from '../errors.ts';
 import { BlockCache, type BlockCacheBounds } from './block-cache.ts';
 import { type Change, changeOf, growthOf } from './change.ts';
 import {
   type CompactionBatch,
   type CompactionJob,
   type CompactionMeter,
+  mayHoldOrphans,
   readMarks,
   runCompaction,
   scheduledCompactKey,
@@ -61,22 +62,27 @@ export type StoreOptions = {
   readonly clock?: Clock;
   readonly compactionBatch?: CompactionBatch;
   /** Defaults to the values in limits.ts. */
+  readonly limits?: Limits;
   readonly listCache?: BlockCacheBounds;
   readonly readBounds?: ReadBounds;
   readonly answerRoom?: AnswerRoom | undefined;
   /** Whether the store is disk-bound; see ReadAhead. */
   readonly waitsForDisk?: () => boolean;
-  readonly hashes?: HashObserver;
+  /** True for the outline of a snapshot, which has its revision but not its keys. */
+  readonly isLoading?: boolean;
+  readonly observer?: StoreObserver;
   /** Counters for metrics, passed in so that they survive a replacement of the store. */
   readonly counts?: StoreCounts;
   readonly compactionMeter?: CompactionMeter;
 };
 
-/** Is notified of every computed hash of the history. */
-export type HashObserver = {
-  made(seconds: number): void;
+/** Is told of the store's background work, for the log and the metrics. */
+export type StoreObserver = {
+  hashed(seconds: number): void;
   /** Reports a compaction's hash, which is kept for comparison with other members. */
-  kept(result: HashKvResult): void;
+  hashKept(result: HashKvResult): void;
+  /** Reports that `mayHoldOrphans` is over, with the number of versions that were orphans. */
+  swept(orphans: number): void;
 };
 
 /**
@@ -85,14 +91,18 @@ export type HashObserver = {
  * however many keys there are.
  */
 export class MvccStore {
+  /** While this is true, every read throws LoadingError. */
+  readonly isLoading: boolean;
   readonly #backend: Backend;
   readonly #options: StoreOptions;
   readonly #index: KeyIndex;
   #currentRevision: number;
   #compactRevision: number;
-  #scheduledRevision: number;
+  readonly #openedCompactRevision: number;
   #finishedRevision: number;
   #compactions: Promise<void> = Promise.resolve();
+  #mayHoldOrphans: boolean;
+  #resumed: Promise<void> | undefined;
   #pauses = 0;
   #stopped = false;
   #resume: (() => void)[] = [];
@@ -114,6 +124,8 @@ export class MvccStore {
   constructor(backend: Backend, options: StoreOptions) {
     this.#backend = backend;
     this.#options = options;
+    this.isLoading = options.isLoading === true;
+    this.#mayHoldOrphans = backend.read(mayHoldOrphans);
     this.#slicePace = new SlicePace(options.clock);
     this.#lists = new BlockCache(options.listCache ?? limits.listCache);
     this.counts = options.counts ?? new StoreCounts();
@@ -122,8 +134,8 @@ export class MvccStore {
     this.ahead = new ReadAhead(backend, this.#index, options);
     this.#readBounds = diskAwareBounds(options.readBounds, this.ahead);
     this.#finishedRevision = marks.finished;
-    this.#scheduledRevision = marks.scheduled;
     this.#compactRevision = Math.max(marks.finished, marks.scheduled);
+    this.#openedCompactRevision = this.#compactRevision;
     this.#currentRevision = Math.max(marks.last, 1, marks.finished, marks.scheduled);
   }
 
@@ -135,6 +147,14 @@ export class MvccStore {
   /** The oldest readable revision, or -1 before the first compaction. */
   get compactRevision(): number {
     return this.#compactRevision;
+  }
+
+  /**
+   * True until `resumeCompaction` is done, in a store that was opened in mid-compaction or was last
+   * compacted by other code. An export of it could bring deleted keys back.
+   */
+  get mayHoldOrphans(): boolean {
+    return this.#mayHoldOrphans;
   }
 
   /** The number of live keys, counted on first use and then maintained incrementally. */
@@ -154,6 +174,7 @@ export class MvccStore {
 
   /** Throws EtcdError Compacted or FutureRev. */
   range(query: RangeQuery): RangeResult {
+    if (this.isLoading) throw new LoadingError();
     this.counts.ranges += 1;
     if (!isPointRead(query)) {
       const { answerBytesMax } = this.#readBounds;
@@ -180,6 +201,7 @@ export class MvccStore {
    * Compacted, FutureRev, Stopped if the store closes, or Canceled if the client leaves.
    */
   readInSlices<T>(steps: () => ReadSteps<T>, reader?: Leaving): T | Promise<T> {
+    if (this.isLoading) throw new LoadingError();
     if (!this.ahead.isWorth) return this.#read(steps, reader);
     const first = steps().next();
     return this.#loaded(first.done === true ? undefined : first.value, reader).then(() =>
@@ -219,6 +241,7 @@ export class MvccStore {
     limit: number,
     bytesMax = Infinity,
   ): { changes: readonly Change[]; nextRevision: number } {
+    if (this.isLoading) throw new LoadingError();
     if (from < this.#compactRevision) throw new EtcdError('Compacted');
     const changes: Change[] = [];
     const start = historyKey(Math.max(from, 0), 0);
@@ -279,7 +302,7 @@ export class MvccStore {
     const currentRevision = this.#currentRevision;
     const hashRevision = revision === 0 ? currentRevision : revision;
     const compactRevision = this.#compactRevision;
-    const { clock, hashes } = this.#options;
+    const { clock, observer } = this.#options;
     const startMs = clock?.monotonicMs() ?? 0;
     return await this.#readPinned(async (pin) => {
       const nextTurn = async (): Promise<void> => {
@@ -295,7 +318,7 @@ export class MvccStore {
         nextTurn,
         this.ahead,
       );
-      hashes?.made(((clock?.monotonicMs() ?? 0) - startMs) / 1_000);
+      observer?.hashed(((clock?.monotonicMs() ?? 0) - startMs) / 1_000);
       return { hash, compactRevision, hashRevision, revision: currentRevision };
     });
   }
@@ -340,31 +363,40 @@ export class MvccStore {
     if (revision <= this.#compactRevision) throw new EtcdError('Compacted');
     if (revision > this.#currentRevision) throw new EtcdError('FutureRev');
     const job: CompactionJob = {
-      from: this.#compactRevision,
       to: revision,
-      wantsHash: this.#scheduledRevision === this.#finishedRevision,
+      wantsHash: this.#compactRevision === this.#finishedRevision,
     };
     txn.put('meta', scheduledCompactKey, etcdRevisionKey(revision, 0, false));
     this.#compactRevision = revision;
-    this.#scheduledRevision = revision;
     this.#lists.compacted(revision);
     return job;
   }
 
   /** Call it after the transaction of `scheduleCompaction` is committed. One job runs at a time. */
   startCompaction(job: CompactionJob): Promise<void> {
-    this.#compactions = this.#compactions.then(() => this.#compact(job));
+    void this.resumeCompaction();
+    return this.#queue(() => {
+      // A job that etcd would not hash does the work of those that wait behind it.
+      const to = job.wantsHash ? job.to : this.#compactRevision;
+      const from = this.#finishedRevision;
+      return job.to > from ? this.#compact({ ...job, from, to }) : undefined;
+    });
+  }
+
+  /** Ends `mayHoldOrphans`; undefined if that is not needed. Later calls share the work. */
+  resumeCompaction(): Promise<void> | undefined {
+    if (!this.#mayHoldOrphans || this.isLoading) return undefined;
+    const to = this.#openedCompactRevision;
+    this.#resumed ??= this.#queue(() => this.#compact({ from: to, to, wantsHash: false }));
+    return this.#resumed;
+  }
+
+  #queue(work: () => Promise<void> | undefined): Promise<void> {
+    this.#compactions = this.#compactions.then(work);
     return this.#compactions;
   }
 
-  /** Resumes a compaction that a restart interrupted, if any. */
-  resumeCompaction(): Promise<void> | undefined {
-    if (this.#scheduledRevision <= this.#finishedRevision) return undefined;
-    const job = { from: this.#finishedRevision, to: this.#scheduledRevision, wantsHash: false };
-    return this.startCompaction(job);
-  }
-
-  /** Pauses background deletion, for example during a snapshot. Returns a function to resume. */
+  /** Pauses background deletion, as during a defragmentation. Returns a function to resume. */
   pauseCompaction(): () => void {
     this.#pauses++;
     let released = false;
@@ -385,7 +417,8 @@ export class MvccStore {
     this.#stopping.abort();
     for (const resume of this.#resume.splice(0)) resume();
     await Promise.allSettled(this.#reads);
-    await this.#compactions;
+    // Whoever started a compaction hears of its failure.
+    await this.#compactions.catch(() => {});
   }
 
   #now(): Omit<ReadPoint, 'txn'> {
@@ -474,14 +507,16 @@ export class MvccStore {
 
   #checkOpen(): void {
     if (this.#stopped) throw new EtcdError('Stopped');
+    if (this.isLoading) throw new LoadingError();
   }
 
-  async #compact(job: CompactionJob): Promise<void> {
+  async #compact(job: CompactionJob & { readonly from: number }): Promise<void> {
     const pace = this.#compactionPace();
-    const { clock, compactionMeter: meter } = this.#options;
+    const { clock, compactionMeter: meter, observer } = this.#options;
     const context = {
       backend: this.#backend,
       index: this.#index,
+      stepRecords: (this.#options.limits ?? limits).compactionStepRecords,
       ahead: this.ahead,
       nextStep: (rests: boolean) => this.#nextStep(pace, rests),
       revision: () => this.#currentRevision,
@@ -490,13 +525,16 @@ export class MvccStore {
       signal: this.#stopping.signal,
       timed: clock && meter && { clock, meter },
     };
-    const { finished, hash } = await runCompaction(context, job);
-    if (!finished) return;
+    const end = await runCompaction(context, job);
+    if (end === undefined) return;
+    const { hash, orphans } = end;
     this.#finishedRevision = job.to;
+    if (this.#mayHoldOrphans || orphans > 0) observer?.swept(orphans);
+    this.#mayHoldOrphans = false;
     if (hash === undefined) return;
     const kept = { hash, compactRevision: job.from, hashRevision: job.to };
     this.#compactionHashes.push(kept);
-    this.#options.hashes?.kept(kept);
+    observer?.hashKept(kept);
     if (this.#compactionHashes.length > compactionHashesMax) this.#compactionHashes.shift();
   }
 

@@ -1,6 +1,6 @@
 import { assert } from '../../base/assert.ts';
 import type { Random } from '../../base/random.ts';
-import { limits } from '../config/limits.ts';
+import { type Limits, limits as usualLimits } from '../config/limits.ts';
 import type { ConfState, Entry, HardState } from '../proto/generated/raftpb.ts';
 
 /** A member's fixed settings. Times are in ticks; the caller decides how long a tick is. */
@@ -50,6 +50,7 @@ export type RestoredState = {
 /** etcd's fixed raft settings, combined with those that come from flags. */
 export function etcdRaftConfig(
   own: Pick<RaftConfig, 'id' | 'electionTicks' | 'heartbeatTicks' | 'preVote' | 'random'>,
+  limits: Limits = usualLimits,
 ): RaftConfig {
   return {
     ...own,

@@ -32,6 +32,11 @@ export class Core {
   heartbeatElapsed = 0;
   electionTimeout = 0;
   ticksSinceLeaderHeard = 0;
+  /**
+   * The state is loading a snapshot. The member votes and takes entries, but could not serve as a
+   * leader, so it campaigns only if no other member wins for a while: its log may be the longest.
+   */
+  isLoading = false;
 
   /** The target of the current leadership transfer, or 0n. */
   transferee = 0n;
@@ -68,7 +73,7 @@ export class Core {
 
   /** A learner, a removed member and one that is installing a snapshot do not campaign. */
   get isPromotable(): boolean {
-    return this.tracker.isVoter(this.id) && !this.log.hasPendingSnapshot;
+    return this.tracker.isVoter(this.id) && this.log.pendingSnapshot === undefined;
   }
 
   get hasCommittedInTerm(): boolean {

@@ -4,6 +4,9 @@ import { type Core, idText } from './core.ts';
 import { startElection } from './election.ts';
 import type { StepResult } from './ready.ts';
 
+/** Election timeouts that a loading member waits longer, which gives the others two attempts. */
+const LOADING_ELECTIONS = 4;
+
 /** Answers leader and candidates; learners are followers that never campaign. */
 export function stepFollower(core: Core, m: Message): StepResult {
   switch (m.type) {
@@ -27,6 +30,7 @@ export function stepFollower(core: Core, m: Message): StepResult {
       receiveReadIndex(core, m);
       return 'accepted';
     case MessageType.MsgTimeoutNow:
+      if (core.isLoading) return 'accepted';
       core.note(
         `${idText(core.id)} [term ${core.term}] received MsgTimeoutNow from ${idText(m.from)} and ` +
           'starts an election to get leadership.',
@@ -55,7 +59,8 @@ export function forgetLeader(core: Core): boolean {
 export function tickElection(core: Core): void {
   core.electionElapsed += 1;
   core.ticksSinceLeaderHeard += 1;
-  if (core.electionElapsed < core.electionTimeout || !core.isPromotable) return;
+  const patience = core.isLoading ? LOADING_ELECTIONS * core.config.electionTicks : 0;
+  if (core.electionElapsed < core.electionTimeout + patience || !core.isPromotable) return;
   core.electionElapsed = 0;
   startElection(core, core.config.preVote ? 'pre-election' : 'election');
 }

@@ -10,6 +10,7 @@ import {
   type HardState,
   type Message,
   MessageType,
+  type Snapshot,
 } from '../proto/generated/raftpb.ts';
 import { applyConfChange } from './conf-change.ts';
 import { confStateOf, restoreConfState } from './conf-state.ts';
@@ -109,9 +110,20 @@ export class Raft {
     return this.#stepLocal(MessageType.MsgReadIndex, this.#core.id, [request]);
   }
 
-  /** Stands for election now, unless this member leads, does not vote or has conf changes to apply. */
+  /** Stands for election now, unless this member leads, does not vote, or cannot apply yet. */
   campaign(): void {
+    if (this.#core.isLoading) return;
     startElection(this.#core, this.#core.config.preVote ? 'pre-election' : 'election');
+  }
+
+  /** Tells whether the caller is loading a snapshot; see `Core.isLoading`. */
+  setLoading(isLoading: boolean): void {
+    this.#core.isLoading = isLoading;
+  }
+
+  /** True if this snapshot was accepted and is not installed yet. */
+  isPending(snapshot: Snapshot): boolean {
+    return this.#core.log.pendingSnapshot === snapshot;
   }
 
   /** Stops defending the leader; true when there was one to forget (see follower.ts). */

@@ -19,7 +19,7 @@ export type AuthServiceOptions = {
   readonly access: Access;
   readonly auth: () => AuthStore;
   readonly tokens: Tokens;
-  readonly passwords: PasswordHasher;
+  readonly passwords: Pick<PasswordHasher, 'hash' | 'matches'>;
   readonly random: Random;
   readonly clock: Clock;
 };

@@ -1,4 +1,3 @@
-import { yieldToLoop } from '../../base/end-of-turn.ts';
 import type { Log } from '../../base/log.ts';
 import { checkOpAllowed } from '../auth/request-permission.ts';
 import { limits } from '../config/limits.ts';
@@ -18,6 +17,7 @@ type DeletionGuardOptions = {
   readonly store: () => Pick<MvccStore, 'advanceCensus' | 'isAttached'>;
   /** The container's limit; undefined if there is none. */
   readonly memoryLimitBytes: number | undefined;
+  readonly yieldToLoop: () => Promise<void>;
   readonly log: Log;
 };
 
@@ -132,7 +132,7 @@ export class DeletionGuard {
     for (;;) {
       this.#options.store().advanceCensus(census);
       if (census.isComplete || census.weight > weightMax) return census;
-      await yieldToLoop();
+      await this.#options.yieldToLoop();
       if (call?.signal?.aborted === true) throw new EtcdError('Canceled');
     }
   }

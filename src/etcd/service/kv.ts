@@ -27,6 +27,7 @@ export type { RangeResult };
 
 /** Long reads yield to the event loop between slices; short ones return synchronously. */
 export interface ReadableStore extends StoreState {
+  readonly isLoading: boolean;
   rangeInSlices(request: RangeRequest, reader?: Leaving): RangeResult | Promise<RangeResult>;
   readInSlices<T>(steps: () => ReadSteps<T>, reader?: Leaving): T | Promise<T>;
 }
@@ -36,6 +37,8 @@ export type KvServiceOptions = {
   readonly access: Access;
   /** Returns the current store; a snapshot from the leader replaces it. */
   readonly store: () => ReadableStore;
+  /** Resolves when the store is no longer loading a snapshot, or rejects after a timeout. */
+  readonly loaded: () => Promise<void>;
   readonly space: SpaceGuard;
   readonly deletions: DeletionGuard;
   readonly txnOpsMax: number;
@@ -60,9 +63,12 @@ export class KvService {
   /** A short read that needs no barrier is answered synchronously. */
   range(request: RangeRequest, call: ServiceCall, caller: Caller<RangeResult>): void {
     checkRange(request);
-    const { consensus, access } = this.#options;
+    const { consensus, access, store } = this.#options;
     const startedMs = this.#timing.nowMs();
     const isNow = request.serializable || consensus.canReadNow;
+    if (isNow && store().isLoading) {
+      return this.#afterLoad(() => this.range(request, call, caller), caller);
+    }
     if (isNow && !access.isEnabled) return this.#rangeNow(request, caller, startedMs);
     const timed = new TimedRange(caller, request, startedMs, this.#timing);
     timed.attempt(() => {
@@ -105,6 +111,9 @@ export class KvService {
       if (admitted === undefined) return access.proposeFor(decoded, call, caller, decoded);
       return failLater(this.#proposeAfter(admitted, decoded, call, caller), caller);
     }
+    if (this.#options.store().isLoading) {
+      return this.#afterLoad(() => this.txn(request, call, caller), caller);
+    }
     const timed = new TimedTxn(caller, request, this.#timing);
     const read = (): void => timed.attempt(() => this.#readTxn(request, call, timed));
     if (isSerializable(request) || consensus.canReadNow) return read();
@@ -116,6 +125,10 @@ export class KvService {
     const answer = await this.#options.consensus.propose({ compaction: request }, signal);
     if (request.physical) await this.#options.compactionDone(request.revision);
     return { body: answer.body, revision: this.#options.store().currentRevision };
+  }
+
+  #afterLoad<T>(read: () => void, caller: Caller<T>): void {
+    failLater(this.#options.loaded().then(read), caller);
   }
 
   async #proposeAfter(

@@ -2,42 +2,47 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Readable } from 'node:stream';
 import { type TestContext, test } from 'node:test';
+import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
 import { confChangeEntry, requestEntry } from '../../../test/support/member/state-machine.ts';
 import { utf8Bytes } from '../../base/bytes.ts';
-import { systemClock } from '../../base/clock.ts';
 import { silentLog } from '../../base/log.ts';
 import { exportBuckets } from '../apply/state-transfer.ts';
 import { SimpleTokens } from '../auth/simple-token.ts';
 import { DataDir } from '../bootstrap/data-dir.ts';
 import { noteFirstRevision, readFirstRevision } from '../bootstrap/first-revision.ts';
-import { SnapshotExchange } from '../consensus/snapshot-exchange.ts';
+import { limits } from '../config/limits.ts';
+import { LoadingError } from '../errors.ts';
 import { nodeDisk } from '../io/node-disk.ts';
 import { keyValuesIn } from '../mvcc/entry-run.ts';
+import { historyKey } from '../mvcc/revision.ts';
 import {
   decodeRangeRequest,
   encodeRangeRequest,
   type InternalRaftRequestInit,
 } from '../proto/generated/etcdserverpb.ts';
 import { decodeKeyValue } from '../proto/generated/mvccpb.ts';
-import { ConfChangeType } from '../proto/generated/raftpb.ts';
+import { ConfChangeType, type Snapshot } from '../proto/generated/raftpb.ts';
 import { stringifyBigJson } from '../proto/ids.ts';
 import { planBbolt, streamBbolt } from '../snap/bbolt-writer.ts';
 import { writeChunks } from '../snap/snapshot-file.ts';
 import { LiveState } from './live-state.ts';
+import { systemMachine } from './machine.ts';
+import type { StateSettings } from './open-state.ts';
 
 type Place = { readonly dir: DataDir; open(): Promise<LiveState> };
 
-function newPlace(t: TestContext): Place {
+function newPlace(t: TestContext, changes: Partial<StateSettings> = {}): Place {
   const root = mkdtempSync(join(tmpdir(), 'etcd-ts-state-'));
   t.after(() => rmSync(root, { recursive: true, force: true }));
   const dir = new DataDir(root, '');
   const options = {
+    ...systemMachine,
     dir,
-    disk: nodeDisk,
-    clock: systemClock,
     log: silentLog,
     leaseTtlSecondsMin: 1,
+    ...changes,
   };
   return {
     dir,
@@ -118,8 +123,8 @@ test('a received state replaces everything, position and members too', async (t)
   const follower = await place.open();
   put(follower, 'b', 'old');
   const index = await transfer(leader, place.dir);
-  const position = await follower.replace(index);
-  assert.deepEqual(position, leader.position());
+  await install(follower, index);
+  assert.deepEqual(follower.position(), leader.position());
   assert.deepEqual([get(follower, 'a'), get(follower, 'b')], ['of the leader', undefined]);
   put(follower, 'c', 'goes on');
   await follower.close();
@@ -130,33 +135,33 @@ test('a received state replaces everything, position and members too', async (t)
   await Promise.all([again.close(), leader.close()]);
 });
 
-/** Installs a received database as a member does when raft has accepted its snapshot. */
-function install(state: LiveState, index: number): Promise<void> {
-  const nothing = (): void => {};
-  const exchange = new SnapshotExchange({
-    state,
-    log: silentLog,
-    peers: { sendSnapshot: nothing },
-    hub: { restored: nothing },
-    policy: {
-      saveMarker: async () => {},
-      installed: nothing,
-      transferStarted: nothing,
-      transferEnded: nothing,
-    },
-    owner: {
-      loop: { step: nothing, reportSnapshot: nothing },
-      updatePeers: nothing,
-      fail: assert.ifError,
-    },
-  });
-  const metadata = { index, term: 1, confState: state.position().confState };
-  return exchange.install({ data: new Uint8Array(), metadata });
+const nothing = (): void => {};
+const unending = new AbortController().signal;
+
+function snapshotAt(index: number): Snapshot {
+  return { data: new Uint8Array(), metadata: { index, term: 1, confState: undefined } };
+}
+
+async function install(state: LiveState, index: number): Promise<void> {
+  await state.install(snapshotAt(index), nothing);
+  await state.load(nothing);
+}
+
+function compact(state: LiveState): Promise<void> | undefined {
+  return apply(state, { compaction: { revision: state.current.store.currentRevision } });
+}
+
+/** The key's value in a member that is made from a snapshot of this one. */
+async function getInCopy(t: TestContext, state: LiveState, key: string) {
+  const place = newPlace(t);
+  const copy = await place.open();
+  await install(copy, await transfer(state, place.dir));
+  const value = get(copy, key);
+  await copy.close();
+  return value;
 }
 
 test('a key deleted after a snapshot in mid-compaction is not in the next snapshot', async (t) => {
-  const compact = (state: LiveState): Promise<void> | undefined =>
-    apply(state, { compaction: { revision: state.current.store.currentRevision } });
   const leader = await newPlace(t).open();
   put(leader, 'token', 'revoked');
   put(leader, 'token', 'current');
@@ -169,12 +174,121 @@ test('a key deleted after a snapshot in mid-compaction is not in the next snapsh
   void apply(follower, { deleteRange: { key: utf8Bytes('token') } });
   put(follower, 'other', '2');
   await compact(follower);
-  const nextPlace = newPlace(t);
-  const next = await nextPlace.open();
-  await install(next, await transfer(follower, nextPlace.dir));
-  const seen = [get(next, 'token'), get(next, 'other')];
-  await Promise.all([leader.close(), follower.close(), next.close()]);
+  const seen = [await getInCopy(t, follower, 'token'), await getInCopy(t, follower, 'other')];
+  await Promise.all([leader.close(), follower.close()]);
   assert.deepEqual(seen, [undefined, '2']);
+});
+
+test('orphaned versions go before the first snapshot, once, and the log says so', async (t) => {
+  const said: unknown[] = [];
+  const note = (message: string, fields?: object): void => {
+    if (message.includes('deleted keys')) said.push(fields);
+  };
+  const place = newPlace(t, { log: { ...silentLog, info: note, warn: note } });
+  const old = await place.open();
+  put(old, 'token', 'revoked');
+  put(old, 'reborn', 'first life');
+  const { backend } = old.current;
+  const records = [...backend.read((txn) => txn.range('history', historyKey(0, 0), undefined))];
+  for (const key of ['token', 'reborn']) void apply(old, { deleteRange: { key: utf8Bytes(key) } });
+  put(old, 'other', '1');
+  await compact(old);
+  put(old, 'reborn', 'second life');
+  // What 0.2.0 left: versions whose tombstones are gone, and no mark of a complete compaction.
+  backend.write((txn) => {
+    for (const [key, record] of records) txn.put('history', key, record);
+    txn.delete('local', utf8Bytes('sweptRev'));
+  });
+  await old.close();
+  for (let start = 0; start < 2; start += 1) {
+    const state = await place.open();
+    const seen = [await getInCopy(t, state, 'token'), await getInCopy(t, state, 'reborn')];
+    await state.close();
+    assert.deepEqual(seen, [undefined, 'second life']);
+    assert.deepEqual(said, [{ versions: 2 }]);
+  }
+});
+
+test('an outline has the position but refuses reads, and a start loads its keys', async (t) => {
+  const leader = await newPlace(t).open();
+  addMember(leader, 1n);
+  put(leader, 'a', '1');
+  put(leader, 'b', '2');
+  const place = newPlace(t);
+  const first = await place.open();
+  await first.install(snapshotAt(await transfer(leader, place.dir)), nothing);
+  const loading = first.load(nothing);
+  await first.close();
+  assert.equal(await loading, false);
+  const state = await place.open();
+  assert.deepEqual(state.position(), leader.position());
+  assert.equal(state.current.store.currentRevision, 3);
+  assert.throws(() => get(state, 'b'), LoadingError);
+  for (const work of [state.openDatabase(), state.hash(), state.current.store.hashKv(0)]) {
+    await assert.rejects(work, LoadingError);
+  }
+  await state.load(nothing);
+  assert.deepEqual([get(state, 'a'), get(state, 'b'), state.loading], ['1', '2', undefined]);
+  await Promise.all([state.close(), leader.close()]);
+});
+
+for (const [valueBytes, count] of [
+  [8, 20_000],
+  [300, 5_000],
+  [2_100, 1_000],
+  [4_500, 500],
+] as const) {
+  test(`a snapshot is refused exactly when its store would not fit: ${valueBytes} B`, async (t) => {
+    const leader = await newPlace(t).open();
+    for (let i = 0; i < count; i += 1) put(leader, `/registry/pods/${i}`, 'v'.repeat(valueBytes));
+    const { index } = leader.position();
+    let freeBytes = Number.POSITIVE_INFINITY;
+    const receiving = async (): Promise<LiveState> => {
+      const state = await newPlace(t, {
+        stores: { ...systemMachine.stores, freeBytes: async () => freeBytes },
+        limits: { ...limits, snapshotRoom: { ...limits.snapshotRoom, spareBytes: 0 } },
+      }).open();
+      const database = await leader.openDatabase();
+      const chunks = Readable.from(database.chunks);
+      await state.receive(index, chunks, unending).catch(async (error: unknown) => {
+        await state.close();
+        throw error;
+      });
+      database.close();
+      return state;
+    };
+    const roomy = await receiving();
+    const emptyBytes = roomy.current.backend.sizeBytes();
+    await install(roomy, index);
+    const neededBytes = roomy.current.backend.sizeBytes() - emptyBytes;
+    await roomy.close();
+    freeBytes = 1.1 * neededBytes;
+    await (await receiving()).close();
+    freeBytes = 0.93 * neededBytes;
+    await assert.rejects(receiving(), /needs at least .* are free: enlarge the volume/);
+    await leader.close();
+  });
+}
+
+test('a compaction ends beside a stalled snapshot, which ends before the volume fills', async (t) => {
+  const clock = new ManualClock();
+  let freeBytes = 1_000_000;
+  const stores = { ...systemMachine.stores, freeBytes: async () => freeBytes };
+  const state = await newPlace(t, { clock, stores }).open();
+  for (const value of ['1', '2']) put(state, 'a', value);
+  const stalled = await state.openDatabase();
+  await compact(state);
+  put(state, 'b', 'v'.repeat(100_000));
+  const pinsAfterCheck = async (): Promise<number> => {
+    clock.advance(1_000);
+    await turns(1);
+    return state.current.backend.pinCount;
+  };
+  assert.equal(await pinsAfterCheck(), 1);
+  freeBytes = 50_000;
+  assert.equal(await pinsAfterCheck(), 0);
+  await assert.rejects(Readable.from(stalled.chunks).toArray(), /read too slowly/);
+  await state.close();
 });
 
 test('the cluster’s first revision outlives a received state', async (t) => {
@@ -183,7 +297,7 @@ test('the cluster’s first revision outlives a received state', async (t) => {
   const place = newPlace(t);
   const follower = await place.open();
   await noteFirstRevision(follower.current, { isUntried: false, firstRevision: 12 });
-  await follower.replace(await transfer(leader, place.dir));
+  await install(follower, await transfer(leader, place.dir));
   assert.equal(follower.current.backend.read(readFirstRevision), 12);
   await Promise.all([follower.close(), leader.close()]);
 });
@@ -198,29 +312,28 @@ test('a store’s holder is notified of its replacement before the store is clos
   let { store } = follower.current;
   const reads = setInterval(() => store.changes(1, 10), 0);
   const index = await transfer(leader, place.dir);
-  await follower.replace(index, () => {
+  await follower.install(snapshotAt(index), () => {
     assert.equal(store.changes(1, 10).changes.length, 1);
+    clearInterval(reads);
     store = follower.current.store;
-    assert.equal(get(follower, 'a'), 'of the leader');
   });
-  clearInterval(reads);
   assert.equal(store, follower.current.store);
   await Promise.all([follower.close(), leader.close()]);
 });
 
-test('an interrupted import leaves the old state, and is removed at the next start', async (t) => {
+test('a damaged database is refused and removed, and the state stays', async (t) => {
   const place = newPlace(t);
   const state = await place.open();
-  put(state, 'a', '1');
-  await writeChunks(nodeDisk, place.dir.receivedDatabase(50), [new Uint8Array(8_192)]);
-  await assert.rejects(state.replace(50));
-  assert.equal(get(state, 'a'), '1');
-  await state.close();
-  const again = await place.open();
-  assert.equal(get(again, 'a'), '1');
+  for (let i = 0; i < 100; i += 1) put(state, `key ${i}`, 'v'.repeat(200));
+  const database = await state.openDatabase();
+  const bytes = Buffer.concat(await Readable.from(database.chunks).toArray());
+  database.close();
+  const page = Math.floor(bytes.indexOf('key 50') / 4_096) * 4_096;
+  bytes.fill(0, page, page + 4_096);
+  await assert.rejects(state.receive(500, Readable.from([bytes]), unending), /bbolt: page/);
   assert.deepEqual(await nodeDisk.list(place.dir.snap), []);
-  assert.equal((await nodeDisk.list(place.dir.state)).length, 1);
-  await again.close();
+  assert.equal(get(state, 'key 50')?.length, 200);
+  await state.close();
 });
 
 test('a database that is being read shows one moment while writes go on', async (t) => {
@@ -236,7 +349,7 @@ test('a database that is being read shows one moment while writes go on', async 
   assert.equal(size, database.sizeBytes);
   database.close();
   database.close();
-  await copy.replace(database.position.index);
+  await install(copy, database.position.index);
   assert.deepEqual([get(copy, 'a'), get(state, 'a')], ['1', '2']);
   await Promise.all([copy.close(), state.close()]);
 });
@@ -248,7 +361,7 @@ test('a snapshot of a replaced state fails without affecting the new state', asy
   const place = newPlace(t);
   const follower = await place.open();
   const reading = await follower.openDatabase();
-  await follower.replace(await transfer(leader, place.dir));
+  await install(follower, await transfer(leader, place.dir));
   assert.equal(get(follower, 'a'), 'new');
   const read = async (): Promise<void> => {
     for await (const chunk of reading.chunks) assert.ok(chunk.length > 0);

@@ -1,3 +1,4 @@
+import { emptyBytes } from '../../base/bytes.ts';
 import type { Log } from '../../base/log.ts';
 import type { Backend } from '../backend/backend.ts';
 import type { Roster } from '../membership/membership.ts';
@@ -14,6 +15,17 @@ export function takeSnapshotMembers(backend: Backend, snapshot: Snapshot, log: L
   const confState = snapshot.metadata?.confState;
   if (confState === undefined || confState.voters.length === 0) return;
   takeMembers(backend, treeOf(snapshot, log), confState, log);
+}
+
+/** Copies an outline's members to its whole state: the snapshot's message is not stored. */
+export function keepMembers(outline: Backend, whole: Backend): void {
+  whole.write((txn) => {
+    for (const bucket of ['members', 'members_removed', 'meta'] as const) {
+      for (const [key] of [...txn.range(bucket, emptyBytes, undefined)]) txn.delete(bucket, key);
+      const entries = outline.read((from) => [...from.range(bucket, emptyBytes, undefined)]);
+      for (const [key, value] of entries) txn.put(bucket, key, value);
+    }
+  });
 }
 
 /** The members in the snapshot's v2 tree, if it has any. */

@@ -110,6 +110,7 @@ test('a connection that says nothing is cut when its time is up', async () => {
     wallMs: () => 0,
     monotonicMs: () => 0,
     after: () => timeUp,
+    timeout: () => new AbortController().signal,
     every: () => () => {},
   };
   const sides = { http1: () => {}, http2: () => {} };

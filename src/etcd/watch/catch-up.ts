@@ -50,21 +50,22 @@ export class CatchUp {
   add(watcher: Watcher): void {
     watcher.state = 'catching-up';
     this.#behind.add(watcher);
-    this.#wake();
+    this.wake();
   }
 
   remove(watcher: Watcher): void {
     this.#behind.delete(watcher);
   }
 
-  #wake(): void {
+  wake(): void {
     if (this.#isScheduled || this.#behind.size === 0) return;
+    if (this.#host.store().isLoading === true) return;
     this.#isScheduled = true;
     const step = (limit: number): void =>
       this.#host.schedule(() => {
         this.#isScheduled = false;
         this.#step(limit);
-        this.#wake();
+        this.wake();
       });
     const [first] = this.#behind;
     const loading = first && this.#host.store().changesAhead?.(first.nextRevision);
@@ -74,6 +75,7 @@ export class CatchUp {
 
   #step(limit: number): void {
     const store = this.#host.store();
+    if (store.isLoading === true) return;
     const turn = this.#takeTurn(store.compactRevision);
     const head = turn[0];
     if (head === undefined) return;

@@ -108,6 +108,7 @@ export class WatchHub {
         this.#catchUp.add(watcher);
       }
     }
+    this.#catchUp.wake();
   }
 
   /** Ends all streams with the error. */

@@ -16,6 +16,8 @@ export interface WatchStore {
   readonly currentRevision: number;
   /** −1 before the first compaction. */
   readonly compactRevision: number;
+  /** True while the history cannot be read; `WatchHub.restored` then brings one that can. */
+  readonly isLoading?: boolean;
   readonly answerRoom?: AnswerRoom | undefined;
   /**
    * Changes from revision `from` on, oldest first and whole revisions only; about `limit` of them,

@@ -3,8 +3,9 @@
  * applier, store and watch hub over a fake consensus that applies proposals immediately.
  */
 import { concatBytes, sizeOf, utf8Bytes } from '../../../src/base/bytes.ts';
+import { systemTurns } from '../../../src/base/end-of-turn.ts';
 import { silentLog } from '../../../src/base/log.ts';
-import { seededRandom } from '../../../src/base/random.ts';
+import { seededRandom, systemRandom } from '../../../src/base/random.ts';
 import { type RpcServices, rpcTable } from '../../../src/etcd/api/grpc/rpcs.ts';
 import { PasswordHasher } from '../../../src/etcd/auth/password-hasher.ts';
 import type { Config } from '../../../src/etcd/config/config.ts';
@@ -280,6 +281,8 @@ export class RpcMember {
         compactionDone: async () => {},
         storageWarnings: () => [],
         clock,
+        turns: systemTurns,
+        secretRandom: systemRandom,
         log: silentLog,
         timing: untimed,
         metrics: new EtcdMetrics(),
@@ -301,6 +304,7 @@ export class RpcMember {
       get current() {
         return { ...machine.state, applier: machine.applier };
       },
+      loading: undefined,
       defragment: async () => {
         this.defragmentations += 1;
         if (this.defragmentFailure !== undefined) throw this.defragmentFailure;

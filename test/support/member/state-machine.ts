@@ -5,7 +5,7 @@ import { SimpleTokens } from '../../../src/etcd/auth/simple-token.ts';
 import type { Backend } from '../../../src/etcd/backend/backend.ts';
 import type { LeaseCheckpoints } from '../../../src/etcd/lease/lessor.ts';
 import type { BlockCacheBounds } from '../../../src/etcd/mvcc/block-cache.ts';
-import type { CompactionBatch } from '../../../src/etcd/mvcc/compaction.ts';
+import type { CompactionBatch, CompactionMeter } from '../../../src/etcd/mvcc/compaction.ts';
 import type { ReadBounds } from '../../../src/etcd/mvcc/store.ts';
 import {
   encodeInternalRaftRequest,
@@ -38,6 +38,7 @@ export type StateMachineOptions = {
   readonly answerBytesMax?: number;
   readonly leaseCheckpoints?: LeaseCheckpoints;
   readonly compactionBatch?: CompactionBatch;
+  readonly compactionMeter?: CompactionMeter;
   readonly waitsForDisk?: () => boolean;
 };
 
@@ -73,7 +74,7 @@ export class StateMachine {
 
   #load(backend: Backend): State {
     const { listCache, clock, readBounds, yieldToLoop, leaseCheckpoints } = this.#options;
-    const { compactionBatch, waitsForDisk } = this.#options;
+    const { compactionBatch, compactionMeter, waitsForDisk } = this.#options;
     return loadState(backend, {
       ...stateOptions,
       ...(listCache && { listCache }),
@@ -82,6 +83,7 @@ export class StateMachine {
       ...(yieldToLoop && { yieldToLoop }),
       ...(leaseCheckpoints && { leaseCheckpoints }),
       ...(compactionBatch && { compactionBatch }),
+      ...(compactionMeter && { compactionMeter }),
       ...(waitsForDisk && { waitsForDisk }),
     });
   }

@@ -1,4 +1,5 @@
 import { emptyBytes } from '../../../src/base/bytes.ts';
+import { systemTurns } from '../../../src/base/end-of-turn.ts';
 import { silentLog } from '../../../src/base/log.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import { ConsensusLoop } from '../../../src/etcd/consensus/loop.ts';
@@ -118,7 +119,13 @@ export class LoopMember {
       log: silentLog,
       proposals: this.proposals,
       machine: this.#machine,
-      snapshots: { install: () => Promise.reject(new Error('no snapshots here')), send: () => {} },
+      snapshots: {
+        install: () => Promise.reject(new Error('no snapshots here')),
+        send: () => {},
+        appended: () => {},
+        isBacklogFull: false,
+      },
+      turns: systemTurns,
       owner: {
         members: () => [],
         isLearner: () => false,

@@ -71,8 +71,8 @@ export class RaftLog {
   get applied(): number {
     return this.#applied;
   }
-  get hasPendingSnapshot(): boolean {
-    return this.#pendingSnapshot !== undefined;
+  get pendingSnapshot(): Snapshot | undefined {
+    return this.#pendingSnapshot;
   }
 
   /** The term of the entry at `index`; undefined when it is compacted or not there yet. */

@@ -1,0 +1,82 @@
+import type { Log } from '../../base/log.ts';
+import { plainRandom, type Random, systemRandom } from '../../base/random.ts';
+import { PasswordHasher, type PasswordHasherOptions } from '../auth/password-hasher.ts';
+import { DataDir } from '../bootstrap/data-dir.ts';
+import { checkDataDirKind } from '../bootstrap/data-dir-kind.ts';
+import { isToBeForced } from '../bootstrap/force-once.ts';
+import { takeOverEtcd } from '../bootstrap/takeover.ts';
+import type { Config } from '../config/config.ts';
+import type { DiskLock } from '../io/disk.ts';
+import { HttpPeerTransport, type HttpPeerTransportOptions } from '../peer/http-transport.ts';
+import type { PeerTransport } from '../peer/transport.ts';
+import { type Machine, systemMachine } from '../state/machine.ts';
+import { PageWaits, processPageFacts } from '../state/page-waits.ts';
+import { fileDescriptors } from '../state/state-meter.ts';
+import { readStorageFacts, type StorageFacts } from '../storage/storage-facts.ts';
+import { clientConnectionsMax } from '../transport/connection-limit.ts';
+import type { Passwords } from './auth.ts';
+import type { ClientPorts } from './client-ports.ts';
+import { tryPortsAtFirst } from './listening-trial.ts';
+import { type MemberPortsParts, openClientPorts } from './ports.ts';
+import { type MemberSecurity, openSecurity } from './security.ts';
+
+/**
+ * Everything that a member takes from outside itself. With a simulated one, whole members run in
+ * one process under one seed (test/sim).
+ */
+export type Environment = Machine & {
+  /** For timeouts and samples. */
+  readonly random: Random;
+  /** For tokens, which must not be guessed. */
+  readonly secretRandom: Random;
+  claim(config: Config, log: Log): Promise<Claim>;
+  /** Returns a function that tells whether reads of a store of this size wait for the disk. */
+  diskWaits(storeBytes: () => number): () => boolean;
+  storageFacts(path: string): Promise<StorageFacts>;
+  passwords(options: PasswordHasherOptions): Passwords;
+  peerTransport(options: HttpPeerTransportOptions): PeerTransport;
+  clientPorts(parts: MemberPortsParts): Promise<OpenPorts>;
+};
+
+export type OpenPorts = Pick<ClientPorts, 'listenForProbes' | 'listenForClients' | 'stop'>;
+
+/** A data directory that is locked and in our format, and the means to reach other members. */
+type Claim = {
+  readonly dir: DataDir;
+  readonly lock: DiskLock;
+  readonly security: MemberSecurity;
+  /** True if this start is to force a new cluster; see force-once.ts. */
+  readonly isForced: boolean;
+};
+
+export const systemEnvironment: Environment = {
+  ...systemMachine,
+  random: plainRandom,
+  secretRandom: systemRandom,
+  claim,
+  diskWaits: (storeBytes) => {
+    const waits = new PageWaits(systemMachine.clock, processPageFacts(storeBytes));
+    return () => waits.areFrequent;
+  },
+  storageFacts: readStorageFacts,
+  passwords: (options) => new PasswordHasher(options),
+  peerTransport: (options) => new HttpPeerTransport(options),
+  clientPorts: openClientPorts,
+};
+
+/** Whatever can refuse the start comes before the takeover, which changes etcd's files. */
+async function claim(config: Config, log: Log): Promise<Claim> {
+  const { disk, clock } = systemMachine;
+  clientConnectionsMax(fileDescriptors()?.limit);
+  const dir = new DataDir(config.dataDir, config.walDir);
+  await checkDataDirKind(disk, dir.root, log);
+  await dir.refuseUnfinished(disk);
+  await tryPortsAtFirst(config, dir, disk);
+  const lock = await dir.lock(disk);
+  const security = await openSecurity(config, log);
+  const { electionTimeoutMs, quotaBytes, holdsClusterVersion } = config;
+  const takeover = { dir, disk, clock, log: log.child('takeover') };
+  await takeOverEtcd({ ...takeover, electionTimeoutMs, quotaBytes, holdsClusterVersion });
+  const isForced = await isToBeForced(dir, config.forceNewClusterOnce, log.child('boot'));
+  return { dir, lock, security, isForced };
+}

@@ -1,0 +1,56 @@
+import { statfs } from 'node:fs/promises';
+import { type Clock, systemClock } from '../../base/clock.ts';
+import { systemTurns, type Turns } from '../../base/end-of-turn.ts';
+import type { BucketImport } from '../apply/state-import.ts';
+import type { Backend, CommittingBackend } from '../backend/backend.ts';
+import { LmdbBackend, type LmdbOptions } from '../backend/lmdb-backend.ts';
+import type { FileBackend } from '../backend/replaceable-backend.ts';
+import { type Limits, limits } from '../config/limits.ts';
+import { fillState } from '../db/fill-state.ts';
+import type { Disk } from '../io/disk.ts';
+import { nodeDisk } from '../io/node-disk.ts';
+import { type BboltFile, openBbolt } from '../snap/bbolt-reader.ts';
+
+/** What a member's state takes from the machine that it runs on. */
+export type Machine = {
+  readonly clock: Clock;
+  readonly turns: Turns;
+  readonly disk: Disk;
+  readonly stores: Stores;
+  readonly limits: Limits;
+};
+
+/** The files that do not go through `Disk`, because they are mapped or read synchronously. */
+export interface Stores {
+  /** Opens the store in a folder at its last checkpoint; an empty one if there is none. */
+  open(options: LmdbOptions): Promise<CommittingBackend & FileBackend>;
+  /**
+   * Builds a durable store in a new folder from etcd's buckets, and lets `change` add to it. After
+   * a crash or an abort the folder is useless.
+   */
+  fill(
+    options: LmdbOptions & { readonly signal: AbortSignal },
+    source: BucketImport,
+    change: (backend: Backend) => void,
+  ): Promise<void>;
+  openBbolt(path: string): BboltFile;
+  /** The room left on the volume of this folder. */
+  freeBytes(dir: string): Promise<number>;
+}
+
+export const systemMachine: Machine = {
+  clock: systemClock,
+  turns: systemTurns,
+  disk: nodeDisk,
+  limits,
+  stores: {
+    open: (options) => LmdbBackend.open(options),
+    fill: ({ dir, ...options }, source, change) =>
+      fillState({ ...options, path: dir, step: limits.importStep }, source, change),
+    openBbolt,
+    freeBytes: async (dir) => {
+      const { bavail, bsize } = await statfs(dir);
+      return bavail * bsize;
+    },
+  },
+};

@@ -1,0 +1,115 @@
+import type { Log } from '../../base/log.ts';
+import { memoryShare } from '../../base/memory-share.ts';
+import { Applier } from '../apply/applier.ts';
+import { loadState, type State } from '../apply/state.ts';
+import type { SimpleTokens } from '../auth/simple-token.ts';
+import type { LmdbOptions } from '../backend/lmdb-backend.ts';
+import { ReplaceableBackend } from '../backend/replaceable-backend.ts';
+import { WriteBehindBackend } from '../backend/write-behind.ts';
+import { type DataDir, isOutline } from '../bootstrap/data-dir.ts';
+import type { LeaseCheckpoints } from '../lease/lessor.ts';
+import type { CompactionBatch } from '../mvcc/compaction.ts';
+import type { AnswerRoom } from '../mvcc/read-point.ts';
+import type { StoreObserver } from '../mvcc/store.ts';
+import type { ConfState } from '../proto/generated/raftpb.ts';
+import type { Machine } from './machine.ts';
+import type { StateMeter } from './state-meter.ts';
+
+/** The log position that the state has applied. */
+export type AppliedPosition = {
+  readonly index: number;
+  readonly term: number;
+  readonly confState: ConfState;
+};
+
+export type OpenState = State & {
+  readonly backend: ReplaceableBackend;
+  readonly applier: Applier;
+};
+
+export type StateSettings = Machine & {
+  readonly dir: DataDir;
+  /** False disables syncing, so a power loss can destroy all data. */
+  readonly isSynced?: boolean;
+  readonly log: Log;
+  readonly leaseTtlSecondsMin: number;
+  readonly leaseCheckpoints?: LeaseCheckpoints;
+  readonly compactionBatch?: CompactionBatch;
+  readonly answerRoom?: AnswerRoom | undefined;
+  readonly waitsForDisk?: () => boolean;
+  readonly quotaBytes: number | undefined;
+  readonly learnersMax: number;
+  /** Tokens belong to the process, so they survive when a snapshot replaces the state. */
+  readonly tokens: SimpleTokens;
+  readonly meter?: StateMeter;
+};
+
+/** The list cache may use this fraction of a container's memory: 12 of 192 MiB. */
+const listCacheMemoryShare = 1 / 16;
+
+/** Opens the state in one folder, with an applier for it. */
+export async function openState(
+  settings: StateSettings,
+  path: string,
+  memberId: bigint,
+): Promise<OpenState> {
+  const { disk, log, clock, stores, limits, meter } = settings;
+  const { yieldToLoop } = settings.turns;
+  const open = async (dir: string): Promise<WriteBehindBackend> =>
+    new WriteBehindBackend(await stores.open(storeOptions(settings, dir)), clock, { limits });
+  const backend = await ReplaceableBackend.open(path, { disk, log, open, yieldToLoop, limits });
+  const { listCache } = limits;
+  const state = loadState(backend, {
+    ...settings,
+    ...meter?.stateOptions,
+    yieldToLoop,
+    isLoading: isOutline(path),
+    listCache: { ...listCache, bytesMax: memoryShare(listCache.bytesMax, listCacheMemoryShare) },
+    readBounds: { ...limits.readSlice, answerBytesMax: limits.answerBytesMax },
+    observer: storeObserver(settings),
+  });
+  return withApplier({ ...state, backend }, settings, memberId);
+}
+
+export function withApplier(
+  state: State & { readonly backend: ReplaceableBackend },
+  { quotaBytes, limits, log }: StateSettings,
+  memberId: bigint,
+): OpenState {
+  const changesMax = limits.applyChangesMax;
+  return { ...state, applier: new Applier(state, { memberId, quotaBytes, changesMax, log }) };
+}
+
+export function storeOptions(settings: StateSettings, dir: string): LmdbOptions {
+  const { disk, log, meter, isSynced = true } = settings;
+  return { dir, disk, log, isSynced, commitMeter: meter?.commits };
+}
+
+export function positionOf({ applier, membership }: OpenState): AppliedPosition {
+  return {
+    index: applier.appliedIndex,
+    term: applier.appliedTerm,
+    confState: membership.confState(),
+  };
+}
+
+function storeObserver({ log, meter }: StateSettings): StoreObserver {
+  return {
+    hashed: (seconds) => meter?.hashedHistory(seconds),
+    hashKept: ({ hash, hashRevision, compactRevision }) =>
+      log.info('storing new hash', {
+        hash,
+        revision: hashRevision,
+        'compact-revision': compactRevision,
+      }),
+    swept: (orphans) => {
+      if (orphans === 0) return log.info('checked the store for versions of deleted keys: none');
+      log.warn(
+        'removed versions of deleted keys that an earlier compaction had missed. Backups made ' +
+          'from this member, and members that got a snapshot from it, may hold those keys: see ' +
+          'docs/damaged-data.md',
+        { versions: orphans },
+      );
+    },
+  };
+}

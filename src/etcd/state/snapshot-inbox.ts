@@ -1,0 +1,138 @@
+import { equalBytes } from '../../base/bytes.ts';
+import { humanBytes } from '../../base/human-bytes.ts';
+import type { DataDir } from '../bootstrap/data-dir.ts';
+import { finishedCompactKey } from '../mvcc/compaction.ts';
+import { parseEtcdRevisionKey } from '../mvcc/revision.ts';
+import type { BboltFile } from '../snap/bbolt-reader.ts';
+import { writeChunks } from '../snap/snapshot-file.ts';
+import type { Machine } from './machine.ts';
+import type { StateMeter } from './state-meter.ts';
+import { estimateStoreBytes } from './store-size.ts';
+
+type InboxOptions = Machine & { readonly dir: DataDir; readonly meter?: StateMeter };
+
+/** The free room that a refused snapshot needed, and until when the next is taken to need it. */
+type Shortage = { readonly neededBytes: number; readonly untilMs: number };
+
+/**
+ * Stores the databases that a leader sends. It keeps only one that is whole and that the volume has
+ * room to load, because a member that has acknowledged a snapshot cannot go back.
+ */
+export class SnapshotInbox {
+  readonly #options: InboxOptions;
+  #shortage: Shortage | undefined;
+
+  constructor(options: InboxOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Resolves when the database is durable and checked; otherwise it leaves no file. The present
+   * state's `stateBytes` count as room for the load, because that state is removed first.
+   */
+  async store(
+    index: number,
+    chunks: AsyncIterable<Uint8Array>,
+    stateBytes: number,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { dir, disk, stores, clock, meter, limits } = this.#options;
+    const path = dir.receivedDatabase(index);
+    const freeBytes = await stores.freeBytes(dir.snap);
+    // The leader tries again and again, and need not send all of it to be refused.
+    const shortage = this.#shortage;
+    if (shortage && clock.monotonicMs() < shortage.untilMs && freeBytes < shortage.neededBytes) {
+      throw this.#noRoom(shortage.neededBytes, freeBytes);
+    }
+    const fitting = this.#whileRoom(chunks, signal);
+    if (meter === undefined) await writeChunks(disk, path, fitting);
+    else await meter.received((syncing) => writeChunks(disk, path, fitting, syncing));
+    try {
+      const { fileBytes, storeBytes } = await this.#measure(path, signal);
+      const leftBytes = await stores.freeBytes(dir.snap);
+      const neededBytes = storeBytes - stateBytes + limits.snapshotRoom.spareBytes;
+      if (leftBytes < neededBytes) {
+        throw this.#refuse(fileBytes + neededBytes, fileBytes + leftBytes);
+      }
+    } catch (error) {
+      await disk.remove(path);
+      throw error;
+    }
+  }
+
+  /** A sender does not announce the size, so the room is checked as the bytes come. */
+  async *#whileRoom(
+    chunks: AsyncIterable<Uint8Array>,
+    signal: AbortSignal,
+  ): AsyncGenerator<Uint8Array> {
+    const { dir, stores, limits } = this.#options;
+    const { spareBytes, stepBytes } = limits.snapshotRoom;
+    let writtenBytes = 0;
+    let checkedBytes = 0;
+    for await (const chunk of untilAborted(chunks, signal)) {
+      if (writtenBytes + chunk.length > checkedBytes) {
+        const leftBytes = await stores.freeBytes(dir.snap);
+        const neededBytes = chunk.length + spareBytes;
+        if (leftBytes < neededBytes) {
+          throw this.#refuse(writtenBytes + neededBytes, writtenBytes + leftBytes);
+        }
+        checkedBytes = writtenBytes + stepBytes;
+      }
+      writtenBytes += chunk.length;
+      yield chunk;
+    }
+  }
+
+  async #measure(
+    path: string,
+    signal: AbortSignal,
+  ): Promise<{ fileBytes: number; storeBytes: number }> {
+    const { stores, turns } = this.#options;
+    const file = stores.openBbolt(path);
+    try {
+      const storeBytes = await estimateStoreBytes(file, compactRevisionOf(file), async () => {
+        await turns.yieldToLoop();
+        signal.throwIfAborted();
+      });
+      return { fileBytes: file.sizeBytes, storeBytes };
+    } finally {
+      file.close();
+    }
+  }
+
+  #refuse(neededBytes: number, freeBytes: number): Error {
+    const { clock, limits } = this.#options;
+    this.#shortage = { neededBytes, untilMs: clock.monotonicMs() + limits.snapshotRoom.refusedMs };
+    return this.#noRoom(neededBytes, freeBytes);
+  }
+
+  #noRoom(neededBytes: number, freeBytes: number): Error {
+    return new Error(
+      `the leader's snapshot needs at least ${humanBytes(neededBytes)} on the volume of ` +
+        `${this.#options.dir.root}, and ${humanBytes(freeBytes)} are free: enlarge the volume, ` +
+        'or compact the cluster',
+    );
+  }
+}
+
+function compactRevisionOf(file: BboltFile): number {
+  for (const [key, value] of file.entries('meta')) {
+    if (equalBytes(key, finishedCompactKey)) return parseEtcdRevisionKey(value).main;
+  }
+  return -1;
+}
+
+/** Throws as soon as the signal aborts, also while the sender is silent. */
+async function* untilAborted<T>(items: AsyncIterable<T>, signal: AbortSignal): AsyncGenerator<T> {
+  const iterator = items[Symbol.asyncIterator]();
+  for (;;) {
+    signal.throwIfAborted();
+    const next = Promise.withResolvers<IteratorResult<T>>();
+    const abort = (): void => next.reject(signal.reason);
+    signal.addEventListener('abort', abort);
+    iterator.next().then(next.resolve, next.reject);
+    const step = await next.promise.finally(() => signal.removeEventListener('abort', abort));
+    if (step.done === true) return;
+    yield step.value;
+  }
+}

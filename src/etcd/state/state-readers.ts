@@ -1,0 +1,176 @@
+import type { Clock } from '../../base/clock.ts';
+import { Pace } from '../../base/pace.ts';
+import { exportWithCursors } from '../apply/state-transfer.ts';
+import { limits } from '../config/limits.ts';
+import { EtcdError } from '../errors.ts';
+import type { SnapshotDatabase } from '../peer/transport.ts';
+import { planBboltInTurns, streamBbolt } from '../snap/bbolt-writer.ts';
+import { hashBucketsInTurns } from '../snap/bucket-hash.ts';
+import { encodeStoreV2 } from '../snap/store-v2.ts';
+import {
+  type AppliedPosition,
+  type OpenState,
+  positionOf,
+  type StateSettings,
+} from './open-state.ts';
+
+/** This member's whole state as of `position`, about to be streamed as a bbolt file. */
+export type OpenedDatabase = SnapshotDatabase & {
+  readonly position: AppliedPosition;
+  /** The membership in etcd's older form: members up to 3.6 read it. */
+  readonly storeV2: Uint8Array;
+};
+
+type Reader = { readonly close: (reason?: Error) => void; readonly assertOpen: () => void };
+
+const ROOM_CHECK_MS = 1_000;
+
+/**
+ * Snapshots and hashes of a whole state. Each reads from a pin, so writes and compactions go on.
+ * The store cannot reuse pages meanwhile and grows, so a reader is cut off before the volume fills.
+ */
+export class StateReaders {
+  readonly #settings: StateSettings;
+  readonly #readers = new Set<Reader>();
+
+  constructor(settings: StateSettings) {
+    this.#settings = settings;
+  }
+
+  /**
+   * A client's stream is paced to favour writes. A member's is not, because it must outrun the
+   * growing log.
+   */
+  async openDatabase(state: OpenState, reader: 'member' | 'client'): Promise<OpenedDatabase> {
+    const { backend, membership } = state;
+    const { clock, turns, meter } = this.#settings;
+    const position = positionOf(state);
+    const storeV2 = encodeStoreV2(
+      membership.members(),
+      membership.removedIds(),
+      membership.clusterVersion,
+    );
+    const pin = backend.pin();
+    const sent = meter?.snapshotStarted();
+    const { close, assertOpen } = this.#begin(state, () => {
+      pin.close();
+      sent?.();
+    });
+    try {
+      const source = await exportWithCursors(pin);
+      assertOpen();
+      const turn = reader === 'client' ? this.#turnsBetweenWrites(state) : turns.yieldToLoop;
+      const { nextTurn, isLate } = shortTurns(clock, async () => {
+        await turn();
+        assertOpen();
+      });
+      const plan = await planBboltInTurns(source, nextTurn, isLate);
+      const chunks = inTurns(streamBbolt(source, plan, isLate), nextTurn, assertOpen);
+      return { position, storeV2, sizeBytes: plan.sizeBytes, chunks, close: () => close() };
+    } catch (error) {
+      close();
+      throw error;
+    }
+  }
+
+  async hash(state: OpenState, signal?: AbortSignal): Promise<{ hash: number; revision: number }> {
+    const { clock, turns, meter } = this.#settings;
+    const startMs = clock.monotonicMs();
+    const revision = state.store.currentRevision;
+    const pin = state.backend.pin();
+    const { close, assertOpen } = this.#begin(state, () => pin.close());
+    try {
+      const { nextTurn, isLate } = shortTurns(clock, async () => {
+        await turns.yieldToLoop();
+        assertOpen();
+        if (signal?.aborted === true) throw new EtcdError('Canceled');
+      });
+      const source = await exportWithCursors(pin);
+      assertOpen();
+      const hash = await hashBucketsInTurns(source, nextTurn, isLate);
+      meter?.hashedWhole((clock.monotonicMs() - startMs) / 1_000);
+      return { hash, revision };
+    } finally {
+      close();
+    }
+  }
+
+  /** Each reader fails at its next step. */
+  closeAll(): void {
+    for (const reader of [...this.#readers]) reader.close();
+  }
+
+  /** Yields to the event loop after every step and, while clients write, rests after each slice. */
+  #turnsBetweenWrites({ store }: OpenState): () => Promise<void> {
+    const { clock } = this.#settings;
+    const { yieldToLoop } = this.#settings.turns;
+    const writes = (): number => store.currentRevision;
+    const { sliceMs, ...rests } = limits.snapshotPace;
+    const pace = new Pace({ clock, yieldToLoop, writes, ...rests });
+    let restedMs = clock.monotonicMs();
+    return async () => {
+      if (clock.monotonicMs() - restedMs < sliceMs) return await yieldToLoop();
+      await pace.rest();
+      restedMs = clock.monotonicMs();
+    };
+  }
+
+  /** `release` runs once: when the reader is done, or earlier when it is cut off. */
+  #begin({ backend }: OpenState, release: () => void): Reader {
+    const { clock, stores, dir, log } = this.#settings;
+    const beganBytes = backend.sizeBytes();
+    let ended: Error | undefined;
+    const checkRoom = async (): Promise<void> => {
+      const grownBytes = backend.sizeBytes() - beganBytes;
+      const freeBytes = await stores.freeBytes(dir.state);
+      if (ended !== undefined || grownBytes <= freeBytes) return;
+      const message = 'ended a snapshot that was read too slowly for the room on the volume';
+      log.warn(message, { 'grown-bytes': grownBytes, 'free-bytes': freeBytes });
+      reader.close(new Error(message));
+    };
+    // A volume that cannot be asked says so at the next write.
+    const stopChecks = clock.every(ROOM_CHECK_MS, () => void checkRoom().catch(() => {}));
+    const reader: Reader = {
+      close: (reason = new Error('the state that was being read has been replaced or closed')) => {
+        if (ended !== undefined) return;
+        ended = reason;
+        this.#readers.delete(reader);
+        stopChecks();
+        release();
+      },
+      assertOpen: () => {
+        if (ended !== undefined) throw ended;
+      },
+    };
+    this.#readers.add(reader);
+    return reader;
+  }
+}
+
+/** `isLate` is true once the work since the last `nextTurn` has taken too long. */
+function shortTurns(
+  clock: Clock,
+  turn: () => Promise<void>,
+): { nextTurn: () => Promise<void>; isLate: () => boolean } {
+  let beganMs = clock.monotonicMs();
+  return {
+    nextTurn: async () => {
+      await turn();
+      beganMs = clock.monotonicMs();
+    },
+    isLate: () => clock.monotonicMs() - beganMs > limits.bboltTurnMs,
+  };
+}
+
+async function* inTurns(
+  chunks: Iterable<Uint8Array>,
+  nextTurn: () => Promise<void>,
+  assertOpen: () => void,
+): AsyncGenerator<Uint8Array> {
+  assertOpen();
+  for (const chunk of chunks) {
+    yield chunk;
+    await nextTurn();
+    assertOpen();
+  }
+}

@@ -1,0 +1,79 @@
+import { type BucketImport, placedEntries } from '../apply/state-import.ts';
+import { sameBuckets } from '../apply/state-transfer.ts';
+import {
+  bodyBytes,
+  nodeBytesMax,
+  nodeHeadBytes,
+  overflowPagesFor,
+  overflowRefBytes,
+} from '../backend/lmdb-page.ts';
+import { pageBytes } from '../backend/prepare-file.ts';
+import { limits } from '../config/limits.ts';
+import { KeyValuePlaces } from '../mvcc/key-value.ts';
+import { historyKeyBytes, parseEtcdRevisionKey } from '../mvcc/revision.ts';
+
+/** Typical sizes: a history record's pointers to older versions, and a key's index record. */
+const pointerBytes = 8;
+const indexRecordBytes = 14;
+const leaseIdBytes = 8;
+/** Leaves of all tables but the history keep an eighth free; branch pages add a few percent. */
+const leafFill = 7 / 8;
+const branchFactor = 1.02;
+
+/**
+ * Reads all of a database, which throws if it is damaged, and estimates the size of a store made
+ * from it. The database's own size says little: the store has an index, and gives a value of more
+ * than half a page whole pages. `pause` is called after each step.
+ */
+export async function estimateStoreBytes(
+  source: BucketImport,
+  compactRevision: number,
+  pause: () => Promise<void>,
+): Promise<number> {
+  const history = new Pages();
+  const others = new Pages();
+  const found = new KeyValuePlaces();
+  let stepBytes = 0;
+  for (const bucket of ['key', ...sameBuckets]) {
+    for (const entry = placedEntries(source, bucket); entry.next(); ) {
+      const { bytes, keyStart, valueStart, end } = entry;
+      if (bucket === 'key') {
+        history.add(historyKeyBytes, pointerBytes + end - valueStart);
+        found.read(bytes, valueStart, end);
+        const keyBytes = found.keyEnd - found.keyStart;
+        const { main } = parseEtcdRevisionKey(bytes, keyStart, valueStart);
+        // A key is counted at its first version that the database has.
+        if (found.version === 1 || main <= compactRevision) {
+          others.add(keyBytes, indexRecordBytes);
+          if (found.lease !== 0n) others.add(leaseIdBytes + keyBytes, 0);
+        }
+      } else {
+        others.add(valueStart - keyStart, end - valueStart);
+      }
+      stepBytes += end - keyStart;
+      if (stepBytes < limits.bulkLoadStep.bytes) continue;
+      stepBytes = 0;
+      await pause();
+    }
+  }
+  return Math.ceil((history.count + others.count / leafFill) * branchFactor) * pageBytes;
+}
+
+/** Counts the pages that lmdb needs for entries added in order. */
+class Pages {
+  count = 0;
+  #roomBytes = 0;
+
+  add(keyBytes: number, valueBytes: number): void {
+    const isBig = nodeHeadBytes + keyBytes + valueBytes > nodeBytesMax;
+    if (isBig) this.count += overflowPagesFor(valueBytes);
+    const nodeBytes = nodeHeadBytes + keyBytes + (isBig ? overflowRefBytes : valueBytes);
+    // A node is aligned to two bytes, and has a pointer of two.
+    const takenBytes = nodeBytes + (nodeBytes % 2) + 2;
+    if (takenBytes > this.#roomBytes) {
+      this.count += 1;
+      this.#roomBytes = bodyBytes;
+    }
+    this.#roomBytes -= takenBytes;
+  }
+}
