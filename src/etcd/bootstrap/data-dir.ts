@@ -1,4 +1,4 @@
-import { basename, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import type { Disk, DiskLock } from '../io/disk.ts';
 
 /**
@@ -52,7 +52,21 @@ export class DataDir {
   /** Takes the lock that a member holds while it runs. */
   async lock(disk: Disk): Promise<DiskLock> {
     await disk.makeDir(join(this.root, 'member'));
+    if (!(await this.hasState(disk))) await this.#syncAncestors(disk);
     return await disk.lock(join(this.root, 'member', 'lock'));
+  }
+
+  /**
+   * A first start may have made any of the folders above, and a power loss would take all data with
+   * one of them. A folder that cannot be synced, as one of another user, was not made by a member.
+   */
+  async #syncAncestors(disk: Disk): Promise<void> {
+    await disk.makeDir(dirname(this.wal));
+    const folders = new Set<string>();
+    for (const path of [this.root, this.wal]) {
+      for (let dir = dirname(path); !folders.has(dir); dir = dirname(dir)) folders.add(dir);
+    }
+    for (const dir of folders) await disk.syncDir(dir).catch(() => {});
   }
 
   /** Throws if a restore or import is unfinished: its data is not valid yet. */

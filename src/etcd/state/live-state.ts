@@ -46,7 +46,8 @@ export class LiveState {
   static async open(settings: StateSettings): Promise<LiveState> {
     const { dir, disk } = settings;
     const path = await dir.currentState(disk);
-    await disk.makeDir(dir.snap);
+    // The first state's folder is made here, so that its name is synced with the others.
+    for (const folder of [dir.snap, path]) await disk.makeDir(folder);
     await dir.removeLeftovers(disk, path);
     return new LiveState(settings, await openState(settings, path, 0n));
   }
