@@ -28,8 +28,12 @@ async function hintFrom(t: TestContext, scheme: string, security: ServerCredenti
       error === null ? resolve(bound) : reject(error),
     );
   });
+  return await hintFor(t, `${scheme}://127.0.0.1:${port}`);
+}
+
+async function hintFor(t: TestContext, endpoint: string) {
   const connection = new Connection({
-    endpoints: [`${scheme}://127.0.0.1:${port}`],
+    endpoints: [endpoint],
     tls: undefined,
     login: undefined,
     token: undefined,
@@ -57,6 +61,12 @@ test('a TLS client of a plaintext member is told to drop TLS', async (t) => {
   // Some servers close the connection without a TLS alert.
   const cause = 'Client network socket disconnected before secure TLS connection was established';
   assert.equal(withAdvice(cause), cause + toDo);
+});
+
+test('a name that does not resolve is named', async (t) => {
+  // No name server is asked for a name that is too long.
+  const name = 'x'.repeat(64);
+  assert.equal(await hintFor(t, `${name}:2379`), `lookup ${name}: no such host`);
 });
 
 test('an unknown CA produces a hint about --cacert', async (t) => {

@@ -168,6 +168,7 @@ export const longSuites: readonly Suite[] = [
     tools: withPeers,
   },
   { name: 'ctl', files: ['test/against-etcd/etcdctl/{ctl,check}.test.ts'], tools: withPeers },
+  { name: 'certificates', files: ['test/against-etcd/certificates/*.test.ts'], tools: withPeers },
   { name: 'clients', files: ['test/clients/*.test.ts'], tools: withPeers },
   { name: 'interop', files: ['test/clients/interop/*.test.ts'], tools: ['bundle', 'h2load'] },
   { name: 'h2spec', files: ['test/clients/h2spec/*.test.ts'], tools: ['peers'] },

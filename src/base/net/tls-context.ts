@@ -41,8 +41,12 @@ export type ExpectedServer = {
 /** The other side's certificate, and those that came with it. */
 export type Shown = readonly [own: Certificate, ...others: Certificate[]];
 
-/** Go's defaults, the post-quantum key exchanges first. */
-const keyExchanges = 'X25519MLKEM768:SecP256r1MLKEM768:SecP384r1MLKEM1024:X25519:P-256:P-384:P-521';
+/** Go's defaults. The post-quantum key exchanges need OpenSSL 3.5, which Node.js 22.13 lacks. */
+const hasPostQuantum = !/^(?:[012]|3\.[0-4])\./.test(process.versions.openssl);
+const keyExchanges = [
+  ...(hasPostQuantum ? ['X25519MLKEM768', 'SecP256r1MLKEM768', 'SecP384r1MLKEM1024'] : []),
+  ...['X25519', 'P-256', 'P-384', 'P-521'],
+].join(':');
 const usualSuites = ['ECDHE+AESGCM', 'ECDHE+CHACHA20', 'ECDHE+AES+SHA1'];
 const handshakeSignatures = [
   ...['rsa_pss_rsae_sha256', 'ecdsa_secp256r1_sha256', 'ed25519'],

@@ -59,7 +59,7 @@ export class JwtTokens {
     if (known === undefined) return this.#verify(token, nowMs);
     if (known.expiresMs > nowMs) return known.info;
     this.#verified.delete(token);
-    throw new EtcdError('InvalidAuthToken');
+    throw invalid('token is expired');
   }
 
   async #verify(token: string, nowMs: number): Promise<AuthInfo> {
@@ -70,13 +70,13 @@ export class JwtTokens {
       claims = (await jwtVerify(token, this.#keys.verify, options)).payload;
     } catch (error) {
       if (error instanceof errors.JOSEError || error instanceof TypeError) {
-        throw new EtcdError('InvalidAuthToken');
+        throw invalid(error instanceof errors.JWTExpired ? 'token is expired' : error.message);
       }
       throw error;
     }
     const { username, revision, exp } = claims;
     if (typeof username !== 'string' || typeof revision !== 'number') {
-      throw new EtcdError('InvalidAuthToken');
+      throw invalid('the claim username or revision is missing');
     }
     const info = { username, revision: Math.trunc(revision) };
     if (typeof exp === 'number') this.#remember(token, info, exp * 1_000);
@@ -129,4 +129,9 @@ function assertFits(key: KeyObject, signMethod: string): void {
         ? type === 'ec' && details?.namedCurve === curves[signMethod]
         : type === 'rsa';
   if (!fits) throw new Error(`auth: the key is not suitable for ${signMethod}`);
+}
+
+/** The cause is for the log; the client is not told. */
+function invalid(cause: string): EtcdError {
+  return Object.assign(new EtcdError('InvalidAuthToken'), { cause });
 }

@@ -1,3 +1,5 @@
+import { createPublicKey } from 'node:crypto';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { systemClock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
@@ -5,6 +7,7 @@ import { systemRandom } from '../../base/random.ts';
 import { issueCertificate } from '../../base/x509/issue-certificate.ts';
 import { DataDir } from '../bootstrap/data-dir.ts';
 import { hasEtcdDatabase } from '../bootstrap/etcd-database.ts';
+import type { TokenSettings } from '../config/auth-settings.ts';
 import type { Config } from '../config/config.ts';
 import type { TlsSettings } from '../config/tls-settings.ts';
 import { isSecured, type MemberUrl, peerAddress } from '../config/urls.ts';
@@ -70,7 +73,21 @@ function differencesFromEtcd(config: Config): readonly string[] {
     proxy &&
     `members are dialed without the proxy ${proxy.scheme}://${proxy.host}: ` +
       `name an http:// proxy, or add ${proxy.to.host} to NO_PROXY`;
-  return [...ports, unusedProxy].filter((one) => typeof one === 'string');
+  return [...ports, unusedProxy, shortTokenKey(config.auth.token)].filter(
+    (one) => typeof one === 'string',
+  );
+}
+
+/** `openAuth` reports a key that cannot be read at all. */
+function shortTokenKey(token: TokenSettings): string | undefined {
+  if (token.kind !== 'jwt' || !/^[RP]S/.test(token.signMethod)) return undefined;
+  try {
+    const key = createPublicKey(readFileSync(token.privateKeyFile || token.publicKeyFile));
+    if ((key.asymmetricKeyDetails?.modulusLength ?? Infinity) >= 2048) return undefined;
+    return 'logins fail with the key of --auth-token: use an RSA key of at least 2048 bits';
+  } catch {
+    return undefined;
+  }
 }
 
 /** etcd silently skips these checks and admits every caller. Here they hold. */

@@ -36,6 +36,7 @@ import { SpaceGuard } from '../service/space-guard.ts';
 import { WatchService } from '../service/watch.ts';
 import type { LiveState } from '../state/live-state.ts';
 import type { StorageWarning } from '../storage/storage-warnings.ts';
+import { SampledLog } from '../timing/sampled-log.ts';
 import { pageTiming, type RequestTiming } from '../timing/timing.ts';
 import { WatchHub } from '../watch/watch-hub.ts';
 import type { MemberAuth } from './auth.ts';
@@ -183,6 +184,7 @@ function createAccess(parts: ServiceParts): Access {
     appliedIndex: () => state.current.applier.appliedIndex,
     clock,
     requestTimeoutMs: requestTimeoutMs(config),
+    log: new SampledLog(parts.log.child('auth'), clock),
   });
 }
 
@@ -197,6 +199,7 @@ function createAuthService(parts: ServiceParts, access: Access): AuthService {
     passwords,
     random: parts.secretRandom,
     clock,
+    log: new SampledLog(parts.log.child('auth'), clock),
   });
 }
 

@@ -1,6 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
+import type { RefusalLog } from '../transport/tls/refusal-log.ts';
 import type { StreamKind } from './peer-link.ts';
 import type { PeerAddress, PeerHandlers, PeerIdentity, PeerMetrics } from './transport.ts';
 
@@ -11,6 +12,8 @@ export type PeerEndpointContext = {
   readonly metrics: PeerMetrics;
   readonly clock: Clock;
   readonly log: Log;
+  /** Members keep retrying, so each refusal is logged only now and then. */
+  readonly refusals: RefusalLog;
   isRemoved(id: bigint): boolean;
   isPeer(id: bigint): boolean;
   /** Takes the stream over for our messages to that peer. */

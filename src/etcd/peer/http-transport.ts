@@ -14,6 +14,7 @@ import { type Message, MessageType } from '../proto/generated/raftpb.ts';
 import { formatId } from '../proto/ids.ts';
 import { handOverByFirstByte } from '../transport/first-byte.ts';
 import { type ListenAddress, listenOn } from '../transport/listen.ts';
+import { RefusalLog } from '../transport/tls/refusal-log.ts';
 import { TlsAcceptor } from '../transport/tls/tls-acceptor.ts';
 import { EntryFrames } from './append-stream.ts';
 import type { PeerEndpointContext } from './endpoint.ts';
@@ -252,6 +253,7 @@ export class HttpPeerTransport implements PeerTransport {
       metrics,
       clock,
       log,
+      refusals: new RefusalLog(log, clock),
       isRemoved: (id) => this.#removed(id),
       isPeer: (id) => this.#peers.has(id),
       attach: (from, kind, response) => this.#peers.get(from)?.attach(kind, response),

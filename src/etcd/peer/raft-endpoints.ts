@@ -89,15 +89,15 @@ export function serveStream(
   response.setHeader('X-Server-Version', identity.serverVersion);
   response.setHeader('X-Etcd-Cluster-Id', formatId(identity.clusterId));
   const incompatibility = findIncompatibility(request.headers, identity);
-  if (incompatibility !== undefined) return answerError(response, 412, incompatibility);
+  if (incompatibility !== undefined) return refuse(request, response, context, incompatibility);
   const parts = /^\/raft\/stream\/(message|msgapp)\/([^/]*)$/.exec(path);
   if (parts === null) return answerError(response, 404, 'invalid path');
   const from = maybeParseId(parts[2] as string);
   if (from === undefined) return answerError(response, 404, 'invalid from');
-  if (context.isRemoved(from)) return answerError(response, 410, 'removed member');
+  if (context.isRemoved(from)) return refuse(request, response, context, 'removed member');
   if (!context.isPeer(from)) return refuseUnknown(from, request, response, context);
   if (header(request.headers, 'x-raft-to') !== formatId(identity.memberId)) {
-    return answerError(response, 412, 'to field mismatch');
+    return refuse(request, response, context, 'to field mismatch');
   }
   response.writeHead(200);
   response.flushHeaders();
@@ -113,7 +113,35 @@ function refuseUnknown(
 ): void {
   const urls = header(request.headers, 'x-peerurls');
   if (urls !== '') context.addRemote({ id: from, peerUrls: urls.split(',') });
-  answerError(response, 404, 'error sender not found');
+  refuse(request, response, context, 'error sender not found');
+}
+
+/** The answer's text, with its status and etcd's line in the log. */
+const refusals = {
+  'incompatible version': [412, 'failed version compatibility check'],
+  'cluster ID mismatch': [412, 'request cluster ID mismatch'],
+  'first revision mismatch': [412, 'request first revision mismatch'],
+  'to field mismatch': [412, 'ignored streaming request; ID mismatch'],
+  'removed member': [410, 'rejected stream from remote peer because it was removed'],
+  'error sender not found': [404, 'failed to find remote peer in cluster'],
+} as const;
+
+function refuse(
+  { headers }: IncomingMessage,
+  response: ServerResponse,
+  context: PeerEndpointContext,
+  reason: keyof typeof refusals,
+): void {
+  const [status, message] = refusals[reason];
+  const from = header(headers, 'x-server-from');
+  context.refusals.tell(message, from, reason, {
+    'local-member-id': formatId(context.identity.memberId),
+    'local-member-cluster-id': formatId(context.identity.clusterId),
+    'remote-peer-id-from': from,
+    'remote-peer-cluster-id': header(headers, 'x-etcd-cluster-id'),
+    'remote-peer-server-version': header(headers, 'x-server-version'),
+  });
+  answerError(response, status, reason);
 }
 
 /** Checks method, version and cluster in Go's order, and remembers the sender. */
@@ -129,7 +157,7 @@ function admit(
   response.setHeader('X-Etcd-Cluster-Id', formatId(context.identity.clusterId));
   const incompatibility = findIncompatibility(request.headers, context.identity);
   if (incompatibility !== undefined) {
-    answerError(response, 412, incompatibility);
+    refuse(request, response, context, incompatibility);
     return false;
   }
   const sender = readSender(request.headers);

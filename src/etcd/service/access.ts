@@ -1,4 +1,6 @@
+import { createHash } from 'node:crypto';
 import type { Clock } from '../../base/clock.ts';
+import type { LogFields } from '../../base/log.ts';
 import { type AuthInfo, anonymous, rootName } from '../auth/auth-info.ts';
 import type { AuthStore } from '../auth/auth-store.ts';
 import type { JwtTokens } from '../auth/jwt-token.ts';
@@ -7,7 +9,7 @@ import { type SimpleTokens, simpleTokenIndex } from '../auth/simple-token.ts';
 import { limits } from '../config/limits.ts';
 import { type Caller, type Cancelable, promised } from '../consensus/caller.ts';
 import type { Answer, Consensus, DecodedRequest } from '../consensus/consensus.ts';
-import { EtcdError } from '../errors.ts';
+import { EtcdError, isEtcdError } from '../errors.ts';
 import type { InternalRaftRequestInit } from '../proto/generated/etcdserverpb.ts';
 
 /**
@@ -30,6 +32,12 @@ export type Tokens =
   /** An empty `--auth-token` disables login. */
   | { readonly kind: 'none' };
 
+/** A log that samples its lines, because any stranger can cause them. */
+export type RefusalLines = Record<
+  'info' | 'warn',
+  (message: string, fields: () => LogFields) => void
+>;
+
 export type AccessOptions = {
   readonly consensus: Consensus;
   /** Returns the current users and roles; a snapshot from the leader replaces them. */
@@ -39,6 +47,7 @@ export type AccessOptions = {
   readonly appliedIndex: () => number;
   readonly clock: Clock;
   readonly requestTimeoutMs: number;
+  readonly log: RefusalLines;
 };
 
 type Identified = AuthInfo | undefined;
@@ -76,6 +85,27 @@ export class Access {
     if (!this.isEnabled) return undefined;
     const token = tokenOf(call);
     if (token === undefined) return this.#bySubject(call);
+    try {
+      const info = this.#byToken(token, call);
+      return info instanceof Promise ? info.catch((error) => this.#refuse(token, error)) : info;
+    } catch (error) {
+      return this.#refuse(token, error);
+    }
+  }
+
+  /** Logs a digest of the token, never the token: it may be valid on another member. */
+  #refuse(token: string, error: unknown): never {
+    if (!isEtcdError(error, 'InvalidAuthToken')) throw error;
+    const { log } = this.#options;
+    const { cause } = error as Error;
+    if (cause !== undefined) log.warn('failed to parse a JWT token', () => ({ error: cause }));
+    log.warn('invalid auth token', () => ({
+      'token-fingerprint': createHash('sha256').update(token).digest('hex').slice(0, 12),
+    }));
+    throw error;
+  }
+
+  #byToken(token: string, call: ServiceCall): AuthInfo | Promise<AuthInfo> {
     const { tokens } = this.#options;
     switch (tokens.kind) {
       case 'simple':
@@ -148,15 +178,33 @@ export class Access {
     info.then(readAs).catch((error: unknown) => caller.failed(error));
   }
 
+  /** Logs the two causes for which every check will fail. The applier logs those of writes. */
   #askingAs(info: AuthInfo): Asking {
-    return { auth: this.#options.auth(), info, attachedKeys: this.#options.attachedKeys };
+    const { log, attachedKeys } = this.#options;
+    const auth = this.#options.auth();
+    const { username, revision } = info;
+    if (revision !== 0 && revision < auth.revision) {
+      log.warn('request auth revision is less than current node auth revision', () => ({
+        'current node auth revision': auth.revision,
+        'request auth revision': revision,
+        'user-name': username,
+      }));
+    } else if (revision !== 0 && auth.user(username) === undefined) {
+      log.warn('cannot find a user for permission check', () => ({ 'user-name': username }));
+    }
+    return { auth, info, attachedKeys };
   }
 
   /** Identifies by certificate, except behind a gateway, whose certificate is not its clients'. */
   #bySubject(call: ServiceCall): Identified {
     const { viaGateway, certificateSubject } = call;
     if (certificateSubject === undefined || viaGateway) return undefined;
-    if (gatewayMarks.some((mark) => call.metadata(mark) !== undefined)) return undefined;
+    if (gatewayMarks.some((mark) => call.metadata(mark) !== undefined)) {
+      this.#options.log.warn('ignoring common name in gRPC-gateway proxy request', () => ({
+        'common-name': certificateSubject,
+      }));
+      return undefined;
+    }
     return { username: certificateSubject, revision: this.#options.auth().revision };
   }
 

@@ -12,7 +12,7 @@ import {
   type AuthUserChangePasswordRequest,
   encodeAuthenticateResponse,
 } from '../proto/generated/etcdserverpb.ts';
-import type { Access, ServiceCall, Tokens } from './access.ts';
+import type { Access, RefusalLines, ServiceCall, Tokens } from './access.ts';
 
 export type AuthServiceOptions = {
   readonly consensus: Consensus;
@@ -22,7 +22,11 @@ export type AuthServiceOptions = {
   readonly passwords: Pick<PasswordHasher, 'hash' | 'matches'>;
   readonly random: Random;
   readonly clock: Clock;
+  readonly log: RefusalLines;
 };
+
+/** A stranger chooses the name, and may send megabytes. */
+const loggedNameLengthMax = 256;
 
 /** The Auth methods that handle passwords. The others are proposed unchanged by the RPC table. */
 export class AuthService {
@@ -80,11 +84,19 @@ export class AuthService {
     const auth = this.#options.auth();
     if (!auth.isEnabled) throw new EtcdError('AuthNotEnabled');
     const user = auth.user(name);
-    if (user === undefined) throw new EtcdError('AuthFailed');
-    if (user.options?.noPassword === true) throw new EtcdError('NoPasswordUser');
+    const { log } = this.#options;
+    const refusal = (why: 'AuthFailed' | 'NoPasswordUser'): EtcdError => {
+      const error = new EtcdError(why);
+      const shown = name.slice(0, loggedNameLengthMax);
+      log.warn('invalid authentication was requested', () => ({ user: shown, error }));
+      return error;
+    };
+    if (user === undefined) throw refusal('AuthFailed');
+    if (user.options?.noPassword === true) throw refusal('NoPasswordUser');
     const { revision } = auth;
     if (!(await this.#options.passwords.matches(password, user.password))) {
-      throw new EtcdError('AuthFailed');
+      log.info('invalid password', () => ({ 'user-name': name }));
+      throw refusal('AuthFailed');
     }
     return revision;
   }

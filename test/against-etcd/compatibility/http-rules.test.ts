@@ -51,6 +51,10 @@ test('origins and hosts that are not on the list get what etcd gives them', {
     '--host-whitelist=good.example,localhost',
   ];
   await withTwins(async ({ etcd, ours }) => {
+    const large = { host: 'localhost', cookie: 'x'.repeat(500_000) };
+    for (const twin of [etcd, ours]) {
+      assert.equal(((await ask(portOf(twin), '/version', large)) as Seen).status, 200);
+    }
     for (const [host, origin, method] of [
       ['good.example', 'http://b.example:81', 'GET'],
       ['good.example:99', 'http://c.example:1', 'GET'],

@@ -11,8 +11,14 @@ export class DnsServer implements AsyncDisposable {
   readonly #socket: Socket;
   readonly address: string;
 
-  static async start(records: Readonly<Record<string, readonly SrvTarget[]>>): Promise<DnsServer> {
+  /** `answers` sees every question, and may have it dropped. */
+  static async start(
+    records: Readonly<Record<string, readonly SrvTarget[]>>,
+    answers: (name: string, isForIpv4: boolean, id: number) => boolean = () => true,
+  ): Promise<DnsServer> {
     const socket = createSocket('udp4', (question, from) => {
+      const { name, end } = readName(question, headerBytes);
+      if (!answers(name, question.readUInt16BE(end) === typeA, question.readUInt16BE(0))) return;
       socket.send(answerTo(question, records), from.port, from.address);
     });
     socket.bind(0, '127.0.0.1');

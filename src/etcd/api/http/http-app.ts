@@ -8,6 +8,7 @@ import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest }
 import type { Clock } from '../../../base/clock.ts';
 import { createServer } from '../../../base/node-http.ts';
 import { limits } from '../../config/limits.ts';
+import { RefusalLog } from '../../transport/tls/refusal-log.ts';
 import { cleanTarget, redirectPage } from './clean-path.ts';
 import { crossOriginHeaders, isForeignOrigin, unknownHostAnswer } from './cross-origin.ts';
 import { registerDebugVars } from './debug-vars.ts';
@@ -24,7 +25,8 @@ import { asksForWebSocket, GatewayRequest } from './web-sockets.ts';
 /** The Fastify app with all routes, and the Node server that feeds it requests. */
 export type HttpApp = { readonly app: FastifyInstance; readonly server: Server };
 
-const timeouts = {
+const asInGo = {
+  maxHeaderSize: 1024 * 1024,
   headersTimeout: limits.firstBytesTimeoutMs,
   // Go's server keeps idle connections; closing them early would race with a client's next request.
   keepAliveTimeout: limits.firstBytesTimeoutMs,
@@ -45,7 +47,7 @@ export async function createHttpApp(
     forceCloseConnections: true,
     exposeHeadRoutes: false,
     serverFactory: (handler) => {
-      server = createServer({ ...timeouts, ...upgrades }, (request, response) => {
+      server = createServer({ ...asInGo, ...upgrades }, (request, response) => {
         dropLateBody(request, response, options.clock);
         handler(request, response);
       });
@@ -53,8 +55,9 @@ export async function createHttpApp(
     },
   });
   const trees = treesOf(options);
+  const refusals = new RefusalLog(options.log, options.clock);
   app.addHook('onRequest', (request, reply, done) => {
-    if (!admit(options, isNamed, request, reply)) return;
+    if (!admit(options, isNamed, refusals, request, reply)) return;
     const location = cleanTarget(request.url, trees);
     if (location === undefined) done();
     else redirect(request, reply, location);
@@ -130,6 +133,7 @@ const certificateIsIgnored =
 function admit(
   { browsers: rules, client }: HttpServerOptions,
   isNamed: (socket: Duplex) => boolean,
+  refusals: RefusalLog,
   request: FastifyRequest,
   reply: FastifyReply,
 ): boolean {
@@ -138,6 +142,9 @@ function admit(
   const isOpen = isSecured(socket) || client === undefined;
   const refusal = isOpen ? undefined : unknownHostAnswer(rules.allowedHosts, headers);
   if (refusal !== undefined) {
+    const { host = '' } = headers;
+    const message = 'rejecting HTTP request to prevent DNS rebinding attacks';
+    refusals.tell(message, host, 'the host is not in --host-whitelist', { host });
     send(reply, { status: 421, body: `${refusal}\n`, nosniff: true });
     return false;
   }

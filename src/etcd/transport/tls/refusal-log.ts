@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto';
 import { type Clock, systemClock } from '../../../base/clock.ts';
 import type { Log, LogFields } from '../../../base/log.ts';
 import { limits } from '../../config/limits.ts';
@@ -12,7 +13,7 @@ type Told = { readonly atMs: number; untold: number };
 export class RefusalLog {
   readonly #log: Log;
   readonly #clock: Clock;
-  /** Keyed by message, address and reason; oldest first. */
+  /** Keyed by a digest of message, address and reason, which a caller can make long. Oldest first. */
   readonly #told = new Map<string, Told>();
 
   constructor(log: Log, clock: Clock = systemClock) {
@@ -22,7 +23,7 @@ export class RefusalLog {
 
   /** `address` is the remote address without the port, which differs on every attempt. */
   tell(message: string, address: string, reason: string, fields: LogFields): void {
-    const key = `${message} ${address} ${reason}`;
+    const key = hash('sha256', `${message} ${address} ${reason}`);
     const nowMs = this.#clock.monotonicMs();
     const told = this.#told.get(key);
     if (told !== undefined && nowMs - told.atMs < limits.refusalLogIntervalMs) {
