@@ -63,6 +63,10 @@ const understood: readonly (readonly [readonly string[], Read])[] = [
   [['--endpoints', 'x', 'get', 'a'], line('get', { args: ['a'], given: ['endpoints=x'] })],
   [['get', '--endpoints=x', 'a'], line('get', { args: ['a'], given: ['endpoints=x'] })],
   [['get', '--endpoints=x,y', '--endpoints=z'], line('get', { given: ['endpoints=x,y,z'] })],
+  [['get', '--endpoints="x","y""z",w'], line('get', { given: ['endpoints=x,y"z,w'] })],
+  [['get', '--endpoints=\nx,\n y\nz'], line('get', { given: ['endpoints=x,y'] })],
+  [['--limit', '1', 'get', 'a'], line('get', { args: ['a'], given: ['limit=1'] })],
+  [['--prefix', 'get', 'a'], line('get', { args: ['a'], given: ['prefix=true'] })],
   [['-w', 'json', 'lease', 'list'], line('lease list', { given: ['write-out=json'] })],
   [['lease', '-wjson', 'list'], line('lease list', { given: ['write-out=json'] })],
   [['lease', 'list', '-w=json'], line('lease list', { given: ['write-out=json'] })],
@@ -98,6 +102,10 @@ const refused: readonly (readonly [readonly string[], string])[] = [
   [['get', '-px'], "unknown shorthand flag: 'x' in -x"],
   [['get', '--limit'], 'flag needs an argument: --limit'],
   [['get', '-w'], "flag needs an argument: 'w' in -w"],
+  [
+    ['get', '--endpoints="x'],
+    'invalid argument "\\"x" for "--endpoints" flag: parse error: a " is missing or misplaced',
+  ],
   [['get', '--=x'], 'bad flag syntax: --=x'],
   [
     ['get', '--limit=x'],

@@ -7,6 +7,11 @@ const rows = [
   ['http://127.0.0.1:2379', '127.0.0.1:2379', 'never'],
   ['https://etcd.example.com:2379/', 'etcd.example.com:2379', 'always'],
   ['[::1]:2379', '[::1]:2379', 'given'],
+  [':2379', '127.0.0.1:2379', 'given'],
+  ['http://:2379', '127.0.0.1:2379', 'never'],
+  ['[127.0.0.1]:2379', '127.0.0.1:2379', 'given'],
+  ['[localhost]:+2379', 'localhost:2379', 'given'],
+  ['HTTPS://ann:p@ss@[::1]:2379/a@b', '[::1]:2379', 'always'],
   ['unix:///run/etcd.sock', 'unix:/run/etcd.sock', 'given'],
   ['unixs://etcd.sock', 'unix:etcd.sock', 'always'],
 ] as const;

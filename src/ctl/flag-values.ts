@@ -84,7 +84,7 @@ function readValue({ type }: Flag, text: string): Read {
     case 'text':
       return { value: text };
     case 'list':
-      return { value: text === '' ? [] : text.split(',') };
+      return text === '' ? { value: [] } : readList(text);
     case 'bool': {
       const read = parseGoBool(text);
       return read.ok ? read : { error: parsing('ParseBool', text, 'invalid syntax') };
@@ -100,6 +100,22 @@ function readValue({ type }: Flag, text: string): Read {
       const read = parseGoDurationMs(text);
       return read.ok ? read : { error: read.error };
     }
+  }
+}
+
+/**
+ * pflag reads a list as the first record of a CSV file, so items may be quoted and a line break
+ * ends it. We also take white space, line breaks included, on both sides of a comma.
+ */
+function readList(text: string): Read {
+  if (/^[\r\n]+$/.test(text)) return { error: 'EOF' };
+  const item = /\s*(?:"((?:[^"]|"")*)"|([^",\n]*))(\s*,|\r?\n|\r?$)/y;
+  const items: string[] = [];
+  for (;;) {
+    const [, inQuotes, bare = '', end] = item.exec(text) ?? [];
+    if (end === undefined) return { error: 'parse error: a " is missing or misplaced' };
+    items.push(inQuotes?.replaceAll('""', '"') ?? bare);
+    if (!end.endsWith(',')) return { value: items };
   }
 }
 

@@ -39,7 +39,7 @@ their changes until stopped. Prints the number copied every thirty seconds.`,
     { name: 'dest-user', type: 'text', about: 'As --user, for the destination' },
     {
       name: 'max-txn-ops',
-      type: 'integer',
+      type: 'unsigned',
       initial: '128',
       about: 'Maximum operations per transaction',
     },

@@ -1,6 +1,7 @@
 /** A command's context: its settings, its output and its connections to the cluster. */
 import { type Answer, type OutputForm, outputForms, showAnswer } from './answer.ts';
 import { Connection, type ConnectionSettings, type Deadline } from './connection.ts';
+import { parseEndpoint } from './endpoint.ts';
 import { exitCodes, Failure } from './failure.ts';
 import type { FlagValues } from './flag-values.ts';
 import type { Environment } from './global-flags.ts';
@@ -15,6 +16,10 @@ export type Surroundings = {
 };
 
 const sendBytesMax = 2 * 1024 * 1024;
+/** gRPC-Go's, for a `--keepalive-timeout` of 0. */
+const keepAliveTimeoutMsDefault = 20_000;
+/** Node fires a timer with a longer delay at once. */
+const timerMsMax = 0x7fff_ffff;
 
 export class Session {
   readonly output: Output;
@@ -114,8 +119,8 @@ export class Session {
       login: token === '' ? await this.#login() : undefined,
       token: token === '' ? undefined : token,
       dialTimeoutMs: flags.number('dial-timeout'),
-      keepAliveMs: flags.number('keepalive-time'),
-      keepAliveTimeoutMs: flags.number('keepalive-timeout'),
+      keepAliveMs: timerMs(flags.number('keepalive-time'), timerMsMax),
+      keepAliveTimeoutMs: timerMs(flags.number('keepalive-timeout'), keepAliveTimeoutMsDefault),
       sendBytesMax: most > 0 ? most : sendBytesMax,
       receiveBytesMax: mostBack > 0 ? mostBack : -1,
     };
@@ -123,7 +128,11 @@ export class Session {
 
   async #endpoints(): Promise<readonly string[]> {
     const domain = this.#flags.text('discovery-srv');
-    const given = this.#flags.list('endpoints').map((endpoint) => endpoint.trim());
+    // A script that joins endpoints may leave a comma at the end.
+    const given = this.#flags
+      .list('endpoints')
+      .map((endpoint) => endpoint.trim())
+      .filter((endpoint) => parseEndpoint(endpoint).target !== '');
     if (domain === '') return given;
     const { discoverEndpoints } = await import('./discovery.ts');
     const found = await discoverEndpoints(domain, this.#flags.text('discovery-srv-name'));
@@ -144,6 +153,10 @@ export class Session {
     if (at !== -1) return { user: given.slice(0, at), password: given.slice(at + 1) };
     return { user: given, password: await this.input.secret(prompt) };
   }
+}
+
+function timerMs(givenMs: number, unsetMs: number): number {
+  return givenMs > 0 ? Math.min(givenMs, timerMsMax) : unsetMs;
 }
 
 function outputFormOf(text: string): OutputForm {

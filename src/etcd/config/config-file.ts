@@ -129,7 +129,11 @@ function inOrderOfNames(values: object): readonly (readonly [string, unknown])[]
   return Object.entries(values).sort(([a], [b]) => isPresent(a) - isPresent(b) || (a < b ? -1 : 1));
 }
 
-function parseDocument(text: string, path: string, warnings: string[]): Parsed<Readonly<Record<string, unknown>>> {
+function parseDocument(
+  text: string,
+  path: string,
+  warnings: string[],
+): Parsed<Readonly<Record<string, unknown>>> {
   let document: unknown;
   try {
     const { value, hasMoreDocuments } = parseGoYaml(text);

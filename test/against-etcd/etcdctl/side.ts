@@ -136,6 +136,7 @@ export class Side {
       this.#name('CLUSTER', clusterId);
       this.#text(`NAME${n}`, member.name);
       this.#text(`ENDPOINT${n}`, member.endpoint);
+      this.#variables.set(`PORT${n}`, String(member.config.clientPort));
       this.#text(`PEER${n}`, member.peerUrl.replace(/^https?:\/\//, ''));
     }
     this.#text('NOWHERE', `127.0.0.1:${await freePort()}`);
