@@ -84,6 +84,7 @@ test('unusable files are refused with their cause', () => {
   const files = filesOf([good], [root]);
   const other = (key = ecKey(), serial = Buffer.of(1)) =>
     make({ subject: 'other', key, serial, extensions: [] });
+  const encrypts = make({ subject: 'other', extensions: [x.keyUsage(0x20)] });
   const rows: readonly (readonly [TlsContextOptions, RegExp])[] = [
     [{ certificate: files.key }, /failed to find any PEM data in certificate input/],
     [{ key: files.certificate }, /failed to find any PEM data in key input/],
@@ -92,6 +93,7 @@ test('unusable files are refused with their cause', () => {
     [filesOf([other(ecKey('P-224'))], []), /unsupported public key: use RSA/],
     [filesOf([good], [root, other(ecKey(), Buffer.of(0xff))]), /2 of the CA file: x509: negative/],
     [{ cipherSuites: ['TLS_AES_128_GCM_SHA256'], maxVersion: 'TLSv1.2' }, /none of the cipher/],
+    [{ ...filesOf([encrypts], []), maxVersion: 'TLSv1.2', isServer: true }, /digitalSignature/],
   ];
   for (const [change, words] of rows) {
     assert.throws(() => new TlsContext({ ...files, ...change }), words);

@@ -27,6 +27,7 @@ export type TlsContextOptions = {
   readonly cipherSuites?: readonly string[];
   readonly minVersion?: SecureVersion;
   readonly maxVersion?: SecureVersion;
+  readonly isServer?: boolean;
 };
 
 /** What a dialed server has to show. */
@@ -78,7 +79,7 @@ export class TlsContext {
       refuse('tls: none of the cipher suites can be offered with TLS 1.2');
     }
     this.options = {
-      ...((certificate ?? key) && readPair(certificate, key)),
+      ...((certificate ?? key) && readPair(given)),
       // OpenSSL names these to clients, and completes our own chain from them.
       ca: trusted?.map(({ raw }) => pemText('CERTIFICATE', raw)) ?? [],
       minVersion: needsTls13 ? 'TLSv1.3' : (given.minVersion ?? 'TLSv1.2'),
@@ -175,13 +176,19 @@ function readAuthorities(file: Uint8Array): readonly Certificate[] {
     .map(({ bytes }, at) => parsed(bytes, `certificate ${at + 1} of the CA file`));
 }
 
-function readPair(certificate: Uint8Array = Buffer.of(), keyFile: Uint8Array = Buffer.of()) {
+function readPair(given: TlsContextOptions) {
+  const { certificate = Buffer.of(), key: keyFile = Buffer.of(), isServer, maxVersion } = given;
   const chain = certificatesIn(certificate);
   const [own] = chain;
   if (own === undefined) throw new Error('tls: failed to find any PEM data in certificate input');
   const block = readPem(keyFile).find(({ label }) => /(^| )PRIVATE KEY$/.test(label));
   if (block === undefined) throw new Error('tls: failed to find any PEM data in key input');
-  refuse(keyProblem(parseCertificate(own)));
+  const leaf = parseCertificate(own);
+  refuse(keyProblem(leaf));
+  // Here OpenSSL's own rule cannot be switched off: every handshake would fail.
+  if (isServer && maxVersion === 'TLSv1.2' && leaf.key.kind !== 'rsa' && !leaf.maySignHandshakes) {
+    refuse('tls: the key usage lacks digitalSignature: add it, or allow TLS 1.3');
+  }
   const key = readKey(block.bytes);
   if (!new X509Certificate(own).checkPrivateKey(key)) {
     throw new Error('tls: private key does not match public key');

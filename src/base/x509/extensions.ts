@@ -13,6 +13,8 @@ export type Extensions = AltNames & {
   readonly basicConstraints?: { readonly isAuthority: boolean; readonly pathLengthMax: number };
   /** Whether the key usages allow signing certificates, as they do when there are none. */
   readonly maySign: boolean;
+  /** Likewise for signing handshakes. Go does not look at this. */
+  readonly maySignHandshakes: boolean;
   /** The object ids of the extended key usages. Without any, every usage is allowed. */
   readonly usages: readonly string[];
   readonly keyId?: Buffer;
@@ -31,7 +33,8 @@ export type Extensions = AltNames & {
 
 const none: Extensions = {
   ...{ dnsNames: [], addresses: [], emails: [], uris: [] },
-  ...{ maySign: true, usages: [], policies: [], policyMappings: [], hasUnhandled: false },
+  ...{ maySign: true, maySignHandshakes: true, usages: [] },
+  ...{ policies: [], policyMappings: [], hasUnhandled: false },
 };
 
 /** A reader sets `hasUnhandled` if it understood too little; that counts only if it is critical. */
@@ -85,10 +88,11 @@ function readIssuerKeyId(value: DerReader): Partial<Extensions> {
   return fields.has(contextTag(0, false)) ? { issuerKeyId: fields.next().content } : {};
 }
 
-/** Nine bits are defined; the sixth is keyCertSign. */
+/** Nine bits are defined; the first is digitalSignature, the sixth keyCertSign. */
 function readKeyUsage(value: DerReader): Partial<Extensions> {
   const [first = 0, second = 0] = value.bits().bytes;
-  return { maySign: (first & 0b100) !== 0 || (first === 0 && second < 0x80) };
+  const maySign = (first & 0b100) !== 0 || (first === 0 && second < 0x80);
+  return { maySign, maySignHandshakes: first >= 0x80 };
 }
 
 function readUsages(value: DerReader): Partial<Extensions> {

@@ -14,6 +14,7 @@ export type ShownTo = 'clients' | 'servers';
 export class CertificateFiles {
   readonly #settings: TlsSettings;
   readonly #log: Log;
+  readonly #isServer: boolean;
   readonly #certFile: string;
   readonly #keyFile: string;
   #stamp: string;
@@ -23,6 +24,7 @@ export class CertificateFiles {
   constructor(settings: TlsSettings, shownTo: ShownTo, log: Log) {
     this.#settings = settings;
     this.#log = log;
+    this.#isServer = shownTo === 'clients';
     const hasOwn = shownTo === 'servers' && settings.clientCertFile !== '';
     this.#certFile = hasOwn ? settings.clientCertFile : settings.certFile;
     this.#keyFile = hasOwn ? settings.clientKeyFile : settings.keyFile;
@@ -62,7 +64,7 @@ export class CertificateFiles {
       (path) => (path === '' ? undefined : readPart(path)),
     );
     try {
-      const files = { certificate, key, authorities };
+      const files = { certificate, key, authorities, isServer: this.#isServer };
       return new TlsContext({ ...files, cipherSuites, minVersion, maxVersion });
     } catch (cause) {
       throw new Error(`cannot use ${this.#paths().join(', ')}`, { cause });
