@@ -82,7 +82,7 @@ export interface Consensus {
    * Subscribes to changes of leader, term, role or learner state. Returns an unsubscribe function.
    */
   onChange(listener: () => void): () => void;
-  /** True if this member leads and has not paused since a quorum last confirmed that. */
+  /** True if this member leads, has not paused, and has heard a quorum of late. */
   leadsForCertain(nowMs: number): boolean;
   /**
    * Confirms that this member leads. False if another member leads or no quorum answers in time.

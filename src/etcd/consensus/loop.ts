@@ -29,6 +29,7 @@ import type {
   ForgetLeaderRequest,
 } from './consensus.ts';
 import { HeldProposals } from './held-proposals.ts';
+import { LeaderCertainty } from './leader-certainty.ts';
 import type { Proposal, Proposals } from './proposals.ts';
 import { ReadIndex } from './read-barrier.ts';
 import type { SnapshotExchange } from './snapshot-exchange.ts';
@@ -80,10 +81,6 @@ type LoopOptions = {
 
 /** etcd retries an unanswered ReadIndex after this time. */
 const READ_INDEX_RETRY_MS = 500;
-/**
- * A leader that handled a tick within so many heartbeats is taken to be awake (etcd issue 15247).
- */
-const AWAKE_HEARTBEATS = 3;
 
 /**
  * Drives raft and decides when its work happens. Everything that arrives in one turn of the event
@@ -108,10 +105,7 @@ export class ConsensusLoop implements Consensus {
   #soft: SoftState | undefined;
   #leaderSinceMs = 0;
   #leaderHeardMs: number;
-  #lastTickMs: number;
-  /** The number of process pauses, and that number when a quorum last confirmed the leadership. */
-  #pauseCount = 0;
-  #pausesOutlived = 0;
+  readonly #certainty: LeaderCertainty;
   /** Cached between drives: every request reads it, and only a drive changes the membership. */
   #isLearner: boolean | undefined;
   #driveScheduled = false;
@@ -127,8 +121,9 @@ export class ConsensusLoop implements Consensus {
     this.#options = options;
     this.memberId = options.memberId;
     this.clusterId = options.clusterId;
-    this.#lastTickMs = options.clock.monotonicMs();
-    this.#leaderHeardMs = this.#lastTickMs;
+    const nowMs = options.clock.monotonicMs();
+    this.#leaderHeardMs = nowMs;
+    this.#certainty = new LeaderCertainty(nowMs, options.heartbeatMs, options.electionTimeoutMs);
     this.#held = new HeldProposals(options.electionTimeoutMs);
     this.#readIndex = new ReadIndex({
       clock: options.clock,
@@ -360,22 +355,20 @@ export class ConsensusLoop implements Consensus {
     return () => this.#listeners.delete(listener);
   }
 
-  /** The first tick after a pause may come before the messages that depose this leader. */
   leadsForCertain(nowMs: number): boolean {
-    if (this.#options.raft.role !== 'leader') return false;
-    return this.#pauseCount === this.#pausesOutlived && !this.#ticksLate(nowMs);
+    return this.#options.raft.role === 'leader' && this.#certainty.isCertain(nowMs);
   }
 
   async ensureLeadership(signal?: AbortSignal): Promise<boolean> {
     if (this.#options.raft.role !== 'leader') return false;
-    if (this.leadsForCertain(this.#options.clock.monotonicMs())) return true;
-    const pauses = this.#pauseCount;
+    const askedMs = this.#options.clock.monotonicMs();
+    if (this.leadsForCertain(askedMs)) return true;
     try {
       await this.readBarrier(signal);
     } catch {
       return false;
     }
-    this.#pausesOutlived = pauses;
+    this.#certainty.confirmed(askedMs);
     return this.#options.raft.role === 'leader';
   }
 
@@ -394,16 +387,10 @@ export class ConsensusLoop implements Consensus {
     if (areTooMany(this.#options, request)) throw new EtcdError('RequestTooManyRequests');
   }
 
-  #ticksLate(nowMs: number): boolean {
-    return nowMs - this.#lastTickMs >= AWAKE_HEARTBEATS * this.#options.heartbeatMs;
-  }
-
   #tick(): void {
     const nowMs = this.#options.clock.monotonicMs();
-    const isLate = this.#ticksLate(nowMs);
-    if (isLate) this.#pauseCount += 1;
+    const isLate = this.#certainty.ticked(nowMs, this.#options.raft.takeQuorumHeard());
     if (isLate && this.#options.raft.role === 'leader') this.lateHeartbeats += 1;
-    this.#lastTickMs = nowMs;
     this.#readIndex.tick();
     this.#options.proposals.expire(this.#leaderSinceMs, this.#options.electionTimeoutMs);
     const lost = this.#options.proposals.failLost();
@@ -617,6 +604,7 @@ export class ConsensusLoop implements Consensus {
     if (soft.lead !== before?.lead && soft.lead !== 0n) {
       this.#leaderSinceMs = this.#options.clock.monotonicMs();
       this.#leaderHeardMs = this.#leaderSinceMs;
+      this.#certainty.elected(this.#leaderSinceMs);
       // etcd fails the waiting reads here; asking the new leader is as safe and spares the retry.
       this.#readIndex.askAgain();
     }

@@ -129,6 +129,20 @@ test('a leader that ticks on time needs no quorum check', async () => {
   await member.loop.stop();
 });
 
+test('a leader that hears no quorum asks one before its successor’s grace for leases ends', async () => {
+  const member = new LonelyMember();
+  await member.lead();
+  const certain: boolean[] = [];
+  for (let tick = 1; tick <= 19; tick += 1) {
+    if (tick <= 10) await member.hear(MessageType.MsgHeartbeatResp);
+    await member.tickAfter(heartbeatMs);
+    certain.push(member.loop.leadsForCertain(tick * heartbeatMs));
+  }
+  assert.equal(member.loop.status().role, 'leader');
+  assert.equal(certain.indexOf(false) + 1, 17);
+  await member.loop.stop();
+});
+
 test('after a pause a leader asks a quorum, also when its first tick came before any message', async () => {
   const member = new LonelyMember();
   await member.lead();

@@ -26,6 +26,7 @@ export function stepLeader(core: Core, m: Message): StepResult {
       const progress = core.tracker.progress.get(m.from);
       if (progress === undefined) return 'accepted';
       progress.recentActive = true;
+      progress.isHeard = true;
       if (m.type === MessageType.MsgHeartbeatResp) heardHeartbeat(core, m, progress);
       else if (m.reject) appendRefused(core, m, progress);
       else appendAccepted(core, m, progress);

@@ -116,6 +116,11 @@ export class Raft {
     startElection(this.#core, this.#core.config.preVote ? 'pre-election' : 'election');
   }
 
+  /** True if this member leads, and a quorum has answered it since this was last true. */
+  takeQuorumHeard(): boolean {
+    return this.#core.role === 'leader' && this.#core.tracker.takeQuorumHeard(this.#core.id);
+  }
+
   /** Tells whether the caller is loading a snapshot; see `Core.isLoading`. */
   setLoading(isLoading: boolean): void {
     this.#core.isLoading = isLoading;

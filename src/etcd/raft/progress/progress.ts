@@ -29,6 +29,8 @@ export class Progress {
   pendingSnapshot = 0;
   /** True if heard within this election timeout. Starts true, to give a new member time. */
   recentActive: boolean;
+  /** True if heard since `Tracker.takeQuorumHeard` last found a quorum. */
+  isHeard = false;
   /** Set after a probe and while the window is full; a heartbeat answer clears it. */
   isPaused = false;
   /** Highest commit index sent, as far as it can have had an effect. */

@@ -1,4 +1,4 @@
-import { majorityIndex, type VoteResult, voteResult } from '../quorum/majority.ts';
+import { majorityIndex, majoritySize, type VoteResult, voteResult } from '../quorum/majority.ts';
 import type { Progress } from './progress.ts';
 
 /** Tracks the voters and learners, their progress, and the votes of the current election. */
@@ -41,6 +41,15 @@ export class Tracker {
     let active = 0;
     for (const id of this.voters) if (this.progress.get(id)?.recentActive === true) active += 1;
     return voteResult(this.voters.length, active, this.voters.length - active) === 'won';
+  }
+
+  /** True when `self` and the voters heard since the last true answer are a quorum. */
+  takeQuorumHeard(self: bigint): boolean {
+    let heard = 0;
+    for (const id of this.voters) if (id === self || this.progress.get(id)?.isHeard) heard += 1;
+    if (heard < majoritySize(this.voters.length)) return false;
+    for (const progress of this.progress.values()) progress.isHeard = false;
+    return true;
   }
 
   markInactive(except: bigint): void {

@@ -1,0 +1,59 @@
+/** A leader that handled a tick within so many heartbeats is taken to be awake (etcd issue 15247). */
+const AWAKE_HEARTBEATS = 3;
+/** What is left of the election timeout for the time that an answer spends on its way. */
+const MARGIN_HEARTBEATS = 2;
+
+/**
+ * Tells whether a leader may renew leases without asking a quorum. A new leader extends all leases
+ * by one election timeout, and ForgetLeader can elect it at once. So the old one must stop within
+ * that time of its last contact with a quorum, although it takes up to twice as long to step down.
+ */
+export class LeaderCertainty {
+  readonly #awakeMs: number;
+  readonly #unheardMsMax: number;
+  #tickMs: number;
+  /** A quorum has answered after this time. */
+  #heardMs: number;
+  /** The answers that count next have come after this time. */
+  #listeningMs: number;
+  /** The end of the last pause. Answers that are read after it may have come before it. */
+  #pausedMs = Number.NEGATIVE_INFINITY;
+  #confirmedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(nowMs: number, heartbeatMs: number, electionTimeoutMs: number) {
+    this.#awakeMs = AWAKE_HEARTBEATS * heartbeatMs;
+    this.#unheardMsMax = electionTimeoutMs - MARGIN_HEARTBEATS * heartbeatMs;
+    this.#tickMs = nowMs;
+    this.#heardMs = nowMs;
+    this.#listeningMs = nowMs;
+  }
+
+  /** The first tick after a pause may come before the messages that depose this leader. */
+  isCertain(nowMs: number): boolean {
+    const isAwake = this.#pausedMs <= this.#confirmedMs && nowMs - this.#tickMs < this.#awakeMs;
+    return isAwake && nowMs - this.#heardMs < this.#unheardMsMax;
+  }
+
+  /** Returns true if the tick is late, because the process was paused. */
+  ticked(nowMs: number, isQuorumHeard: boolean): boolean {
+    const isLate = nowMs - this.#tickMs >= this.#awakeMs;
+    if (isLate) this.#pausedMs = nowMs;
+    this.#tickMs = nowMs;
+    if (isQuorumHeard) {
+      this.#heardMs = Math.max(this.#heardMs, this.#listeningMs);
+      this.#listeningMs = nowMs;
+    }
+    return isLate;
+  }
+
+  elected(nowMs: number): void {
+    this.#heardMs = nowMs;
+    this.#listeningMs = nowMs;
+  }
+
+  /** A quorum has answered a question that was asked at this time. */
+  confirmed(askedMs: number): void {
+    this.#confirmedMs = Math.max(this.#confirmedMs, askedMs);
+    this.#heardMs = Math.max(this.#heardMs, askedMs);
+  }
+}
