@@ -39,6 +39,7 @@ export const testSuites: readonly Suite[] = [
   {
     name: 'unit',
     files: [
+      'test/sim/sim.test.ts',
       'src/operator/reconcile/simulation.test.ts',
       'src/etcd/{bootstrap,backend,wal,member}/*.test.ts',
       '{src,tools,test/support,test/run}/**/*.test.ts',
@@ -132,6 +133,7 @@ export const longSuites: readonly Suite[] = [
     env: { ROUNDS: '4' },
     atOnce: halfAsMany,
   },
+  { name: 'sim', commands: ['npm run --silent sim -- --minutes 10'] },
   {
     name: 'backup',
     files: ['test/integration/backup/*.test.ts', ...not(mainPath)],

@@ -16,7 +16,7 @@ import type { ValuePlace } from '../../../src/etcd/backend/value-place.ts';
 
 /** Sorted by key. Never changed in place once it is shared with a pin or a checkpoint. */
 type Table = Entry[];
-type Tables = Record<Bucket, Table>;
+export type Tables = Record<Bucket, Table>;
 
 /**
  * A simple reference backend made of sorted arrays. After a simulated crash,
@@ -32,7 +32,7 @@ export class MemoryBackend implements CommittingBackend {
 
   constructor(tables?: Tables) {
     this.#tables = tables ?? emptyTables();
-    this.#atCheckpoint = this.#share();
+    this.#atCheckpoint = this.tables();
   }
 
   read<T>(fn: (txn: ReadTxn) => T): T {
@@ -59,7 +59,7 @@ export class MemoryBackend implements CommittingBackend {
 
   async commit(parts: Iterable<Changes>, isWhole = true): Promise<void> {
     await Promise.resolve();
-    const lastWhole = this.#lastWhole ?? this.#share();
+    const lastWhole = this.#lastWhole ?? this.tables();
     for (const part of parts) {
       this.write((txn) => {
         part.forEach(({ bucket, keyStart, valueStart, isAppend, ...at }) => {
@@ -76,7 +76,7 @@ export class MemoryBackend implements CommittingBackend {
 
   pin(): PinnedRead {
     assert(!this.#writing, 'pin inside a write');
-    const tables = this.#share();
+    const tables = this.tables();
     return new MemoryTxn(() => tables, undefined);
   }
 
@@ -105,12 +105,12 @@ export class MemoryBackend implements CommittingBackend {
 
   async checkpoint(): Promise<void> {
     assert(this.#lastWhole === undefined, 'checkpoint of a partial state');
-    const reached = this.#share();
+    const reached = this.tables();
     await Promise.resolve();
     this.#atCheckpoint = reached;
   }
 
-  copyTo(): Promise<void> {
+  copyTo(_dir?: string): Promise<void> {
     return Promise.reject(new Error('there is no file to copy'));
   }
 
@@ -143,7 +143,8 @@ export class MemoryBackend implements CommittingBackend {
     return new MemoryBackend({ ...this.#atCheckpoint });
   }
 
-  #share(): Tables {
+  /** The contents now; later writes do not change them. */
+  tables(): Tables {
     return { ...this.#tables };
   }
 }

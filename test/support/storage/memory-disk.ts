@@ -170,6 +170,22 @@ export class MemoryDisk implements Disk {
     return node.bytes.subarray(0, node.size);
   }
 
+  /** The size of every file, by its path. */
+  sizes(): ReadonlyMap<string, number> {
+    const sizes = new Map<string, number>();
+    const visit = (path: string, node: MemoryNode): void => {
+      if (node instanceof MemoryFile) sizes.set(path, node.size);
+      else for (const [name, below] of node.names) visit(`${path}/${name}`, below);
+    };
+    visit('', this.#root);
+    return sizes;
+  }
+
+  /** True until the sync that `failSync` named has failed. */
+  get isToFail(): boolean {
+    return (this.#failingSync ?? 0) > this.syncs;
+  }
+
   /** Creates a file that is immediately durable. */
   place(path: string, bytes: Uint8Array): void {
     const [folder, name] = this.#parent(path);

@@ -1,0 +1,53 @@
+/**
+ * Faults that the server once had. Each is put back by changing the source as it is loaded, to show
+ * that the simulation still finds it.
+ */
+import { registerHooks } from 'node:module';
+
+/** In `faulty`, `$&` stands for the repaired text. */
+type Edit = readonly [file: string, repaired: string, faulty: string];
+
+export const canaries: Readonly<Record<string, readonly Edit[]>> = {
+  // An installed snapshot's compaction is not resumed, and the next begins where it was to end.
+  'complete-compaction': [
+    ['state/open-state.ts', 'isLoading: isOutline(path),', '$& isInstalled: memberId !== 0n,'],
+    ['mvcc/store.ts', 'backend.read(mayHoldOrphans)', '$& && !options.isInstalled'],
+    [
+      'mvcc/store.ts',
+      '= marks.finished;',
+      '= options.isInstalled ? marks.scheduled : marks.finished;',
+    ],
+    ['mvcc/compaction.ts', 'previous.main > this.#from', 'true'],
+    [
+      'mvcc/compaction.ts',
+      'this.#doomed.add(main, sub, tombstone);',
+      'if (main === this.#from || this.#from === this.#to) $&',
+    ],
+  ],
+  // A snapshot is acknowledged only when it has been loaded.
+  'early-acknowledgement': [
+    [
+      'consensus/snapshot-exchange.ts',
+      'await policy.installed(position);\n    this.#continue();',
+      '$& await state.loading;',
+    ],
+  ],
+};
+
+export function removeRepair(name: string): void {
+  const edits = canaries[name];
+  if (edits === undefined) throw new Error(`no repair is called ${name}`);
+  registerHooks({
+    load: (url, context, nextLoad) => {
+      const loaded = nextLoad(url, context);
+      let source = loaded.source;
+      for (const [file, repaired, faulty] of edits) {
+        if (!url.endsWith(`/src/etcd/${file}`)) continue;
+        const text = Buffer.from(source as Uint8Array).toString();
+        if (!text.includes(repaired)) throw new Error(`${file} no longer has: ${repaired}`);
+        source = text.replace(repaired, faulty);
+      }
+      return { ...loaded, source };
+    },
+  });
+}

@@ -1,0 +1,242 @@
+/** Whole members on simulated machines, each started again whenever it has ended. */
+import { messageWithCauses } from '../../src/base/error-text.ts';
+import type { Log, LogFields } from '../../src/base/log.ts';
+import { DataDir } from '../../src/etcd/bootstrap/data-dir.ts';
+import type { Environment } from '../../src/etcd/member/environment.ts';
+import { memberRpcs } from '../../src/etcd/member/ports.ts';
+import { RunningMember } from '../../src/etcd/member/running-member.ts';
+import type { LiveState } from '../../src/etcd/state/live-state.ts';
+import type { RpcTable } from '../../src/etcd/transport/rpc.ts';
+import { Wal } from '../../src/etcd/wal/wal.ts';
+import { configOf } from '../support/member/parsed-command.ts';
+import { Network, SimulatedDialer, SimulatedTransport } from './network.ts';
+import { Oracle } from './oracle.ts';
+import type { Plan } from './plan.ts';
+import { Volume } from './volume.ts';
+import { Process, type World } from './world.ts';
+
+export const dataDir = new DataDir('/data', '');
+
+/** Lines of a member's log that show that a run has reached something rare. */
+const milestones = new Map([
+  ['applied snapshot', 'snapshot loaded'],
+  ['checked the store for versions of deleted keys: none', 'sweep of a store'],
+  ['failed to receive database snapshot', 'snapshot refused or broken off'],
+  ['takes no more entries until the snapshot is loaded', 'full backlog during a load'],
+  ['finished defragment', 'defragmentation'],
+  ['failed to defragment', 'failed defragmentation'],
+  ['ended a snapshot that was read too slowly for the room on the volume', 'reader cut off'],
+]);
+
+export class Cluster {
+  readonly world: World;
+  readonly plan: Plan;
+  readonly network: Network;
+  readonly oracle: Oracle;
+  /** The nodes that are members, as far as a linearizable list has shown. */
+  nodes: readonly Node[] = [];
+  readonly #everyNode: Node[] = [];
+
+  constructor(world: World, plan: Plan) {
+    this.world = world;
+    this.plan = plan;
+    this.oracle = new Oracle(world, () =>
+      this.#everyNode.flatMap(({ life }) => life?.state?.current.applier ?? []),
+    );
+    this.network = new Network(world, plan, (message) => this.oracle.overhear(message));
+    this.nodes = Array.from({ length: plan.founders }, () => this.newNode(true));
+    for (const node of this.nodes) node.start();
+  }
+
+  newNode(isFounder: boolean): Node {
+    const node = new Node(this, `m${this.#everyNode.length}`, isFounder);
+    this.#everyNode.push(node);
+    return node;
+  }
+
+  /** The node that leads in the highest term, if any believes that it leads. */
+  leader(): Node | undefined {
+    const termOf = ({ life }: Node): number => life?.member?.replicatedLog.loop.term ?? 0;
+    const leaders = this.nodes.filter(({ life }) => life?.member?.replicatedLog.isLeader());
+    return leaders.sort((a, b) => termOf(b) - termOf(a))[0];
+  }
+}
+
+/** A process on a node. Its fields appear as the start goes on. */
+export type Life = {
+  readonly process: Process;
+  /** Ends the calls of clients when the process ends. */
+  readonly calls: Set<() => void>;
+  member?: RunningMember;
+  state?: LiveState;
+  rpcs?: RpcTable | undefined;
+  /** A disk that failed in this life excuses its end. */
+  hadBadDisk: boolean;
+};
+
+export class Node {
+  readonly name: string;
+  readonly url: string;
+  readonly volume: Volume;
+  life: Life | undefined;
+  /** Set once the cluster has listed it. */
+  id = 0n;
+  snapshotsLoaded = 0;
+  /** It is not started before this time; infinite for a node that is no member. */
+  downUntilMs = 0;
+  readonly #cluster: Cluster;
+  readonly #isFounder: boolean;
+  readonly #wallSkewMs: number;
+
+  constructor(cluster: Cluster, name: string, isFounder: boolean) {
+    this.#cluster = cluster;
+    this.#isFounder = isFounder;
+    this.#wallSkewMs = cluster.world.between(-5_000, 5_000);
+    this.name = name;
+    this.url = `http://${name}:2380`;
+    this.volume = new Volume(cluster.world, cluster.plan);
+  }
+
+  start(): void {
+    const { world } = this.#cluster;
+    if (this.life !== undefined || world.nowMs < this.downUntilMs) return;
+    const hadBadDisk = Number.isFinite(this.volume.capacityBytes) || this.volume.files.isToFail;
+    const life = { process: new Process(world, this.#wallSkewMs), calls: new Set<() => void>() };
+    this.life = { ...life, hadBadDisk };
+    this.#live(this.life).catch((error: unknown) => world.violate(`${this.name}: ${error}`));
+  }
+
+  /** Ends the process between any two of its steps. */
+  kill(downMs: number, power: 'stays' | 'fails' = 'stays'): void {
+    const { world, oracle } = this.#cluster;
+    const { life } = this;
+    oracle.catchUp();
+    this.life = undefined;
+    if (life !== undefined) life.process.isDead = true;
+    if (life?.state?.loading !== undefined) world.count('end during a load');
+    for (const end of life?.calls ?? []) end();
+    if (power === 'fails') this.volume.files.crash(world);
+    else this.volume.files.kill();
+    this.downUntilMs = Math.max(this.downUntilMs, world.nowMs + downMs);
+    if (Number.isFinite(this.downUntilMs)) world.at(this.downUntilMs, () => this.start());
+  }
+
+  /** Stops the member in order, as SIGTERM does. */
+  async stop(downMs: number): Promise<void> {
+    const { world, plan } = this.#cluster;
+    const { life } = this;
+    if (life?.member === undefined) return this.kill(downMs);
+    const late = life.process.later(30_000 + plan.faultsMs, () =>
+      world.violate(`${this.name} does not stop`),
+    );
+    await life.member.stop('hand-over').catch((error: unknown) => this.#failed(life, error));
+    late();
+    await life.process.sleep(0);
+    this.kill(downMs);
+  }
+
+  async #live(life: Life): Promise<void> {
+    const { world, plan, nodes } = this.#cluster;
+    const config = configOf([
+      `--name=${this.name}`,
+      `--data-dir=${dataDir.root}`,
+      `--initial-advertise-peer-urls=${this.url}`,
+      `--advertise-client-urls=http://${this.name}:2379`,
+      `--initial-cluster=${this.#initialCluster(nodes)}`,
+      `--initial-cluster-state=${this.#isFounder ? 'new' : 'existing'}`,
+      ...plan.flags,
+    ]);
+    try {
+      life.member = await RunningMember.start(config, this.#log(), this.#environment(life));
+      const ended = await life.member.stopped;
+      if (ended.kind === 'failed') this.#failed(life, ended.error);
+      else this.downUntilMs = Number.POSITIVE_INFINITY;
+      world.tell(this.name, `ends: ${ended.kind}`);
+      await Promise.race([life.member.stop('at-once').catch(() => {}), life.process.sleep(2_000)]);
+    } catch (error) {
+      // A member that is to join needs an answer from its peers, and gives up without one.
+      const isJoining = !this.#isFounder && !(await Wal.exists(dataDir.wal, this.volume.files));
+      if (isJoining) world.tell(this.name, 'cannot join yet', { error });
+      else this.#failed(life, error);
+    }
+    await life.process.sleep(0);
+    this.kill(plan.electionMs);
+  }
+
+  #initialCluster(nodes: readonly Node[]): string {
+    const { founders } = this.#cluster.plan;
+    const names = this.#isFounder
+      ? Array.from({ length: founders }, (_, i) => `m${i}`)
+      : new Set([this.name, ...nodes.map(({ name }) => name)]);
+    return [...names].map((name) => `${name}=http://${name}:2380`).join(',');
+  }
+
+  #failed(life: Life, error: unknown): void {
+    const { world } = this.#cluster;
+    world.tell(this.name, 'fails', { error });
+    if (life.hadBadDisk && isDiskError(error)) return world.count('end by a failed disk');
+    world.violate(`${this.name} ended by itself: ${messageWithCauses(error)}`);
+  }
+
+  #environment(life: Life): Environment {
+    const { world, plan, network } = this.#cluster;
+    const { process } = life;
+    const host = { url: this.url, process };
+    const disk = this.volume.diskOf(process);
+    const slowly = <T>(value: T): Promise<T> => process.sleep(5).then(() => value);
+    return {
+      clock: process.clock,
+      turns: process.turns,
+      disk,
+      stores: this.volume.storesOf(process),
+      limits: plan.limits,
+      random: world,
+      secretRandom: world,
+      claim: async ({ security: { clients, peers } }) => ({
+        dir: dataDir,
+        lock: await dataDir.lock(disk),
+        security: { clients, peers, dialer: new SimulatedDialer(network, host) },
+        isForced: false,
+      }),
+      diskWaits: () => () => plan.isDiskBound,
+      storageFacts: () => Promise.reject(new Error('the disk is simulated')),
+      passwords: () => ({
+        hash: (password) => slowly(`hash of ${password}`),
+        matches: (password, hash) => slowly(Buffer.from(hash).toString() === `hash of ${password}`),
+      }),
+      peerTransport: (options) => new SimulatedTransport(network, host, options),
+      clientPorts: async (parts) => {
+        life.state = parts.state;
+        return {
+          listenForProbes: async () => {},
+          listenForClients: async () => {
+            life.rpcs = memberRpcs(parts);
+          },
+          stop: async () => {
+            life.rpcs = undefined;
+            for (const end of life.calls) end();
+          },
+        };
+      },
+    };
+  }
+
+  #log(): Log {
+    const { world } = this.#cluster;
+    const tell = (message: string, fields?: LogFields): void => {
+      world.tell(this.name, message, fields);
+      const milestone = milestones.get(message);
+      if (milestone !== undefined) world.count(milestone);
+      if (message === 'applied snapshot') this.snapshotsLoaded += 1;
+    };
+    const log: Log = { debug: () => {}, info: tell, warn: tell, error: tell, child: () => log };
+    return log;
+  }
+}
+
+function isDiskError(error: unknown): boolean {
+  if (!(error instanceof Error)) return false;
+  const { code } = error as NodeJS.ErrnoException;
+  const causes = error instanceof AggregateError ? error.errors : [error.cause];
+  return code === 'ENOSPC' || code === 'EIO' || causes.some(isDiskError);
+}

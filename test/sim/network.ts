@@ -1,0 +1,284 @@
+/** The network between members: raft's messages, snapshots, and requests to the real endpoints. */
+import { EventEmitter } from 'node:events';
+import type { ClientRequest, IncomingMessage, ServerResponse } from 'node:http';
+import type { HttpPeerTransportOptions } from '../../src/etcd/peer/http-transport.ts';
+import { PeerDialer, type PeerRequestOptions } from '../../src/etcd/peer/peer-dialer.ts';
+import { handlePeerRequest } from '../../src/etcd/peer/peer-handler.ts';
+import type {
+  PeerAddress,
+  PeerTransport,
+  SnapshotDatabase,
+} from '../../src/etcd/peer/transport.ts';
+import {
+  decodeMessage,
+  encodeMessage,
+  type Message,
+  MessageType,
+} from '../../src/etcd/proto/generated/raftpb.ts';
+import type { Plan } from './plan.ts';
+import type { Process, World } from './world.ts';
+
+/** A process with its peer URL. */
+export type Host = { readonly url: string; readonly process: Process };
+
+/** After this a silent transfer has failed; the real one waits longer, for the same outcome. */
+const stallMs = 1_500;
+const pieceBytes = 16_384;
+
+export class Network {
+  readonly world: World;
+  readonly listeners = new Map<string, SimulatedTransport>();
+  /** Directions that carry nothing, as `FROM>TO`. */
+  readonly cuts = new Set<string>();
+  /** The share of raft's messages that is lost, and as many come late or twice. */
+  loss = 0;
+  readonly overhear: (message: Message) => void;
+  readonly #delayMs: number;
+  readonly #lastArrivalMs = new Map<string, number>();
+
+  constructor(world: World, plan: Plan, overhear: (message: Message) => void) {
+    this.world = world;
+    this.overhear = overhear;
+    this.#delayMs = plan.networkMs;
+  }
+
+  isCut(from: string, to: string): boolean {
+    return this.cuts.has(`${from}>${to}`);
+  }
+
+  listener(url: string): SimulatedTransport | undefined {
+    const found = this.listeners.get(url);
+    return found?.host.process.isDead === false ? found : undefined;
+  }
+
+  /** Runs `arrive` in the other process after all that was sent to it before, unless it is cut off. */
+  carry(from: string, to: Host, arrive: () => void): void {
+    const { world } = this;
+    const link = `${from}>${to.url}`;
+    if (this.cuts.has(link)) return;
+    const soonestMs = world.nowMs + world.between(0.5, 1.5) * this.#delayMs;
+    const arrivalMs = Math.max(soonestMs, (this.#lastArrivalMs.get(link) ?? 0) + 0.001);
+    this.#lastArrivalMs.set(link, arrivalMs);
+    to.process.later(arrivalMs - world.nowMs, arrive);
+  }
+}
+
+export class SimulatedTransport implements PeerTransport {
+  readonly host: Host;
+  readonly options: HttpPeerTransportOptions;
+  readonly #network: Network;
+  /** Members, and other senders that may be answered. */
+  readonly #urls = new Map<bigint, string>();
+  readonly #activeSinceMs = new Map<bigint, number>();
+  #peers: readonly PeerAddress[] = [];
+  #isRemoved: (id: bigint) => boolean = () => false;
+  #stopDialing = (): void => {};
+  #isStopped = false;
+
+  constructor(network: Network, host: Host, options: HttpPeerTransportOptions) {
+    this.#network = network;
+    this.host = host;
+    this.options = options;
+  }
+
+  async start(): Promise<void> {
+    this.#network.listeners.set(this.host.url, this);
+    this.#stopDialing = this.host.process.clock.every(400, () => this.#dial());
+    this.#dial();
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    this.#stopDialing();
+    this.#network.listeners.delete(this.host.url);
+  }
+
+  setPeers(members: readonly PeerAddress[], removed: (id: bigint) => boolean): void {
+    for (const { id } of this.#peers) this.#urls.delete(id);
+    this.#peers = members.filter(({ id }) => id !== this.options.identity.memberId);
+    for (const { id, peerUrls } of this.#peers) this.#urls.set(id, peerUrls[0] as string);
+    this.#isRemoved = removed;
+  }
+
+  activeSinceMs(id: bigint): number | undefined {
+    return this.#activeSinceMs.get(id);
+  }
+
+  /** Opening a stream shows whether a peer is there, and whether it has removed this member. */
+  #dial(): void {
+    const network = this.#network;
+    for (const { id, peerUrls } of this.#peers) {
+      const [own, url = ''] = [this.host.url, ...peerUrls];
+      const peer = network.listener(url);
+      if (peer === undefined || network.isCut(own, url) || network.isCut(url, own)) {
+        this.#activeSinceMs.delete(id);
+      } else if (peer.#isRemoved(this.options.identity.memberId)) {
+        this.options.handlers.removedByPeers();
+      } else if (!this.#activeSinceMs.has(id)) {
+        this.#activeSinceMs.set(id, network.world.nowMs);
+      }
+    }
+  }
+
+  send(messages: readonly Message[]): void {
+    const network = this.#network;
+    const { world, loss } = network;
+    for (const message of this.#isStopped ? [] : messages) {
+      network.overhear(message);
+      const peer = network.listener(this.#urls.get(message.to) ?? '');
+      if (peer === undefined) {
+        this.#soon(() => this.options.handlers.reportUnreachable(message.to));
+        continue;
+      }
+      if (loss > 0 && world.chance(loss)) continue;
+      const bytes = encodeMessage(message);
+      const carry = (): void =>
+        network.carry(this.host.url, peer.host, () => peer.#receive(this.host.url, bytes));
+      const isLate = loss > 0 && world.chance(loss);
+      if (isLate) world.at(world.nowMs + world.between(1, 400), carry);
+      // A proposal that came twice would be applied twice, and no connection repeats bytes.
+      if (!isLate || (message.type !== MessageType.MsgProp && world.chance(0.5))) carry();
+    }
+  }
+
+  #receive(fromUrl: string, bytes: Uint8Array): void {
+    if (this.#isStopped) return;
+    const message = decodeMessage(bytes);
+    if (!this.#urls.has(message.from)) this.#urls.set(message.from, fromUrl);
+    this.options.handlers.step(message);
+  }
+
+  sendSnapshot(message: Message, database: SnapshotDatabase): void {
+    void this.#transfer(message, database)
+      .catch(() => false)
+      .then((ok) => {
+        database.close();
+        this.#soon(() => this.options.handlers.reportSnapshot(message.to, ok));
+      });
+  }
+
+  async #transfer(message: Message, database: SnapshotDatabase): Promise<boolean> {
+    const network = this.#network;
+    const { url, process } = this.host;
+    const peer = network.listener(this.#urls.get(message.to) ?? '');
+    if (peer === undefined) return false;
+    const body = new Inflow();
+    const answer = Promise.withResolvers<boolean>();
+    const carry = (arrive: () => void): void => network.carry(url, peer.host, arrive);
+    const tell = (ok: boolean): void =>
+      network.carry(peer.host.url, this.host, () => answer.resolve(ok));
+    carry(() => {
+      if (peer.#isStopped) return;
+      if (!peer.#urls.has(message.from)) peer.#urls.set(message.from, url);
+      const copy = decodeMessage(encodeMessage(message));
+      peer.options.handlers.receiveSnapshot(copy, body.chunks()).then(
+        () => tell(true),
+        (error: unknown) => {
+          peer.options.log.warn('failed to receive database snapshot', { error });
+          tell(false);
+        },
+      );
+    });
+    // A sender that dies or gives up leaves the receiver waiting, as after a power loss.
+    for await (const chunk of database.chunks) {
+      for (let at = 0; at < chunk.length; at += pieceBytes) {
+        await process.sleep(network.world.between(1, 20));
+        if (this.#isStopped || network.isCut(url, peer.host.url)) return false;
+        carry(() => body.push(chunk.subarray(at, at + pieceBytes)));
+      }
+    }
+    carry(() => body.push(undefined));
+    return await Promise.race([answer.promise, process.sleep(stallMs).then(() => false)]);
+  }
+
+  #soon(report: () => void): void {
+    this.host.process.later(1, () => {
+      if (!this.#isStopped) report();
+    });
+  }
+}
+
+/** The body of a request as its receiver reads it; undefined ends it. */
+class Inflow {
+  readonly #waiting: (Uint8Array | undefined)[] = [];
+  #wake = (): void => {};
+
+  push(chunk: Uint8Array | undefined): void {
+    this.#waiting.push(chunk);
+    this.#wake();
+  }
+
+  async *chunks(): AsyncGenerator<Uint8Array> {
+    for (;;) {
+      if (this.#waiting.length === 0) {
+        await new Promise<void>((resolve) => {
+          this.#wake = resolve;
+        });
+      }
+      const chunk = this.#waiting.shift();
+      if (chunk === undefined) return;
+      yield chunk;
+    }
+  }
+}
+
+/** Carries a request to the peer's real handler, with as much of Node's HTTP as both ends use. */
+export class SimulatedDialer extends PeerDialer {
+  readonly #network: Network;
+  readonly #host: Host;
+
+  constructor(network: Network, host: Host) {
+    super();
+    this.#network = network;
+    this.#host = host;
+  }
+
+  override pooled(url: string, path: string, options: PeerRequestOptions): ClientRequest {
+    const network = this.#network;
+    const host = this.#host;
+    const sent = new EventEmitter();
+    const fail = (error: unknown): void => void sent.emit('error', error);
+    const abort = (): void => fail(options.signal?.reason);
+    const end = (body: Uint8Array = new Uint8Array()): void => {
+      const peer = network.listener(url);
+      if (peer === undefined || options.signal?.aborted === true) {
+        host.process.later(1, () => fail(new Error(`connect ECONNREFUSED ${url}`)));
+        return;
+      }
+      options.signal?.addEventListener('abort', abort);
+      const request = { method: options.method, url: path, ...messageOf(options.headers, body) };
+      const response = responseTo((answer) =>
+        network.carry(url, host, () => {
+          options.signal?.removeEventListener('abort', abort);
+          sent.emit('response', answer);
+        }),
+      );
+      network.carry(host.url, peer.host, () => {
+        if (network.listener(url) !== peer) return;
+        handlePeerRequest(request as IncomingMessage, response, peer.options as never);
+      });
+    };
+    return Object.assign(sent, { end, setNoDelay: () => {} }) as unknown as ClientRequest;
+  }
+}
+
+function responseTo(deliver: (answer: object) => void): ServerResponse {
+  const headers: Record<string, unknown> = {};
+  let statusCode = 0;
+  return Object.assign(new EventEmitter(), {
+    setHeader: (name: string, value: unknown) => Object.assign(headers, { [name]: value }),
+    writeHead: (status: number, more: object) => {
+      statusCode = status;
+      Object.assign(headers, more);
+    },
+    end: (body: Uint8Array) => deliver({ statusCode, ...messageOf(headers, body) }),
+  }) as unknown as ServerResponse;
+}
+
+function messageOf(headers: object | undefined, body: Uint8Array): object {
+  const entries = Object.entries(headers ?? {});
+  return {
+    headers: Object.fromEntries(entries.map(([name, value]) => [name.toLowerCase(), `${value}`])),
+    iterator: () => [body],
+  };
+}

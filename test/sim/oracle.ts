@@ -1,0 +1,121 @@
+/**
+ * What the cluster ought to hold. It rebuilds the committed log from the messages on the network,
+ * and feeds it to a model that shares no code with the server.
+ */
+import {
+  decodeInternalRaftRequest,
+  type InternalRaftRequest,
+} from '../../src/etcd/proto/generated/etcdserverpb.ts';
+import { EntryType, type Message, MessageType } from '../../src/etcd/proto/generated/raftpb.ts';
+import { KvModel } from '../support/member/kv-model.ts';
+import type { World } from './world.ts';
+
+type Heard = {
+  readonly previousTerm: number;
+  readonly data: Uint8Array | undefined;
+  readonly atMs: number;
+};
+type Applied = { readonly appliedIndex: number; readonly appliedTerm: number };
+
+/** The founders write the entries of this term themselves, and they only add members. */
+const foundingTerm = 1;
+
+export class Oracle {
+  readonly model = new KvModel();
+  /** When the end of each lease was proposed. */
+  readonly leaseEndsMs = new Map<bigint, number>();
+  /** Each user's name, and whether it has the role root. */
+  readonly users = new Map<string, boolean>();
+  isAuthEnabled = false;
+  #authRevision = 1;
+  readonly #world: World;
+  readonly #members: () => readonly Applied[];
+  /** By `TERM/INDEX`. */
+  readonly #heard = new Map<string, Heard>();
+  /** The terms of the committed entries, by index. */
+  readonly #terms: number[] = [0];
+
+  constructor(world: World, members: () => readonly Applied[]) {
+    this.#world = world;
+    this.#members = members;
+  }
+
+  get index(): number {
+    return this.#terms.length - 1;
+  }
+
+  overhear({ type, logTerm, entries }: Message): void {
+    if (type !== MessageType.MsgApp) return;
+    let previousTerm = logTerm;
+    for (const { term, index, type: kind, data } of entries) {
+      const name = `${term}/${index}`;
+      if (!this.#heard.has(name)) {
+        const request = kind === EntryType.EntryNormal ? data.slice() : undefined;
+        this.#heard.set(name, { previousTerm, data: request, atMs: this.#world.nowMs });
+      }
+      previousTerm = term;
+    }
+  }
+
+  /** Brings the model as far as any member has applied, and checks that all applied one log. */
+  catchUp(): KvModel {
+    for (const { appliedIndex, appliedTerm } of this.#members()) {
+      const chain: [number, Heard | undefined][] = [];
+      let term = appliedTerm;
+      for (let index = appliedIndex; index > this.index; index -= 1) {
+        const heard = this.#heard.get(`${term}/${index}`);
+        if (heard === undefined && term !== foundingTerm) {
+          this.#world.violate(`entry ${index} of term ${term} was applied but never sent`);
+        }
+        chain.push([term, heard]);
+        term = index === 1 ? 0 : (heard?.previousTerm ?? foundingTerm);
+      }
+      if (term !== this.#terms[Math.min(appliedIndex, this.index)]) {
+        this.#world.violate(`members have applied different logs before index ${appliedIndex}`);
+      }
+      for (const [entryTerm, heard] of chain.reverse()) {
+        this.#terms.push(entryTerm);
+        if (heard?.data !== undefined)
+          this.#apply(decodeInternalRaftRequest(heard.data), heard.atMs);
+      }
+    }
+    return this.model;
+  }
+
+  #apply(request: InternalRaftRequest, heardMs: number): void {
+    const { put, txn, deleteRange, compaction, leaseGrant, leaseRevoke, header } = request;
+    const isRoot = !this.isAuthEnabled || this.users.get(header?.username ?? '') === true;
+    const isCurrent = !this.isAuthEnabled || (header?.authRevision ?? 0) >= this.#authRevision;
+    if (put ?? txn ?? deleteRange) {
+      if (isRoot && isCurrent) this.model.apply(request);
+    } else if (compaction ?? leaseGrant) {
+      this.model.apply(request);
+    } else if (leaseRevoke) {
+      const keys = this.model.liveAt(this.model.current, '', '\0');
+      if (!isRoot && keys.some(({ lease }) => lease === leaseRevoke.ID)) return;
+      if (typeof this.model.apply(request) !== 'string') {
+        this.leaseEndsMs.set(leaseRevoke.ID, heardMs);
+      }
+    } else if (request.alarm) {
+      this.#world.violate(`member ${request.alarm.memberID.toString(16)} got an alarm`);
+    } else if (isRoot && this.#changeUsers(request)) {
+      this.#authRevision += 1;
+    }
+  }
+
+  /** Returns true if requests that were admitted before are now outdated. */
+  #changeUsers(request: InternalRaftRequest): boolean {
+    const { users } = this;
+    const { authUserAdd: add, authUserGrantRole: grant, authUserDelete: remove } = request;
+    if (add && !users.has(add.name)) return users.set(add.name, false) === users;
+    if (grant && users.get(grant.user) === false) return users.set(grant.user, true) === users;
+    if (remove) return users.delete(remove.name);
+    if (request.authEnable && users.get('root') === true) {
+      this.isAuthEnabled = true;
+      this.#world.count('users switched on');
+    }
+    if (!request.authDisable || !this.isAuthEnabled) return false;
+    this.isAuthEnabled = false;
+    return true;
+  }
+}

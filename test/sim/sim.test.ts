@@ -1,0 +1,61 @@
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { join } from 'node:path';
+import { describe, test } from 'node:test';
+import { rounds } from '../support/rounds.ts';
+import { testSeed } from '../support/seed.ts';
+import { faultKinds } from './plan.ts';
+
+/** In a process of its own, because a run takes any uncaught exception for a broken promise. */
+function sim(...args: (string | number)[]): Promise<{ code: unknown; said: string }> {
+  const main = join(import.meta.dirname, 'main.ts');
+  return new Promise((resolve) => {
+    execFile(process.execPath, [main, ...args.map(String)], (error, stdout, stderr) =>
+      resolve({ code: error?.code ?? 0, said: stdout + stderr }),
+    );
+  });
+}
+
+const rare = [
+  'snapshot loaded',
+  'snapshot refused or broken off',
+  'snapshot of a client',
+  'end during a load',
+  'end by a failed disk',
+  'compacted watch',
+  'defragmentation',
+  'member added',
+  'member removed',
+  'users switched on',
+];
+
+describe('whole members under one seed', { concurrency: 2 }, () => {
+  const seeds = rounds(100);
+  const first = testSeed() % 10 ** 8;
+  for (const from of [first, first + seeds]) {
+    test(`${seeds} seeds from ${from} keep every promise, and reach what is rare`, async () => {
+      const { code, said } = await sim('--from', from, '--seeds', seeds);
+      assert.equal(code, 0, said);
+      for (const what of [...faultKinds, ...rare]) assert.ok(said.includes(`\t${what}\n`), what);
+    });
+  }
+
+  test('a seed tells the same story alone as after other seeds', async () => {
+    const alone = await sim('--from', first + 2, '--seeds', 1);
+    const third = await sim('--from', first, '--seeds', 3);
+    const [one, other] = [alone, third].map(({ said }) => /SHA-256: (\w+)/.exec(said)?.[1]);
+    assert.ok(one !== undefined, alone.said);
+    assert.equal(one, other);
+  });
+
+  for (const [repair, symptom] of [
+    ['complete-compaction', /brings back|exports of .* differ|has not finished its compaction/],
+    ['early-acknowledgement', /gets snapshot after snapshot|has not caught up/],
+  ] as const) {
+    test(`the simulation finds the fault that comes back without ${repair}`, async () => {
+      const { code, said } = await sim('--from', 1, '--seeds', 100, '--without', repair);
+      assert.equal(code, 1, said);
+      assert.match(said, symptom);
+    });
+  }
+});
