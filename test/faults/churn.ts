@@ -13,8 +13,8 @@ import type { MemberProcess } from '../support/processes/member-process.ts';
 import { until } from '../support/until.ts';
 import { assertSoundStores } from './sound-stores.ts';
 
-/** A compaction of the churn then takes several steps, so that faults fall in the middle of one. */
-export const slowCompaction = '--compaction-batch-limit=20';
+/** A compaction of the churn then takes most of its time, so that faults fall in the middle. */
+export const slowCompaction = ['--compaction-batch-limit=20', '--compaction-sleep-interval=50ms'];
 
 /** A round writes this many keys, deletes those of an earlier round, and compacts. */
 const keysPerRound = 40;

@@ -11,12 +11,11 @@ import type { MemberProcess } from '../support/processes/member-process.ts';
 import { missingPeers } from '../support/processes/peers.ts';
 import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';
 import { until } from '../support/until.ts';
-import { Churn } from './churn.ts';
+import { Churn, slowCompaction } from './churn.ts';
 import { Ledger } from './crash/ledger.ts';
 import { Load } from './crash/load.ts';
 import { RegisterLoad } from './register-load.ts';
 import { faultRandom, faultRounds } from './rounds.ts';
-import { assertSoundStores } from './sound-stores.ts';
 
 const skip = missingPeers('etcdctl');
 
@@ -81,6 +80,20 @@ test('transferring leadership under load loses nothing, and clients see only etc
   });
 });
 
+test('members that join in the middle of a compaction keep no deleted key', async (t) => {
+  const flags = ['--snapshot-count=50', '--snapshot-catchup-entries=10', ...slowCompaction];
+  await withCluster(t, { size: 1, flags }, async (cluster) => {
+    // The log in memory is cut in steps of 1000 entries, and only then is a snapshot sent.
+    const client = cluster.client(cluster.member(0));
+    for (let i = 0; i < 12; i += 1) {
+      await Promise.all(Array.from({ length: 100 }, (_, j) => client.put(`k${i}/${j}`, 'v')));
+    }
+    const churn = new Churn(t, cluster.members, faultRandom(t));
+    for (let i = 0; i < 2; i += 1) await cluster.promote(await cluster.addMember('learner'));
+    await churn.finish(t);
+  });
+});
+
 const keyCount = 50_000;
 
 /** Writes many small keys, 100 per transaction. */
@@ -117,7 +130,7 @@ test('a learner joins a cluster of 50,000 keys under load and is promoted', {
     assert.deepEqual((await ledger.complaints(learnerClient)).slice(0, 5), []);
     const all = { key: utf8Bytes('many/'), rangeEnd: utf8Bytes('many0'), countOnly: true };
     assert.equal((await learnerClient.range(all)).count, keyCount);
-    await assertSoundStores(t, cluster.members);
+    await cluster.assertSameState();
     t.diagnostic(`${ledger.acknowledgedCount} writes acknowledged meanwhile`);
   });
 });

@@ -96,7 +96,7 @@ function cutThePower(member: MemberProcess, looks: readonly [Files, Files], rand
 
 test('pages lost since the last checkpoint cost no acknowledged write', async (t) => {
   const random = faultRandom(t);
-  const flags = ['--snapshot-count=200', slowCompaction];
+  const flags = ['--snapshot-count=200', ...slowCompaction];
   await withCluster(t, { size: 1, flags }, async (cluster) => {
     const member = cluster.member(0);
     const ledger = new Ledger('w/');

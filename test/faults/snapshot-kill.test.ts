@@ -18,7 +18,7 @@ const flags = [
   '--snapshot-count=50',
   '--snapshot-catchup-entries=10',
   '--max-wals=1',
-  slowCompaction,
+  ...slowCompaction,
 ];
 
 /** Large enough that a snapshot takes a while to send and install. */

@@ -18,7 +18,7 @@ const kills = Number(process.env['CRASH_KILLS'] ?? 200);
 const seed = testSeed();
 
 /** Small, so that snapshots, log truncation and WAL segment changes happen between the kills. */
-const flags = ['--snapshot-count=500', '--snapshot-catchup-entries=100', slowCompaction];
+const flags = ['--snapshot-count=500', '--snapshot-catchup-entries=100', ...slowCompaction];
 
 for (const size of [1, 3]) {
   const share = Math.ceil(kills / 2);
