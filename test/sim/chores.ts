@@ -105,7 +105,9 @@ export class Chores {
       this.#invited.push(invited);
       await this.#client.call(node, MemberAdd, { peerURLs: [invited.url], isLearner: true });
     } else if (learners !== undefined) {
-      await this.#client.call(node, MemberRemove, { ID: world.pick(nodes).id });
+      const leaving = world.pick(nodes);
+      leaving.mayBeRemoved = true;
+      await this.#client.call(node, MemberRemove, { ID: leaving.id });
     }
     await this.learnMembers(world.pick(nodes));
     this.#isChangingMembers = false;

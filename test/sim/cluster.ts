@@ -82,6 +82,8 @@ export class Node {
   /** Set once the cluster has listed it. */
   id = 0n;
   snapshotsLoaded = 0;
+  /** Its removal was asked for, and may take effect at any time. */
+  mayBeRemoved = false;
   /** It is not started before this time; infinite for a node that is no member. */
   downUntilMs = 0;
   readonly #cluster: Cluster;
@@ -150,7 +152,7 @@ export class Node {
       life.member = await RunningMember.start(config, this.#log(), this.#environment(life));
       const ended = await life.member.stopped;
       if (ended.kind === 'failed') this.#failed(life, ended.error);
-      else this.downUntilMs = Number.POSITIVE_INFINITY;
+      else this.#removed();
       world.tell(this.name, `ends: ${ended.kind}`);
       await Promise.race([life.member.stop('at-once').catch(() => {}), life.process.sleep(2_000)]);
     } catch (error) {
@@ -174,8 +176,14 @@ export class Node {
   #failed(life: Life, error: unknown): void {
     const { world } = this.#cluster;
     world.tell(this.name, 'fails', { error });
+    if (messageWithCauses(error).includes('was removed from the cluster')) return this.#removed();
     if (life.hadBadDisk && isDiskError(error)) return world.count('end by a failed disk');
     world.violate(`${this.name} ended by itself: ${messageWithCauses(error)}`);
+  }
+
+  #removed(): void {
+    if (!this.mayBeRemoved) this.#cluster.world.violate(`${this.name} believes that it was removed`);
+    this.downUntilMs = Number.POSITIVE_INFINITY;
   }
 
   #environment(life: Life): Environment {

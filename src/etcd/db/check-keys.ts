@@ -3,12 +3,14 @@ import { messageOf } from '../../base/error-text.ts';
 import type { Progress } from '../../base/progress.ts';
 import type { Entry, ReadTxn } from '../backend/backend.ts';
 import { isAttached, leaseIdBytes } from '../backend/lease-keys.ts';
+import { mayHoldOrphans } from '../mvcc/compaction.ts';
 import { keyValueOf, readHistoryHeader } from '../mvcc/history-record.ts';
 import { decodeTrees, IndexUpdate, isTombstoneRecord } from '../mvcc/index-record.ts';
 import { KeyIndex } from '../mvcc/key-index.ts';
 import { type KeyValueFields, keyOf, parseKeyValue } from '../mvcc/key-value.ts';
 import { type LongEntry, parseLong, shortKeyBytesMax } from '../mvcc/long-keys.ts';
 import { historyKey, historyKeyBytes, mainOf, type Revision, subOf } from '../mvcc/revision.ts';
+import { versionAt } from '../mvcc/version-walk.ts';
 import { type Findings, printable } from './findings.ts';
 
 export type KeysFigures = {
@@ -49,6 +51,8 @@ class KeysCheck {
   readonly #findings: Findings;
   readonly #progress: Progress;
   readonly #index: KeyIndex;
+  /** With damaged pages, a key that the index lacks may be alive. */
+  readonly #mayHoldOrphans: boolean;
   /** The number of lease keys confirmed by the index; any others are stale. */
   #attached = 0;
 
@@ -58,6 +62,7 @@ class KeysCheck {
     this.#compactRevision = compactRevision;
     this.#findings = findings;
     this.#index = new KeyIndex(reads);
+    this.#mayHoldOrphans = !findings.isDamaged && mayHoldOrphans(reads);
   }
 
   run(): KeysFigures {
@@ -191,6 +196,9 @@ class KeysCheck {
     if (fields.key.length === 0) return;
     const newest = this.#newest(fields.key);
     if (newest === 'unreadable') return;
+    if (this.#isOrphan(at, record, newest)) {
+      return bad('orphan', 'a compaction missed this version of a deleted key; a start removes it');
+    }
     if (newest === undefined) return bad('history-index', 'the index does not have the key');
     if (indexRecordProblem(newest) !== undefined) return;
     const { main, sub } = update;
@@ -203,6 +211,17 @@ class KeysCheck {
     if (previous !== undefined && !mayBeGone) this.#checkOlder(previous, fields.key, bad);
     if (jump !== undefined && jump !== previous && jump.main > this.#compactRevision) {
       this.#checkOlder(jump, fields.key, bad);
+    }
+  }
+
+  /** True for a version that outlived its key's tombstone, whether or not the key is back. */
+  #isOrphan(at: Revision, { tombstone }: HistoryRecord, newest: Uint8Array | undefined): boolean {
+    if (!this.#mayHoldOrphans || tombstone || at.main > this.#compactRevision) return false;
+    try {
+      return !newest || versionAt(this.#reads, newest, this.#compactRevision) === undefined;
+    } catch {
+      // The key's later versions are damaged, which has its own finding.
+      return false;
     }
   }
 

@@ -90,7 +90,7 @@ export type CompactionEnd = {
  *
  * A record up to `from` is compared with the index, so whatever an earlier compaction left goes
  * now. A later one dooms its predecessor, which is cheaper; `from` must be late enough that no
- * record after it has been deleted.
+ * record after it has been deleted. A sweep has `from` equal to `to`.
  *
  * It alternates between finding such records and deleting them in revision order, so a tombstone
  * goes after the versions that it hides and every state in between is sound. The hash matches
@@ -194,9 +194,13 @@ class Compaction {
       if (!tombstone) this.#feed?.record(main, sub, false, keyValue);
       return;
     }
+    if (newest === undefined && !tombstone) {
+      // Only a sweep expects orphans. Otherwise the index is damaged, and surgery needs the record.
+      if (this.#from < this.#to) return;
+      this.#orphans += 1;
+    }
     this.#doomed.add(main, sub, tombstone);
     this.deletedCount += 1;
-    if (newest === undefined && !tombstone) this.#orphans += 1;
   }
 
   #newest(txn: ReadTxn, key: Uint8Array): Revision | undefined {

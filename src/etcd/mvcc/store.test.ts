@@ -96,6 +96,15 @@ void test('compactions that wait behind a running one are done in one pass', asy
   assert.deepEqual([passes, historySize(machine)], [2, historySize(whole)]);
 });
 
+void test('a compaction keeps a version whose key a damaged index has lost', async () => {
+  const machine = new StateMachine(new MemoryBackend());
+  for (const key of ['a', 'b', 'c']) machine.apply({ put: { key: b(key), value: b('v') } });
+  await machine.apply({ compaction: { revision: 3 } }).compaction?.done;
+  machine.state.backend.write((txn) => txn.delete('index', b('a')));
+  await machine.apply({ compaction: { revision: 4 } }).compaction?.done;
+  assert.equal(historySize(machine), 3);
+});
+
 void test('a compaction that a crash interrupts is finished by the next start', async () => {
   const machine = new StateMachine(new MemoryBackend());
   const whole = new StateMachine(new MemoryBackend());

@@ -529,7 +529,7 @@ export class MvccStore {
     if (end === undefined) return;
     const { hash, orphans } = end;
     this.#finishedRevision = job.to;
-    if (this.#mayHoldOrphans || orphans > 0) observer?.swept(orphans);
+    if (this.#mayHoldOrphans) observer?.swept(orphans);
     this.#mayHoldOrphans = false;
     if (hash === undefined) return;
     const kept = { hash, compactRevision: job.from, hashRevision: job.to };

@@ -8,11 +8,14 @@ import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
 import { confChangeEntry, requestEntry } from '../../../test/support/member/state-machine.ts';
 import { utf8Bytes } from '../../base/bytes.ts';
 import { silentLog } from '../../base/log.ts';
+import { noProgress } from '../../base/progress.ts';
 import { exportBuckets } from '../apply/state-transfer.ts';
 import { SimpleTokens } from '../auth/simple-token.ts';
 import { DataDir } from '../bootstrap/data-dir.ts';
 import { noteFirstRevision, readFirstRevision } from '../bootstrap/first-revision.ts';
 import { limits } from '../config/limits.ts';
+import { checkTables } from '../db/check-tables.ts';
+import { Findings } from '../db/findings.ts';
 import { LoadingError } from '../errors.ts';
 import { nodeDisk } from '../io/node-disk.ts';
 import { keyValuesIn } from '../mvcc/entry-run.ts';
@@ -199,6 +202,9 @@ test('orphaned versions go before the first snapshot, once, and the log says so'
     for (const [key, record] of records) txn.put('history', key, record);
     txn.delete('local', utf8Bytes('sweptRev'));
   });
+  const findings = new Findings();
+  backend.read((txn) => checkTables(txn, findings, noProgress));
+  assert.deepEqual([...findings.counts], [['orphan', 2]]);
   await old.close();
   for (let start = 0; start < 2; start += 1) {
     const state = await place.open();

@@ -30,7 +30,7 @@ import { type OpenedDatabase, StateReaders } from './state-readers.ts';
  *
  * The outline is the snapshot's state without its keys: position, members, users, alarms, leases.
  * It is quick to make, and lets the member take entries and vote however long the keys take. A
- * start that finds one loads the received database again. docs/adr/0019-snapshots.md has the rest.
+ * start that finds one loads the received database again. docs/adr/0020-snapshots.md has the rest.
  */
 export class LiveState {
   readonly #settings: StateSettings;
