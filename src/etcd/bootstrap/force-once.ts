@@ -21,16 +21,20 @@ const wordPattern = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
  */
 export async function isToBeForced(dir: DataDir, word: string, log: Log): Promise<boolean> {
   if (word === '') return false;
-  if (!wordPattern.test(word)) {
-    throw new Error(
-      `--force-new-cluster-once=${word}: expected a word of letters, digits, ".", "_" and "-"`,
-    );
-  }
+  checkForceWord(word);
   if ((await forcedBy(dir)) === word || !(await Wal.exists(dir.wal, nodeDisk))) return false;
   const kept = join(dir.root, `${beforeRecoveryName}-${word}`);
   if (!(await nodeDisk.exists(kept))) await keepCopy(dir, kept);
   log.info('kept a copy of the previous data', { path: kept });
   return true;
+}
+
+export function checkForceWord(word: string): void {
+  if (word !== '' && !wordPattern.test(word)) {
+    throw new Error(
+      `--force-new-cluster-once=${word}: expected a word of letters, digits, ".", "_" and "-"`,
+    );
+  }
 }
 
 /** Records the word. Call it after the log is forced and before clients are served. */

@@ -23,7 +23,7 @@ import { takeOverEtcd } from './takeover.ts';
 async function start(dir: DataDir, disk: Disk = nodeDisk): Promise<readonly string[]> {
   const warnings: string[] = [];
   const log = { ...silentLog, warn: (message: string) => void warnings.push(message) };
-  const parts = { dir, disk, clock: new ManualClock(), electionTimeoutMs: 1_000 };
+  const parts = { dir, disk, clock: new ManualClock(), electionTimeoutMs: 1_000, learnersMax: 1 };
   await takeOverEtcd({ ...parts, log });
   return warnings;
 }

@@ -26,7 +26,7 @@ function folder(t: TestContext): string {
   return dir;
 }
 
-const options = { electionTimeoutMs: 1_000 };
+const options = { electionTimeoutMs: 1_000, learnersMax: 1 };
 
 async function takeOver(dir: DataDir, disk: Disk = nodeDisk): Promise<void> {
   await dir.refuseUnfinished(disk);

@@ -26,6 +26,7 @@ type TakeoverOptions = {
   readonly clock: Clock;
   readonly log: Log;
   readonly electionTimeoutMs: number;
+  readonly learnersMax: number;
   readonly quotaBytes?: number | undefined;
   readonly holdsClusterVersion?: boolean;
   /** Free space of the file system. Tests replace it. */
@@ -104,6 +105,8 @@ async function fill(options: TakeoverOptions): Promise<void> {
     walDir: dir.wal,
     walDirFlag: '--wal-dir',
     leaseTtlSecondsMin: leaseTtlSecondsMin(options.electionTimeoutMs),
+    learnersMax: options.learnersMax,
+    isToStart: true,
     quotaBytes: options.quotaBytes,
     log,
     progress: loggedProgress(clock, log),

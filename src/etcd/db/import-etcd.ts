@@ -42,6 +42,9 @@ export type EtcdSource = {
   /** The name of the flag that sets `walDir`, for error messages. */
   readonly walDirFlag: string;
   readonly leaseTtlSecondsMin: number;
+  readonly learnersMax: number;
+  /** Whether more learners than that are refused, as the member's start would refuse them. */
+  readonly isToStart?: boolean;
   readonly log: Log;
   readonly progress?: Progress;
   /** The member's quota, if it is known and limited. */
@@ -146,17 +149,23 @@ async function copySegments(
 }
 
 async function replay(
-  { dataDir, leaseTtlSecondsMin, log }: EtcdSource,
+  { dataDir, leaseTtlSecondsMin, learnersMax, isToStart, log }: EtcdSource,
   backend: LmdbBackend,
   walDir: string,
 ): Promise<Imported> {
   await mendMembers({ dataDir, walDir, log }, backend);
   const tail = await readTail(walDir, readApplied(backend.latest), nodeDisk);
-  await replayLog(backend, tail, leaseTtlSecondsMin);
+  await replayLog(backend, tail, { leaseTtlSecondsMin, learnersMax });
   const { NodeID: memberId, ClusterID: clusterId } = decodeMetadata(tail.metadata);
   const membership = Membership.load(backend.latest);
   if (membership.isRemoved(memberId)) {
     throw new DbRefusal(`member ${formatId(memberId)} was removed from its cluster`);
+  }
+  const { length: learners } = membership.confState().learners;
+  if (isToStart === true && learners > learnersMax) {
+    throw new DbRefusal(
+      `membership: too many learner members in cluster: start with --max-learners=${learners}`,
+    );
   }
   const appliedIndex = readApplied(backend.latest).index;
   if (appliedIndex > 0 && membership.confState().voters.length === 0) {

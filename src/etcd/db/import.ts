@@ -1,3 +1,4 @@
+import { limits } from '../config/limits.ts';
 import { nodeDisk } from '../io/node-disk.ts';
 import { maybeParseId } from '../proto/ids.ts';
 import {
@@ -25,6 +26,12 @@ const flags: readonly DbFlag[] = [
     kind: 'count',
     defaultText: String(electionTimeoutMsDefault),
     summary: "the member's --election-timeout, which decides how short a lease may be",
+  },
+  {
+    name: 'max-learners',
+    kind: 'count',
+    defaultText: String(limits.learnersMax),
+    summary: "the member's --max-learners, which decides whether a logged learner was added",
   },
   textFlag('member-id', 'the member to import from a snapshot with several (hexadecimal)'),
   textFlag(
@@ -77,6 +84,7 @@ async function importerOf(call: DbCall): Promise<(dir: NewDataDir) => Promise<Im
         walDir: given.text('source-wal-dir'),
         walDirFlag: '--source-wal-dir',
         leaseTtlSecondsMin: leaseTtlSecondsMin(given.count('election-timeout')),
+        learnersMax: given.count('max-learners'),
         log,
         progress,
       };

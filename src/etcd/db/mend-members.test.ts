@@ -27,7 +27,7 @@ async function imported(t: TestContext, etcd: Partial<EtcdDataDir>, without?: st
   if (without !== undefined) rmSync(join(dataDir, without));
   const state = join(folder, 'state');
   const target = { walPath: join(folder, 'wal'), statePath: () => state };
-  const flags = { walDir: '', walDirFlag: '--wal-dir', leaseTtlSecondsMin: 2 };
+  const flags = { walDir: '', walDirFlag: '--wal-dir', leaseTtlSecondsMin: 2, learnersMax: 1 };
   await importEtcd({ dataDir, ...flags, log: silentLog }, target);
   const backend = await LmdbBackend.open({ dir: state, disk: nodeDisk, log: silentLog });
   const found = { ...Membership.load(backend.latest).roster(), ...readApplied(backend.latest) };

@@ -50,16 +50,16 @@ const tokenOptions = { ttlMs: 1, tokensMax: 1 };
 /**
  * Applies the entries known to be committed, as a starting member would. The log's commit index is
  * not synced on its own, so it can lag behind acknowledged writes. A sole voter needs no other
- * vote, so its whole log is committed.
+ * vote, so its whole log is committed. The flags must be the member's, since they decide outcomes.
  */
 export async function replayLog(
   backend: Backend,
   { metadata, commit, entries }: LogTail,
-  leaseTtlSeconds: number,
+  flags: { readonly leaseTtlSecondsMin: number; readonly learnersMax: number },
 ): Promise<void> {
   const { NodeID: memberId } = decodeMetadata(metadata);
   const tokens = new SimpleTokens(tokenOptions);
-  const state = loadState(backend, { leaseTtlSecondsMin: leaseTtlSeconds, yieldToLoop, tokens });
+  const state = loadState(backend, { ...flags, yieldToLoop, tokens });
   const applier = new Applier(state, { memberId, quotaBytes: undefined });
   const nobodyWaits = (): boolean => false;
   try {

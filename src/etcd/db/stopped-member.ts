@@ -11,6 +11,7 @@ import { readCheckpoint } from '../backend/checkpoint-file.ts';
 import { LmdbBackend, openLmdbToRead } from '../backend/lmdb-backend.ts';
 import { checkpointName, dataName, metaBytes } from '../backend/prepare-file.ts';
 import { DataDir, isOutline } from '../bootstrap/data-dir.ts';
+import { notedLearnersMax } from '../bootstrap/learner-limit.ts';
 import type { Disk, DiskLock } from '../io/disk.ts';
 import { DiskLockedError } from '../io/disk.ts';
 import { mayHoldOrphans } from '../mvcc/compaction.ts';
@@ -112,7 +113,10 @@ async function inCopy<T>(
     });
     try {
       const tail = await readTail(dir.wal, readApplied(backend.latest), disk);
-      await replayLog(backend, tail, leaseTtlSecondsMin(electionTimeoutMsDefault));
+      await replayLog(backend, tail, {
+        leaseTtlSecondsMin: leaseTtlSecondsMin(electionTimeoutMsDefault),
+        learnersMax: await notedLearnersMax(dir, disk),
+      });
       return await use(exportBuckets(backend.latest));
     } finally {
       await backend.close();

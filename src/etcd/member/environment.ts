@@ -3,7 +3,8 @@ import { plainRandom, type Random, systemRandom } from '../../base/random.ts';
 import { PasswordHasher, type PasswordHasherOptions } from '../auth/password-hasher.ts';
 import { DataDir } from '../bootstrap/data-dir.ts';
 import { checkDataDirKind } from '../bootstrap/data-dir-kind.ts';
-import { isToBeForced } from '../bootstrap/force-once.ts';
+import { checkForceWord, isToBeForced } from '../bootstrap/force-once.ts';
+import { noteLearnersMax } from '../bootstrap/learner-limit.ts';
 import { takeOverEtcd } from '../bootstrap/takeover.ts';
 import type { Config } from '../config/config.ts';
 import type { DiskLock } from '../io/disk.ts';
@@ -14,11 +15,11 @@ import { PageWaits, processPageFacts } from '../state/page-waits.ts';
 import { fileDescriptors } from '../state/state-meter.ts';
 import { readStorageFacts, type StorageFacts } from '../storage/storage-facts.ts';
 import { clientConnectionsMax } from '../transport/connection-limit.ts';
-import type { Passwords } from './auth.ts';
+import { openAuth, type Passwords } from './auth.ts';
 import type { ClientPorts } from './client-ports.ts';
 import { tryPortsAtFirst } from './listening-trial.ts';
 import { type MemberPortsParts, openClientPorts } from './ports.ts';
-import { type MemberSecurity, openSecurity } from './security.ts';
+import { checkSecurity, type MemberSecurity, openSecurity } from './security.ts';
 
 /**
  * Everything that a member takes from outside itself. With a simulated one, whole members run in
@@ -72,11 +73,15 @@ async function claim(config: Config, log: Log): Promise<Claim> {
   await checkDataDirKind(disk, dir.root, log);
   await dir.refuseUnfinished(disk);
   await tryPortsAtFirst(config, dir, disk);
+  checkForceWord(config.forceNewClusterOnce);
+  await checkSecurity(config, log);
+  await openAuth(config.auth, systemEnvironment);
   const lock = await dir.lock(disk);
   const security = await openSecurity(config, log);
-  const { electionTimeoutMs, quotaBytes, holdsClusterVersion } = config;
-  const takeover = { dir, disk, clock, log: log.child('takeover') };
+  const { electionTimeoutMs, quotaBytes, holdsClusterVersion, learnersMax } = config;
+  const takeover = { dir, disk, clock, log: log.child('takeover'), learnersMax };
   await takeOverEtcd({ ...takeover, electionTimeoutMs, quotaBytes, holdsClusterVersion });
+  await noteLearnersMax(dir, disk, learnersMax);
   const isForced = await isToBeForced(dir, config.forceNewClusterOnce, log.child('boot'));
   return { dir, lock, security, isForced };
 }

@@ -8,9 +8,9 @@ import { configOf } from '../../../test/support/member/parsed-command.ts';
 import { ecKey, keyPemOf, make, pemOf } from '../../../test/support/network/certificate-maker.ts';
 import { messageWithCauses } from '../../base/error-text.ts';
 import { silentLog } from '../../base/log.ts';
-import { openSecurity } from './security.ts';
+import { checkSecurity } from './security.ts';
 
-/** Opens the security of a member with https on both ports. `@` in a flag is the files' folder. */
+/** Checks the security of a member with https on both ports. `@` in a flag is the files' folder. */
 async function open(t: TestContext, hasEtcdData: boolean, flags: string) {
   const folder = mkdtempSync(join(tmpdir(), 'security-'));
   t.after(() => rmSync(folder, { recursive: true }));
@@ -31,7 +31,7 @@ async function open(t: TestContext, hasEtcdData: boolean, flags: string) {
   const before = readdirSync(data, { recursive: true });
   const warnings: string[] = [];
   try {
-    await openSecurity(config, { ...silentLog, warn: (line) => warnings.push(line) });
+    await checkSecurity(config, { ...silentLog, warn: (line) => warnings.push(line) });
     return `starts: ${warnings.join()}`;
   } catch (error) {
     assert.deepEqual(readdirSync(data, { recursive: true }), before);

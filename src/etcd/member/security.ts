@@ -15,7 +15,8 @@ import { replaceFile } from '../io/disk.ts';
 import { nodeDisk } from '../io/node-disk.ts';
 import type { PeerListener } from '../peer/http-transport.ts';
 import { findLocalAddress } from '../peer/local-address.ts';
-import { PeerDialer, peerProxy } from '../peer/peer-dialer.ts';
+import { PeerDialer } from '../peer/peer-dialer.ts';
+import { peerProxy } from '../peer/proxy-routes.ts';
 import { CertificateFiles } from '../transport/tls/certificate-files.ts';
 import { portsOf } from './client-ports.ts';
 
@@ -28,10 +29,10 @@ export type MemberSecurity = {
 
 /**
  * Throws if certificate files cannot be used, and before a takeover also for settings under which
- * etcd admitted callers that this member would refuse. It changes nothing in `member/`.
+ * etcd admitted callers that this member would refuse. It writes nothing.
  */
-export async function openSecurity(config: Config, log: Log): Promise<MemberSecurity> {
-  const { security } = config;
+export async function checkSecurity(config: Config, log: Log): Promise<void> {
+  const { clients, peers, clientAutoTls, peerAutoTls } = config.security;
   const differences = differencesFromEtcd(config);
   if (differences.length > 0) {
     if (await hasEtcdDatabase(nodeDisk, new DataDir(config.dataDir, config.walDir))) {
@@ -39,6 +40,16 @@ export async function openSecurity(config: Config, log: Log): Promise<MemberSecu
     }
     for (const difference of differences) log.warn(difference);
   }
+  if (hasSecuredClients(config) && !clientAutoTls)
+    void new CertificateFiles(clients, 'clients', log);
+  if (peerAutoTls) return;
+  if (config.listenPeerUrls.some(isSecured)) void new CertificateFiles(peers, 'clients', log);
+  new PeerDialer({ tls: peers, log }).close();
+}
+
+/** Makes the self-signed certificates that the flags ask for. It changes nothing in `member/`. */
+export async function openSecurity(config: Config, log: Log): Promise<MemberSecurity> {
+  const { security } = config;
   const clients = security.clientAutoTls
     ? await withOwnCertificate(config, security.clients, 'client', log)
     : security.clients;

@@ -1,0 +1,22 @@
+/**
+ * Whether a logged learner is accepted depends on `--max-learners`, which the log does not hold. A
+ * member notes a limit other than the default, so that `db` replays its log to the same members.
+ */
+import { join } from 'node:path';
+import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
+import { limits } from '../config/limits.ts';
+import { type Disk, readWholeFile, replaceFile } from '../io/disk.ts';
+import type { DataDir } from './data-dir.ts';
+
+const noteName = 'max-learners';
+
+export async function noteLearnersMax(dir: DataDir, disk: Disk, count: number): Promise<void> {
+  if ((await notedLearnersMax(dir, disk)) === count) return;
+  await replaceFile(disk, join(dir.root, 'member'), noteName, utf8Bytes(String(count)));
+}
+
+export async function notedLearnersMax({ root }: DataDir, disk: Disk): Promise<number> {
+  const path = join(root, 'member', noteName);
+  if (!(await disk.exists(path))) return limits.learnersMax;
+  return Number(utf8Text(await readWholeFile(disk, path)));
+}
