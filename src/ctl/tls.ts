@@ -1,6 +1,5 @@
 import { readFileSync } from 'node:fs';
-import type { ClientTls } from '../base/net/grpc-client.ts';
-import { TlsContext } from '../base/net/tls-context.ts';
+import { type ClientTls, grpcTlsContext } from '../base/net/grpc-client.ts';
 import type { Endpoint } from './endpoint.ts';
 import { badArguments } from './failure.ts';
 import type { FlagValues } from './flag-values.ts';
@@ -45,7 +44,7 @@ function tlsOf(
     authorities: readFile(authority),
   };
   try {
-    return { context: new TlsContext(files), isUnchecked, serverName: serverName || undefined };
+    return { context: grpcTlsContext(files), isUnchecked, serverName: serverName || undefined };
   } catch (error) {
     throw badArguments((error as Error).message);
   }
@@ -54,7 +53,7 @@ function tlsOf(
 /** The TLS of one endpoint. Its scheme decides; without one the flags do. */
 export function tlsFor({ security }: Endpoint, given: TlsSettings | undefined) {
   if (security === 'never') return undefined;
-  return security === 'always' ? (given ?? { context: new TlsContext({}) }) : given;
+  return security === 'always' ? (given ?? { context: grpcTlsContext({}) }) : given;
 }
 
 function readFile(path: string): Buffer | undefined {

@@ -1,4 +1,7 @@
 import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { Client, credentials, Server, ServerCredentials } from '@grpc/grpc-js';
 import {
@@ -7,9 +10,9 @@ import {
   pemOf,
   extensions as x,
 } from '../../../test/support/network/certificate-maker.ts';
-import { behindProxy, proxyIn } from '../../../test/support/network/http-proxy.ts';
+import { behindProxy, notLoopback, proxyIn } from '../../../test/support/network/http-proxy.ts';
 import { patienceMs } from '../../../test/support/until.ts';
-import { grpcClient, steerLibraryChannel } from './grpc-client.ts';
+import { grpcClient, grpcTlsContext, steerLibraryChannel } from './grpc-client.ts';
 import { TlsContext } from './tls-context.ts';
 
 const own = make({ subject: 'member', extensions: [x.names(`DNS:${behindProxy}`)] });
@@ -17,8 +20,11 @@ const certificate = Buffer.from(pemOf([own]));
 const tls = { context: new TlsContext({ authorities: certificate }) };
 const reached = /UNIMPLEMENTED/;
 
-function serve(t: TestContext, isSecured: boolean): Promise<number> {
-  const pair = { cert_chain: certificate, private_key: Buffer.from(keyPemOf(own)) };
+function serve(t: TestContext, isSecured: boolean, shown = own): Promise<number> {
+  const pair = {
+    cert_chain: Buffer.from(pemOf([shown])),
+    private_key: Buffer.from(keyPemOf(shown)),
+  };
   const security = isSecured
     ? ServerCredentials.createSsl(null, [pair])
     : ServerCredentials.createInsecure();
@@ -75,9 +81,48 @@ for (const variable of ['http_proxy', 'https_proxy', 'grpc_proxy']) {
   });
 }
 
-test('a library’s own channel follows HTTPS_PROXY', async (t) => {
-  await proxyIn(t, 'HTTPS_PROXY');
+test('a library’s own channel follows grpc_proxy', async (t) => {
+  await proxyIn(t, 'grpc_proxy');
   const target = `${behindProxy}:${await serve(t, false)}`;
   steerLibraryChannel(target);
   assert.match(await call(new Client(target, credentials.createInsecure())), reached);
+});
+
+for (const variable of ['grpc_proxy', 'http_proxy']) {
+  test(`${variable} reaches a server that only the proxy can reach`, async (t) => {
+    const seen = await proxyIn(t, variable);
+    const target = `${behindProxy}:${await serve(t, true)}`;
+    assert.match(await call(grpcClient({ target, tls }, {})), reached);
+    assert.deepEqual(seen, [`CONNECT ${target}`]);
+  });
+}
+
+test('an HTTPS_PROXY that refuses keeps no client from a server in direct reach', async (t) => {
+  await proxyIn(t, 'HTTPS_PROXY', 'me:wrong');
+  const target = `${notLoopback}:${await serve(t, false)}`;
+  assert.match(await call(grpcClient({ target, tls: undefined }, {})), reached);
+});
+
+test('gRPC’s variable for authorities counts, but never beside a CA file', async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), 'grpc-roots-'));
+  t.after(() => rmSync(folder, { recursive: true }));
+  const env = { GRPC_DEFAULT_SSL_ROOTS_FILE_PATH: join(folder, 'ca') };
+  writeFileSync(join(folder, 'ca'), certificate);
+  const target = `127.0.0.1:${await serve(t, true)}`;
+  const answerWith = (authorities?: Buffer): Promise<string> => {
+    const context = grpcTlsContext({ authorities }, env);
+    return call(grpcClient({ target, tls: { context, serverName: behindProxy } }, {}));
+  };
+  assert.match(await answerWith(), reached);
+  assert.match(await answerWith(Buffer.of()), /unknown authority/);
+});
+
+test('a common name counts only for a client that asks for that', async (t) => {
+  const legacy = make({ subject: 'localhost', extensions: [] });
+  const context = new TlsContext({ authorities: Buffer.from(pemOf([legacy])) });
+  const target = `127.0.0.1:${await serve(t, true, legacy)}`;
+  const answerIf = (takesCommonName: boolean): Promise<string> =>
+    call(grpcClient({ target, tls: { context, serverName: 'localhost', takesCommonName } }, {}));
+  assert.match(await answerIf(true), reached);
+  assert.match(await answerIf(false), /legacy Common Name/);
 });

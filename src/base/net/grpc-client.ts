@@ -1,5 +1,6 @@
 /** gRPC clients that dial as etcd's do. grpc-js has other rules for names, proxies and TLS. */
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { isIP, type Socket } from 'node:net';
 import {
   CallCredentials,
@@ -12,8 +13,8 @@ import {
 import { systemClock } from '../clock.ts';
 import { messageOf } from '../error-text.ts';
 import { nameLookup } from './name-lookup.ts';
-import { type Place, type Proxy, placeText, proxyFor, tunnel } from './proxy.ts';
-import type { TlsContext } from './tls-context.ts';
+import { grpcRoute, isLoopback, type Place, type Proxy, placeText, tunnel } from './proxy.ts';
+import { TlsContext, type TlsContextOptions } from './tls-context.ts';
 
 export type GrpcServerAddress = {
   /** `host:port` or `unix:PATH`. */
@@ -28,6 +29,8 @@ export type ClientTls = {
   /** The name that the server's certificate must have; by default the target's host. */
   readonly serverName?: string | undefined;
   readonly isUnchecked?: boolean;
+  /** Whether a common name may stand in for DNS names. */
+  readonly takesCommonName?: boolean;
 };
 
 /** gRPC-Go's time for setting up a connection. */
@@ -36,8 +39,14 @@ const handshakeMs = 20_000;
 const lookupPauseMs = 500;
 
 const scheme = 'etcd-host';
-/** The place that a channel connects to, which may be a proxy, and how its lookup has ended. */
-type FirstHop = { readonly place: Place; failure: string | undefined };
+/** The places that a channel connects to: the server, its proxy or both. */
+type FirstHop = {
+  readonly places: readonly Place[];
+  /** The addresses that were last found for each. */
+  readonly addresses: Map<Place, readonly string[]>;
+  /** Why there is no address to dial. */
+  failure: string | undefined;
+};
 /** The channel option that takes it to the resolver. Options with this prefix go no further. */
 const firstHopOption = `${experimental.SUBCHANNEL_ARGS_EXCLUDE_KEY_PREFIX}.first_hop`;
 const lookups = new WeakMap<Client, FirstHop>();
@@ -47,14 +56,21 @@ export function grpcClient(server: GrpcServerAddress, options: ChannelOptions): 
   const isSocket = target.startsWith('unix:');
   // etcd's client expects the name of a socket's file in the certificate.
   const place = placeOf(isSocket ? target.replace(/^unix:(.*\/)?/s, '') : target);
-  // gRPC-Go takes HTTPS_PROXY with and without TLS, and whatever scheme its value has.
-  const proxy = isSocket || isDirect ? undefined : proxyFor('https', place);
+  const { proxy, isDirectToo } = isSocket || isDirect ? {} : grpcRoute(place);
   const isPlain = tls === undefined && proxy === undefined;
-  const hop = proxy ?? place;
-  const firstHop = { place: hop, failure: `lookup ${hop.host}: no answer yet` };
+  const firstHop: FirstHop = {
+    places: proxy === undefined ? [place] : isDirectToo ? [place, proxy] : [proxy],
+    addresses: new Map(),
+    failure: `lookup ${(proxy ?? place).host}: no answer yet`,
+  };
+  const proxyAt: ProxyAt = ({ remoteAddress = '', remotePort }) => {
+    const isServer = firstHop.addresses.get(place)?.includes(remoteAddress);
+    const isAtProxy = remotePort === proxy?.port && !(isServer && remotePort === place.port);
+    return isAtProxy ? proxy : undefined;
+  };
   const client = new Client(
     isSocket ? target : `${scheme}:${placeText(place)}`,
-    isPlain ? ChannelCredentials.createInsecure() : new Handshake(place, proxy, tls),
+    isPlain ? ChannelCredentials.createInsecure() : new Handshake(place, proxyAt, tls),
     { ...options, 'grpc.enable_http_proxy': 0, [firstHopOption]: firstHop },
   );
   if (!isSocket) lookups.set(client, firstHop);
@@ -71,16 +87,18 @@ export function lookupFailureOf(client: Client): string | undefined {
   return lookups.get(client)?.failure;
 }
 
-/**
- * For a channel that a library opens by itself: sets grpc-js's own variables, which overrule the
- * usual ones, to what Go would choose for the target.
- */
+/** A channel that a library opens follows grpc-js's variables. This keeps loopback from them. */
 export function steerLibraryChannel(target: string, env = process.env): void {
   const place = placeOf(target);
-  const isProxied = proxyFor('https', place, env) !== undefined;
-  const url = env['HTTPS_PROXY'] || env['https_proxy'] || '';
-  env['no_grpc_proxy'] = isProxied ? '-' : place.host;
-  if (isProxied) env['grpc_proxy'] = url.includes('://') ? url : `http://${url}`;
+  const list = env['no_grpc_proxy'] || env['no_proxy'];
+  if (isLoopback(place)) env['no_grpc_proxy'] = list ? `${list},${place.host}` : place.host;
+}
+
+/** gRPC's own variable names the CA file of a client that has none. */
+export function grpcTlsContext(files: TlsContextOptions, env = process.env): TlsContext {
+  const path = env['GRPC_DEFAULT_SSL_ROOTS_FILE_PATH'];
+  const authorities = files.authorities ?? (path ? readFileSync(path) : undefined);
+  return new TlsContext({ ...files, authorities });
 }
 
 function placeOf(target: string): Place {
@@ -89,16 +107,19 @@ function placeOf(target: string): Place {
   return { host: host || 'localhost', port };
 }
 
+/** The proxy at the other end of a connection, unless that is the server itself. */
+type ProxyAt = (socket: Socket) => Proxy | undefined;
+
 /** What happens between the TCP connection and HTTP/2: a proxy's tunnel, then TLS. */
 class Handshake extends ChannelCredentials {
   readonly #place: Place;
-  readonly #proxy: Proxy | undefined;
+  readonly #proxyAt: ProxyAt;
   readonly #tls: ClientTls | undefined;
 
-  constructor(place: Place, proxy: Proxy | undefined, tls: ClientTls | undefined) {
+  constructor(place: Place, proxyAt: ProxyAt, tls: ClientTls | undefined) {
     super();
     this.#place = place;
-    this.#proxy = proxy;
+    this.#proxyAt = proxyAt;
     this.#tls = tls;
   }
 
@@ -127,10 +148,12 @@ class Handshake extends ChannelCredentials {
       () => {},
     );
     try {
-      if (this.#proxy !== undefined) await tunnel(socket, this.#proxy, this.#place);
+      const proxy = this.#proxyAt(socket);
+      if (proxy !== undefined) await tunnel(socket, proxy, this.#place);
       if (this.#tls === undefined) return socket;
       const { context, serverName: host = this.#place.host, isUnchecked = false } = this.#tls;
-      socket = context.connect({ socket, ALPNProtocols: ['h2'] }, { host, isUnchecked });
+      const legacy = this.#tls.takesCommonName && { onCommonName: () => {} };
+      socket = context.connect({ socket, ALPNProtocols: ['h2'] }, { host, isUnchecked, ...legacy });
       // An error may come before HTTP/2 listens for it.
       socket.on('error', () => {});
       await once(socket, 'secureConnect');
@@ -173,26 +196,37 @@ class HostResolver implements experimental.Resolver {
   }
 
   async #run(stopped: AbortSignal): Promise<void> {
-    const { host, port } = this.#hop.place;
+    const { places } = this.#hop;
     while (this.#isWanted) {
-      const found = await nameLookup.addresses(host).then(
-        (all) =>
-          experimental.statusOrFromValue(all.map((one) => ({ addresses: [{ host: one, port }] }))),
-        (error: unknown) =>
-          experimental.statusOrFromError<never>({
-            code: status.UNAVAILABLE,
-            details: messageOf(error),
-          }),
-      );
-      if (stopped.aborted) return;
-      this.#isWanted = !found.ok;
-      this.#hop.failure = found.ok ? undefined : found.error.details;
-      this.#listener(found, {}, null, '');
-      if (isIP(host) !== 0) return;
+      await Promise.all(places.map((place) => this.#lookUp(place, stopped)));
+      if (stopped.aborted || places.every(({ host }) => isIP(host) !== 0)) return;
       await systemClock.after(lookupPauseMs, stopped).catch(() => {});
       if (stopped.aborted) return;
     }
     this.#running = undefined;
+  }
+
+  /** Tells the channel all that is known by then, so that a slow name holds up no other. */
+  async #lookUp(place: Place, stopped: AbortSignal): Promise<void> {
+    const { places, addresses } = this.#hop;
+    let details = '';
+    const found = await nameLookup.addresses(place.host).catch((error: unknown) => {
+      details = messageOf(error);
+      return [];
+    });
+    if (stopped.aborted) return;
+    addresses.set(place, found);
+    const all = places.flatMap((one) =>
+      (addresses.get(one) ?? []).map((host) => ({ addresses: [{ host, port: one.port }] })),
+    );
+    const isEmpty = all.length === 0;
+    if (isEmpty && addresses.size < places.length) return;
+    this.#isWanted = isEmpty;
+    this.#hop.failure = isEmpty ? details : undefined;
+    const result = isEmpty
+      ? experimental.statusOrFromError<never>({ code: status.UNAVAILABLE, details })
+      : experimental.statusOrFromValue(all);
+    this.#listener(result, {}, null, '');
   }
 }
 

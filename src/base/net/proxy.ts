@@ -31,8 +31,8 @@ export function proxyFor(
   const variable = (name: string): string => env[name.toUpperCase()] || env[name] || '';
   const text = variable(`${scheme}_proxy`);
   if (text === '') return undefined;
-  const exceptions = ['127.0.0.0/8', '::1', ...variable('no_proxy').toLowerCase().split(',')];
-  if (to.host === 'localhost' || exceptions.some((one) => covers(one.trim(), to))) return undefined;
+  const exceptions = variable('no_proxy').toLowerCase().split(',');
+  if (isLoopback(to) || exceptions.some((one) => covers(one.trim(), to))) return undefined;
   const url = URL.parse(text.includes('://') ? text : `http://${text}`);
   if (url === null) return undefined;
   const login = Buffer.from(unescapeText(`${url.username}:${url.password}`)).toString('base64');
@@ -42,6 +42,31 @@ export function proxyFor(
     port: Number(url.port || 80),
     headers: url.username + url.password === '' ? {} : { 'Proxy-Authorization': `Basic ${login}` },
   };
+}
+
+export function isLoopback(to: Place): boolean {
+  return to.host === 'localhost' || ['127.0.0.0/8', '::1'].some((one) => covers(one, to));
+}
+
+/** The ways to a gRPC server. With a proxy and `isDirectToo`, both are tried. */
+type GrpcRoute = { readonly proxy?: Proxy | undefined; readonly isDirectToo?: boolean };
+
+/**
+ * etcd's client takes `HTTPS_PROXY`, with and without TLS. Releases up to 0.2.0 followed grpc-js,
+ * which has other variables. Where only one of the two would take a proxy, either way may be the
+ * one that works.
+ */
+export function grpcRoute(to: Place, env: NodeJS.ProcessEnv = process.env): GrpcRoute {
+  const text = env['grpc_proxy'] || env['https_proxy'] || env['http_proxy'] || '';
+  const list = env['no_grpc_proxy'] || env['no_proxy'];
+  const isExempt = list && list.split(',').some((suffix) => to.host.endsWith(suffix));
+  const ofGrpcJs =
+    isExempt || !/^http:\/\//i.test(text)
+      ? undefined
+      : proxyFor('https', to, { https_proxy: text, no_proxy: list });
+  const ofGo = proxyFor('https', to, env);
+  if (ofGrpcJs && (ofGo || env['grpc_proxy'])) return { proxy: ofGrpcJs };
+  return { proxy: ofGrpcJs ?? ofGo, isDirectToo: true };
 }
 
 /** An entry is `*`, a network, an address or a domain; the last two may have a port. */

@@ -49,6 +49,14 @@ test('each variable replaces its own half of the usual places', (t) => {
 test('Node’s list counts only on a system without authorities and variables', (t) => {
   const { at, trusted } = system(t);
   const bare = { files: [], directories: [] };
-  assert.deepEqual(trusted({ NODE_EXTRA_CA_CERTS: at('own') }, bare), ['node']);
+  assert.deepEqual(trusted({}, bare), ['node']);
   assert.deepEqual(trusted({ SSL_CERT_FILE: at('own') }, bare), ['own']);
+});
+
+test('NODE_EXTRA_CA_CERTS adds to whatever else counts', (t) => {
+  const { at, trusted } = system(t);
+  const extra = { NODE_EXTRA_CA_CERTS: at('own') };
+  assert.deepEqual(trusted(extra, { files: [], directories: [] }), ['own', 'node']);
+  assert.deepEqual(trusted({ ...extra, SSL_CERT_FILE: at('first') }), ['first', 'usual/a', 'own']);
+  assert.deepEqual(trusted({ NODE_EXTRA_CA_CERTS: at('none') }), trusted({}));
 });

@@ -29,16 +29,19 @@ export function systemAuthorities(): Anchors {
 /**
  * `SSL_CERT_FILE` replaces the usual files, and `SSL_CERT_DIR` the usual directories. Without
  * either, Node's own list stands in on a system that has none, such as our image.
+ * `NODE_EXTRA_CA_CERTS` adds to all of these.
  */
 export function findAuthorities(env: NodeJS.ProcessEnv, places = usualPlaces): Anchors {
-  const { SSL_CERT_FILE: file, SSL_CERT_DIR: directories } = env;
+  const { SSL_CERT_FILE: file, SSL_CERT_DIR: directories, NODE_EXTRA_CA_CERTS: extra } = env;
   const bundle = file || places.files.find((path) => existsSync(path));
   const singles = (directories ? directories.split(':') : places.directories).flatMap(filesIn);
-  const found = [...(bundle ? orNothing(() => [readFileSync(bundle)]) : []), ...singles].flatMap(
-    certificatesIn,
-  );
+  const found = [...certificatesAt(bundle), ...singles.flatMap(certificatesIn)];
   const needsNodes = !file && !directories && (found.length === 0 || process.platform !== 'linux');
-  return lazily(needsNodes ? [...found, ...knownToNode()] : found);
+  return lazily([...found, ...(needsNodes ? knownToNode() : []), ...certificatesAt(extra)]);
+}
+
+function certificatesAt(path: string | undefined): readonly Buffer[] {
+  return path ? orNothing(() => certificatesIn(readFileSync(path))) : [];
 }
 
 /** Outside Linux, Node can also read the operating system's store. */

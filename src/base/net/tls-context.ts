@@ -12,6 +12,7 @@ import { systemClock } from '../clock.ts';
 import { messageOf } from '../error-text.ts';
 import { nodeTls } from '../node-http.ts';
 import { type Certificate, parseCertificate } from '../x509/certificate.ts';
+import { isCertificateFor } from '../x509/host-names.ts';
 import { certificatesIn, pemText, readPem } from '../x509/pem.ts';
 import { rsaBits, rsaProblem } from '../x509/signature.ts';
 import { type Anchors, anchorsOf, trustProblem } from '../x509/verify.ts';
@@ -37,6 +38,8 @@ export type ExpectedServer = {
   readonly isUnchecked?: boolean;
   /** A further check of a trusted certificate. Returns the reason for a refusal. */
   readonly problemOf?: (certificate: Certificate) => string | undefined;
+  /** With this, the common name stands in where a certificate has no DNS name. Told if it did. */
+  readonly onCommonName?: () => void;
 };
 
 /** The other side's certificate, and those that came with it. */
@@ -105,7 +108,8 @@ export class TlsContext {
    * Dials a server. What is written to the socket is sent only if the server passes; otherwise the
    * socket is destroyed with the reason, before later listeners get `secureConnect`.
    */
-  connect(to: ConnectionOptions, { host, isUnchecked, problemOf }: ExpectedServer): TLSSocket {
+  connect(to: ConnectionOptions, expected: ExpectedServer): TLSSocket {
+    const { host, isUnchecked, problemOf, onCommonName } = expected;
     const socket = nodeTls().connect({
       ...to,
       // SNI allows host names but not IP addresses (RFC 6066, section 3).
@@ -118,10 +122,15 @@ export class TlsContext {
     socket.getPeerCertificate = () => ({}) as DetailedPeerCertificate;
     return socket.once('secureConnect', () => {
       try {
-        const shown = shownBy('server', socket);
+        const [own, ...others] = shownBy('server', socket);
         if (isUnchecked === true) return;
-        this.#requireTrust(shown, { usage: 'server', host });
-        refuse(problemOf?.(shown[0]));
+        // As a DNS name, the common name is subject to the authorities' name constraints.
+        const named = { ...own, dnsNames: [own.commonName] };
+        const lacksNames = own.dnsNames.length === 0 && isIP(host) === 0;
+        const isLegacy = onCommonName && lacksNames && isCertificateFor(named, host);
+        this.#requireTrust([isLegacy ? named : own, ...others], { usage: 'server', host });
+        refuse(problemOf?.(own));
+        if (isLegacy) onCommonName();
       } catch (error) {
         socket.destroy(error as Error);
       }

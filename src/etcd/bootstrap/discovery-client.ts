@@ -2,8 +2,7 @@ import { readFileSync } from 'node:fs';
 import { type Client, Metadata, type ServiceError } from '@grpc/grpc-js';
 import { prefixEnd, utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
-import { type ClientTls, grpcClient } from '../../base/net/grpc-client.ts';
-import { TlsContext } from '../../base/net/tls-context.ts';
+import { type ClientTls, grpcClient, grpcTlsContext } from '../../base/net/grpc-client.ts';
 import { clientSocketFile, parseSocketUrl } from '../../base/socket-url.ts';
 import type { ServiceDiscovery } from '../config/discovery-settings.ts';
 import { limits } from '../config/limits.ts';
@@ -203,7 +202,11 @@ function tlsOf(settings: ServiceDiscovery): () => ClientTls {
     path === '' ? undefined : readFileSync(path),
   );
   const files = { certificate, key, authorities };
-  return () => ({ context: new TlsContext(files), isUnchecked: skipsVerification });
+  return () => ({
+    context: grpcTlsContext(files),
+    isUnchecked: skipsVerification,
+    takesCommonName: true,
+  });
 }
 
 function registered({ key, value, createRevision }: KeyValue): RegisteredMember {

@@ -173,7 +173,7 @@ type Answer = {
   readonly body: Uint8Array;
 };
 
-function exchange(
+async function exchange(
   dialer: PeerDialer,
   method: 'GET' | 'POST',
   url: string,
@@ -182,7 +182,9 @@ function exchange(
   body?: Uint8Array,
   extra: Readonly<Record<string, string>> = {},
 ): Promise<Answer> {
-  return new Promise((resolve, reject) => {
+  const chosen = dialer.routeChosen(url);
+  if (chosen !== undefined) await chosen;
+  return await new Promise((resolve, reject) => {
     const type = path.startsWith('/leases') ? 'application/protobuf' : 'application/json';
     const headers = { ...extra, 'Content-Type': type, 'Content-Length': body?.length ?? 0 };
     const sent = dialer.pooled(url, path, {

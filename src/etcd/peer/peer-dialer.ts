@@ -1,12 +1,14 @@
-import type { ClientRequest, RequestOptions } from 'node:http';
+import { once } from 'node:events';
+import type { ClientRequest, IncomingMessage, RequestOptions } from 'node:http';
 import type { Agent as HttpsAgent } from 'node:https';
 import { connect, type LookupFunction } from 'node:net';
 import type { ConnectionOptions, TLSSocket } from 'node:tls';
 import { urlToHttpOptions } from 'node:url';
-import { systemClock } from '../../base/clock.ts';
-import type { Log } from '../../base/log.ts';
+import { utf8Text } from '../../base/bytes.ts';
+import { type Clock, systemClock } from '../../base/clock.ts';
+import { type Log, silentLog } from '../../base/log.ts';
 import { nameLookup } from '../../base/net/name-lookup.ts';
-import { type Place, type Proxy, proxyFor, tunnel } from '../../base/net/proxy.ts';
+import { type Place, type Proxy, tunnel } from '../../base/net/proxy.ts';
 import { TlsContext } from '../../base/net/tls-context.ts';
 import { Agent as HttpAgent, request as httpRequest, nodeHttps } from '../../base/node-http.ts';
 import { parseSocketUrl, peerSocketFile } from '../../base/socket-url.ts';
@@ -16,6 +18,8 @@ import { CertificateFiles } from '../transport/tls/certificate-files.ts';
 import { tellRefusedDial } from '../transport/tls/dial-refusals.ts';
 import { allowListProblem } from '../transport/tls/peer-certificate.ts';
 import { RefusalLog } from '../transport/tls/refusal-log.ts';
+import { readBody } from './http-answers.ts';
+import { ProxyRoutes } from './proxy-routes.ts';
 
 /** Go closes idle connections at its deadline, so this side must close them earlier. */
 const idle = { keepAlive: true, timeout: limits.peerDeadlineMs - 1_000, maxFreeSockets: 8 };
@@ -25,13 +29,14 @@ export type PeerRequestOptions = Omit<RequestOptions, 'agent'>;
 export type PeerDialerOptions = {
   readonly tls?: TlsSettings;
   readonly log?: Log;
+  readonly clock?: Clock;
   /** The source address of connections. By default the system chooses. */
   readonly localAddress?: string | undefined;
 };
 
 /**
- * Opens requests to other members: over TLS where their URL says https or unixs, and as in etcd
- * through the proxy that the environment names for them.
+ * Opens requests to other members: over TLS where their URL says https or unixs, and through the
+ * environment's proxy where only that reaches them.
  */
 export class PeerDialer {
   readonly #http = new HttpAgent(idle);
@@ -39,17 +44,21 @@ export class PeerDialer {
   readonly #files: CertificateFiles | undefined;
   readonly #localAddress: string | undefined;
   readonly #refusals: RefusalLog | undefined;
+  readonly #log: Log;
   readonly #lookup: LookupFunction;
   readonly #closed = new AbortController();
-  /** Created on first use of an https URL. */
-  #pooled: HttpsAgent | undefined;
-  #single: HttpsAgent | undefined;
+  readonly #routes: ProxyRoutes;
+  /** Created on first use of an https URL. Tunnels and direct connections share no pool. */
+  readonly #agents = new Map<string, HttpsAgent>();
   #withoutFiles: TlsContext | undefined;
+  #hasWarned = false;
 
   /** Throws when the certificate files cannot be used. */
-  constructor({ tls, log, localAddress }: PeerDialerOptions = {}) {
+  constructor({ tls, log, localAddress, clock = systemClock }: PeerDialerOptions = {}) {
     this.#tls = tls;
     this.#localAddress = localAddress;
+    this.#log = log ?? silentLog;
+    this.#routes = new ProxyRoutes((...trial) => this.#answers(...trial), clock, this.#log);
     this.#refusals = log && new RefusalLog(log);
     this.#lookup = nameLookup.forSockets((host, { message }) => {
       this.#refusals?.tell('failed to resolve the name of a member', host, message, { host });
@@ -61,29 +70,52 @@ export class PeerDialer {
 
   /** Sends a request on a keep-alive connection. */
   pooled(url: string, path: string, options: PeerRequestOptions): ClientRequest {
-    const { isSecured, to } = this.#destination(url, path, options);
-    if (isSecured) {
-      this.#pooled ??= this.#securedAgent(idle);
-      return nodeHttps().request({ ...to, agent: this.#pooled });
-    }
-    return httpRequest({ ...to, agent: this.#http });
+    return this.#request('pooled', url, path, options, this.#routes.proxyOf(url));
   }
 
   /** Sends a request on a dedicated connection that closes with it. */
   single(url: string, path: string, options: PeerRequestOptions): ClientRequest {
-    const { isSecured, to } = this.#destination(url, path, options);
-    if (isSecured) {
-      this.#single ??= this.#securedAgent({ keepAlive: false });
-      return nodeHttps().request({ ...to, agent: this.#single });
-    }
-    return httpRequest({ ...to, agent: false });
+    return this.#request('single', url, path, options, this.#routes.proxyOf(url));
+  }
+
+  /** A request that is not repeated waits for this, or it may miss a member behind a proxy. */
+  routeChosen(url: string): Promise<void> | undefined {
+    return this.#routes.chosen(url);
   }
 
   close(): void {
     this.#closed.abort();
     this.#http.destroy();
-    this.#pooled?.destroy();
-    this.#single?.destroy();
+    for (const agent of this.#agents.values()) agent.destroy();
+  }
+
+  #request(
+    how: 'pooled' | 'single',
+    url: string,
+    path: string,
+    options: PeerRequestOptions,
+    proxy: Proxy | undefined,
+  ): ClientRequest {
+    const { isSecured, to } = this.#destination(url, path, options, proxy);
+    if (!isSecured) return httpRequest({ ...to, agent: how === 'pooled' && this.#http });
+    const key = `${how} ${proxy?.host}`;
+    const agent = this.#agents.get(key) ?? this.#securedAgent(how === 'pooled' ? idle : {}, proxy);
+    this.#agents.set(key, agent);
+    return nodeHttps().request({ ...to, agent });
+  }
+
+  /** A name that only the proxy can resolve is no failure, so this lookup logs nothing. */
+  async #answers(url: string, proxy: Proxy | undefined, signal: AbortSignal): Promise<boolean> {
+    if (this.#closed.signal.aborted) return false;
+    try {
+      const options = { signal, lookup: nameLookup.forSockets() };
+      const sent = this.#request('pooled', url, '/version', options, proxy).on('error', () => {});
+      const [response] = (await once(sent.end(), 'response', { signal })) as [IncomingMessage];
+      const body = await readBody(response, limits.peerSmallRequestBytesMax);
+      return 'etcdserver' in JSON.parse(utf8Text(body));
+    } catch {
+      return false;
+    }
   }
 
   /** The socket path for a unix URL, otherwise host and port. */
@@ -91,6 +123,7 @@ export class PeerDialer {
     base: string,
     path: string,
     options: PeerRequestOptions,
+    proxy: Proxy | undefined,
   ): { isSecured: boolean; to: RequestOptions } {
     const socket = parseSocketUrl(base);
     if (socket !== undefined) {
@@ -100,9 +133,8 @@ export class PeerDialer {
     }
     const url = new URL(path, base);
     const isSecured = url.protocol === 'https:';
-    const to = { ...options, ...urlToHttpOptions(url), ...this.#source() };
-    const proxy = isSecured ? undefined : peerProxy(base);
-    if (proxy === undefined || proxy.scheme !== 'http') return { isSecured, to };
+    const to = { ...this.#source(), ...options, ...urlToHttpOptions(url) };
+    if (isSecured || proxy === undefined) return { isSecured, to };
     const headers = { ...(options.headers as object), Host: url.host, ...proxy.headers };
     return {
       isSecured,
@@ -115,12 +147,11 @@ export class PeerDialer {
     return { lookup: this.#lookup, ...(localAddress !== undefined && { localAddress }) };
   }
 
-  #securedAgent(options: ConstructorParameters<typeof HttpAgent>[0]): HttpsAgent {
+  #securedAgent(options: Partial<typeof idle>, proxy: Proxy | undefined): HttpsAgent {
     const agent = new (nodeHttps().Agent)({ ...options, maxCachedSessions: 0 });
     agent.createConnection = (to: ConnectionOptions, connected) => {
+      if (proxy === undefined) return this.#secure(to);
       const place = { host: to.host ?? '', port: Number(to.port) };
-      const proxy = to.path ? undefined : proxyFor('https', place);
-      if (proxy === undefined || proxy.scheme !== 'http') return this.#secure(to);
       const done = connected as (error: Error | null, socket?: TLSSocket) => void;
       this.#tunnel(proxy, place).then(
         (socket) => done(null, this.#secure({ ...to, socket })),
@@ -150,10 +181,18 @@ export class PeerDialer {
       host: to.host ?? '',
       isUnchecked: tls?.isSelfSigned === true,
       problemOf: (certificate) => tls && allowListProblem(certificate, tls),
+      onCommonName: () => this.#warnOfCommonName(to.host ?? ''),
     });
     const place = to.path ?? `${to.host}:${to.port}`;
     if (this.#refusals !== undefined) tellRefusedDial(socket, place, this.#refusals);
     return socket;
+  }
+
+  #warnOfCommonName(host: string): void {
+    if (this.#hasWarned) return;
+    this.#hasWarned = true;
+    const line = "a member's certificate names its host only in the subject, which etcd refuses";
+    this.#log.warn(line, { host });
   }
 
   #context(): TlsContext {
@@ -161,17 +200,6 @@ export class PeerDialer {
     this.#withoutFiles ??= new TlsContext({});
     return this.#withoutFiles;
   }
-}
-
-/** The proxy through which etcd would reach a peer URL, and the member's place behind it. */
-export function peerProxy(peerUrl: string): (Proxy & { readonly to: Place }) | undefined {
-  const url = URL.parse(peerUrl);
-  if (url?.protocol !== 'http:' && url?.protocol !== 'https:') return undefined;
-  const scheme = url.protocol === 'http:' ? 'http' : 'https';
-  const port = Number(url.port || (scheme === 'http' ? 80 : 443));
-  const to = { host: url.hostname.replace(/^\[(.*)\]$/, '$1'), port };
-  const proxy = proxyFor(scheme, to);
-  return proxy && { ...proxy, to };
 }
 
 function namesFiles({ certFile, keyFile, clientCertFile, trustedCaFile }: TlsSettings): boolean {

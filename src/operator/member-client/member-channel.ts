@@ -1,6 +1,5 @@
 import type { Client } from '@grpc/grpc-js';
-import { type ClientTls, grpcClient } from '../../base/net/grpc-client.ts';
-import { TlsContext } from '../../base/net/tls-context.ts';
+import { type ClientTls, grpcClient, grpcTlsContext } from '../../base/net/grpc-client.ts';
 import { isSameTls, type TlsCredentials } from './member-credentials.ts';
 
 type Connection = {
@@ -76,6 +75,6 @@ function secured(tls: TlsCredentials | undefined): ClientTls {
   const [certificate, key, authorities] = [tls?.certificate, tls?.key, tls?.authorities].map(
     (pem) => (pem === undefined ? undefined : Buffer.from(pem)),
   );
-  const context = new TlsContext({ certificate, key, authorities });
+  const context = grpcTlsContext({ certificate, key, authorities });
   return { context, serverName: tls?.serverName };
 }

@@ -7,6 +7,9 @@ import type { TestContext } from 'node:test';
 /** No name server is asked for this name, which is too long. Only the proxy finds its way there. */
 export const behindProxy = 'x'.repeat(64);
 
+/** A connection to this address goes to 127.0.0.1, yet the proxy variables cover it. */
+export const notLoopback = '0.0.0.0';
+
 /**
  * Starts a proxy that takes every host for loopback and wants the login `me:p@ss`, and names it in
  * a variable of this process. Returns the requests that it has seen.
@@ -21,7 +24,8 @@ export async function proxyIn(t: TestContext, variable: string, login = 'me:p%40
     if (!admits(asked)) return void answer.writeHead(407).end();
     const { port, pathname: path } = new URL(asked.url ?? '');
     const to = { host: '127.0.0.1', port, path, headers: asked.headers, agent: false };
-    asked.pipe(request(to, (response) => response.pipe(answer)));
+    const passed = request(to, (response) => response.pipe(answer));
+    asked.pipe(passed.on('error', () => answer.writeHead(502).end()));
   });
   server.on('connect', (asked, socket) => {
     if (!admits(asked)) return void socket.end('HTTP/1.1 407 Who\r\n\r\n');
