@@ -39,6 +39,7 @@ import {
   s3Keys,
   startS3,
   unfinishedUploads,
+  withS3Held,
 } from './s3-pod.ts';
 import { story } from './story.ts';
 import { TestedCluster } from './tested-cluster.ts';
@@ -133,15 +134,21 @@ step(
 step(
   'pods that are killed, including the operator, cause no duplicate',
   async () => {
-    await cluster.declare('EtcdBackup', 'killed', { destination: s3('killed') });
-    const pod = await until('its pod runs', async () => {
-      const selector = 'batch.kubernetes.io/job-name=killed';
-      const { items } = await api.list<V1Pod>(resources.pod, namespace, selector);
-      return items.find(({ status }) => status?.phase === 'Running');
+    await withS3Held(namespace, async () => {
+      await cluster.declare('EtcdBackup', 'killed', { destination: s3('killed') });
+      const pod = await until('its pod runs', async () => {
+        const selector = 'batch.kubernetes.io/job-name=killed';
+        const { items } = await api.list<V1Pod>(resources.pod, namespace, selector);
+        return items.find(({ status }) => status?.phase === 'Running');
+      });
+      const kill = ['--force', '--grace-period=0', '--wait=false'];
+      await kubectl('delete', 'pod', '-n', namespace, pod.metadata?.name ?? '', ...kill);
+      await kubectl('delete', 'pod', '-n', operatorNamespace, '--all', ...kill);
+      await until('its Job has counted the pod as failed', async () => {
+        const job = await api.get<V1Job>(resources.job, { namespace, name: 'killed' });
+        return (job?.status?.failed ?? 0) > 0;
+      });
     });
-    const kill = ['--force', '--grace-period=0', '--wait=false'];
-    await kubectl('delete', 'pod', '-n', namespace, pod.metadata?.name ?? '', ...kill);
-    await kubectl('delete', 'pod', '-n', operatorNamespace, '--all', ...kill);
     const status = await ended('killed');
     assert.equal(status.phase, 'Completed', JSON.stringify(status));
     const files = await filesIn(namespace, `/s3/data/${s3Bucket}/killed`);

@@ -27,7 +27,8 @@ const serverFlags = [
 
 /**
  * Receives the program over HTTP and then runs it behind a relay. While /s3/fail exists, the second
- * part of an upload kills the server, which stays down until the file is removed.
+ * part of an upload kills the server, which stays down until the file is removed. While /s3/hold
+ * exists, new connections get no answer.
  */
 const receiver = `
 const { createServer } = require('node:http');
@@ -50,7 +51,9 @@ function serve() {
     child = spawn('/s3/server', ${JSON.stringify(serverFlags)}, { stdio: 'inherit' });
     child.on('exit', () => (child = undefined));
   }, 100);
-  net.createServer((client) => {
+  net.createServer(function relay(client) {
+    client.on('error', () => {});
+    if (fs.existsSync('/s3/hold')) return setTimeout(relay, 100, client);
     const upstream = net.connect(7071, '127.0.0.1');
     client.on('data', (chunk) => {
       if (chunk.includes('partNumber=2') && fs.existsSync('/s3/fail')) child?.kill('SIGKILL');
@@ -128,6 +131,13 @@ export async function fileOf(namespace: string, path: string): Promise<Buffer> {
 
 export async function failNextUpload(namespace: string): Promise<void> {
   await inS3Pod(namespace, "require('node:fs').writeFileSync('/s3/fail', '')");
+}
+
+/** No backup can end while `work` runs. */
+export async function withS3Held(namespace: string, work: () => Promise<void>): Promise<void> {
+  await inS3Pod(namespace, "require('node:fs').writeFileSync('/s3/hold', '')");
+  await work();
+  await inS3Pod(namespace, "require('node:fs').rmSync('/s3/hold')");
 }
 
 export async function restartS3(namespace: string): Promise<void> {
