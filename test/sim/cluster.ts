@@ -182,7 +182,8 @@ export class Node {
   }
 
   #removed(): void {
-    if (!this.mayBeRemoved) this.#cluster.world.violate(`${this.name} believes that it was removed`);
+    if (!this.mayBeRemoved)
+      this.#cluster.world.violate(`${this.name} believes that it was removed`);
     this.downUntilMs = Number.POSITIVE_INFINITY;
   }
 

@@ -75,13 +75,14 @@ export function parseGoDurationMs(text: string): Parsed<number> {
     rest = rest.slice(number.length);
     const unit = /^[^0-9.]+/.exec(rest)?.[0];
     if (unit === undefined) return refused(`time: missing unit in duration ${quoted}`);
-    const scale = unitMs[unit];
+    const scale = Object.hasOwn(unitMs, unit) ? unitMs[unit] : undefined;
     if (scale === undefined) {
       return refused(`time: unknown unit ${JSON.stringify(unit)} in duration ${quoted}`);
     }
     rest = rest.slice(unit.length);
     totalMs += Number(number) * scale;
   }
+  if (totalMs > 2 ** 63 / 1e6) return refused(`time: invalid duration ${quoted}`);
   return parsed(negative ? -totalMs : totalMs);
 }
 

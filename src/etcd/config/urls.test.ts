@@ -73,4 +73,6 @@ test('durations are read as Go reads them', () => {
   assert.equal(ms('5'), 'time: missing unit in duration "5"');
   assert.equal(ms('1x'), 'time: unknown unit "x" in duration "1x"');
   assert.equal(ms(''), 'time: invalid duration ""');
+  assert.match(String(ms('1constructor')), /unknown unit/);
+  assert.match(String(ms('2562048h')), /invalid duration/);
 });
