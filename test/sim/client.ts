@@ -81,7 +81,8 @@ export class Client {
       (error) => pipe.fail(error),
       (life, call) => {
         pipe.inMember = (work) => void life.process.later(0, work);
-        (life.rpcs?.get(method.path) as StreamRpc).open(pipe, call);
+        const rpc = life.rpcs?.get(method.path) as StreamRpc;
+        rpc.open(pipe, call);
         pipe.onMessage(method.encodeRequest(request));
       },
     );

@@ -105,7 +105,9 @@ export class Node {
     const hadBadDisk = Number.isFinite(this.volume.capacityBytes) || this.volume.files.isToFail;
     const life = { process: new Process(world, this.#wallSkewMs), calls: new Set<() => void>() };
     this.life = { ...life, hadBadDisk };
-    this.#live(this.life).catch((error: unknown) => world.violate(`${this.name}: ${error}`));
+    this.#live(this.life).catch((error: unknown) =>
+      world.violate(`${this.name}: ${messageWithCauses(error)}`),
+    );
   }
 
   /** Ends the process between any two of its steps. */

@@ -64,7 +64,9 @@ async function main({ seed, from, seeds, minutes, without }: ReturnType<typeof p
     if (done === count - 1) last = createHash('sha256').update(storyOf(world)).digest('hex');
     if (done % 1_000 === 999) process.stdout.write(`${done + 1} seeds\n`);
   }
-  for (const [what, times] of [...reached].sort()) process.stdout.write(`${times}\t${what}\n`);
+  for (const what of [...reached.keys()].sort()) {
+    process.stdout.write(`${reached.get(what)}\t${what}\n`);
+  }
   if (last !== '') process.stdout.write(`the last story's SHA-256: ${last}\n`);
   const rate = Math.round(done / tookMinutes());
   process.stdout.write(`${done} seeds kept every promise, ${rate} a minute\n`);
