@@ -1,6 +1,5 @@
 /** gRPC clients that dial as etcd's do. grpc-js has other rules for names, proxies and TLS. */
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
 import { isIP, type Socket } from 'node:net';
 import {
   CallCredentials,
@@ -94,11 +93,9 @@ export function steerLibraryChannel(target: string, env = process.env): void {
   if (isLoopback(place)) env['no_grpc_proxy'] = list ? `${list},${place.host}` : place.host;
 }
 
-/** gRPC's own variable names the CA file of a client that has none. */
+/** gRPC's own variable adds to the system's authorities. */
 export function grpcTlsContext(files: TlsContextOptions, env = process.env): TlsContext {
-  const path = env['GRPC_DEFAULT_SSL_ROOTS_FILE_PATH'];
-  const authorities = files.authorities ?? (path ? readFileSync(path) : undefined);
-  return new TlsContext({ ...files, authorities });
+  return new TlsContext({ ...files, furtherCaFile: env['GRPC_DEFAULT_SSL_ROOTS_FILE_PATH'] });
 }
 
 function placeOf(target: string): Place {

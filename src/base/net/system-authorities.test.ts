@@ -4,7 +4,12 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { rootCertificates } from 'node:tls';
-import { make, nameOf, pemOf } from '../../../test/support/network/certificate-maker.ts';
+import {
+  make,
+  nameOf,
+  pemOf,
+  extensions as x,
+} from '../../../test/support/network/certificate-maker.ts';
 import { parseCertificate } from '../x509/certificate.ts';
 import { certificatesIn } from '../x509/pem.ts';
 import { findAuthorities } from './system-authorities.ts';
@@ -18,9 +23,7 @@ function system(t: TestContext) {
   t.after(() => rmSync(root, { recursive: true }));
   const at = (path: string): string => join(root, path);
   for (const subject of files) {
-    const both = [0x80, 1].map((byte) =>
-      make({ subject, extensions: [], serial: Buffer.of(byte) }),
-    );
+    const both = [[x.keyId(1), x.keyId(1)], []].map((extensions) => make({ subject, extensions }));
     mkdirSync(dirname(at(subject)), { recursive: true });
     writeFileSync(at(subject), pemOf(both));
   }

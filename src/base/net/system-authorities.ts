@@ -21,9 +21,12 @@ const usualPlaces = {
 let ofThisProcess: Anchors | undefined;
 
 /** The authorities that count when no CA file is given. As in Go, they are read once. */
-export function systemAuthorities(): Anchors {
-  ofThisProcess ??= findAuthorities(process.env);
-  return ofThisProcess;
+export function systemAuthorities(furtherFile?: string): Anchors {
+  const further = lazily(certificatesAt(furtherFile));
+  return (subject) => {
+    ofThisProcess ??= findAuthorities(process.env);
+    return [...ofThisProcess(subject), ...further(subject)];
+  };
 }
 
 /**

@@ -70,8 +70,9 @@ async function judgeClient(t: TestContext, context: TlsContext, shown: readonly 
   }
 }
 
-for (const { name, shown, trusted, asServer, asClient } of certificateShapes()) {
-  test(`Go's verdict on ${name}`, async (t) => {
+for (const { name, shown, trusted, isKept, ...ofGo } of certificateShapes()) {
+  const { asServer, asClient } = isKept ? ({ asServer: true, asClient: true } as const) : ofGo;
+  test(`the verdict on ${name}`, async (t) => {
     const context = new TlsContext(filesOf([good], trusted));
     const { verdict, received } = await judgeServer(t, context, shown);
     assert.match(verdict, asServer === true ? /^accepted$/ : asServer);
@@ -82,8 +83,8 @@ for (const { name, shown, trusted, asServer, asClient } of certificateShapes()) 
 
 test('unusable files are refused with their cause', () => {
   const files = filesOf([good], [root]);
-  const other = (key = ecKey(), serial = Buffer.of(1)) =>
-    make({ subject: 'other', key, serial, extensions: [] });
+  const other = (key = ecKey(), extensions: Buffer[] = []) =>
+    make({ subject: 'other', key, extensions });
   const encrypts = make({ subject: 'other', extensions: [x.keyUsage(0x20)] });
   const rows: readonly (readonly [TlsContextOptions, RegExp])[] = [
     [{ certificate: files.key }, /failed to find any PEM data in certificate input/],
@@ -91,7 +92,10 @@ test('unusable files are refused with their cause', () => {
     [{ key: Buffer.from(keyPemOf(root)) }, /private key does not match public key/],
     [{ key: Buffer.from(pemOf([good]).replaceAll('CERTIFICATE', 'PRIVATE KEY')) }, /parse private/],
     [filesOf([other(ecKey('P-224'))], []), /unsupported public key: use RSA/],
-    [filesOf([good], [root, other(ecKey(), Buffer.of(0xff))]), /2 of the CA file: x509: negative/],
+    [
+      filesOf([good], [root, other(ecKey(), [x.keyId(1), x.keyId(1)])]),
+      /2 of the CA file: x509: .* duplicate/,
+    ],
     [{ cipherSuites: ['TLS_AES_128_GCM_SHA256'], maxVersion: 'TLSv1.2' }, /none of the cipher/],
     [{ ...filesOf([encrypts], []), maxVersion: 'TLSv1.2', isServer: true }, /digitalSignature/],
   ];

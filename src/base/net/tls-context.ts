@@ -24,6 +24,8 @@ export type TlsContextOptions = {
   readonly key?: Uint8Array | undefined;
   /** Without these, the system's authorities are trusted. */
   readonly authorities?: Uint8Array | undefined;
+  /** The path of authorities that count only together with the system's. */
+  readonly furtherCaFile?: string | undefined;
   /** OpenSSL's names. */
   readonly cipherSuites?: readonly string[];
   readonly minVersion?: SecureVersion;
@@ -75,7 +77,7 @@ export class TlsContext {
   constructor(given: TlsContextOptions) {
     const { certificate, key, authorities, cipherSuites = usualSuites } = given;
     const trusted = authorities && readAuthorities(authorities);
-    this.#anchors = trusted ? anchorsOf(trusted) : (subject) => systemAuthorities()(subject);
+    this.#anchors = trusted ? anchorsOf(trusted) : systemAuthorities(given.furtherCaFile);
     // OpenSSL's own names for the suites of TLS 1.3 begin with TLS_.
     const needsTls13 = cipherSuites.every((name) => name.startsWith('TLS_'));
     if (needsTls13 && given.maxVersion === 'TLSv1.2') {

@@ -8,7 +8,7 @@ export type Certificate = Extensions & {
   readonly signed: Signed;
   readonly version: number;
   readonly serial: bigint;
-  /** The two names in DER. They are compared byte for byte. */
+  /** The two names in DER. */
   readonly issuer: Buffer;
   readonly subject: Buffer;
   /** The subject's last CN (directories write `CN=Users, CN=John`), or empty. */
@@ -41,8 +41,8 @@ export function parseCertificate(raw: Buffer): Certificate {
   const fields = new DerReader(toBeSigned.content, 'tbs certificate');
   const version = fields.has(versionTag) ? fields.enter(versionTag).smallInteger() + 1 : 1;
   if (version < 1 || version > 3) throw new Error('x509: invalid version');
-  const serial = fields.integer();
-  if (serial < 0n) throw new Error('x509: negative serial number');
+  // Some authorities issue negative numbers. Revocation lists are read without a sign too.
+  const serial = BigInt(`0x0${fields.next(derTag.integer).content.toString('hex')}`);
   const algorithm = fields.next(derTag.sequence).content;
   if (!algorithm.equals(parts.next(derTag.sequence).content)) {
     throw new Error("x509: inner and outer signature algorithm identifiers don't match");
@@ -70,6 +70,17 @@ export function parseCertificate(raw: Buffer): Certificate {
     key,
     ...readExtensions(hasExtensions ? fields.enter(extensionsTag, 'extension').enter() : undefined),
   };
+}
+
+/** Equal for names that differ only in string types, ASCII case and spaces (RFC 5280, 7.1). */
+export function nameKey(name: Buffer): string {
+  const plain = (text: string): string =>
+    text
+      .trim()
+      .replace(/\s+/g, ' ')
+      .replace(/[A-Z]+/g, (letters) => letters.toLowerCase());
+  const { values } = readName(new DerReader(name, 'name'));
+  return JSON.stringify(values.map(({ type, text }) => [type, plain(text)]));
 }
 
 function readName(fields: DerReader) {

@@ -13,7 +13,9 @@ export type Extensions = AltNames & {
   readonly basicConstraints?: { readonly isAuthority: boolean; readonly pathLengthMax: number };
   /** Whether the key usages allow signing certificates, as they do when there are none. */
   readonly maySign: boolean;
-  /** Likewise for signing handshakes. Go does not look at this. */
+  /** Whether the key usages name the signing of certificates. */
+  readonly hasSigningUsage?: boolean;
+  /** Like `maySign`, for signing handshakes. Go does not look at this. */
   readonly maySignHandshakes: boolean;
   /** The object ids of the extended key usages. Without any, every usage is allowed. */
   readonly usages: readonly string[];
@@ -91,8 +93,9 @@ function readIssuerKeyId(value: DerReader): Partial<Extensions> {
 /** Nine bits are defined; the first is digitalSignature, the sixth keyCertSign. */
 function readKeyUsage(value: DerReader): Partial<Extensions> {
   const [first = 0, second = 0] = value.bits().bytes;
-  const maySign = (first & 0b100) !== 0 || (first === 0 && second < 0x80);
-  return { maySign, maySignHandshakes: first >= 0x80 };
+  const hasSigningUsage = (first & 0b100) !== 0;
+  const maySign = hasSigningUsage || (first === 0 && second < 0x80);
+  return { maySign, hasSigningUsage, maySignHandshakes: first >= 0x80 };
 }
 
 function readUsages(value: DerReader): Partial<Extensions> {

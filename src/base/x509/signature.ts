@@ -48,11 +48,11 @@ const schemes = new Map<string, Scheme>([
   ['1.2.840.10045.4.3.4', { kind: 'ecdsa', hash: 'sha512' }],
 ]);
 
-/** Go takes RSA-PSS only with one hash for message and mask, and a salt of its length. */
-const pssSchemes = new Map<string, Scheme & { readonly saltBytes: number }>([
-  ['2.16.840.1.101.3.4.2.1', { kind: 'rsa', hash: 'sha256', saltBytes: 32 }],
-  ['2.16.840.1.101.3.4.2.2', { kind: 'rsa', hash: 'sha384', saltBytes: 48 }],
-  ['2.16.840.1.101.3.4.2.3', { kind: 'rsa', hash: 'sha512', saltBytes: 64 }],
+/** RSA-PSS needs one hash for message and mask. Go also wants a salt of its length; we do not. */
+const pssHashes = new Map([
+  ['2.16.840.1.101.3.4.2.1', 'sha256'],
+  ['2.16.840.1.101.3.4.2.2', 'sha384'],
+  ['2.16.840.1.101.3.4.2.3', 'sha512'],
 ]);
 
 const unknown: Scheme = { kind: 'unknown' };
@@ -74,7 +74,7 @@ export function readSignatureScheme(algorithm: Buffer): Scheme {
   }
 }
 
-/** RFC 4055, 3.1: `{ [0] hash, [1] { mask function, hash }, [2] salt length, [3] trailer? }`. */
+/** RFC 4055, 3.1: `{ [0] hash, [1] { mask function, hash }, [2] salt length?, [3] trailer? }`. */
 function readPss(fields: DerReader): Scheme {
   const field = (number: number): DerReader => fields.enter(contextTag(number, true));
   const hashOf = (from: DerReader): string => {
@@ -84,11 +84,11 @@ function readPss(fields: DerReader): Scheme {
   };
   const hash = hashOf(field(0));
   const mask = field(1).enter();
-  const scheme = pssSchemes.get(hash);
+  const name = pssHashes.get(hash);
   fields.require(mask.objectId() === maskFunction && hashOf(mask) === hash);
-  fields.require(field(2).smallInteger() === scheme?.saltBytes);
+  const saltBytes = fields.has(contextTag(2, true)) ? field(2).smallInteger() : 20;
   fields.require(fields.isEmpty || field(3).smallInteger() === 1);
-  return scheme ?? unknown;
+  return name === undefined || saltBytes < 0 ? unknown : { kind: 'rsa', hash: name, saltBytes };
 }
 
 /** Throws for a damaged key. A key of an unknown kind is `other`, and can verify nothing. */
@@ -169,7 +169,10 @@ export function signatureProblem(signed: Signed, key: PublicKey): string | undef
       loaded.get(key) ?? createPublicKey({ key: key.info, format: 'der', type: 'spki' });
     loaded.set(key, object);
     const saltLength = scheme.kind === 'rsa' ? scheme.saltBytes : undefined;
-    const pss = saltLength && { padding: constants.RSA_PKCS1_PSS_PADDING, saltLength };
+    const pss = saltLength !== undefined && {
+      padding: constants.RSA_PKCS1_PSS_PADDING,
+      saltLength,
+    };
     const isSigned = verify(scheme.hash, signed.bytes, { key: object, ...pss }, signature.bytes);
     return isSigned ? undefined : failure;
   } catch {

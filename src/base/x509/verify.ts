@@ -2,8 +2,9 @@
  * Decides whether a certificate is trusted, by the rules of Go's crypto/x509 and in its words.
  * OpenSSL's rules differ, and etcd's users rely on Go's: every certificate in a CA file is an
  * anchor, self-signed or not, and every candidate with the issuer's name is tried.
+ * docs/compatibility.md lists what is trusted beyond that, because release 0.2.0 trusted it.
  */
-import type { Certificate } from './certificate.ts';
+import { type Certificate, nameKey } from './certificate.ts';
 import { hostProblem } from './host-names.ts';
 import { constraintProblem } from './name-constraints.ts';
 import { hasValidPolicies } from './policies.ts';
@@ -20,8 +21,8 @@ export type Anchors = (subject: Buffer) => readonly Certificate[];
 
 export function anchorsOf(certificates: readonly Certificate[]): Anchors {
   const distinct = new Map(certificates.map((one) => [one.raw.toString('latin1'), one]));
-  const bySubject = Map.groupBy(distinct.values(), ({ subject }) => subject.toString('latin1'));
-  return (subject) => bySubject.get(subject.toString('latin1')) ?? [];
+  const bySubject = Map.groupBy(distinct.values(), ({ subject }) => nameKey(subject));
+  return (subject) => bySubject.get(nameKey(subject)) ?? [];
 }
 
 /** What is asked of a certificate. A part that is left out is not checked. */
@@ -125,9 +126,10 @@ function isSameHolder(one: Certificate, other: Certificate): boolean {
   );
 }
 
-/** Before version 3 a certificate could not say that it is an authority. */
+/** Before version 3 a certificate could not say that it is an authority. A root may say it by usage. */
 function issuerProblem(child: Certificate, parent: Certificate): string | undefined {
-  const isAuthority = parent.basicConstraints?.isAuthority ?? parent.version < 3;
+  const isRootByUsage = parent.hasSigningUsage === true && parent.issuer.equals(parent.subject);
+  const isAuthority = parent.basicConstraints?.isAuthority ?? (parent.version < 3 || isRootByUsage);
   if (isAuthority && parent.maySign) return signatureProblem(child.signed, parent.key);
   return 'x509: invalid signature: parent certificate cannot sign this kind of certificate';
 }

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { configOf } from '../../../test/support/member/parsed-command.ts';
-import { makeEtcdDataDir } from '../../../test/support/storage/etcd-data-dir.ts';
+import { type EtcdDataDir, makeEtcdDataDir } from '../../../test/support/storage/etcd-data-dir.ts';
 import { utf8Bytes } from '../../base/bytes.ts';
 import { systemClock } from '../../base/clock.ts';
 import { messageWithCauses } from '../../base/error-text.ts';
@@ -22,10 +22,10 @@ function learner(nodeId: bigint) {
 }
 
 /** The directory of an etcd that was asked for two learners, as only its log says. */
-async function etcdData(t: TestContext) {
+async function etcdData(t: TestContext, more: Partial<EtcdDataDir> = {}) {
   const dataDir = mkdtempSync(join(tmpdir(), 'environment-'));
   t.after(() => rmSync(dataDir, { recursive: true }));
-  await makeEtcdDataDir({ dataDir, keys: 1, logged: [learner(7n), learner(8n)] });
+  await makeEtcdDataDir({ dataDir, keys: 1, logged: [learner(7n), learner(8n)], ...more });
   const claim = async (flag: string) => {
     const ports = ['listen-peer', 'listen-client', 'advertise-client'].map(
       (what) => `--${what}-urls=http://127.0.0.1:0`,
@@ -75,4 +75,16 @@ test('an export replays the log with the limit of the member’s last start', as
   await opened.wal.append(entries, { ...opened.hardState, commit: index + 2 }, true);
   await opened.wal.close();
   assert.equal(await memberCount(), 4);
+});
+
+test('more learners than the flag allows refuse the takeover, not the start after it', async (t) => {
+  const { claim, files } = await etcdData(t, { learners: [7, 8], appliedIndex: 3 });
+  const before = files();
+  const refusal = await claim('--max-learners=1').then(() => 'claimed', messageWithCauses);
+  assert.match(refusal, /too many learner members in cluster: start with --max-learners=2/);
+  assert.deepEqual(
+    files().filter((name) => name !== 'member/lock'),
+    before,
+  );
+  await claim('--max-learners=2');
 });

@@ -77,11 +77,16 @@ async function claim(config: Config, log: Log): Promise<Claim> {
   await checkSecurity(config, log);
   await openAuth(config.auth, systemEnvironment);
   const lock = await dir.lock(disk);
-  const security = await openSecurity(config, log);
-  const { electionTimeoutMs, quotaBytes, holdsClusterVersion, learnersMax } = config;
-  const takeover = { dir, disk, clock, log: log.child('takeover'), learnersMax };
-  await takeOverEtcd({ ...takeover, electionTimeoutMs, quotaBytes, holdsClusterVersion });
-  await noteLearnersMax(dir, disk, learnersMax);
-  const isForced = await isToBeForced(dir, config.forceNewClusterOnce, log.child('boot'));
-  return { dir, lock, security, isForced };
+  try {
+    const security = await openSecurity(config, log);
+    const { electionTimeoutMs, quotaBytes, holdsClusterVersion, learnersMax } = config;
+    const takeover = { dir, disk, clock, log: log.child('takeover'), learnersMax };
+    await takeOverEtcd({ ...takeover, electionTimeoutMs, quotaBytes, holdsClusterVersion });
+    await noteLearnersMax(dir, disk, learnersMax);
+    const isForced = await isToBeForced(dir, config.forceNewClusterOnce, log.child('boot'));
+    return { dir, lock, security, isForced };
+  } catch (error) {
+    await lock.release();
+    throw error;
+  }
 }

@@ -56,7 +56,7 @@ function ask(cluster: ProcessCluster, shown: Shape['shown'], trusted: readonly M
   return Promise.all(clients);
 }
 
-/** Neither server can load these as its own certificate, so clients never get to see them. */
+/** Go cannot load these as its own certificate, so the other side never gets to see them. */
 const unloadable = /duplicate extension|negative serial/;
 
 for (const kind of ['etcd', 'etcd-ts'] as const) {
@@ -66,15 +66,22 @@ for (const kind of ['etcd', 'etcd-ts'] as const) {
     const files = [`--cert-file=${cert}`, `--key-file=${key}`, `--trusted-ca-file=${all}`];
     const flags = [...files, '--client-cert-auth', '--peer-auto-tls'];
     await withCluster(t, { size: 1, kind, flags, isSecured: true }, async (cluster) => {
-      for (const { name, shown, trusted, asClient, asServer } of shapes) {
+      for (const { name, shown, trusted, asClient, asServer, isKept } of shapes) {
+        const isUnloadable = unloadable.test(String(asServer));
         await t.test(name, async () => {
           writePair('server', [good]);
           for (const { client, said } of await ask(cluster, shown, [root])) {
-            assert.equal(said === 'accepted', asClient === true, `shown by ${client}: ${said}`);
+            const isOurs = isKept && kind === 'etcd-ts' && (client === 'ctl' || !isUnloadable);
+            assert.equal(
+              said === 'accepted',
+              asClient === true || isOurs,
+              `shown by ${client}: ${said}`,
+            );
           }
           writePair('server', shown);
           for (const { client, said } of await ask(cluster, [good], trusted)) {
-            const refusal = unloadable.test(String(asServer)) ? failedHandshake : asServer;
+            const isOurs = isKept && client === 'ctl' && (kind === 'etcd-ts' || !isUnloadable);
+            const refusal = isOurs || (isUnloadable ? failedHandshake : asServer);
             assert.match(said, refusal === true ? /^accepted$/ : refusal, `to ${client}: ${said}`);
           }
         });

@@ -27,6 +27,8 @@ export type Shape = {
   /** A server is dialed as `localhost`. */
   readonly asServer: Verdict;
   readonly asClient: Verdict;
+  /** Whether etcd-ts accepts it although Go does not, because release 0.2.0 did. */
+  readonly isKept: boolean;
 };
 
 type Part = Partial<Recipe>;
@@ -185,6 +187,12 @@ const authorities: readonly Row[] = [
     () => chain({}, { extensions: null }, {}),
   ],
   ['a root without basic constraints', cannotSign, () => chain(having(x.keyUsage(0x04)), {})],
+  ['a root that says nothing of signing', cannotSign, () => chain(having(here), {})],
+  [
+    'an intermediate without basic constraints',
+    cannotSign,
+    () => chain({}, having(x.keyUsage(0x04)), {}),
+  ],
   ['a leaf signed by a leaf', cannotSign, () => chain({}, having(x.noAuthority()), {})],
   ['a leaf signed by a trusted leaf', cannotSign, () => chain(having(x.noAuthority()), {})],
   [
@@ -322,9 +330,16 @@ const algorithms: readonly Row[] = [
   ],
 ];
 
+const kept = [
+  'an issuer’s name in another encoding',
+  'a root without basic constraints',
+  'a negative serial number',
+  'an RSA-PSS signature with a short salt',
+];
+
 export function certificateShapes(): readonly Shape[] {
   return [anchors, authorities, usages, hosts, algorithms].flat().map(([name, verdict, files]) => {
     const [asServer, asClient] = Array.isArray(verdict) ? verdict : [verdict, verdict];
-    return { name, asServer, asClient, ...files() };
+    return { name, asServer, asClient, isKept: kept.includes(name), ...files() };
   });
 }

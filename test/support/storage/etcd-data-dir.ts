@@ -29,6 +29,8 @@ export type EtcdDataDir = {
   readonly appliedIndex?: number;
   /** Adds etcd 3.5's defects: a voter stored as a learner, and a removed member still listed. */
   readonly hasWrongMembers?: boolean;
+  /** Makes it a database of etcd 3.7 that has these learners too. */
+  readonly learners?: readonly number[];
   /** The number of later puts (`logged-1` and so on) that exist only in the log. */
   readonly loggedPuts?: number;
   /** The cluster's version, which only the log has. */
@@ -65,6 +67,12 @@ export async function makeEtcdDataDir(options: EtcdDataDir): Promise<void> {
         [id, utf8Bytes(json.replace('}', ',"isLearner":true}'))],
       ]
     : [[id, utf8Bytes(json)]];
+  for (const learner of options.learners ?? []) {
+    const record = `{"id":${learner},"peerURLs":["http://m${learner}:2380"],"isLearner":true}`;
+    members.unshift([utf8Bytes(learner.toString(16)), utf8Bytes(record)]);
+  }
+  members.sort(([a], [b]) => Buffer.compare(a, b));
+  const hasVersion = isOld || options.learners !== undefined;
   const source: BboltSource = {
     buckets: [
       { name: 'cluster', entries: () => [] },
@@ -75,7 +83,7 @@ export async function makeEtcdDataDir(options: EtcdDataDir): Promise<void> {
         name: 'meta',
         entries: () => [
           [utf8Bytes('consistent_index'), applied],
-          ...(isOld ? [[utf8Bytes('storageVersion'), utf8Bytes('3.7.0')] as const] : []),
+          ...(hasVersion ? [[utf8Bytes('storageVersion'), utf8Bytes('3.7.0')] as const] : []),
           [utf8Bytes('term'), term],
         ],
       },
