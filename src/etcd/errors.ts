@@ -215,10 +215,13 @@ export function statusText(code: number, message: string): string {
   return `rpc error: code = ${codeNames[code] ?? `Code(${code})`} desc = ${message}`;
 }
 
+/** Also among the errors of a member's Status. */
+export const loadingMessage = "etcdserver: this member is loading the leader's snapshot";
+
 /** A member cannot read keys while it loads a leader's snapshot. Clients retry on another one. */
 export class LoadingError extends StatusError {
   constructor() {
-    super(Code.unavailable, "etcdserver: this member is loading the leader's snapshot");
+    super(Code.unavailable, loadingMessage);
   }
 }
 

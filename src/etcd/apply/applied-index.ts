@@ -8,7 +8,7 @@ export type Applied = { readonly index: number; readonly term: number };
 const indexKey = utf8Bytes('consistent_index');
 const termKey = utf8Bytes('term');
 
-export function readApplied(txn: ReadTxn): Applied {
+export function readApplied(txn: Pick<ReadTxn, 'get'>): Applied {
   return { index: readNumber(txn, indexKey), term: readNumber(txn, termKey) };
 }
 
@@ -17,7 +17,7 @@ export function writeApplied(txn: WriteTxn, applied: Applied): void {
   txn.put('meta', termKey, numberBytes(applied.term));
 }
 
-function readNumber(txn: ReadTxn, key: Uint8Array): number {
+function readNumber(txn: Pick<ReadTxn, 'get'>, key: Uint8Array): number {
   const bytes = txn.get('meta', key);
   if (bytes === undefined) return 0;
   const value = Number(Buffer.from(bytes.buffer, bytes.byteOffset, 8).readBigUInt64BE());

@@ -181,7 +181,7 @@ export class ConsensusLoop implements Consensus {
   /** Handles a message from a peer. */
   step(message: Message): void {
     if (this.#stopped) return;
-    if (message.type === MessageType.MsgApp && this.#options.snapshots.isBacklogFull) return;
+    if (this.#options.snapshots.isBacklogFull && bringsEntries(message)) return;
     if (message.from === this.#soft?.lead && isFromLeader(message)) {
       this.#leaderHeardMs = this.#options.clock.monotonicMs();
     }
@@ -620,6 +620,10 @@ export class ConsensusLoop implements Consensus {
     void this.stop();
     this.#options.owner.fail(error instanceof Error ? error : new Error(String(error)));
   }
+}
+
+function bringsEntries({ type }: Message): boolean {
+  return type === MessageType.MsgApp || type === MessageType.MsgProp;
 }
 
 /** True for the message types that only a leader sends. */

@@ -41,6 +41,7 @@ function setUp(changes: Partial<Pick<LiveState, 'openDatabase' | 'receive'>> = {
     hub: { restored: () => {} },
     state: {
       current: { applier: {}, store: { resumeCompaction: () => undefined } } as OpenState,
+      logRoomBytes: Number.POSITIVE_INFINITY,
       get loading() {
         return seen.loading;
       },

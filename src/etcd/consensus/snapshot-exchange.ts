@@ -25,7 +25,14 @@ type ExchangeOptions = {
   readonly owner: ExchangeOwner;
   readonly state: Pick<
     LiveState,
-    'current' | 'loading' | 'openDatabase' | 'receive' | 'discard' | 'install' | 'load'
+    | 'current'
+    | 'loading'
+    | 'logRoomBytes'
+    | 'openDatabase'
+    | 'receive'
+    | 'discard'
+    | 'install'
+    | 'load'
   >;
   readonly raft: Pick<Raft, 'isPending' | 'setLoading'>;
   readonly peers: Pick<PeerTransport, 'sendSnapshot'>;
@@ -75,9 +82,10 @@ export class SnapshotExchange {
     await this.#receipt?.done;
   }
 
-  /** True while no more entries fit into the memory where they wait for the load. */
+  /** True while no more entries fit into memory, or beside the store that is being loaded. */
   get isBacklogFull(): boolean {
-    return this.#backlogBytes > this.#backlogBytesMax;
+    if (this.#backlogBytes === 0) return false;
+    return this.#backlogBytes > Math.min(this.#backlogBytesMax, this.#options.state.logRoomBytes);
   }
 
   appended(entries: readonly Entry[]): void {

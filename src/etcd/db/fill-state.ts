@@ -20,6 +20,10 @@ import type { ConfState } from '../proto/generated/raftpb.ts';
 /** The most that a step adds to a bulk load's index: a key with its record takes below 5 KiB. */
 const stepBytesMax = limits.bulkLoadStep.records * 5 * 1024;
 
+export function bulkLoadBytesMax(): number {
+  return memoryShare(limits.bulkLoadBytesMax, 1 / 16);
+}
+
 export type FillOptions = {
   readonly path: string;
   readonly disk: Disk;
@@ -46,7 +50,7 @@ export async function fillState<T>(
     signal,
     isSynced = true,
     step = limits.importStepAlone,
-    heldBytesMax = memoryShare(limits.bulkLoadBytesMax, 1 / 16),
+    heldBytesMax = bulkLoadBytesMax(),
   }: FillOptions,
   source: BucketImport,
   change: (backend: LmdbBackend) => Promise<T> | T,

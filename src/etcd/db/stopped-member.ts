@@ -58,9 +58,15 @@ export async function withStoppedMember<T>(
 /** The folder of the state that the next start would open, unless that has yet to load its keys. */
 export async function wholeState(dir: DataDir, disk: Disk): Promise<string> {
   const path = await dir.currentState(disk);
-  if (!isOutline(path)) return path;
+  refuseOutline(path);
+  return path;
+}
+
+export function refuseOutline(path: string): void {
+  if (!isOutline(path)) return;
   throw new DbRefusal(
-    `the member of ${dir.root} was stopped while it loaded a snapshot: start it, and let it finish`,
+    `the member was stopped while it loaded a snapshot, and ${path} has no keys yet: start it, ` +
+      'and let it finish',
   );
 }
 

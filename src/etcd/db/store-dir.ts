@@ -10,7 +10,7 @@ import { nodeDisk } from '../io/node-disk.ts';
 import { DbRefusal, textFlag } from './command.ts';
 import type { Findings } from './findings.ts';
 import { LmdbFile } from './lmdb-file.ts';
-import { lockMember, wholeState } from './stopped-member.ts';
+import { lockMember, refuseOutline, wholeState } from './stopped-member.ts';
 
 /** A data directory, or just its state folder, that no member is using. */
 export type StoreDir = {
@@ -44,6 +44,7 @@ export async function openStoreDir(path: string, walDir: string): Promise<StoreD
     );
   }
   if (await isThere(join(path, dataName))) {
+    refuseOutline(resolve(path));
     const lock = await maybeLock(memberOf(path));
     return { path, state: path, member: undefined, release: async () => await lock?.release() };
   }

@@ -87,25 +87,29 @@ export async function publish(member: Participant): Promise<void> {
   }
 }
 
+/** A voter that is loading a snapshot declines, and each attempt can take an election timeout. */
+const HAND_OVER_TRIES = 2;
+
 /**
- * Transfers leadership to the connected voter with the longest log. If no voter is connected, the
- * others hold an election after this member has stopped.
+ * Transfers leadership to the connected voter with the longest log, or else to the next. If none
+ * takes it, the others hold an election after this member has stopped.
  */
 export async function handOver(member: Participant): Promise<void> {
-  const { config, replicatedLog, peers, log } = member;
+  const { config, replicatedLog, peers, clock, log } = member;
   const { loop } = replicatedLog;
-  if (loop.status().role !== 'leader') return;
-  const [best] = replicatedLog
+  const voters = replicatedLog
     .members()
     .filter(({ id, isLearner }) => id !== loop.memberId && !isLearner)
     .filter(({ id }) => peers.activeSinceMs(id) !== undefined)
     .map(({ id }) => ({ id, match: loop.matchIndexOf(id) ?? 0 }))
     .sort((a, b) => b.match - a.match);
-  if (best === undefined) return;
-  log.info('handing leadership over before stopping', { to: formatId(best.id) });
-  try {
-    await loop.transferLeadership(best.id, member.clock.timeout(config.electionTimeoutMs));
-  } catch (error) {
-    log.warn('could not hand leadership over', { to: formatId(best.id), error });
+  for (const { id } of voters.slice(0, HAND_OVER_TRIES)) {
+    if (loop.status().role !== 'leader') return;
+    log.info('handing leadership over before stopping', { to: formatId(id) });
+    try {
+      return await loop.transferLeadership(id, clock.timeout(config.electionTimeoutMs));
+    } catch (error) {
+      log.warn('could not hand leadership over', { to: formatId(id), error });
+    }
   }
 }

@@ -204,7 +204,9 @@ function createAuthService(parts: ServiceParts, access: Access): AuthService {
 }
 
 function attachedKeys(state: ServedState, lease: bigint): readonly Uint8Array[] {
-  const { backend, lessor } = state.current;
+  const { backend, lessor, store } = state.current;
+  // A lease without keys needs no permission, and an outline has none of the keys.
+  if (store.isLoading) throw new LoadingError();
   return backend.read((txn) => lessor.attachedKeys(txn, lease));
 }
 

@@ -11,6 +11,7 @@ import {
   encodeAlarmRequest,
   encodeAuthenticateRequest,
   encodeAuthUserAddRequest,
+  encodeLeaseTimeToLiveRequest,
   encodeMemberListRequest,
   encodePutRequest,
   encodeRangeRequest,
@@ -251,6 +252,19 @@ test('every method refuses anonymous clients and ordinary users, with the except
   const disarm = encodeAlarmRequest({ action: 2 });
   const refusal = await outcomeOf(member, '/etcdserverpb.Maintenance/Alarm', disarm, 'ann');
   assert.equal(refusal, '7 etcdserver: permission denied');
+});
+
+test('a member that is loading a snapshot takes no lease for one without keys', async () => {
+  const member = await enabled();
+  const header = { username: 'root', authRevision: 99 };
+  await member.consensus.propose({ header, leaseGrant: { ID: 5n, TTL: 60 } });
+  const request = encodeLeaseTimeToLiveRequest({ ID: 5n, keys: true });
+  const ask = (method: string) =>
+    outcomeOf(member, `/etcdserverpb.Lease/${method}`, request, 'ann');
+  const methods = ['LeaseTimeToLive', 'LeaseLeases', 'LeaseKeepAlive'];
+  assert.equal(await ask('LeaseTimeToLive'), 'ok');
+  Object.assign(member.machine.state.store, { isLoading: true });
+  for (const method of methods) assert.match(await ask(method), /is loading/);
 });
 
 test('bad peer URLs, a full store and a failed barrier are reported before missing rights', async () => {

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { emptyBytes } from '../../base/bytes.ts';
 import { messageOf } from '../../base/error-text.ts';
 import type { Answer, Consensus } from '../consensus/consensus.ts';
-import { Code, EtcdError, etcdMessage, StatusError } from '../errors.ts';
+import { Code, EtcdError, etcdMessage, loadingMessage, StatusError } from '../errors.ts';
 import type { Member } from '../membership/member.ts';
 import type { Downgrade } from '../membership/membership.ts';
 import type { HashKvAnswer } from '../mvcc/store.ts';
@@ -34,6 +34,7 @@ export type MaintenanceServiceOptions = {
   readonly consensus: Consensus;
   readonly store: () => {
     readonly currentRevision: number;
+    readonly isLoading: boolean;
     hashKv(revision: number, signal?: AbortSignal): Promise<HashKvAnswer>;
   };
   readonly backend: () => { sizeBytes(): number; sizeInUseBytes(): number };
@@ -151,6 +152,7 @@ export class MaintenanceService {
 
   #errors(leader: bigint): string[] {
     const errors = leader === 0n ? [etcdMessage('NoLeader')] : [];
+    if (this.#options.store().isLoading) errors.push(loadingMessage);
     for (const { memberID, alarm } of this.#options.alarms()) {
       // Go's text format omits a zero field.
       const raisedBy = memberID === 0n ? '' : `memberID:${memberID} `;

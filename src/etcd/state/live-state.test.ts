@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { hash } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -15,6 +16,7 @@ import { DataDir } from '../bootstrap/data-dir.ts';
 import { noteFirstRevision, readFirstRevision } from '../bootstrap/first-revision.ts';
 import { limits } from '../config/limits.ts';
 import { checkTables } from '../db/check-tables.ts';
+import { fillState } from '../db/fill-state.ts';
 import { Findings } from '../db/findings.ts';
 import { LoadingError } from '../errors.ts';
 import { nodeDisk } from '../io/node-disk.ts';
@@ -28,11 +30,13 @@ import {
 import { decodeKeyValue } from '../proto/generated/mvccpb.ts';
 import { ConfChangeType, type Snapshot } from '../proto/generated/raftpb.ts';
 import { stringifyBigJson } from '../proto/ids.ts';
+import { openBbolt } from '../snap/bbolt-reader.ts';
 import { planBbolt, streamBbolt } from '../snap/bbolt-writer.ts';
 import { writeChunks } from '../snap/snapshot-file.ts';
 import { LiveState } from './live-state.ts';
 import { systemMachine } from './machine.ts';
 import type { StateSettings } from './open-state.ts';
+import { estimateStoreBytes } from './store-size.ts';
 
 type Place = { readonly dir: DataDir; open(): Promise<LiveState> };
 
@@ -238,6 +242,33 @@ test('an outline has the position but refuses reads, and a start loads its keys'
   await Promise.all([state.close(), leader.close()]);
 });
 
+test('a load that can never end says so in the words that the operator acts on', async (t) => {
+  const leader = await newPlace(t).open();
+  put(leader, 'a', '1');
+  const place = newPlace(t);
+  const state = await place.open();
+  const index = await transfer(leader, place.dir);
+  await state.install(snapshotAt(index), nothing);
+  await state.discard(index);
+  await assert.rejects(state.load(nothing), /or remove this member and add it again/);
+  await Promise.all([state.close(), leader.close()]);
+});
+
+test('the estimate also covers a store whose keys outgrow the bulk load', async (t) => {
+  const leader = await newPlace(t).open();
+  for (let i = 0; i < 20_000; i += 1) put(leader, `/registry/pods/${hash('md5', `${i}`)}`, 'v');
+  const { dir } = newPlace(t);
+  await nodeDisk.makeDir(dir.snap);
+  const file = openBbolt(dir.receivedDatabase(await transfer(leader, dir)));
+  const heldBytesMax = 500_000;
+  const options = { path: dir.state, disk: nodeDisk, log: silentLog, step: limits.importStep };
+  const bytes = await fillState({ ...options, heldBytesMax }, file, (store) => store.sizeBytes());
+  const estimate = await estimateStoreBytes(file, -1, async () => {}, heldBytesMax);
+  file.close();
+  await leader.close();
+  assert.ok(bytes <= estimate && estimate < 2 * bytes, `${estimate} for ${bytes}`);
+});
+
 for (const [valueBytes, count] of [
   [8, 20_000],
   [300, 5_000],
@@ -327,16 +358,17 @@ test('a store’s holder is notified of its replacement before the store is clos
   await Promise.all([follower.close(), leader.close()]);
 });
 
-test('a damaged database is refused and removed, and the state stays', async (t) => {
+test('a database that is damaged or of another index is refused, and the state stays', async (t) => {
   const place = newPlace(t);
   const state = await place.open();
   for (let i = 0; i < 100; i += 1) put(state, `key ${i}`, 'v'.repeat(200));
   const database = await state.openDatabase();
   const bytes = Buffer.concat(await Readable.from(database.chunks).toArray());
   database.close();
+  await assert.rejects(state.receive(99, Readable.from([bytes]), unending), /of index 100$/);
   const page = Math.floor(bytes.indexOf('key 50') / 4_096) * 4_096;
   bytes.fill(0, page, page + 4_096);
-  await assert.rejects(state.receive(500, Readable.from([bytes]), unending), /bbolt: page/);
+  await assert.rejects(state.receive(100, Readable.from([bytes]), unending), /bbolt: page/);
   assert.deepEqual(await nodeDisk.list(place.dir.snap), []);
   assert.equal(get(state, 'key 50')?.length, 200);
   await state.close();

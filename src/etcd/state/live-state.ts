@@ -1,10 +1,11 @@
+import { join } from 'node:path';
 import type { BucketImport } from '../apply/state-import.ts';
 import type { Backend } from '../backend/backend.ts';
 import { indexOfState } from '../bootstrap/data-dir.ts';
 import { keepFirstRevision } from '../bootstrap/first-revision.ts';
 import { EtcdError, LoadingError } from '../errors.ts';
 import type { Snapshot } from '../proto/generated/raftpb.ts';
-import type { BboltFile } from '../snap/bbolt-reader.ts';
+import { BboltCorruptError, type BboltFile } from '../snap/bbolt-reader.ts';
 import {
   type AppliedPosition,
   type OpenState,
@@ -41,6 +42,8 @@ export class LiveState {
   #current: OpenState;
   /** Set while the current state is an outline. */
   #loaded: PromiseWithResolvers<void> | undefined;
+  /** The room that the received database's load leaves; unknown after a start. */
+  #leftBytes: number | undefined;
   #load: Promise<unknown> | undefined;
 
   static async open(settings: StateSettings): Promise<LiveState> {
@@ -78,6 +81,13 @@ export class LiveState {
     return this.#loaded?.promise;
   }
 
+  /** What the WAL may grow by during a load. */
+  get logRoomBytes(): number {
+    const { root, wal } = this.#settings.dir;
+    const isBeside = wal.startsWith(join(root, '/'));
+    return (isBeside ? this.#leftBytes : undefined) ?? Number.POSITIVE_INFINITY;
+  }
+
   position(): AppliedPosition {
     return positionOf(this.#current);
   }
@@ -93,8 +103,13 @@ export class LiveState {
   }
 
   /** Durably stores a leader's database for `install`, or rejects; see `SnapshotInbox`. */
-  receive(index: number, chunks: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void> {
-    return this.#inbox.store(index, chunks, this.#current.backend.sizeBytes(), signal);
+  async receive(
+    index: number,
+    chunks: AsyncIterable<Uint8Array>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const stateBytes = this.#current.backend.sizeBytes();
+    this.#leftBytes = await this.#inbox.store(index, chunks, stateBytes, signal);
   }
 
   /** Removes a received database that will not be installed. */
@@ -128,20 +143,21 @@ export class LiveState {
     const index = indexOfState(outline);
     try {
       await dir.removeLeftovers(disk, outline);
+      this.#leftBytes ??= await this.#inbox.check(index, 0, this.#closing.signal);
       const mend = (backend: Backend): void => keepMembers(this.#current.backend, backend);
       await this.#replace(dir.statePath(index), (file) => file, mend, replaced);
-      await disk.removeDir(outline);
-      await this.discard(index);
-      return true;
     } catch (cause) {
       if (this.#closing.signal.aborted) return false;
-      throw new Error(
-        `cannot load the leader's snapshot ${dir.receivedDatabase(index)}, and the next start ` +
-          'tries again. If the volume is full, enlarge it; otherwise remove this member and add ' +
-          'it again',
-        { cause },
-      );
+      const path = dir.receivedDatabase(index);
+      const isLost = cause instanceof BboltCorruptError || !(await disk.exists(path));
+      const advice = isLost
+        ? 'bring the file back, or remove this member and add it again'
+        : 'the next start tries again';
+      throw new Error(`cannot load the leader's snapshot ${path}; ${advice}`, { cause });
     }
+    await disk.removeDir(outline);
+    await this.discard(index);
+    return true;
   }
 
   /**

@@ -1,5 +1,6 @@
 import { equalBytes } from '../../base/bytes.ts';
 import { humanBytes } from '../../base/human-bytes.ts';
+import { readApplied } from '../apply/applied-index.ts';
 import type { DataDir } from '../bootstrap/data-dir.ts';
 import { finishedCompactKey } from '../mvcc/compaction.ts';
 import { parseEtcdRevisionKey } from '../mvcc/revision.ts';
@@ -28,15 +29,16 @@ export class SnapshotInbox {
 
   /**
    * Resolves when the database is durable and checked; otherwise it leaves no file. The present
-   * state's `stateBytes` count as room for the load, because that state is removed first.
+   * state's `stateBytes` count as room for the load, because that state is removed first. Returns
+   * the room that the load leaves.
    */
   async store(
     index: number,
     chunks: AsyncIterable<Uint8Array>,
     stateBytes: number,
     signal: AbortSignal,
-  ): Promise<void> {
-    const { dir, disk, stores, clock, meter, limits } = this.#options;
+  ): Promise<number> {
+    const { dir, disk, stores, clock, meter } = this.#options;
     const path = dir.receivedDatabase(index);
     const freeBytes = await stores.freeBytes(dir.snap);
     // The leader tries again and again, and need not send all of it to be refused.
@@ -48,12 +50,7 @@ export class SnapshotInbox {
     if (meter === undefined) await writeChunks(disk, path, fitting);
     else await meter.received((syncing) => writeChunks(disk, path, fitting, syncing));
     try {
-      const { fileBytes, storeBytes } = await this.#measure(path, signal);
-      const leftBytes = await stores.freeBytes(dir.snap);
-      const neededBytes = storeBytes - stateBytes + limits.snapshotRoom.spareBytes;
-      if (leftBytes < neededBytes) {
-        throw this.#refuse(fileBytes + neededBytes, fileBytes + leftBytes);
-      }
+      return await this.check(index, stateBytes, signal);
     } catch (error) {
       await disk.remove(path);
       throw error;
@@ -83,18 +80,24 @@ export class SnapshotInbox {
     }
   }
 
-  async #measure(
-    path: string,
-    signal: AbortSignal,
-  ): Promise<{ fileBytes: number; storeBytes: number }> {
-    const { stores, turns } = this.#options;
-    const file = stores.openBbolt(path);
+  /** Reads a stored database through. Throws unless it can be loaded; returns the room left then. */
+  async check(index: number, stateBytes: number, signal: AbortSignal): Promise<number> {
+    const { dir, stores, turns, limits } = this.#options;
+    const file = stores.openBbolt(dir.receivedDatabase(index));
     try {
-      const storeBytes = await estimateStoreBytes(file, compactRevisionOf(file), async () => {
+      const { appliedIndex, compactRevision } = marksOf(file);
+      // Raft goes on from the snapshot's index, and the state from the database's.
+      if (appliedIndex !== index) {
+        throw new Error(`the snapshot of index ${index} has a database of index ${appliedIndex}`);
+      }
+      const storeBytes = await estimateStoreBytes(file, compactRevision, async () => {
         await turns.yieldToLoop();
         signal.throwIfAborted();
       });
-      return { fileBytes: file.sizeBytes, storeBytes };
+      const freeBytes = await stores.freeBytes(dir.snap);
+      const neededBytes = storeBytes - stateBytes + limits.snapshotRoom.spareBytes;
+      if (freeBytes >= neededBytes) return freeBytes - neededBytes;
+      throw this.#refuse(file.sizeBytes + neededBytes, file.sizeBytes + freeBytes);
     } finally {
       file.close();
     }
@@ -115,11 +118,15 @@ export class SnapshotInbox {
   }
 }
 
-function compactRevisionOf(file: BboltFile): number {
-  for (const [key, value] of file.entries('meta')) {
-    if (equalBytes(key, finishedCompactKey)) return parseEtcdRevisionKey(value).main;
-  }
-  return -1;
+function marksOf(file: BboltFile): { appliedIndex: number; compactRevision: number } {
+  const meta = [...file.entries('meta')];
+  const get = (_bucket: string, key: Uint8Array): Uint8Array | undefined =>
+    meta.find(([name]) => equalBytes(name, key))?.[1];
+  const finished = get('meta', finishedCompactKey);
+  return {
+    appliedIndex: readApplied({ get }).index,
+    compactRevision: finished === undefined ? -1 : parseEtcdRevisionKey(finished).main,
+  };
 }
 
 /** Throws as soon as the signal aborts, also while the sender is silent. */

@@ -9,6 +9,7 @@ import {
 } from '../backend/lmdb-page.ts';
 import { pageBytes } from '../backend/prepare-file.ts';
 import { limits } from '../config/limits.ts';
+import { bulkLoadBytesMax } from '../db/fill-state.ts';
 import { KeyValuePlaces } from '../mvcc/key-value.ts';
 import { historyKeyBytes, parseEtcdRevisionKey } from '../mvcc/revision.ts';
 
@@ -19,6 +20,14 @@ const leaseIdBytes = 8;
 /** Leaves of all tables but the history keep an eighth free; branch pages add a few percent. */
 const leafFill = 7 / 8;
 const branchFactor = 1.02;
+/** What a key takes in a bulk load's memory, beside its own bytes. */
+const heldBytesPerKey = 64;
+/**
+ * Keys that no longer fit there are inserted, which splits leaves, and pages are reused only a few
+ * transactions after they were copied.
+ */
+const insertedFill = 0.6;
+const copiedPagesMax = 4 * limits.importStep.records;
 
 /**
  * Reads all of a database, which throws if it is damaged, and estimates the size of a store made
@@ -29,11 +38,13 @@ export async function estimateStoreBytes(
   source: BucketImport,
   compactRevision: number,
   pause: () => Promise<void>,
+  heldBytesMax = bulkLoadBytesMax(),
 ): Promise<number> {
   const history = new Pages();
   const others = new Pages();
   const found = new KeyValuePlaces();
   let stepBytes = 0;
+  let heldBytes = 0;
   for (const bucket of ['key', ...sameBuckets]) {
     for (const entry = placedEntries(source, bucket); entry.next(); ) {
       const { bytes, keyStart, valueStart, end } = entry;
@@ -46,6 +57,7 @@ export async function estimateStoreBytes(
         if (found.version === 1 || main <= compactRevision) {
           others.add(keyBytes, indexRecordBytes);
           if (found.lease !== 0n) others.add(leaseIdBytes + keyBytes, 0);
+          heldBytes += (found.lease === 0n ? 1 : 2) * (keyBytes + heldBytesPerKey);
         }
       } else {
         others.add(valueStart - keyStart, end - valueStart);
@@ -56,7 +68,10 @@ export async function estimateStoreBytes(
       await pause();
     }
   }
-  return Math.ceil((history.count + others.count / leafFill) * branchFactor) * pageBytes;
+  const isBulk = heldBytes < heldBytesMax;
+  const otherPages = others.count / (isBulk ? leafFill : insertedFill);
+  const copiedPages = isBulk ? 0 : Math.min(copiedPagesMax, 3 * otherPages);
+  return Math.ceil((history.count + otherPages + copiedPages) * branchFactor) * pageBytes;
 }
 
 /** Counts the pages that lmdb needs for entries added in order. */

@@ -150,6 +150,7 @@ export function healthOf(
     return unhealthy(isHeldByVolume(instance) ? `${obstacle}; ${cure}` : obstacle);
   }
   if (report === undefined) return unhealthy(facts.unreachable);
+  if (report.isLoading === true) return unhealthy('is loading a snapshot');
   if (!listed.isLearner && !instance.isReady && !isWronglyAlarmed(report)) {
     return unhealthy('not ready');
   }

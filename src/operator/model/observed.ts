@@ -283,6 +283,8 @@ export type MemberReport = {
   /** Alarm names raised *for this member*, such as NOSPACE. */
   readonly alarms: readonly string[];
   readonly errors: readonly string[];
+  /** It has acknowledged a snapshot, and cannot serve until that is loaded. */
+  readonly isLoading?: boolean;
   /** undefined: learners refuse MemberList, and so does a member that lost its quorum. */
   readonly memberList: MemberList | undefined;
   /** How the store compares with a quorum's at one revision, during a CORRUPT alarm. */

@@ -1,4 +1,5 @@
 import { messageOf } from '../../base/error-text.ts';
+import { loadingMessage } from '../../etcd/errors.ts';
 import type { MemberClient } from '../member-client/member-client.ts';
 import type { MemberList, MemberReport, MemberView } from '../model/observed.ts';
 import { asksForUser, guardedReportOf, isAuthRefusal, knownPeerUrls } from './guarded-member.ts';
@@ -70,6 +71,7 @@ async function reportOf(client: MemberClient): Promise<MemberReport> {
     isLearner: status.isLearner,
     alarms: alarmNames(status.errors, memberId),
     errors: status.errors,
+    ...(status.errors.includes(loadingMessage) && { isLoading: true }),
     memberList,
   };
 }

@@ -111,6 +111,7 @@ const phases: readonly [string, MemberOptions, string][] = [
     { report: 'stranger' },
     'Unhealthy unknown a stranger answers',
   ],
+  ['a loading member', { report: { isLoading: true } }, 'Unhealthy follower is loading a snapshot'],
   ['a corrupt member', { report: { alarms: ['CORRUPT'] } }, 'Unhealthy follower alarm CORRUPT'],
 ];
 
