@@ -16,7 +16,10 @@ export async function injectFaults(cluster: Cluster, workload: Workload): Promis
     const lastsMs = world.pick([0.2, 1.5, 3, 6]) * world.between(0.5, 1) * plan.electionMs;
     const kind = world.pick(plan.faults);
     const node = victim(cluster);
-    world.tell('fault', `${kind} of ${node.name} for ${Math.round(lastsMs)} ms`);
+    const where = ['all-lose-power', 'lossy-network', 'failover'].includes(kind)
+      ? ''
+      : ` of ${node.name}`;
+    world.tell('fault', `${kind}${where} for ${Math.round(lastsMs)} ms`);
     world.count(kind);
     if (kind === 'failover') await workload.clingTo(cluster.leader() ?? node);
     running.push(inject(cluster, kind, node, lastsMs));

@@ -12,7 +12,13 @@ REPAIR is one of: ${Object.keys(canaries).join(', ')}
 `;
 
 const text = { type: 'string' } as const;
-const options = { from: text, seeds: text, minutes: text, without: text } as const;
+const options = {
+  from: text,
+  seeds: text,
+  minutes: text,
+  without: text,
+  help: { type: 'boolean' },
+} as const;
 
 function storyOf({ story }: World): string {
   const plain = (_name: string, value: unknown): unknown => {
@@ -28,12 +34,14 @@ function storyOf({ story }: World): string {
 
 function parse() {
   const { values, positionals } = parseArgs({ options, allowPositionals: true });
-  const { without, ...numbers } = values;
+  const { without, help, ...numbers } = values;
   const wrong = [...positionals, ...Object.values(numbers)].find((one) => !/^\d{1,9}$/.test(one));
   if (wrong !== undefined) throw new Error(`${wrong} is not a whole number`);
+  if (Number(numbers.seeds ?? 1) * Number(numbers.minutes ?? 1) === 0)
+    throw new Error('nothing would run');
   if (positionals.length > 1) throw new Error('one seed has one story');
   if (without !== undefined) removeRepair(without);
-  return { ...numbers, seed: positionals[0], without };
+  return { ...numbers, seed: positionals[0], without, help };
 }
 
 async function main({ seed, from, seeds, minutes, without }: ReturnType<typeof parse>) {
@@ -79,4 +87,5 @@ try {
 } catch (error) {
   process.stderr.write(`${messageWithCauses(error)}\n${usage}`);
 }
-process.exitCode = request === undefined ? 2 : await main(request);
+if (request?.help === true) process.stdout.write(usage);
+else process.exitCode = request === undefined ? 2 : await main(request);

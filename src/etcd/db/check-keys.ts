@@ -196,7 +196,7 @@ class KeysCheck {
     if (fields.key.length === 0) return;
     const newest = this.#newest(fields.key);
     if (newest === 'unreadable') return;
-    if (this.#isOrphan(at, record, newest)) {
+    if (this.#isOrphan(at, newest)) {
       return bad('orphan', 'a compaction missed this version of a deleted key; a start removes it');
     }
     if (newest === undefined) return bad('history-index', 'the index does not have the key');
@@ -215,8 +215,8 @@ class KeysCheck {
   }
 
   /** True for a version that outlived its key's tombstone, whether or not the key is back. */
-  #isOrphan(at: Revision, { tombstone }: HistoryRecord, newest: Uint8Array | undefined): boolean {
-    if (!this.#mayHoldOrphans || tombstone || at.main > this.#compactRevision) return false;
+  #isOrphan(at: Revision, newest: Uint8Array | undefined): boolean {
+    if (!this.#mayHoldOrphans || at.main > this.#compactRevision) return false;
     try {
       return !newest || versionAt(this.#reads, newest, this.#compactRevision) === undefined;
     } catch {

@@ -1,6 +1,6 @@
 import { compareBytes } from '../../base/bytes.ts';
 import { messageOf } from '../../base/error-text.ts';
-import type { Progress } from '../../base/progress.ts';
+import { noProgress, type Progress } from '../../base/progress.ts';
 import { importBuckets } from '../apply/state-import.ts';
 import {
   type Backend,
@@ -12,11 +12,13 @@ import {
 import { partialKey, partialMark } from '../backend/commit-parts.ts';
 import type { Meta } from '../backend/lmdb-page.ts';
 import { limits } from '../config/limits.ts';
+import { forgoSweep, mayHoldOrphans } from '../mvcc/compaction.ts';
 import { isTombstone, keyValueOf } from '../mvcc/history-record.ts';
 import { etcdRevisionKey, historyKeyBytes, mainOf, subOf } from '../mvcc/revision.ts';
 import { parseHistoryRecord } from './check-keys.ts';
+import { checkTables } from './check-tables.ts';
 import { DbRefusal } from './command.ts';
-import { printable } from './findings.ts';
+import { Findings, printable } from './findings.ts';
 import type { LmdbFile } from './lmdb-file.ts';
 import { type Cut, LmdbReads } from './lmdb-reads.ts';
 
@@ -60,8 +62,24 @@ export async function salvage(
   backend: Backend,
   course: SalvageCourse,
 ): Promise<Salvaged> {
+  if (plan.rebuilds) refuseOrphans(file, meta);
   const run = new Salvage(file, meta, plan, backend, course);
   return await run.run();
+}
+
+/** An index that is made from the history would take orphaned versions for live keys. */
+function refuseOrphans(file: LmdbFile, meta: Meta): void {
+  const findings = new Findings();
+  const onDamage = (): void => findings.damage('page', {}, 'unreadable');
+  const reads = new LmdbReads(file, meta, { onDamage });
+  if (!mayHoldOrphans(reads) || partialMark(reads) !== undefined) return;
+  checkTables(reads, findings, noProgress);
+  // If anything else is wrong, the index proves nothing, and the member may not start.
+  if (findings.counts.size !== 1 || !findings.counts.has('orphan')) return;
+  throw new DbRefusal(
+    'the store has versions of deleted keys, which surgery would bring back: start the member, ' +
+      'which removes them',
+  );
 }
 
 class Salvage {
@@ -118,7 +136,10 @@ class Salvage {
       else await this.#copy(name);
     }
     if (rebuilds) await this.#rebuild();
-    this.#backend.write((txn) => txn.delete('local', partialKey));
+    this.#backend.write((txn) => {
+      txn.delete('local', partialKey);
+      if ('index' in this.#lostEntries || 'index_long' in this.#lostEntries) forgoSweep(txn);
+    });
     await this.#backend.checkpoint();
     return {
       losses: this.#losses,

@@ -23,14 +23,18 @@ import {
   openState,
   pagesWithHeader,
 } from '../../../test/support/storage/sample-state.ts';
+import { utf8Bytes } from '../../base/bytes.ts';
+import { silentLog } from '../../base/log.ts';
 import { seededRandom } from '../../base/random.ts';
 import { exportBuckets } from '../apply/state-transfer.ts';
 import type { Changes } from '../backend/backend.ts';
+import { LmdbBackend } from '../backend/lmdb-backend.ts';
 import { childAt, isLeaf, keyCountOf, nodeAt } from '../backend/lmdb-page.ts';
 import { pageBytes } from '../backend/prepare-file.ts';
 import { WriteBehindBackend } from '../backend/write-behind.ts';
 import { limits } from '../config/limits.ts';
 import { nodeDisk } from '../io/node-disk.ts';
+import { historyKey } from '../mvcc/revision.ts';
 import { checkDir } from './check.ts';
 import { runDb } from './db.ts';
 import { LmdbFile } from './lmdb-file.ts';
@@ -132,6 +136,35 @@ test('every derived table can be lost and rebuilt', async () => {
     assert.equal(second.code, 0, `${table}, seed ${seed}: ${second.out}`);
     assert.deepEqual(contents(output), contents(sample));
   }
+});
+
+test('surgery brings no deleted key back, and lets no start take live keys for deleted', async () => {
+  /** A store as 0.2.0 compacted it. With an orphan, it has missed a version of the key `gone`. */
+  const oldStore = async (hasOrphan: boolean): Promise<string> => {
+    const dir = newDir();
+    const backend = await LmdbBackend.open({ dir, disk: nodeDisk, log: silentLog });
+    const machine = new StateMachine(backend);
+    machine.apply({ put: { key: utf8Bytes('gone') } });
+    const record = backend.read((txn) => txn.get('history', historyKey(2, 0))) as Uint8Array;
+    machine.apply({ deleteRange: { key: utf8Bytes('gone') } });
+    machine.apply({ put: { key: utf8Bytes('live') } });
+    await machine.apply({ compaction: { revision: 4 } }).compaction?.done;
+    backend.write((txn) => {
+      if (hasOrphan) txn.put('history', historyKey(2, 0), record);
+      txn.delete('local', utf8Bytes('sweptRev'));
+    });
+    await backend.close();
+    return dir;
+  };
+  const refused = await surgery('rebuild-derived', await oldStore(true), '--output', newDir());
+  assert.match(refused.err, /versions of deleted keys, which surgery would bring back/);
+  const [cleared, rebuilt] = [newDir(), newDir()];
+  await surgery('clear-table', await oldStore(false), 'index', '--output', cleared);
+  const started = await LmdbBackend.open({ dir: cleared, disk: nodeDisk, log: silentLog });
+  await new StateMachine(started).state.store.resumeCompaction();
+  await started.close();
+  assert.equal((await surgery('rebuild-derived', cleared, '--output', rebuilt)).code, 0);
+  assert.equal((await checkDir(rebuilt, '')).tables?.keys, 1);
 });
 
 test('a damaged page of the index loses no data', async () => {

@@ -182,12 +182,17 @@ export class RunningMember implements Participant {
   async #join(): Promise<void> {
     try {
       await publish(this);
+      const { state } = this.#opened;
+      // A member that was restarted in mid-load answers its probes, but is not ready.
+      const { loading } = state;
+      if (loading !== undefined && !this.isStopping) await this.#ports?.listenForClients();
+      await loading;
       if (this.isStopping) return;
-      checkQuotaAtStart(this.#opened.state.current, this.id, this.config.quotaBytes, this.log);
+      checkQuotaAtStart(state.current, this.id, this.config.quotaBytes, this.log);
       // The store must have committed before the first client is served. Otherwise a start without
       // the WAL would take the directory for a new one and found the cluster again.
-      if (this.#beganEmpty) await this.#opened.state.current.backend.drain();
-      await this.#ports?.listenForClients();
+      if (this.#beganEmpty) await state.current.backend.drain();
+      if (loading === undefined) await this.#ports?.listenForClients();
       this.log.info('ready to serve client requests', {
         'member-id': formatId(this.id),
         'client-urls': this.config.listenClientUrls.map(({ text }) => text),

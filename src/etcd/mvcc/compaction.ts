@@ -333,3 +333,9 @@ export function mayHoldOrphans(txn: ReadTxn): boolean {
   const swept = txn.get('local', sweptKey);
   return scheduled !== undefined && (swept === undefined || !equalBytes(swept, scheduled));
 }
+
+/** Keeps a sweep away from a store whose index is incomplete: it would delete live keys. */
+export function forgoSweep(txn: WriteTxn): void {
+  const scheduled = txn.get('meta', scheduledCompactKey) ?? txn.get('meta', finishedCompactKey);
+  if (scheduled !== undefined) txn.put('local', sweptKey, scheduled);
+}

@@ -50,7 +50,8 @@ export async function serveLeaseLookUp(
   try {
     const found = await context.handlers.leaseTimeToLive(asked.ID, asked.keys);
     const encoded = encodeLeaseInternalResponse({
-      LeaseTimeToLiveResponse: { header: {}, ...found },
+      // etcd 3.5 passes this answer on to its client, and panics if it has no header.
+      LeaseTimeToLiveResponse: { ...found, header: found.header ?? {} },
     });
     answer(response, 200, 'application/protobuf', encoded);
   } catch (error) {

@@ -383,7 +383,9 @@ for (const name of ['LeaseNotFound', 'NotPrimaryLessor', 'TimeoutWaitAppliedInde
 }
 
 test('a looked-up lease carries an empty header, as from Go', async (t) => {
-  const { url } = await member(t, { leaseTimeToLive: async (id) => ({ ID: id, TTL: 1 }) });
+  const { url } = await member(t, {
+    leaseTimeToLive: async (id) => ({ header: undefined, ID: id, TTL: 1 }),
+  });
   const { body } = await ask(url, {
     method: 'POST',
     path: '/leases/internal',

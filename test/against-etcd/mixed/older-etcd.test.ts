@@ -104,6 +104,14 @@ class Move {
       });
     }
     await assertSameHash(this.#cluster, this.#learners);
+    // A follower asks the leader, which may be of the other kind.
+    for (const member of members.filter((one) => !this.#learners.has(one))) {
+      await until(`${step}: ${member.name} knows the time to live of a lease`, async () => {
+        const url = `${member.clientUrl}/v3/lease`;
+        const { leases } = await jsonAt<{ leases: object[] }>(`${url}/leases`, {});
+        return Number((await jsonAt<{ TTL: string }>(`${url}/timetolive`, leases[0])).TTL) > 0;
+      });
+    }
   }
 
   /** Restarts `first` or a voter of each kind, by a kill and by a signal in turn. */
@@ -137,8 +145,9 @@ async function membersOf({ peerUrl }: MemberProcess): Promise<readonly string[]>
     .toSorted();
 }
 
-async function jsonAt<T>(url: string): Promise<T> {
-  return (await (await fetch(url, { signal: AbortSignal.timeout(5_000) })).json()) as T;
+async function jsonAt<T>(url: string, body?: object): Promise<T> {
+  const post = body && { method: 'POST', body: JSON.stringify(body) };
+  return (await (await fetch(url, { ...post, signal: AbortSignal.timeout(5_000) })).json()) as T;
 }
 
 /** Writes so much that no member has the log's beginning. */
