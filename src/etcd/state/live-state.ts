@@ -143,7 +143,15 @@ export class LiveState {
     const index = indexOfState(outline);
     try {
       await dir.removeLeftovers(disk, outline);
-      this.#leftBytes ??= await this.#inbox.check(index, 0, this.#closing.signal);
+      if (this.#leftBytes === undefined) {
+        // After a start there is no way back, so the load is tried even if the room looks short.
+        const { neededBytes, roomBytes } = await this.#inbox.measure(
+          index,
+          0,
+          this.#closing.signal,
+        );
+        this.#leftBytes = roomBytes - neededBytes;
+      }
       const mend = (backend: Backend): void => keepMembers(this.#current.backend, backend);
       await this.#replace(dir.statePath(index), (file) => file, mend, replaced);
     } catch (cause) {
@@ -152,7 +160,7 @@ export class LiveState {
       const isLost = cause instanceof BboltCorruptError || !(await disk.exists(path));
       const advice = isLost
         ? 'bring the file back, or remove this member and add it again'
-        : 'the next start tries again';
+        : 'if the volume is full, enlarge it: the next start tries again';
       throw new Error(`cannot load the leader's snapshot ${path}; ${advice}`, { cause });
     }
     await disk.removeDir(outline);

@@ -50,7 +50,9 @@ export class SnapshotInbox {
     if (meter === undefined) await writeChunks(disk, path, fitting);
     else await meter.received((syncing) => writeChunks(disk, path, fitting, syncing));
     try {
-      return await this.check(index, stateBytes, signal);
+      const { neededBytes, roomBytes } = await this.measure(index, stateBytes, signal);
+      if (roomBytes < neededBytes) throw this.#refuse(neededBytes, roomBytes);
+      return roomBytes - neededBytes;
     } catch (error) {
       await disk.remove(path);
       throw error;
@@ -80,8 +82,12 @@ export class SnapshotInbox {
     }
   }
 
-  /** Reads a stored database through. Throws unless it can be loaded; returns the room left then. */
-  async check(index: number, stateBytes: number, signal: AbortSignal): Promise<number> {
+  /** Reads a stored database through, and throws if it is unusable. Both sizes include its file. */
+  async measure(
+    index: number,
+    stateBytes: number,
+    signal: AbortSignal,
+  ): Promise<{ neededBytes: number; roomBytes: number }> {
     const { dir, stores, turns, limits } = this.#options;
     const file = stores.openBbolt(dir.receivedDatabase(index));
     try {
@@ -94,10 +100,10 @@ export class SnapshotInbox {
         await turns.yieldToLoop();
         signal.throwIfAborted();
       });
-      const freeBytes = await stores.freeBytes(dir.snap);
-      const neededBytes = storeBytes - stateBytes + limits.snapshotRoom.spareBytes;
-      if (freeBytes >= neededBytes) return freeBytes - neededBytes;
-      throw this.#refuse(file.sizeBytes + neededBytes, file.sizeBytes + freeBytes);
+      return {
+        neededBytes: file.sizeBytes + storeBytes - stateBytes + limits.snapshotRoom.spareBytes,
+        roomBytes: file.sizeBytes + (await stores.freeBytes(dir.snap)),
+      };
     } finally {
       file.close();
     }

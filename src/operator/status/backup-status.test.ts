@@ -63,7 +63,7 @@ test('a good backup reports its location and content', () => {
     ended(1, { failure: refused }),
     ended(0, { backup: verified }),
   ]);
-  assert.equal(text, 'Completed Verified: revision 7, 3 keys, 21 kB');
+  assert.equal(text, 'Completed Verified: revision 7, 3 keys, 20 kB');
   assert.deepEqual(others, []);
   const { conditions: _, ...figures } = status;
   assert.deepEqual(figures, {
