@@ -77,7 +77,7 @@ test('a good backup reports its location and content', () => {
     revision: 7,
     keys: 3,
     sizeBytes: 20_512,
-    size: '21 kB',
+    size: '20 kB',
     sha256: saved.sha256,
     etcdVersion: '3.7.0',
     savedTime: saved.savedAt,
