@@ -24,8 +24,9 @@ export const canaries: Readonly<Record<string, readonly Edit[]>> = {
       'if (main === this.#from || this.#from === this.#to) $&',
     ],
   ],
-  // A snapshot is acknowledged only when it has been loaded.
+  // A snapshot is acknowledged only when it has been loaded, and the leader does not wait for that.
   'early-acknowledgement': [
+    ['consensus/snapshot-policy.ts', 'this.#holdForReceivers();', ''],
     [
       'consensus/snapshot-exchange.ts',
       'await policy.installed(position);\n    this.#continue();',

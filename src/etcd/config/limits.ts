@@ -97,7 +97,7 @@ export const limits = Object.freeze({
   logBytesMax: 64 * 1024 * 1024,
   /** Replaces `logBytesMax` during a snapshot transfer. */
   snapshotHoldBytesMax: 256 * 1024 * 1024,
-  /** etcd holds the log for 30 s after a snapshot was delivered. */
+  /** etcd's hold of the log after a snapshot. Ours begins anew while the receiver catches up. */
   snapshotHoldMs: 30_000,
   /** The log in memory is cut in steps of this many entries, not entry by entry. */
   logCutEntries: 1_000,

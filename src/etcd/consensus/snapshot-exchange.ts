@@ -115,7 +115,7 @@ export class SnapshotExchange {
 
   /** The transport is done with the snapshot for this member. */
   delivered(member: bigint, ok: boolean): void {
-    if (this.#sendingTo.delete(member)) this.#options.policy.transferEnded();
+    if (this.#sendingTo.delete(member)) this.#options.policy.transferEnded(ok ? member : undefined);
     if (ok) this.#failures.delete(member);
     else this.#failures.set(member, (this.#failures.get(member) ?? 0) + 1);
     this.#options.log.info(ok ? 'delivered a snapshot' : 'failed to deliver a snapshot', {

@@ -4,6 +4,7 @@ import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
 import { noConfState } from '../../../test/support/raft/raft-member.ts';
 import { silentLog } from '../../base/log.ts';
 import { limits } from '../config/limits.ts';
+import type { ProgressStatus } from '../raft/status.ts';
 import { SnapshotPolicy } from './snapshot-policy.ts';
 
 function setUp(options: { snapshotCount?: number; failAt?: string } = {}) {
@@ -18,6 +19,8 @@ function setUp(options: { snapshotCount?: number; failAt?: string } = {}) {
   const raft = {
     firstIndex: 1,
     replicatedIndex: undefined as number | undefined,
+    receiver: { match: 0, recentActive: true },
+    progressOf: () => raft.receiver as ProgressStatus,
     hardState: () => ({ term: 1, vote: 0n, commit: state.index }),
     compactLog: (to: number) => {
       done.push(`cut ${to}`);
@@ -187,6 +190,27 @@ for (const { name, replicatedIndex, firstIndex } of [
     raft.replicatedIndex = replicatedIndex;
     for (let index = 1; index <= 90; index += 1) applied(index, 1);
     assert.equal(raft.firstIndex, firstIndex);
+  });
+}
+
+for (const [end, change] of [
+  ['has caught up', { match: 20_001 }],
+  ['is silent', { recentActive: false }],
+] as const) {
+  test(`the log is held for a snapshot’s receiver until it ${end}`, () => {
+    const { applied, raft, policy, clock } = setUp({ snapshotCount: 1_000_000 });
+    policy.start();
+    policy.transferStarted();
+    policy.transferEnded(2n);
+    const firstIndexAfterHolds = (index: number): number => {
+      clock.advance(3 * limits.snapshotHoldMs);
+      for (const at of [index, index + 1]) applied(at);
+      return raft.firstIndex;
+    };
+    for (const at of [10_000, 10_001]) applied(at);
+    assert.equal(firstIndexAfterHolds(20_000), 1);
+    Object.assign(raft.receiver, change);
+    assert.equal(firstIndexAfterHolds(22_000), 17_001);
   });
 }
 

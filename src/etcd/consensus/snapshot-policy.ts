@@ -12,7 +12,10 @@ import { LogBytes } from './log-bytes.ts';
 type PolicyOptions = {
   readonly owner: { fail(error: Error): void };
   readonly state: Pick<LiveState, 'position' | 'checkpoint' | 'growthSinceCheckpointBytes'>;
-  readonly raft: Pick<Raft, 'firstIndex' | 'replicatedIndex' | 'compactLog' | 'hardState'>;
+  readonly raft: Pick<
+    Raft,
+    'firstIndex' | 'replicatedIndex' | 'compactLog' | 'hardState' | 'progressOf'
+  >;
   readonly wal: Pick<Wal, 'append' | 'commitIndex' | 'saveSnapshot' | 'releaseBefore'>;
   readonly config: Pick<Config, 'snapshotCount' | 'snapshotCatchUpEntries'>;
   readonly clock: Clock;
@@ -63,6 +66,8 @@ export class SnapshotPolicy {
   readonly #heldBytesMax: number;
   #transfers = 0;
   #holdUntilMs = 0;
+  /** Members that got a snapshot and have not caught up with the entries after it. */
+  readonly #receivers = new Set<bigint>();
   #stopStep: (() => void) | undefined;
 
   /** `snapshotIndex`: the newest marker that the WAL already has. */
@@ -75,7 +80,10 @@ export class SnapshotPolicy {
   }
 
   start(): void {
-    this.#stopStep = this.#options.clock.every(CHECKPOINT_STEP_MS, () => this.#step());
+    this.#stopStep = this.#options.clock.every(CHECKPOINT_STEP_MS, () => {
+      this.#holdForReceivers();
+      this.#step();
+    });
   }
 
   /**
@@ -140,8 +148,30 @@ export class SnapshotPolicy {
     this.#transfers += 1;
   }
 
-  transferEnded(): void {
+  /** `receiver` is undefined if the transfer failed. */
+  transferEnded(receiver?: bigint): void {
     this.#transfers -= 1;
+    if (receiver !== undefined) this.#receivers.add(receiver);
+    this.#hold();
+  }
+
+  /** A receiver that still answers is waited for, within the limits of the held log. */
+  #holdForReceivers(): void {
+    const { raft, config } = this.#options;
+    for (const id of this.#receivers) {
+      const progress = raft.progressOf(id);
+      const isBehind =
+        progress && progress.match < this.#appliedBefore - config.snapshotCatchUpEntries / 2;
+      if (isBehind === true && progress?.recentActive === true) this.#hold();
+      else if (!this.#isHeld) this.#receivers.delete(id);
+    }
+  }
+
+  get #isHeld(): boolean {
+    return this.#transfers > 0 || this.#options.clock.monotonicMs() < this.#holdUntilMs;
+  }
+
+  #hold(): void {
     this.#holdUntilMs = this.#options.clock.monotonicMs() + this.#options.limits.snapshotHoldMs;
   }
 
@@ -177,7 +207,7 @@ export class SnapshotPolicy {
   #cutLog(appliedIndex: number): void {
     const { limits } = this.#options;
     const first = this.#options.raft.firstIndex;
-    const held = this.#transfers > 0 || this.#options.clock.monotonicMs() < this.#holdUntilMs;
+    const held = this.#isHeld;
     const keep = held ? limits.snapshotHoldEntriesMax : this.#options.config.snapshotCatchUpEntries;
     const cut = appliedIndex - keep;
     if (cut - first >= limits.logCutEntries) this.#compactLog(cut);
