@@ -68,9 +68,7 @@ export class Chores {
 
   async #hash(node: Node, revision: number): Promise<void> {
     const answer = await this.#client.call(node, Maintenance.HashKV, { revision });
-    // Without a live key, etcd's hash depends on how far the deletions have come.
-    const { model } = this.#cluster.oracle;
-    if (answer instanceof Error || model.liveAt(revision, '', '\0').length === 0) return;
+    if (answer instanceof Error) return;
     const name = `${revision}/${answer.compactRevision}`;
     if ((this.#hashes.get(name) ?? answer.hash) !== answer.hash) {
       this.#cluster.world.violate(`${node.name} has another hash of revision ${name}`);

@@ -27,7 +27,8 @@ const bytesPerStep = 128 * 1024;
 /**
  * Computes etcd's hash of the records up to `revision`. It covers every record above
  * `compactRevision` but only live ones below it, so members agree however far their background
- * deletion has got. As in etcd, no record is excluded when no key is live at `revision`.
+ * deletion has got. When no key is live at `revision`, etcd hashes whatever it has not deleted yet;
+ * we hash what it will have when it is done.
  */
 export async function hashKvOf(
   pin: PinnedRead,
@@ -52,6 +53,7 @@ async function hashPass(
   ahead: Pick<ReadAhead, 'records'>,
 ): Promise<{ hash: number; anyAlive: boolean }> {
   const feed = new HashFeed();
+  const aliveAt = onlyAlive ? revision : compactRevision;
   const end = historyKey(Math.max(revision + 1, 0), 0);
   let anyAlive = false;
   /** Returns where the next step starts; undefined after the last. */
@@ -67,12 +69,12 @@ async function hashPass(
       const tombstone = isTombstone(record);
       const keyValue = keyValueOf(record);
       // Above the compacted revision, liveness matters only until one live record is found.
-      const decide: boolean = main <= compactRevision || !anyAlive;
+      const decide: boolean = main <= compactRevision || (onlyAlive && !anyAlive);
       const alive: boolean =
-        decide && !tombstone && isNewestAt(pin, index, keyOf(keyValue), main, sub, revision);
+        decide && !tombstone && isNewestAt(pin, index, keyOf(keyValue), main, sub, aliveAt);
       anyAlive ||= alive;
       if (main === compactRevision && tombstone) continue;
-      if (main <= compactRevision && onlyAlive && !alive) continue;
+      if (main <= compactRevision && !alive) continue;
       feed.record(main, sub, tombstone, keyValue);
     }
     return undefined;

@@ -96,6 +96,19 @@ void test('compactions that wait behind a running one are done in one pass', asy
   assert.deepEqual([passes, historySize(machine)], [2, historySize(whole)]);
 });
 
+void test('the hash of a store without live keys does not depend on how far a compaction is', async () => {
+  const machine = new StateMachine(new MemoryBackend());
+  const { store } = machine.state;
+  for (const value of ['1', '2', '3']) machine.apply({ put: { key: b('a'), value: b(value) } });
+  const resume = store.pauseCompaction();
+  const { compaction } = machine.apply({ compaction: { revision: 4 } });
+  machine.apply({ deleteRange: { key: b('a') } });
+  const before = await store.hashKv(0);
+  resume();
+  await compaction?.done;
+  assert.deepEqual(await store.hashKv(0), before);
+});
+
 void test('a compaction keeps a version whose key a damaged index has lost', async () => {
   const machine = new StateMachine(new MemoryBackend());
   for (const key of ['a', 'b', 'c']) machine.apply({ put: { key: b(key), value: b('v') } });
