@@ -417,7 +417,7 @@ export class MvccStore {
     this.#stopping.abort();
     for (const resume of this.#resume.splice(0)) resume();
     await Promise.allSettled(this.#reads);
-    // Whoever started a compaction hears of its failure.
+    // The promise of `startCompaction` or `resumeCompaction` reports a failure.
     await this.#compactions.catch(() => {});
   }
 

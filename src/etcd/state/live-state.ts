@@ -207,7 +207,7 @@ export class LiveState {
   /** Streams the current state as a bbolt file, pinning old pages until closed. */
   async openDatabase(reader: 'member' | 'client' = 'member'): Promise<OpenedDatabase> {
     const state = this.#whole();
-    // Whoever imports an orphaned version gets a deleted key back.
+    // An import turns an orphaned version into a live key, so the sweep comes first.
     if (state.store.mayHoldOrphans) await state.store.resumeCompaction();
     if (state.store.mayHoldOrphans || state !== this.#current) throw new EtcdError('Stopped');
     return await this.#readers.openDatabase(this.#current, reader);
