@@ -1,5 +1,5 @@
 import type { Clock } from '../../base/clock.ts';
-import { received } from '../../client/call-error.ts';
+import { hasWords, received } from '../../client/call-error.ts';
 import type { Connection } from '../../client/connection.ts';
 import type { WatchStream } from '../../client/watcher.ts';
 import { methods } from '../../etcd/proto/generated/descriptors.ts';
@@ -164,12 +164,15 @@ export class ChangeFeed {
       met ??= {
         atMs: this.#nowMs(),
         revision: await this.#options.recognise(connection, this.revision),
+        dropsDeletions: await dropsDeletions(connection),
       };
       progress.moved();
       assertGoesOn(response);
       for (const event of response.events) events.push(event);
       if (response.created || response.fragment) continue;
       const atMs = this.#nowMs();
+      const first = events[0]?.kv?.modRevision ?? 0;
+      if (met.dropsDeletions && first > this.revision) await assertWhole(connection, first);
       for (const changes of byRevision(events, atMs)) {
         const revision = changes[0]?.modRevision ?? 0;
         if (isOverlapOpen) yield* this.#overlap(revision === this.revision ? changes : [], atMs);
@@ -231,7 +234,27 @@ export class ChangeFeed {
 }
 
 /** Revisions after this one were made after this time. */
-type Meeting = { readonly revision: number; readonly atMs: number };
+type Meeting = {
+  readonly revision: number;
+  readonly atMs: number;
+  readonly dropsDeletions: boolean;
+};
+
+/** Before 3.5.18, a watch that is behind misses the deletions at the compacted revision. */
+async function dropsDeletions(connection: Connection): Promise<boolean> {
+  const { version } = await connection.call(methods.Maintenance.Status, {}, Date.now() + callMsMin);
+  return version.localeCompare('3.5.18', 'en', { numeric: true }) < 0;
+}
+
+/** Throws if a compaction has reached the revision, which may then have lost its deletions. */
+async function assertWhole(connection: Connection, revision: number): Promise<void> {
+  const before = { key: Uint8Array.of(0), serializable: true, revision: revision - 1 };
+  await connection.call(methods.KV.Range, before, Date.now() + callMsMin).catch((error) => {
+    if (!hasWords(error, 'Compacted')) throw error;
+    const reason = `the cluster compacted revision ${revision} while it was read`;
+    throw new SeriesEnded(reason, { compactRevision: revision });
+  });
+}
 
 type Times = Pick<FeedOptions, 'clock' | 'frozenMs'> & { readonly nowMs: () => number };
 

@@ -71,7 +71,7 @@ class Link {
     switch (path.split('/').at(-1)) {
       case 'Status': {
         const position = { raftIndex: data.index, raftAppliedIndex: data.index, raftTerm: term };
-        return { header, leader, version: '3.7.0', ...position };
+        return { header, leader, version: member.origin ? '3.7.0' : '3.5.15', ...position };
       }
       case 'MemberList': {
         const listed = all.map(({ id }, at) => ({ ID: id, name: endpoints[at], isLearner: false }));
