@@ -33,6 +33,10 @@ export const canaries: Readonly<Record<string, readonly Edit[]>> = {
       '$& await state.loading;',
     ],
   ],
+  // With --failover. The patience of members does not follow the delays that they see.
+  patience: [['consensus/patience.ts', 'if (value <= 0 || ', 'if (true || ']],
+  // Every member that suspects the leader grants every pre-vote.
+  'best-candidate': [['raft/step.ts', 'core.suspicion !== undefined', 'false']],
   // With --backups. A cluster that is ahead of a history is taken for that history's.
   origins: [['backup/source.ts', "origin?.id === '' ? undefined : origin", 'undefined']],
   // A key comes back without the lease that had ended before the snapshot.

@@ -19,6 +19,7 @@ export const dataDir = new DataDir('/data', '');
 
 /** Lines of a member's log that show that a run has reached something rare. */
 const milestones = new Map([
+  ['forgot the suspected leader: an election has begun', 'leader forgotten'],
   ['applied snapshot', 'snapshot loaded'],
   ['checked the store for versions of deleted keys: none', 'sweep of a store'],
   ['failed to receive database snapshot', 'snapshot refused or broken off'],
@@ -112,9 +113,10 @@ export class Node {
 
   /** Ends the process between any two of its steps. */
   kill(downMs: number, power: 'stays' | 'fails' = 'stays'): void {
-    const { world, oracle } = this.#cluster;
+    const { world, oracle, network } = this.#cluster;
     const { life } = this;
     oracle.catchUp();
+    if (power === 'stays') network.listener(this.url)?.hangUp();
     this.life = undefined;
     if (life !== undefined) life.process.isDead = true;
     if (life?.state?.loading !== undefined) world.count('end during a load');
@@ -148,6 +150,7 @@ export class Node {
       `--advertise-client-urls=http://${this.name}:2379`,
       `--initial-cluster=${this.#initialCluster(nodes)}`,
       `--initial-cluster-state=${this.#isFounder ? 'new' : 'existing'}`,
+      `--fast-failover=${!plan.slowMembers.includes(this.name)}`,
       ...plan.flags,
     ]);
     try {
@@ -203,6 +206,7 @@ export class Node {
       limits: plan.limits,
       random: world,
       secretRandom: world,
+      cpus: plan.cpus,
       claim: async ({ security: { clients, peers } }) => ({
         dir: dataDir,
         lock: await dataDir.lock(disk),

@@ -111,7 +111,7 @@ function partition(cluster: Cluster, node: Node): () => void {
 }
 
 /** Returns a function that mends the links. */
-function cut(
+export function cut(
   { world, network }: Cluster,
   side: Node[],
   others: Node[],

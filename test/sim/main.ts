@@ -8,6 +8,7 @@ import type { World } from './world.ts';
 const usage = `npm run sim -- SEED         repeats one run and tells its story
 npm run sim -- [--from SEED] [--seeds COUNT] [--minutes COUNT] [--without REPAIR]
                             runs seeds until one breaks a promise; 100 fresh ones by default
+--failover                  only the runs that show --fast-failover, otherwise every tenth
 --backups                   the same for the model of backups, streams and restores
 REPAIR is one of: ${Object.keys(canaries).join(', ')}
 `;
@@ -19,6 +20,7 @@ const options = {
   minutes: text,
   without: text,
   backups: { type: 'boolean' },
+  failover: { type: 'boolean' },
   help: { type: 'boolean' },
 } as const;
 
@@ -36,19 +38,25 @@ function storyOf({ story }: World): string {
 
 function parse() {
   const { values, positionals } = parseArgs({ options, allowPositionals: true });
-  const { without, backups, help, ...numbers } = values;
+  const { without, backups, failover, help, ...numbers } = values;
   const wrong = [...positionals, ...Object.values(numbers)].find((one) => !/^\d{1,9}$/.test(one));
   if (wrong !== undefined) throw new Error(`${wrong} is not a whole number`);
   if (Number(numbers.seeds ?? 1) * Number(numbers.minutes ?? 1) === 0)
     throw new Error('nothing would run');
   if (positionals.length > 1) throw new Error('one seed has one story');
   if (without !== undefined) removeRepair(without);
-  return { ...numbers, seed: positionals[0], without, backups, help };
+  const kind = backups ? 'backups' : failover && 'failover';
+  return { ...numbers, seed: positionals[0], without, kind, help };
 }
 
-async function main({ seed, from, seeds, minutes, without, backups }: ReturnType<typeof parse>) {
+function load(kind: ReturnType<typeof parse>['kind']) {
+  if (kind === 'backups') return import('./backup/run.ts');
+  return kind === 'failover' ? import('./failover.ts') : import('./run.ts');
+}
+
+async function main({ seed, from, seeds, minutes, without, kind }: ReturnType<typeof parse>) {
   // The server is loaded only now, so that a repair can be taken out first.
-  const { simulate } = await (backups ? import('./backup/run.ts') : import('./run.ts'));
+  const { simulate } = await load(kind);
   if (seed !== undefined) {
     const world = await simulate(Number(seed));
     process.stdout.write(storyOf(world));
@@ -65,7 +73,7 @@ async function main({ seed, from, seeds, minutes, without, backups }: ReturnType
   for (; done < count && tookMinutes() < Number(minutes ?? Number.POSITIVE_INFINITY); done += 1) {
     const world = await simulate(first + done);
     if (world.violation !== undefined) {
-      const flags = `${backups ? ' --backups' : ''}${without ? ` --without ${without}` : ''}`;
+      const flags = `${kind ? ` --${kind}` : ''}${without ? ` --without ${without}` : ''}`;
       const repeat = `npm run sim -- ${first + done}${flags}`;
       const seconds = (60 * tookMinutes()).toFixed(1);
       process.stdout.write(`${world.violation}\nseed ${done + 1}, after ${seconds} s: ${repeat}\n`);

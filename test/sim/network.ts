@@ -32,6 +32,8 @@ export class Network {
   readonly cuts = new Set<string>();
   /** The share of raft's messages that is lost, and as many come late or twice. */
   loss = 0;
+  /** Each message takes up to this much longer. */
+  jitterMs = 0;
   readonly overhear: (message: Message) => void;
   readonly #delayMs: number;
   readonly #lastArrivalMs = new Map<string, number>();
@@ -56,7 +58,8 @@ export class Network {
     const { world } = this;
     const link = `${from}>${to.url}`;
     if (this.cuts.has(link)) return;
-    const soonestMs = world.nowMs + world.between(0.5, 1.5) * this.#delayMs;
+    const jitterMs = this.jitterMs > 0 ? world.between(0, this.jitterMs) : 0;
+    const soonestMs = world.nowMs + world.between(0.5, 1.5) * this.#delayMs + jitterMs;
     const arrivalMs = Math.max(soonestMs, (this.#lastArrivalMs.get(link) ?? 0) + 0.001);
     this.#lastArrivalMs.set(link, arrivalMs);
     to.process.later(arrivalMs - world.nowMs, arrive);
@@ -90,7 +93,21 @@ export class SimulatedTransport implements PeerTransport {
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#stopDialing();
+    this.hangUp();
     this.#network.listeners.delete(this.host.url);
+  }
+
+  /** The kernel closes the streams of a process that has ended, and refuses the next dial. */
+  hangUp(): void {
+    const network = this.#network;
+    const { memberId } = this.options.identity;
+    for (const url of this.#urls.values()) {
+      const peer = network.listener(url);
+      if (peer === undefined || network.isCut(url, this.host.url)) continue;
+      network.carry(this.host.url, peer.host, () =>
+        peer.#soon(() => peer.options.handlers.peerDisconnected(memberId, 'refused')),
+      );
+    }
   }
 
   setPeers(members: readonly PeerAddress[], removed: (id: bigint) => boolean): void {

@@ -47,6 +47,10 @@ export type Plan = {
   readonly loadMs: number;
   /** Whether the members read ahead, as they do in a store that is larger than memory. */
   readonly isDiskBound: boolean;
+  /** The CPU limit that the members know of. */
+  readonly cpus: number;
+  /** The members without `--fast-failover`. */
+  readonly slowMembers: readonly string[];
   readonly flags: readonly string[];
   readonly limits: Limits;
 };
@@ -59,6 +63,7 @@ export function drawPlan(world: World): Plan {
   const some = <T>(kinds: readonly T[], share: number): T[] =>
     kinds.filter(() => world.chance(share));
   const snapshotCount = world.pick([5, 20, 60]);
+  const names = Array.from({ length: 12 }, (_, i) => `m${i}`);
   const gates = some(['InitialCorruptCheck', 'CompactHashCheck', 'LeaseCheckpoint'], 0.3);
   return {
     founders: world.pick([3, 3, 3, 4, 5]),
@@ -74,6 +79,8 @@ export function drawPlan(world: World): Plan {
     syncMs: world.pick([0.3, 3, 15]),
     loadMs,
     isDiskBound: world.chance(0.25),
+    cpus: Number.POSITIVE_INFINITY,
+    slowMembers: some(names, world.pick([0, 0.3, 1])),
     flags: [
       `--heartbeat-interval=${heartbeatMs}`,
       `--election-timeout=${electionMs}`,
@@ -85,6 +92,7 @@ export function drawPlan(world: World): Plan {
       `--compaction-batch-limit=${world.pick([1, 1, 3, 1_000])}`,
       `--compaction-sleep-interval=${world.pick([1, 80, 150])}ms`,
       `--compact-hash-check-time=${3 * electionMs}ms`,
+      `--shutdown-delay=${world.pick([0, 0, electionMs])}ms`,
       '--watch-progress-notify-interval=1s',
       `--feature-gates=${gates.map((gate) => `${gate}=true`).join()}`,
     ],

@@ -10,12 +10,15 @@ import { Chores } from './chores.ts';
 import { Client } from './client.ts';
 import { Cluster, dataDir, type Node } from './cluster.ts';
 import { checkExport, download, recordsOf } from './exports.ts';
+import { simulate as simulateFailover } from './failover.ts';
 import { injectFaults } from './faults.ts';
 import { drawPlan } from './plan.ts';
 import { Workload } from './workload.ts';
 import { World } from './world.ts';
 
+/** Every tenth seed is a run of failover.ts. */
 export async function simulate(seed: number): Promise<World> {
+  if (seed % 10 === 0) return await simulateFailover(seed);
   const world = new World(seed);
   await world.run(async () => {
     const plan = drawPlan(world);

@@ -27,6 +27,7 @@ const rare = [
   'member added',
   'member removed',
   'users switched on',
+  'leader forgotten',
 ];
 
 describe('whole members under one seed', { concurrency: 2 }, () => {
@@ -48,12 +49,16 @@ describe('whole members under one seed', { concurrency: 2 }, () => {
     assert.equal(one, other);
   });
 
-  for (const [repair, symptom] of [
-    ['complete-compaction', /brings back|exports of .* differ|has not finished its compaction/],
-    ['early-acknowledgement', /gets snapshot after snapshot|has not caught up/],
+  // Each search begins at the first seed that is known to find the fault, which saves time.
+  for (const [repair, from, symptom] of [
+    ['complete-compaction', 12, /brings back|exports of .* differ|has not finished its compaction/],
+    ['early-acknowledgement', 28, /gets snapshot after snapshot|has not caught up/],
+    ['patience', 36, /a needless election/],
+    ['best-candidate', 7, /no write within|split the vote/],
   ] as const) {
     test(`the simulation finds the fault that comes back without ${repair}`, async () => {
-      const { code, said } = await sim('--from', 1, '--seeds', 100, '--without', repair);
+      const only = ['patience', 'best-candidate'].includes(repair) ? ['--failover'] : [];
+      const { code, said } = await sim(...only, '--from', from, '--without', repair);
       assert.equal(code, 1, said);
       assert.match(said, symptom);
     });

@@ -55,6 +55,11 @@ export type Config = {
   readonly electionTimeoutTicks: number;
   readonly initialElectionTickAdvance: boolean;
   readonly preVote: boolean;
+  readonly failsOverFast: boolean;
+  /** How long a member that is told to stop keeps serving; 0 as in etcd. */
+  readonly shutdownDelayMs: number;
+  /** How long /readyz waits for a quorum; 0 leaves that to the read's own timeout. */
+  readonly readyzTimeoutMs: number;
   readonly strictReconfigCheck: boolean;
   readonly learnersMax: number;
   readonly snapshotCount: number;
@@ -232,6 +237,10 @@ function timingProblem(settings: Settings): string | undefined {
   if (election > limits.electionTimeoutMsMax) {
     return `--election-timeout[${election}ms] is too long, and should be set less than ${limits.electionTimeoutMsMax}ms`;
   }
+  for (const name of ['shutdown-delay', 'readyz-timeout']) {
+    const ms = settings.number(name);
+    if (ms < 0) return `--${name} must be >=0 (set to ${formatGoDuration(ms)})`;
+  }
   return undefined;
 }
 
@@ -342,8 +351,6 @@ function freeze(
     heartbeatIntervalMs,
     electionTimeoutMs,
     electionTimeoutTicks: Math.floor(electionTimeoutMs / heartbeatIntervalMs),
-    initialElectionTickAdvance: settings.flag('initial-election-tick-advance'),
-    preVote: settings.flag('pre-vote'),
     strictReconfigCheck: settings.flag('strict-reconfig-check'),
     learnersMax: settings.number('max-learners'),
     snapshotCount: settings.number('snapshot-count'),
@@ -365,6 +372,7 @@ function freeze(
     watchProgressNotifyIntervalMs: settings.number('watch-progress-notify-interval'),
     warningApplyDurationMs: settings.number('warning-apply-duration'),
     ...readVersionSettings(settings),
+    ...readAvailability(settings),
     corruptCheckMs: settings.number('corrupt-check-time'),
     compactHashCheckMs: settings.number('compact-hash-check-time'),
     gates: readGates(settings.text('feature-gates')),
@@ -378,6 +386,16 @@ function freeze(
     auth,
     log,
   } satisfies Config);
+}
+
+function readAvailability(settings: Settings) {
+  return {
+    initialElectionTickAdvance: settings.flag('initial-election-tick-advance'),
+    preVote: settings.flag('pre-vote'),
+    failsOverFast: settings.flag('fast-failover'),
+    shutdownDelayMs: settings.number('shutdown-delay'),
+    readyzTimeoutMs: settings.number('readyz-timeout'),
+  };
 }
 
 function readVersionSettings(

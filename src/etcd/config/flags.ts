@@ -1,5 +1,5 @@
+import { availabilityFlags } from './availability-flags.ts';
 import { type GateName, mergeGates } from './feature-gates.ts';
-import { flagTable } from './flag-table.ts';
 import { parseGoBool } from './go-values.ts';
 import { ignoredWarning, legacyFlags } from './ignored-flags.ts';
 import { flagsByName, parseSetting, type Settings } from './settings.ts';
@@ -126,6 +126,21 @@ export function applyEnvironment(
   return refusal;
 }
 
+/** Takes the `ETCDTS_` variables. They replace defaults only, so they conflict with nothing. */
+export function applyOwnVariables(
+  settings: Settings,
+  env: Readonly<Record<string, string | undefined>>,
+): FlagRefusal | undefined {
+  for (const { name } of availabilityFlags) {
+    const variable = environmentName(name).replace('ETCD_', 'ETCDTS_');
+    const text = env[variable] ?? '';
+    if (text === '' || settings.isExplicit(name)) continue;
+    const refusal = applyVariable(settings, name, text, [], variable);
+    if (refusal !== undefined) return refusal;
+  }
+  return undefined;
+}
+
 /** Lists the given flags and non-empty variables, as the user spelled them. */
 export function settingsGiven(
   given: readonly GivenFlag[],
@@ -144,8 +159,8 @@ function applyVariable(
   name: string,
   text: string,
   warnings: string[],
+  variable = environmentName(name),
 ): FlagRefusal | undefined {
-  const variable = environmentName(name);
   const problem = valueError(name, text);
   if (problem === undefined) return applyText(settings, name, text, variable, warnings);
   const message = `invalid value ${JSON.stringify(text)} for ${variable}: ${problem}`;
@@ -250,7 +265,7 @@ function valueError(givenName: string, text: string): string | undefined {
 
 /** The flag names accepted as variables: all that the command line accepts. */
 function variableNames(): readonly string[] {
-  const names = flagTable.map((flag) => flag.name);
+  const names = [...flagsByName.keys()];
   const old = names.map((name) => `${oldPrefix}${name}`);
   return [...old.sort(), ...[...names, ...legacyFlags, ...experimentalGates.keys()].sort()];
 }

@@ -3,6 +3,7 @@ import { applyConfigFile } from './config-file.ts';
 import {
   applyEnvironment,
   applyFlags,
+  applyOwnVariables,
   type FlagRefusal,
   readArguments,
   settingsGiven,
@@ -43,6 +44,8 @@ export function parseServerCommand(
         applyEnvironment(settings, read.given, env, warnings))
       : readConfigFile(settings, path, readFile, warnings);
   if (refusal !== undefined) return refuse(refusal);
+  const ownRefusal = applyOwnVariables(settings, env);
+  if (ownRefusal !== undefined) return refuse(ownRefusal);
   const hidden = path === '' ? [] : settingsGiven(read.given, env);
   if (hidden.length > 0) {
     warnings.unshift(`only the configuration file ${path} is used: ${hidden.join(', ')} ignored`);

@@ -1,4 +1,5 @@
 import { assert } from '../../base/assert.ts';
+import { availabilityFlags } from './availability-flags.ts';
 import { parseGates } from './feature-gates.ts';
 import type { Flag, FlagKind } from './flag.ts';
 import { flagTable } from './flag-table.ts';
@@ -73,7 +74,7 @@ export class Settings {
 }
 
 export const flagsByName: ReadonlyMap<string, Flag> = new Map(
-  flagTable.map((flag) => [flag.name, flag]),
+  [...flagTable, ...availabilityFlags].map((flag) => [flag.name, flag]),
 );
 
 /** etcd accepts this setting only in the configuration file. */

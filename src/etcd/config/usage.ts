@@ -1,5 +1,5 @@
 import type { Flag, FlagGroup } from './flag.ts';
-import { flagTable } from './flag-table.ts';
+import { flagsByName } from './settings.ts';
 
 export const usageHead = `Usage:
 
@@ -33,7 +33,7 @@ const groups: readonly FlagGroup[] = [
 /** The text of --help: every flag by group, with its default and what it does. */
 export function flagUsage(): string {
   const sections = groups.map((group) => {
-    const flags = flagTable.filter((flag) => flag.group === group);
+    const flags = [...flagsByName.values()].filter((flag) => flag.group === group);
     return flags.length === 0 ? '' : `\n${group}:\n${flags.map(describe).join('')}`;
   });
   return `${usageHead}${sections.join('')}\n${unsafeWarning}\n`;

@@ -17,6 +17,7 @@ import {
   type Message,
   MessageType,
 } from '../proto/generated/raftpb.ts';
+import { isFromLeader } from '../raft/message.ts';
 import type { Raft } from '../raft/raft.ts';
 import type { AppendWork, Ready, SoftState } from '../raft/ready.ts';
 import type { Wal } from '../wal/wal.ts';
@@ -30,6 +31,7 @@ import type {
 } from './consensus.ts';
 import { HeldProposals } from './held-proposals.ts';
 import { LeaderCertainty } from './leader-certainty.ts';
+import { LeaderWatch } from './leader-watch.ts';
 import type { Proposal, Proposals } from './proposals.ts';
 import { ReadIndex } from './read-barrier.ts';
 import type { SnapshotExchange } from './snapshot-exchange.ts';
@@ -77,6 +79,8 @@ type LoopOptions = {
   readonly requestBytesMax: number;
   /** etcd's PriorityRequest feature gate. */
   readonly prefersRevokes: boolean;
+  /** Set with `--fast-failover`. */
+  readonly fastFailover?: { readonly cpus: number } | undefined;
 };
 
 /** etcd retries an unanswered ReadIndex after this time. */
@@ -95,6 +99,7 @@ export class ConsensusLoop implements Consensus {
   readonly #readIndex: ReadIndex;
   /** For metrics: the number of late ticks while leading. */
   lateHeartbeats = 0;
+  readonly leaderWatch: LeaderWatch | undefined;
   readonly #listeners = new Set<() => void>();
   readonly #held: HeldProposals;
   readonly #stopping = new AbortController();
@@ -125,6 +130,14 @@ export class ConsensusLoop implements Consensus {
     this.#leaderHeardMs = nowMs;
     this.#certainty = new LeaderCertainty(nowMs, options.heartbeatMs, options.electionTimeoutMs);
     this.#held = new HeldProposals(options.electionTimeoutMs);
+    this.leaderWatch =
+      options.fastFailover &&
+      new LeaderWatch({
+        ...options,
+        ...options.fastFailover,
+        handIn: (input) => this.#handIn(input),
+        stopping: this.#stopping.signal,
+      });
     this.#readIndex = new ReadIndex({
       clock: options.clock,
       timeoutMs: options.requestTimeoutMs,
@@ -182,11 +195,12 @@ export class ConsensusLoop implements Consensus {
   step(message: Message): void {
     if (this.#stopped) return;
     if (this.#options.snapshots.isBacklogFull && bringsEntries(message)) return;
-    if (message.from === this.#soft?.lead && isFromLeader(message)) {
+    if (message.from === this.#soft?.lead && isFromLeader(message.type)) {
       this.#leaderHeardMs = this.#options.clock.monotonicMs();
     }
     this.#handIn(() => {
       const isTaken = this.#options.raft.step(message) === 'accepted';
+      this.leaderWatch?.heard(message);
       if (isTaken || message.type !== MessageType.MsgProp) return;
       this.#held.hold(message, this.#options.clock.monotonicMs());
     });
@@ -391,6 +405,7 @@ export class ConsensusLoop implements Consensus {
     const nowMs = this.#options.clock.monotonicMs();
     const isLate = this.#certainty.ticked(nowMs, this.#options.raft.takeQuorumHeard());
     if (isLate && this.#options.raft.role === 'leader') this.lateHeartbeats += 1;
+    this.leaderWatch?.tick(nowMs);
     this.#readIndex.tick();
     this.#options.proposals.expire(this.#leaderSinceMs, this.#options.electionTimeoutMs);
     const lost = this.#options.proposals.failLost();
@@ -470,6 +485,8 @@ export class ConsensusLoop implements Consensus {
   #proposeQueued(): void {
     if (this.#retryIsDue) this.#retryHeld();
     if (this.#queued.length === 0 || (this.#soft?.lead ?? 0n) === 0n) return;
+    // A proposal that went to a dead leader would fail. Here it waits for the next one.
+    if (this.#options.raft.suspectsLeader) return;
     const batch = this.#stillAwaited();
     this.#queued = [];
     if (batch.length === 0) return;
@@ -624,15 +641,6 @@ export class ConsensusLoop implements Consensus {
 
 function bringsEntries({ type }: Message): boolean {
   return type === MessageType.MsgApp || type === MessageType.MsgProp;
-}
-
-/** True for the message types that only a leader sends. */
-function isFromLeader(message: Message): boolean {
-  return (
-    message.type === MessageType.MsgApp ||
-    message.type === MessageType.MsgHeartbeat ||
-    message.type === MessageType.MsgSnap
-  );
 }
 
 type ScratchRequest = { -readonly [K in 'put' | 'txn' | 'header']: InternalRaftRequestInit[K] };

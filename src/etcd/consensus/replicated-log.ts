@@ -29,7 +29,10 @@ type ReplicatedLogOptions = {
   readonly hub: WatchHub;
   readonly config: Config;
   readonly timing: RequestTiming;
-  readonly environment: Pick<Machine, 'clock' | 'turns' | 'limits'> & { readonly random: Random };
+  readonly environment: Pick<Machine, 'clock' | 'turns' | 'limits'> & {
+    readonly random: Random;
+    readonly cpus: number;
+  };
   readonly log: Log;
 };
 
@@ -126,6 +129,7 @@ export class ReplicatedLog
       requestTimeoutMs: requestTimeoutMs(config),
       requestBytesMax: config.requestBytesMax,
       prefersRevokes: config.gates.PriorityRequest,
+      fastFailover: config.failsOverFast ? { cpus: options.environment.cpus } : undefined,
     });
   }
 

@@ -26,6 +26,8 @@ type ClientPortsOptions = {
   readonly http: HttpServer;
   /** Health and metrics only. */
   readonly metricsHttp: HttpServer;
+  /** If set, a stop gives calls this long, and waits for clients to confirm the GOAWAY. */
+  readonly patientStopMs?: number | undefined;
   /** Cleanup that runs after all calls have ended. */
   readonly stopped: () => Promise<void>;
 };
@@ -80,8 +82,10 @@ export class ClientPorts {
   /** Takes no new connections, lets calls finish for a moment, then closes everything. */
   async stop(): Promise<void> {
     for (const mux of this.#muxes) mux.stopAccepting();
-    await this.#options.grpc.stop(STOP_GRACE_MS);
-    await Promise.all([this.#options.http.stop(), this.#options.metricsHttp.stop()]);
+    const { grpc, http, metricsHttp, patientStopMs } = this.#options;
+    const graceMs = patientStopMs ?? STOP_GRACE_MS;
+    await grpc.stop(graceMs, patientStopMs !== undefined);
+    await Promise.all([http.stop(graceMs), metricsHttp.stop()]);
     await Promise.all(this.#muxes.map((mux) => mux.close()));
     await this.#options.stopped();
   }

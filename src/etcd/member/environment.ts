@@ -1,3 +1,4 @@
+import { readContainerLimits } from '../../base/container-limits.ts';
 import type { Log } from '../../base/log.ts';
 import { plainRandom, type Random, systemRandom } from '../../base/random.ts';
 import { PasswordHasher, type PasswordHasherOptions } from '../auth/password-hasher.ts';
@@ -8,6 +9,7 @@ import { noteLearnersMax } from '../bootstrap/learner-limit.ts';
 import { takeOverEtcd } from '../bootstrap/takeover.ts';
 import type { Config } from '../config/config.ts';
 import type { DiskLock } from '../io/disk.ts';
+import { readIfThere } from '../io/read-if-there.ts';
 import { HttpPeerTransport, type HttpPeerTransportOptions } from '../peer/http-transport.ts';
 import type { PeerTransport } from '../peer/transport.ts';
 import { type Machine, systemMachine } from '../state/machine.ts';
@@ -30,6 +32,8 @@ export type Environment = Machine & {
   readonly random: Random;
   /** For tokens, which must not be guessed. */
   readonly secretRandom: Random;
+  /** The container's CPU limit in cores; infinite without one. */
+  readonly cpus: number;
   claim(config: Config, log: Log): Promise<Claim>;
   /** Returns a function that tells whether reads of a store of this size wait for the disk. */
   diskWaits(storeBytes: () => number): () => boolean;
@@ -54,6 +58,9 @@ export const systemEnvironment: Environment = {
   ...systemMachine,
   random: plainRandom,
   secretRandom: systemRandom,
+  get cpus() {
+    return readContainerLimits(readIfThere).cpus ?? Number.POSITIVE_INFINITY;
+  },
   claim,
   diskWaits: (storeBytes) => {
     const waits = new PageWaits(systemMachine.clock, processPageFacts(storeBytes));

@@ -3,6 +3,7 @@ import { memoryLimit } from '../../base/memory-share.ts';
 import { servedEtcdVersion } from '../../version.ts';
 import type { Config } from '../config/config.ts';
 import { type GateName, gateStage } from '../config/feature-gates.ts';
+import type { LeaderWatch } from '../consensus/leader-watch.ts';
 import type { ReplicatedLog } from '../consensus/replicated-log.ts';
 import type { EtcdMetrics } from '../metrics/etcd-metrics.ts';
 import { AlarmType } from '../proto/generated/etcdserverpb.ts';
@@ -32,9 +33,21 @@ export function sampleBeforeScrapes(
   }
   metrics.beforeScrape(() => {
     sampleServer(metrics, state, replicatedLog);
+    if (loop.leaderWatch !== undefined) sampleLeaderWatch(metrics, loop.leaderWatch);
     sampleProcess(metrics);
     sampleStore(metrics, state, hub);
   });
+}
+
+function sampleLeaderWatch({ server }: EtcdMetrics, watch: LeaderWatch): void {
+  server.leaderSuspicions.reset();
+  server.leadersForgotten.reset();
+  for (const reason of ['refused', 'silent'] as const) {
+    server.leaderSuspicions.inc({ reason }, watch.suspected[reason]);
+    server.leadersForgotten.inc({ reason }, watch.forgotten[reason]);
+  }
+  const { patienceMs } = watch;
+  server.leaderPatienceSeconds.set(Number.isFinite(patienceMs) ? patienceMs / 1_000 : 0);
 }
 
 function sampleServer(

@@ -106,6 +106,7 @@ class MemberPeerHandlers implements PeerHandlers {
 
   peerDisconnected(id: bigint, evidence: DisconnectEvidence): void {
     this.#log.warn('lost the connection to a peer', { peer: formatId(id), evidence });
+    if (evidence === 'refused') this.#loop.leaderWatch?.refused(id);
   }
 
   async receiveSnapshot(message: Message, database: AsyncIterable<Uint8Array>): Promise<void> {

@@ -31,6 +31,7 @@ export type MemberPortsParts = {
   readonly timing: RequestTiming;
   readonly security: TlsSettings;
   readonly version: VersionSource;
+  readonly isStopping: () => boolean;
   readonly clock: Clock;
   readonly log: Log;
 };
@@ -45,9 +46,10 @@ export async function openClientPorts(parts: MemberPortsParts): Promise<ClientPo
   const rpcs = telemetry === undefined ? metered : telemetry.traced(metered);
   const receiveBytesMax = config.requestBytesMax + limits.requestOverheadBytes;
   const common = {
-    health: healthSource(consensus, parts.state, parts.timing),
+    health: healthSource(parts),
     healthObserver: metrics,
     healthTimeoutMs: requestTimeoutMs(config),
+    readyzTimeoutMs: config.readyzTimeoutMs,
     metrics,
     browsers: config.http,
     clock,
@@ -60,6 +62,7 @@ export async function openClientPorts(parts: MemberPortsParts): Promise<ClientPo
     metricsUrls: config.listenMetricsUrls,
     sharesPorts: config.sharesPorts,
     tls: parts.security,
+    patientStopMs: config.shutdownDelayMs > 0 ? requestTimeoutMs(config) : undefined,
     connections: new ConnectionLimit(clientConnectionsMax(fileDescriptors()?.limit), clock, log),
     log,
     stopped: async () => {
@@ -175,7 +178,8 @@ const healthRange = decodeRangeRequest(
 );
 
 /** What the health endpoints see of a member. */
-function healthSource(consensus: Consensus, state: LiveState, timing: RequestTiming): HealthSource {
+function healthSource(parts: MemberPortsParts): HealthSource {
+  const { config, consensus, state, timing } = parts;
   /** The read is timed like any other Range. */
   const read = async (ready: () => Promise<void> | undefined): Promise<void> => {
     const startedMs = timing.nowMs();
@@ -198,6 +202,8 @@ function healthSource(consensus: Consensus, state: LiveState, timing: RequestTim
     },
     linearizableRead: (signal) => read(() => consensus.readBarrier(signal)),
     isLearner: () => consensus.status().isLearner,
+    isLeaving: () => config.shutdownDelayMs > 0 && parts.isStopping(),
+    appliedIndex: () => consensus.status().appliedIndex,
     hasLeader: () => consensus.status().leader !== 0n,
     alarms: () =>
       state.current.alarms.list().map(({ memberID, alarm }) => ({ memberId: memberID, alarm })),

@@ -33,7 +33,7 @@ const REMOVED_STOP_MS = 1_000;
  * One etcd member: builds the parts, joins them and owns the order of starting and stopping.
  *
  *   start: lock → state → log → raft → peers → loop → probes → (joined) → clients
- *   stop:  hand over leadership → clients → loop → peers → state → log
+ *   stop:  hand over leadership → (shutdown delay) → clients → loop → peers → state → log
  */
 export class RunningMember implements Participant {
   readonly config: Config;
@@ -51,6 +51,7 @@ export class RunningMember implements Participant {
   readonly #duties: MemberDuties;
   #ports: OpenPorts | undefined;
   #stopping: Promise<void> | undefined;
+  #isServing = false;
   readonly #serving = Promise.withResolvers<void>();
   readonly #ended = Promise.withResolvers<MemberEnded>();
   /** Resolves when clients are served; stays pending if the member ends first. */
@@ -147,6 +148,7 @@ export class RunningMember implements Participant {
       timing: this.#timing,
       security: security.clients,
       version,
+      isStopping: () => this.isStopping,
       clock,
       log,
     });
@@ -198,6 +200,7 @@ export class RunningMember implements Participant {
         'member-id': formatId(this.id),
         'client-urls': this.config.listenClientUrls.map(({ text }) => text),
       });
+      this.#isServing = true;
       this.#serving.resolve();
       this.#opened.storage.measure();
     } catch (error) {
@@ -213,7 +216,7 @@ export class RunningMember implements Participant {
 
   async #stop(how: 'hand-over' | 'at-once'): Promise<void> {
     const { storage, state, boot, lock } = this.#opened;
-    if (how === 'hand-over') await handOver(this);
+    if (how === 'hand-over') await this.#leave();
     else this.replicatedLog.loop.refuseRequests();
     this.#duties.stop();
     await storage.stop();
@@ -224,6 +227,23 @@ export class RunningMember implements Participant {
     await boot.wal.close();
     await lock.release();
     this.log.info('stopped', { 'member-id': formatId(this.id) });
+  }
+
+  /**
+   * With `--shutdown-delay` the member keeps serving while load balancers take it out. It may be
+   * elected again meanwhile.
+   */
+  async #leave(): Promise<void> {
+    const delayMs = this.config.shutdownDelayMs;
+    if (delayMs > 0 && this.#isServing) {
+      const over = new AbortController();
+      const delay = this.clock.after(delayMs, over.signal).catch(() => {});
+      this.log.info('serving until the shutdown delay is over', { 'delay-ms': delayMs });
+      await handOver(this);
+      await Promise.race([delay, this.stopped]);
+      over.abort();
+    }
+    await handOver(this);
   }
 
   /** Ends the member after the log or a peer reported its removal from the cluster. */

@@ -20,6 +20,20 @@ function leadershipMetrics(make: Instruments) {
       'etcd_server_leader_changes_seen_total',
       'Times this member saw another leader than before.',
     ),
+    leaderSuspicions: make.counter(
+      'etcd_ts_leader_suspicions_total',
+      'Times this member suspected that its leader was dead.',
+      ['reason'],
+    ),
+    leadersForgotten: make.counter(
+      'etcd_ts_leaders_forgotten_total',
+      'Suspicions of this member that an election followed.',
+      ['reason'],
+    ),
+    leaderPatienceSeconds: make.gauge(
+      'etcd_ts_leader_patience_seconds',
+      'The silence after which this member suspects its leader; 0 if silence does not count.',
+    ),
     learnerPromoteSuccesses: make.counter(
       'etcd_server_learner_promote_successes',
       'Learners promoted while this member led.',

@@ -12,6 +12,17 @@ import type { ReadState, Role } from './ready.ts';
  */
 const NOTES_MAX = 64;
 
+/** A follower's belief that its leader is dead; see suspicion.ts. */
+type Suspicion = {
+  ticksLeft: number;
+  /** The term that `waitTicks` refers to. A newer one means that an election is under way. */
+  term: number;
+  /** Ticks until this member may ask for pre-votes again. */
+  waitTicks: number;
+  /** It has asked for pre-votes as a follower, and counts the answers. */
+  isAsking: boolean;
+};
+
 /**
  * One member's raft state and pending output. The role modules modify it; only `Raft` exposes it.
  */
@@ -37,6 +48,10 @@ export class Core {
    * leader, so it campaigns only if no other member wins for a while: its log may be the longest.
    */
   isLoading = false;
+  /** Outlasts changes of term, until a leader is heard or this member leads. */
+  suspicion: Suspicion | undefined;
+  /** Sent in the otherwise unused `rejectHint` of heartbeats; see `Raft.askForPatience`. */
+  patienceMs = 0;
 
   /** The target of the current leadership transfer, or 0n. */
   transferee = 0n;
@@ -88,6 +103,7 @@ export class Core {
     return (
       this.config.checkQuorum &&
       this.lead !== 0n &&
+      this.suspicion === undefined &&
       this.electionElapsed < this.config.electionTicks
     );
   }
@@ -140,6 +156,7 @@ export class Core {
     this.commitIsUntold = false;
     this.readOnly = new ReadOnly(this.config.maxPendingReads);
     this.readsWaiting = false;
+    if (this.suspicion !== undefined) this.suspicion.isAsking = false;
     this.tracker.resetVotes();
     for (const [id, progress] of this.tracker.progress) {
       this.tracker.progress.set(id, this.#freshProgress(id, progress.isLearner));

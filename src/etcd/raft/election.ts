@@ -99,7 +99,7 @@ function campaign(core: Core, kind: Campaign): void {
  * Sends vote requests. Unlike pre-votes, real ones wait for the disk: they imply this member's own
  * vote, and if a crash shortened its log, late answers could elect it on a false claim.
  */
-function requestVotes(core: Core, type: MessageType, term: number, kind: Campaign): void {
+export function requestVotes(core: Core, type: MessageType, term: number, kind: Campaign): void {
   for (const to of core.tracker.voters) {
     if (to === core.id) continue;
     const request = {

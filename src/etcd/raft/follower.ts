@@ -3,6 +3,7 @@ import { receiveAppend, receiveHeartbeat, receiveSnapshot } from './append-entri
 import { type Core, idText } from './core.ts';
 import { startElection } from './election.ts';
 import type { StepResult } from './ready.ts';
+import { countSupport, tickSuspicion } from './suspicion.ts';
 
 /** Election timeouts that a loading member waits longer, which gives the others two attempts. */
 const LOADING_ELECTIONS = 4;
@@ -28,6 +29,9 @@ export function stepFollower(core: Core, m: Message): StepResult {
       return forward(core, m);
     case MessageType.MsgReadIndexResp:
       receiveReadIndex(core, m);
+      return 'accepted';
+    case MessageType.MsgPreVoteResp:
+      countSupport(core, m);
       return 'accepted';
     case MessageType.MsgTimeoutNow:
       if (core.isLoading) return 'accepted';
@@ -59,6 +63,7 @@ export function forgetLeader(core: Core): boolean {
 export function tickElection(core: Core): void {
   core.electionElapsed += 1;
   core.ticksSinceLeaderHeard += 1;
+  tickSuspicion(core);
   const patience = core.isLoading ? LOADING_ELECTIONS * core.config.electionTicks : 0;
   if (core.electionElapsed < core.electionTimeout + patience || !core.isPromotable) return;
   core.electionElapsed = 0;
@@ -69,6 +74,7 @@ function hearLeader(core: Core, lead: bigint): void {
   core.electionElapsed = 0;
   core.ticksSinceLeaderHeard = 0;
   core.lead = lead;
+  core.suspicion = undefined;
 }
 
 /** Forwards a request unchanged, so that the leader answers its original sender. */

@@ -29,6 +29,7 @@ import { snapshotInstalled } from './restore.ts';
 import { becomeFollower } from './roles.ts';
 import { type ProgressStatus, progressStatus, type RaftStatus, raftStatus } from './status.ts';
 import { step, stepRemote } from './step.ts';
+import { suspectLeader } from './suspicion.ts';
 
 /**
  * One member of a raft cluster as a pure state machine, compatible on the wire with etcd's. It does
@@ -134,6 +135,20 @@ export class Raft {
   /** Stops defending the leader; true when there was one to forget (see follower.ts). */
   forgetLeader(): boolean {
     return forgetLeader(this.#core);
+  }
+
+  /** Starts an election if a quorum suspects the leader too (see suspicion.ts). */
+  suspectLeader(): boolean {
+    return suspectLeader(this.#core);
+  }
+
+  get suspectsLeader(): boolean {
+    return this.#core.suspicion !== undefined;
+  }
+
+  /** Heartbeats tell followers not to suspect this member before so long a silence. */
+  askForPatience(ms: number): void {
+    this.#core.patienceMs = ms;
   }
 
   /** On a follower the request goes to the leader. Learners and unknown members are ignored. */

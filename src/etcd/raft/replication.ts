@@ -87,6 +87,7 @@ export function broadcastHeartbeats(core: Core): void {
       type: MessageType.MsgHeartbeat,
       to: id,
       commit,
+      rejectHint: core.patienceMs,
       ...(context === undefined ? {} : { context }),
     });
     progress.sentCommit = commit;

@@ -50,6 +50,7 @@ export function becomeLeader(core: Core): void {
   core.reset(core.term);
   core.lead = core.id;
   core.role = 'leader';
+  core.suspicion = undefined;
   core.ticksSinceLeaderHeard = 0;
   const own = core.tracker.progress.get(core.id);
   assert(own !== undefined, 'a leader is a voter when it is elected');

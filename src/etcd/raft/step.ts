@@ -13,6 +13,7 @@ import {
 } from './message.ts';
 import type { StepResult } from './ready.ts';
 import { becomeFollower } from './roles.ts';
+import { answerRival } from './suspicion.ts';
 
 /** Handles a message from another member. */
 export function stepRemote(core: Core, m: Message): StepResult {
@@ -28,7 +29,8 @@ export function step(core: Core, m: Message): StepResult {
     return 'accepted';
   }
   if (m.type === MessageType.MsgVote || m.type === MessageType.MsgPreVote) {
-    answerVote(core, m);
+    if (m.type === MessageType.MsgPreVote && core.suspicion !== undefined) answerRival(core, m);
+    else answerVote(core, m);
     return 'accepted';
   }
   switch (core.role) {

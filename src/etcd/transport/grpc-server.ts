@@ -42,7 +42,8 @@ export interface GrpcServer {
   accept(socket: Socket, options?: AcceptOptions): void;
   /**
    * Takes no new calls, ends the streams with `etcdserver: server stopped`, lets unary calls finish
-   * for at most `graceMs` and closes all connections. Never rejects.
+   * for at most `graceMs` and closes all connections. Never rejects. With `awaitsClients` it first
+   * gives clients a moment to read the GOAWAY, so that calls on their way are still served.
    */
-  stop(graceMs: number): Promise<void>;
+  stop(graceMs: number, awaitsClients?: boolean): Promise<void>;
 }

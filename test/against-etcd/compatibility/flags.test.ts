@@ -74,7 +74,13 @@ const otherNotation: ReadonlySet<string> = new Set([
 ]);
 
 /** Flags that etcd does not have; docs/compatibility.md names them. */
-const oursAlone = ['hold-cluster-version', 'force-new-cluster-once'];
+const oursAlone = [
+  'hold-cluster-version',
+  'fast-failover',
+  'shutdown-delay',
+  'readyz-timeout',
+  'force-new-cluster-once',
+];
 
 test('our help has every flag of etcd’s, in the same group, with the same default', {
   skip,

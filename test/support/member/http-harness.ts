@@ -21,6 +21,8 @@ const healthy: HealthSource = {
   linearizableRead: async () => {},
   isLearner: () => false,
   hasLeader: () => true,
+  isLeaving: () => false,
+  appliedIndex: () => 0,
   alarms: () => [],
 };
 export const cors = {
@@ -32,6 +34,7 @@ export const cors = {
 type Parts = {
   readonly rpcs?: readonly Rpc[];
   readonly health?: Partial<HealthSource>;
+  readonly readyzTimeoutMs?: number;
   readonly clock?: Clock;
   readonly metricsOnly?: boolean;
   readonly allowedHosts?: readonly string[];
@@ -54,6 +57,7 @@ export async function withServer(
     health: { ...healthy, ...parts.health },
     healthObserver: metrics,
     healthTimeoutMs: 60_000,
+    readyzTimeoutMs: parts.readyzTimeoutMs ?? 0,
     metrics,
     client: parts.metricsOnly
       ? undefined

@@ -107,6 +107,7 @@ export class RaftSimulation {
   #rareEvent(member: RaftMember, roll: number): void {
     const { id, raft } = member;
     if (roll < 4) this.#log(`${id} crashes`, () => this.#crash(member));
+    else if (roll < 9) this.#log(`${id} suspects its leader`, () => raft.suspectLeader());
     else if (roll < 14) this.#log(`${id} forgets its leader`, () => raft.forgetLeader());
     else if (roll < 20) this.#log(`${id} campaigns`, () => raft.campaign());
     else if (roll < 24) this.#changeMembers(member);

@@ -106,3 +106,40 @@ test('a learner is not ready', async () => {
     assert.deepEqual([status, body], [503, '[-]non_learner failed: not supported for learner\n\n']);
   });
 });
+
+/** A read that ends only when it is given up. */
+const unanswered = (signal: AbortSignal): Promise<void> =>
+  new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
+
+test('with --readyz-timeout a member without a quorum is unready, and alive', async () => {
+  const parts = { health: { linearizableRead: unanswered }, readyzTimeoutMs: 10 };
+  await withServer(parts, async ({ url }) => {
+    const { status, body } = await ask(`${url}/readyz`);
+    assert.equal(status, 503);
+    assert.match(body, /^\[-\]linearizable_read failed: no quorum has answered within 10ms$/m);
+    assert.equal((await ask(`${url}/livez`)).status, 200);
+  });
+});
+
+test('--readyz-timeout spares a member that is still applying entries', async () => {
+  const read = Promise.withResolvers<void>();
+  let index = 0;
+  const appliedIndex = (): number => {
+    if (index === 20) read.resolve();
+    return index++;
+  };
+  const health = { linearizableRead: () => read.promise, appliedIndex };
+  await withServer({ health, readyzTimeoutMs: 2 }, async ({ url }) => {
+    assert.equal((await ask(`${url}/readyz`)).status, 200);
+  });
+});
+
+test('a member in its shutdown delay is unready, alive, and keeps no connection', async () => {
+  await withServer({ health: { isLeaving: () => true } }, async ({ url }) => {
+    const { status, body } = await ask(`${url}/readyz`);
+    assert.equal(status, 503);
+    assert.match(body, /^\[-\]shutdown failed: the member is stopping$/m);
+    const live = await fetch(`${url}/livez`);
+    assert.deepEqual([await live.text(), live.headers.get('connection')], ['ok\n', 'close']);
+  });
+});

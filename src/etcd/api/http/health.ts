@@ -14,6 +14,9 @@ export interface HealthSource {
   linearizableRead(signal: AbortSignal): Promise<void>;
   isLearner(): boolean;
   hasLeader(): boolean;
+  /** True during `--shutdown-delay`. */
+  isLeaving(): boolean;
+  appliedIndex(): number;
   /** The alarms of the whole cluster. */
   alarms(): readonly { readonly memberId: bigint; readonly alarm: number }[];
 }
@@ -31,18 +34,20 @@ export type HealthOptions = {
   readonly observer: HealthObserver;
   /** The timeout of /health. As in etcd, the probes have no timeout of their own. */
   readonly timeoutMs: number;
+  /** `--readyz-timeout`; 0 is none. */
+  readonly readyzTimeoutMs: number;
   readonly clock: Clock;
   readonly log: Log;
 };
 
 type Check = {
   readonly name: string;
-  readonly run: (source: HealthSource, signal: AbortSignal) => Promise<void> | void;
+  readonly run: (options: HealthOptions, signal: AbortSignal) => Promise<void> | void;
 };
 
 const serializableRead: Check = {
   name: 'serializable_read',
-  run: (source, signal) => source.serializableRead(signal),
+  run: ({ source }, signal) => source.serializableRead(signal),
 };
 
 /** Liveness never asks another member: restarting this one would not bring a quorum back. */
@@ -53,7 +58,7 @@ const checks: Readonly<Record<ProbeType, readonly Check[]>> = {
       // Only this member's alarm. etcd looks at the whole cluster's, which makes every member
       // unready because one is corrupt; see docs/compatibility.md.
       name: 'data_corruption',
-      run: (source) => {
+      run: ({ source }) => {
         for (const { memberId, alarm } of source.alarms()) {
           if (memberId === source.memberId && alarm === AlarmType.CORRUPT) {
             throw new Error('alarm activated: CORRUPT');
@@ -64,16 +69,47 @@ const checks: Readonly<Record<ProbeType, readonly Check[]>> = {
     serializableRead,
     {
       name: 'linearizable_read',
-      run: (source, signal) => source.linearizableRead(signal),
+      run: readWithQuorum,
     },
     {
       name: 'non_learner',
-      run: (source) => {
+      run: ({ source }) => {
         if (source.isLearner()) throw new Error('not supported for learner');
       },
     },
   ],
 };
+
+/** Appears only while it fails, so that /readyz otherwise lists etcd's checks. */
+const shutdown: Check = {
+  name: 'shutdown',
+  run: () => {
+    throw new Error('the member is stopping');
+  },
+};
+
+/**
+ * Gives up after `--readyz-timeout`, unless entries are still being applied. Such a member has a
+ * quorum and is only busy; in an overloaded cluster all members would otherwise be unready at once.
+ */
+async function readWithQuorum(options: HealthOptions, signal: AbortSignal): Promise<void> {
+  const { source, clock, readyzTimeoutMs } = options;
+  if (readyzTimeoutMs === 0) return await source.linearizableRead(signal);
+  const done = new AbortController();
+  const stuck = async (): Promise<never> => {
+    await clock.after(readyzTimeoutMs / 2, done.signal);
+    for (let index = -1; index !== source.appliedIndex(); ) {
+      index = source.appliedIndex();
+      await clock.after(readyzTimeoutMs / 2, done.signal);
+    }
+    throw new Error(`no quorum has answered within ${readyzTimeoutMs}ms`);
+  };
+  try {
+    await Promise.race([source.linearizableRead(AbortSignal.any([signal, done.signal])), stuck()]);
+  } finally {
+    done.abort();
+  }
+}
 
 export function registerHealth(app: FastifyInstance, options: HealthOptions): void {
   app.all('/health', async (request, reply) => {
@@ -100,7 +136,10 @@ function registerProbe(
     if (request.method !== 'GET') return refuse(reply);
     const query = queryOf(request);
     const excluded = path === `/${type}` ? query.getAll('exclude') : [];
-    const chosen = all.filter((check) => !excluded.includes(check.name));
+    const isLeaving = path === '/readyz' && options.source.isLeaving();
+    const chosen = (isLeaving ? [shutdown, ...all] : all).filter(
+      (check) => !excluded.includes(check.name),
+    );
     return withAbort(reply, async (signal) => {
       const answer = await runChecks(options, type, chosen, signal, query.has('verbose'));
       if (answer.status !== 200) options.log.error('Health check error', { path });
@@ -119,7 +158,7 @@ async function runChecks(
   let report = '';
   let ok = true;
   for (const check of chosen) {
-    const failure = await failureOf(check, options.source, signal);
+    const failure = await failureOf(check, options, signal);
     options.observer.check(type, check.name, failure === undefined);
     if (failure !== undefined) ok = false;
     report +=
@@ -131,11 +170,11 @@ async function runChecks(
 
 async function failureOf(
   check: Check,
-  source: HealthSource,
+  options: HealthOptions,
   signal: AbortSignal,
 ): Promise<string | undefined> {
   try {
-    await check.run(source, signal);
+    await check.run(options, signal);
     return undefined;
   } catch (error) {
     return messageOf(error);

@@ -49,6 +49,8 @@ export async function createHttpApp(
     serverFactory: (handler) => {
       server = createServer({ ...asInGo, ...upgrades }, (request, response) => {
         dropLateBody(request, response, options.clock);
+        // The client's next request then takes a new connection, which leads to another member.
+        if (options.health.isLeaving()) response.shouldKeepAlive = false;
         handler(request, response);
       });
       return server;
@@ -84,6 +86,7 @@ function registerRoutes(app: FastifyInstance, options: HttpServerOptions, calls:
     source: options.health,
     observer: options.healthObserver,
     timeoutMs: options.healthTimeoutMs,
+    readyzTimeoutMs: options.readyzTimeoutMs,
     clock: options.clock,
     log: options.log,
   };

@@ -11,6 +11,7 @@ export type HttpServerOptions = {
   readonly health: HealthSource;
   readonly healthObserver: HealthObserver;
   readonly healthTimeoutMs: number;
+  readonly readyzTimeoutMs: number;
   readonly metrics: MetricsSource;
   readonly browsers: BrowserRules;
   /** Undefined on a port of `--listen-metrics-urls`: health and metrics only. */

@@ -25,6 +25,9 @@ import { UnaryExchange } from './unary-exchange.ts';
 /** How long a connection may take to close after its last frame. */
 const lastResortMs = 1_000;
 
+/** How long a client may take to confirm a GOAWAY. */
+const goAwayMs = 1_000;
+
 const usualKeepalive: Keepalive = {
   clientPingMsMin: limits.grpcPingMsMin,
   intervalMs: limits.grpcKeepaliveMs,
@@ -89,10 +92,11 @@ export class Http2GrpcServer implements GrpcServer, Http2Application<RequestHead
     return Math.min(limits.http2SuperviseMs, Math.max(limits.http2SuperviseMsMin, share));
   }
 
-  async stop(graceMs: number): Promise<void> {
+  async stop(graceMs: number, awaitsClients = false): Promise<void> {
     this.#isStopping = true;
     for (const connection of this.#connections) connection.drain();
     for (const call of this.#calls.all()) call.stop();
+    if (awaitsClients) await this.#until(goAwayMs, () => this.#allHaveReadGoAway());
     await this.#until(graceMs, () => this.#isQuiet());
     for (const call of this.#calls.all()) call.cut();
     for (const connection of [...this.#connections]) connection.close();
@@ -185,6 +189,11 @@ export class Http2GrpcServer implements GrpcServer, Http2Application<RequestHead
       this.#stopSupervising = undefined;
     }
     this.#quieter?.();
+  }
+
+  #allHaveReadGoAway(): boolean {
+    for (const connection of this.#connections) if (connection.mayOpenStreams) return false;
+    return true;
   }
 
   #isQuiet(): boolean {

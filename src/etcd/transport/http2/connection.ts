@@ -94,6 +94,11 @@ export class Http2Connection<Head> {
     return this.#streams.size;
   }
 
+  /** False once the peer has confirmed our GOAWAY, or the connection is closing. */
+  get mayOpenStreams(): boolean {
+    return this.#state === 'open' || (this.#state === 'draining' && !this.#isDrainAnnounced);
+  }
+
   /** Lets open and in-flight streams finish, then closes the connection. */
   drain(): void {
     if (this.#state !== 'open') return;

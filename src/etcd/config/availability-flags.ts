@@ -1,0 +1,28 @@
+import { type Flag, flagsOf } from './flag.ts';
+
+const features = flagsOf('Features');
+
+/**
+ * Flags that etcd and older releases lack, and that the operator sets whatever the image. Each is
+ * therefore also a variable with the prefix `ETCDTS_`, which those programs do not read.
+ */
+export const availabilityFlags: readonly Flag[] = [
+  features(
+    'fast-failover',
+    'bool',
+    'false',
+    'Replace a dead or silent leader before the election timeout, if a quorum suspects it.',
+  ),
+  features(
+    'shutdown-delay',
+    'duration',
+    '0s',
+    'Time to keep serving after SIGTERM, with /readyz failing, so that clients can move away.',
+  ),
+  features(
+    'readyz-timeout',
+    'duration',
+    '0s',
+    'Time after which /readyz fails if no quorum answers. 0: the timeout of requests.',
+  ),
+];
