@@ -25,7 +25,9 @@ const timing = 'timing/timing.ts';
 const crc = '@node-rs/crc32';
 const kubernetes = '@kubernetes/client-node';
 const ctlCommand = 'ctl/failure.ts ctl/terminal ctl/session etcd/config/go-values.ts';
-const operatorPure = 'api resources model certificates users status reconcile failover';
+const operatorFeatures =
+  'membership rollout failover storage tls users backup restore recovery maintenance';
+const features = operatorFeatures.split(' ').map((name) => `features/${name}`);
 
 const outer = rules('src', '', {
   base: ['', 'node:crypto pino'],
@@ -64,7 +66,7 @@ const clients = rules('src', 'base version.ts command-line client etcd/proto etc
   'backup/s3-transport.ts': ['', 'node:* @smithy/node-http-handler', 'ctl'],
   operator: ['', '*'],
   'operator/local': ['operator', 'node:* yaml pino', kubernetes],
-  'operator/member-client': ['operator/api'],
+  'operator/member-client': ['operator/api operator/features', '@grpc/grpc-js'],
 });
 
 const server = rules('src/etcd', '../base ../version.ts proto errors.ts config/limits.ts', {
@@ -100,16 +102,22 @@ const server = rules('src/etcd', '../base ../version.ts proto errors.ts config/l
   logging: ['config/log-settings.ts', 'node:*'],
 });
 
-const pureOperator = rules('src/operator', '../base api', {
-  api: ['../version.ts', 'zod', kubernetes],
-  resources: ['', '', kubernetes],
+// A feature's `io` folder talks to the outside; everything else in these folders is pure.
+const pureOperator = rules('src/operator', '../base ../version.ts api core resources features', {
+  'api features': ['', 'zod node:crypto node:net', kubernetes],
+  'core resources': ['', '', kubernetes],
   // The server's own table of flags decides which options a manifest may have.
-  'api/etcd-options.ts': ['../etcd/config'],
-  model: ['resources', '', `${kubernetes} certificates`],
-  certificates: ['resources', 'node:crypto node:net', `${kubernetes} model`],
-  'users failover': ['model'],
-  status: ['model resources users', '', kubernetes],
-  reconcile: [operatorPure, '', kubernetes],
+  'features/rollout/etcd-options.ts': ['../etcd/config'],
+  [features.map((name) => `${name}/io`).join(' ')]: [
+    '../client ../etcd/proto ../etcd/errors.ts kubernetes kubernetes-client member-client',
+    'node:*',
+    `${kubernetes} runner/platform.ts`,
+  ],
+  runner: [
+    '../client ../etcd/proto ../etcd/errors.ts member-client',
+    'node:* @grpc/grpc-js',
+    'kubernetes-client metrics.ts',
+  ],
 });
 
 export const importRules: readonly ImportRule[] = [outer, clients, server, pureOperator].flat();
@@ -139,8 +147,8 @@ export const rootModules: Readonly<Record<string, readonly string[]>> = {
   'src/operator/main.ts': ['src/cli.ts'],
 };
 
-/** No file of src/ may import itself by way of others, not even for a type, except in these. */
-export const cyclesAllowed: readonly string[] = ['src/operator/'];
+/** Only these may import a feature's `io` folder. */
+export const ioImporters = /^src\/operator\/(runner|kubernetes|local|features\/\w+\/io)\//;
 
 export type EffectRule = {
   readonly name: string;
@@ -163,7 +171,7 @@ const programs = [
 ];
 const pure = [
   ...paths('src/etcd', `raft apply watch ${state}`),
-  ...paths('src/operator', operatorPure),
+  ...paths('src/operator', 'api core resources features'),
 ];
 
 export const effectRules: readonly EffectRule[] = [

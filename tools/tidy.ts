@@ -6,11 +6,11 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join, normalize } from 'node:path';
 import {
-  cyclesAllowed,
   effectRules,
   emptyNames,
   type ImportRule,
   importRules,
+  ioImporters,
   lineColumnsMax,
   rootModules,
 } from './tidy-rules.ts';
@@ -32,7 +32,7 @@ export function tidyRepository(root: string): string[] {
     complaints.push(...checkPaths(path, text));
     if (path.endsWith('.ts')) complaints.push(...checkSource(path, text));
     if (path.endsWith('.md')) complaints.push(...checkDocument(path, text, root));
-    if (/^src\/.*\.ts$/.test(path) && !matchesAny(path, cyclesAllowed)) sources.set(path, text);
+    if (/^src\/.*\.ts$/.test(path)) sources.set(path, text);
   }
   return [...complaints, ...checkCycles(sources)];
 }
@@ -101,7 +101,9 @@ function checkImports(path: string, text: string): string[] {
     const importers = rootModules[target];
     const allowed =
       importers === undefined ? mayImport(rule, target, typeOnly) : importers.includes(path);
-    if (!allowed) complaints.push(`${path}:${line}: ${rule.module} must not import ${target}`);
+    const isImpure = /\/features\/\w+\/io\//.test(target) && !ioImporters.test(path);
+    if (!allowed || isImpure)
+      complaints.push(`${path}:${line}: ${rule.module} must not import ${target}`);
   }
   return complaints;
 }

@@ -7,18 +7,18 @@ import { messageOf } from '../base/error-text.ts';
 import { jsonLog, type Log } from '../base/log.ts';
 import { etcdTsVersion } from '../version.ts';
 import { type OperatorConfig, operatorUsage, parseOperatorConfig } from './config.ts';
-import { Controller } from './controller/controller.ts';
-import { LeaderElection, leaderElectionTimes } from './controller/leader-election.ts';
-import { Leadership } from './controller/leadership.ts';
+import { backupSamples } from './features/backup/backup-samples.ts';
 import { type EndpointTable, serveEndpoints } from './http-endpoints.ts';
+import { Controller } from './kubernetes/controller.ts';
+import { LeaderElection, leaderElectionTimes } from './kubernetes/leader-election.ts';
+import { Leadership } from './kubernetes/leadership.ts';
 import { hasStatus, KubernetesClient } from './kubernetes-client/kubernetes-client.ts';
 import { type ObjectName, resources } from './kubernetes-client/resources.ts';
 import { OperatorMetrics } from './metrics.ts';
 import { operatorPage } from './page/operator-page.ts';
 import { RememberingRecorder } from './page/recent-events.ts';
-import { clusterDomainOf } from './resources/cluster-domain.ts';
-import { podAddresses } from './resources/member-addresses.ts';
-import { backupSamples } from './status/backup-samples.ts';
+import { clusterDomainOf, kubectlAdvice, podAddresses } from './resources/pod-settings.ts';
+import { withPassFields } from './runner/pass-log.ts';
 
 const namespaceFile = '/var/run/secrets/kubernetes.io/serviceaccount/namespace';
 
@@ -41,7 +41,7 @@ export async function runOperator(argv: readonly string[]): Promise<number> {
     process.stderr.write(`etcd-ts operator: ${parsed.message}\n\n${operatorUsage}`);
     return 2;
   }
-  const log = jsonLog(parsed.config.logLevel, process.stdout).child('operator');
+  const log = withPassFields(jsonLog(parsed.config.logLevel, process.stdout)).child('operator');
   const kubeConfig = loadKubeConfig(parsed.config.kubeconfig);
   if (typeof kubeConfig === 'string') {
     log.error(kubeConfig);
@@ -112,6 +112,7 @@ class Operator {
         defaultImage: config.defaultImage,
         fastFailover: config.fastFailover,
         addresses: podAddresses,
+        advice: kubectlAdvice,
         clusterDomain: existsSync(resolvFile)
           ? clusterDomainOf(readFileSync(resolvFile, 'utf8'))
           : undefined,

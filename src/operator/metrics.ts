@@ -1,5 +1,5 @@
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
-import type { BackupSample } from './status/backup-samples.ts';
+import type { BackupSample } from './features/backup/backup-samples.ts';
 
 /** The values that gauges read when they are scraped. */
 export type MetricsSource = {

@@ -17,32 +17,31 @@ import { repositoryRoot } from '../../test/support/processes/peers.ts';
 import { until } from '../../test/support/until.ts';
 import { systemClock } from '../base/clock.ts';
 import { silentLog } from '../base/log.ts';
-import { accessFinalizer } from './api/declared-access.ts';
 import type { EtcdClusterStatus, MemberStatus } from './api/etcd-cluster.ts';
-import { readEtcdRole } from './api/etcd-role.ts';
-import { readEtcdUser } from './api/etcd-user.ts';
-import type { SecretPlan } from './api/secret-plan.ts';
-import { planCertificates } from './certificates/plan-certificates.ts';
-import { AccessKeeper } from './controller/access-keeper.ts';
-import { BackupCaches } from './controller/backup-caches.ts';
-import { BackupKeeper } from './controller/backup-keeper.ts';
-import { ClusterCaches } from './controller/cluster-caches.ts';
-import { LeaderElection } from './controller/leader-election.ts';
-import { findMissing } from './controller/live-objects.ts';
-import { ScheduleKeeper } from './controller/schedule-keeper.ts';
-import type { TendedCluster } from './controller/tended-cluster.ts';
-import { EventRecorder } from './execute/event-recorder.ts';
-import { KubernetesActions, type ObjectAction } from './execute/kubernetes-actions.ts';
-import { writeStatus } from './execute/status-writer.ts';
+import { BackupCaches } from './features/backup/io/backup-caches.ts';
+import { BackupReconciler } from './features/backup/io/backup-reconciler.ts';
+import { ScheduleReconciler } from './features/backup/io/schedule-reconciler.ts';
+import { disruptionBudget } from './features/membership/disruption-budget.ts';
+import { clientService } from './features/membership/services.ts';
+import { memberVolumePlan } from './features/storage/claim.ts';
+import { readTlsObjects } from './features/tls/io/read-secrets.ts';
+import { planCertificates } from './features/tls/plan-certificates.ts';
+import type { SecretPlan } from './features/tls/secret-plan.ts';
+import { accessFinalizer } from './features/users/declared-access.ts';
+import { readEtcdRole } from './features/users/etcd-role.ts';
+import { readEtcdUser } from './features/users/etcd-user.ts';
+import { AccessObserver } from './features/users/io/access-observer.ts';
+import { AccessReconciler, type ManagedCluster } from './features/users/io/access-reconciler.ts';
+import { planAccess } from './features/users/plan-access.ts';
+import { ClusterCaches } from './kubernetes/cluster-caches.ts';
+import { EventRecorder } from './kubernetes/event-recorder.ts';
+import { KubernetesActions, type ObjectAction } from './kubernetes/kubernetes-actions.ts';
+import { LeaderElection } from './kubernetes/leader-election.ts';
+import { findMissing } from './kubernetes/live-objects.ts';
+import { writeStatus } from './kubernetes/status-writer.ts';
 import { KubernetesClient } from './kubernetes-client/kubernetes-client.ts';
 import { resources } from './kubernetes-client/resources.ts';
-import { AccessObserver } from './observe/access-observer.ts';
-import { readTlsObjects } from './observe/tls-objects.ts';
-import { clientService } from './resources/client-service.ts';
-import { disruptionBudget } from './resources/disruption-budget.ts';
 import { freshVolumeGate } from './resources/labels.ts';
-import { memberVolumePlan } from './resources/member-volume-claim.ts';
-import { planAccess } from './users/plan-access.ts';
 
 type Rule = {
   readonly apiGroups: string[];
@@ -123,8 +122,8 @@ async function rightsUsed(t: TestContext): Promise<Rights> {
   const members = [{ name: 'main-9' } as MemberStatus];
   await findMissing(clusterOf({}, { status: { members } }), caches.objectsOf(cluster), {
     client,
-    witness: caches,
-    assertMayAct: () => {},
+    cache: caches,
+    mayAct: () => true,
     onRelabelled: async () => {},
   });
   const events = new EventRecorder(client, 'test', clock, silentLog);
@@ -144,7 +143,7 @@ async function rightsUsed(t: TestContext): Promise<Rights> {
     const secret: SecretPlan = {
       name: 'main-peer-tls',
       pair: { kind: 'none' },
-      authorities: '',
+      caBundle: '',
       changedMs: 0,
       recipe: '',
     };
@@ -157,15 +156,21 @@ async function rightsUsed(t: TestContext): Promise<Rights> {
       'grow-volume': { kind: 'grow-volume', ...of, sizeRequest: '9Gi' },
       'own-volume': { kind: 'own-volume', ...of, isOwned: true },
       'adopt-volume': { kind: 'adopt-volume', ...of },
-      'settle-member': { kind: 'settle-member', memberName, uid },
-      'run-member': { kind: 'run-member', memberName, uid },
-      'record-volume': { kind: 'record-volume', ...of },
+      'settle-member': { kind: 'settle-member', memberName, workloadName: memberName, uid },
+      'run-member': { kind: 'run-member', memberName, workloadName: memberName, uid },
+      'record-volume': {
+        kind: 'record-volume',
+        memberName,
+        workloadName: memberName,
+        uid,
+        volumeId: 'x',
+      },
       'start-instance': { kind: 'start-instance', memberName, ...instance },
       'retain-volume': { kind: 'retain-volume', ...of },
       'set-volume-aside': { kind: 'set-volume-aside', ...of, clusterId: 'c1' },
       'take-volume-back': { kind: 'take-volume-back', ...of },
       'delete-volume': { kind: 'delete-volume', ...of },
-      'delete-member': { kind: 'delete-member', memberName, uid },
+      'delete-member': { kind: 'delete-member', memberName, workloadName: memberName, uid },
     };
   }
 }
@@ -183,15 +188,15 @@ async function keepUsers(client: KubernetesClient, events: EventRecorder): Promi
   })) as unknown as KubernetesObject[];
   const declared = { roles: objects.map(readEtcdRole), users: objects.map(readEtcdUser) };
   const clock = systemClock;
-  const [assertMayAct, written] = [() => {}, () => {}];
-  const keeper = new AccessKeeper({ client, clock, events, assertMayAct, written });
-  await keeper.release(declared);
+  const assertMayAct = () => {};
+  const reconciler = new AccessReconciler({ client, clock, events, assertMayAct });
+  await reconciler.release(declared);
   const cluster = clusterOf({ auth: { enabled: true } });
   const access = new AccessObserver(client, clock);
   await access.readSecrets(cluster, declared);
   const change = planAccess(cluster, access.observed(cluster, declared)).change;
   assert.ok(change?.do === 'make-secret');
-  await keeper.execute({ cluster, access } as TendedCluster, change);
+  await reconciler.execute({ cluster, access } as ManagedCluster, change);
 }
 
 /** A schedule whose CronJob has made a Job, one whose EtcdBackup was deleted, and old ones. */
@@ -209,8 +214,8 @@ async function keepBackups(
   const spec = { clusterRef: 'main', schedule: '* * * * *', immediate: true, template };
   const schedule = { metadata: { namespace: 'db', name: 'often', uid: 'uid' }, ...{ spec } };
   caches.schedules.cache.put({ ...schedule, ...{ spec: { ...spec, continuous: {} } } });
-  const keeper = new ScheduleKeeper(edge);
-  await keeper.pass('db', 'often');
+  const reconciler = new ScheduleReconciler(edge);
+  await reconciler.pass('db', 'often');
   const owner = { kind: 'CronJob', apiVersion: 'batch/v1', name: 'often', uid: 'uid' };
   for (const [name, isRecorded] of [
     ['often-1', 'false'],
@@ -232,8 +237,8 @@ async function keepBackups(
     ...schedule,
     metadata: { ...schedule.metadata, resourceVersion: '9' },
   });
-  await keeper.pass('db', 'often');
-  await new BackupKeeper(edge).pass('db', 'often-first');
+  await reconciler.pass('db', 'often');
+  await new BackupReconciler(edge).pass('db', 'often-first');
 }
 
 /** Takes a lease that is not there yet, renews it and gives it back. */

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after } from 'node:test';
 import type { V1Pod, V1StatefulSet } from '@kubernetes/client-node';
-import { failoverBounds } from '../../src/operator/failover/bounds.ts';
+import { failoverBounds } from '../../src/operator/features/failover/rate-limit.ts';
 import { resources } from '../../src/operator/kubernetes-client/resources.ts';
 import { apiServerClaims } from '../support/operator/api-server-contract.ts';
 import { ContinuousWriter } from './continuous-writer.ts';

@@ -4,10 +4,11 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { methods } from '../../src/etcd/proto/generated/descriptors.ts';
+import { readAuthStatus, readUser } from '../../src/operator/features/users/io/read-access.ts';
 import { MemberClient } from '../../src/operator/member-client/member-client.ts';
 import type { MemberCredentials } from '../../src/operator/member-client/member-credentials.ts';
 import { UserTokens } from '../../src/operator/member-client/user-tokens.ts';
-import { readAuthStatus, readUser } from '../../src/operator/observe/read-access.ts';
 import { CertificateAuthority, type CertificateFiles } from '../support/network/certificates.ts';
 import type { MemberProcess } from '../support/processes/member-process.ts';
 import { missingPeers } from '../support/processes/peers.ts';
@@ -47,7 +48,7 @@ for (const kind of ['etcd-ts', 'etcd'] as const) {
     async (t) => {
       await withCluster(t, { kind, size: 1 }, async (cluster) => {
         const client = connect(t, cluster, () => ({ user: root }));
-        await client.alarmsOf(1n);
+        await client.read(methods.Maintenance.Alarm, {});
         assert.equal(await loginsAt(cluster), 0, 'no login happens while auth is off');
         await enableAuth(cluster);
         for (let i = 0; i < 20; i += 1) await client.memberList(true);
@@ -87,7 +88,7 @@ for (const kind of ['etcd-ts', 'etcd'] as const) {
     const server = authority.issue('server', 'member', ['127.0.0.1', 'main.example']);
     const shown = [1, 2, 3].map((one) => authority.issue(`client-${one}`, `client-${one}`, []));
     const textsOf = ({ cert, key }: CertificateFiles) => ({
-      authorities: readFileSync(authority.file, 'utf8'),
+      caBundle: readFileSync(authority.file, 'utf8'),
       certificate: readFileSync(cert, 'utf8'),
       key: readFileSync(key, 'utf8'),
     });
@@ -110,7 +111,7 @@ for (const kind of ['etcd-ts', 'etcd'] as const) {
       await assert.rejects(client.status(), /other\.example/);
       texts = undefined;
       await assert.rejects(client.status(), /certificate/);
-      texts = { ...first, authorities: 'no certificate' };
+      texts = { ...first, caBundle: 'no certificate' };
       await assert.rejects(client.status());
     });
   });
@@ -126,7 +127,7 @@ for (const kind of ['etcd-ts', 'etcd'] as const) {
     const tls = { caFile: authority.file, server, client: shown };
     await withCluster(t, { kind, size: 1, tls }, async (cluster) => {
       const texts = {
-        authorities: readFileSync(authority.file, 'utf8'),
+        caBundle: readFileSync(authority.file, 'utf8'),
         certificate: readFileSync(shown.cert, 'utf8'),
         key: readFileSync(shown.key, 'utf8'),
       };

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import type { Lease } from '../../src/operator/controller/leader-election.ts';
+import type { Lease } from '../../src/operator/kubernetes/leader-election.ts';
 import { KubernetesError } from '../../src/operator/kubernetes-client/kubernetes-client.ts';
 import { objectPath, resources } from '../../src/operator/kubernetes-client/resources.ts';
 import { freePort } from '../support/network/ports.ts';

@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { credentials } from '@grpc/grpc-js';
-import { tlsFlags } from '../../src/operator/resources/tls-flags.ts';
-import { clientSecretName, serverSecretName } from '../../src/operator/resources/tls-names.ts';
+import { tlsFlags } from '../../src/operator/features/tls/flags.ts';
+import { clientSecretName, serverSecretName } from '../../src/operator/features/tls/names.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
 import { CertificateWorld } from '../support/operator/certificate-world.ts';
 import { clusterOf } from '../support/operator/operator-fixtures.ts';
@@ -38,7 +38,7 @@ test('members and clients go on while every authority is changed', async (t) => 
       if (written === '') world.nowMs += hourMs;
     }
     assert.notEqual(world.certificate('main-peer-tls').issuer, issuer);
-    assert.equal(world.text('main-peer-tls', 'authorities').split('BEGIN').length, 2);
+    assert.equal(world.text('main-peer-tls', 'caBundle').split('BEGIN').length, 2);
     for (const port of [members.member(0).config.clientPort, members.member(0).config.peerPort]) {
       assert.match(openssl(folder, port), /Verify return code: 0 \(ok\)/);
     }
@@ -73,10 +73,10 @@ async function write(
   value: string,
 ): Promise<void> {
   const name = clientSecretName(cluster);
-  const pem = (file: 'authorities' | 'key' | 'certificate'): Buffer =>
+  const pem = (file: 'caBundle' | 'key' | 'certificate'): Buffer =>
     Buffer.from(world.text(name, file));
   for (const { endpoint } of members.members) {
-    const security = credentials.createSsl(pem('authorities'), pem('key'), pem('certificate'));
+    const security = credentials.createSsl(pem('caBundle'), pem('key'), pem('certificate'));
     const client = new EtcdClient(endpoint, 5_000, security);
     try {
       await until(`a write through ${endpoint}: ${value}`, async () => {

@@ -40,7 +40,7 @@ export const testSuites: readonly Suite[] = [
     name: 'unit',
     files: [
       'test/sim/sim.test.ts',
-      'src/operator/reconcile/simulation.test.ts',
+      'src/operator/core/simulation.test.ts',
       'src/etcd/{bootstrap,backend,wal,member}/*.test.ts',
       '{src,tools,test/support,test/run}/**/*.test.ts',
       ...not(Object.values(besideCode)),

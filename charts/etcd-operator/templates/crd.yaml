@@ -2207,6 +2207,15 @@ spec:
                       templateHash:
                         type: string
                         description: Hash of the template that it runs with.
+                      peerURL:
+                        type: string
+                        description: Where the other members reach it; absent for a foreign member.
+                      clientURL:
+                        type: string
+                        description: Where clients reach it; absent for a foreign member.
+                      workload:
+                        type: string
+                        description: Its StatefulSet; absent for a foreign member.
                       volume:
                         type: string
                         description: Its volume.
@@ -2229,6 +2238,19 @@ spec:
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - name
+                lastGoodTemplate:
+                  type: object
+                  description: The last template with which all members were healthy.
+                  properties:
+                    hash:
+                      type: string
+                      description: Its hash.
+                    image:
+                      type: string
+                      description: Its image.
+                    template:
+                      type: string
+                      description: Its image, options, pod template and TLS stage, as JSON.
                 updatedMembers:
                   type: integer
                   description: Members that run with the current template.

@@ -1,9 +1,9 @@
 import * as z from 'zod';
-import { backupResource } from './etcd-backup.ts';
-import { scheduleResource } from './etcd-backup-schedule.ts';
+import { backupResource } from '../features/backup/etcd-backup.ts';
+import { scheduleResource } from '../features/backup/etcd-backup-schedule.ts';
+import { roleResource } from '../features/users/etcd-role.ts';
+import { userResource } from '../features/users/etcd-user.ts';
 import { apiGroup, clusterResource } from './etcd-cluster.ts';
-import { roleResource } from './etcd-role.ts';
-import { userResource } from './etcd-user.ts';
 import type { Resource } from './resource.ts';
 import { text } from './schema.ts';
 

@@ -3,31 +3,31 @@
  * community's etcd operator where it has them.
  */
 import type * as z from 'zod';
-import { usersFeature } from './auth-spec.ts';
-import { backupFeature } from './backup-spec.ts';
-import { failoverFeature } from './failover-spec.ts';
-import { maintenanceFeature } from './maintenance-spec.ts';
-import { membershipFeature } from './membership-spec.ts';
-import { recoveryFeature } from './recovery-spec.ts';
+import { backupFields } from '../features/backup/spec.ts';
+import { failoverFields } from '../features/failover/spec.ts';
+import { maintenanceFields } from '../features/maintenance/spec.ts';
+import { membershipFields } from '../features/membership/spec.ts';
+import { recoveryFields } from '../features/recovery/spec.ts';
+import { restoreFields } from '../features/restore/spec.ts';
+import { imageChecks, rolloutFields, withoutEtcdVersion } from '../features/rollout/spec.ts';
+import { storageFields } from '../features/storage/spec.ts';
+import { tlsFields } from '../features/tls/spec.ts';
+import { usersFields } from '../features/users/spec.ts';
 import { ageColumn, commonStatus, type ObjectMetadata, type Resource } from './resource.ts';
-import { restoreFeature } from './restore-spec.ts';
-import { imageChecks, rolloutFeature, withoutEtcdVersion } from './rollout-spec.ts';
 import { celText, checked, object, type Parsed, reported, texts, word } from './schema.ts';
-import { storageFeature } from './storage-spec.ts';
-import { tlsFeature } from './tls-spec.ts';
 
 /** Each adds fields to `spec` and to `status`. */
 const features = [
-  membershipFeature,
-  rolloutFeature,
-  failoverFeature,
-  storageFeature,
-  tlsFeature,
-  usersFeature,
-  backupFeature,
-  restoreFeature,
-  recoveryFeature,
-  maintenanceFeature,
+  membershipFields,
+  rolloutFields,
+  failoverFields,
+  storageFields,
+  tlsFields,
+  usersFields,
+  backupFields,
+  restoreFields,
+  recoveryFields,
+  maintenanceFields,
 ] as const;
 
 type Part = 'spec' | 'status';

@@ -5,10 +5,10 @@ import { test } from 'node:test';
 import { parseAllDocuments } from 'yaml';
 import { repositoryRoot } from '../../../test/support/processes/peers.ts';
 import { etcdTsVersion } from '../../version.ts';
-import { readEtcdBackup } from './etcd-backup.ts';
-import { readEtcdBackupSchedule } from './etcd-backup-schedule.ts';
+import { readEtcdBackup } from '../features/backup/etcd-backup.ts';
+import { readEtcdBackupSchedule } from '../features/backup/etcd-backup-schedule.ts';
+import { etcdVersionPattern } from '../features/rollout/spec.ts';
 import { parseEtcdCluster } from './parse.ts';
-import { etcdVersionPattern } from './rollout-spec.ts';
 
 const manifest = (spec: unknown, name = 'main'): object => ({
   apiVersion: 'etcd-ts.dev/v1alpha1',

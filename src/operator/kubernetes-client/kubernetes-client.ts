@@ -357,3 +357,6 @@ async function* linesOf(response: IncomingMessage): AsyncGenerator<string> {
 export function nameOf(object: KubernetesObject): ObjectName {
   return { namespace: object.metadata?.namespace ?? '', name: object.metadata?.name ?? '' };
 }
+
+/** Some of the client's verbs; a test or `etcd-ts up` may have its own implementation. */
+export type ApiVerbs<Verb extends keyof KubernetesClient> = Pick<KubernetesClient, Verb>;

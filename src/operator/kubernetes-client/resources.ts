@@ -1,8 +1,8 @@
-import { backupKind, backupPlural } from '../api/etcd-backup.ts';
-import { scheduleKind, schedulePlural } from '../api/etcd-backup-schedule.ts';
 import { apiVersion, clusterKind, clusterPlural } from '../api/etcd-cluster.ts';
-import { roleKind, rolePlural } from '../api/etcd-role.ts';
-import { userKind, userPlural } from '../api/etcd-user.ts';
+import { backupKind, backupPlural } from '../features/backup/etcd-backup.ts';
+import { scheduleKind, schedulePlural } from '../features/backup/etcd-backup-schedule.ts';
+import { roleKind, rolePlural } from '../features/users/etcd-role.ts';
+import { userKind, userPlural } from '../features/users/etcd-user.ts';
 
 /** A kind of object at the API server, and where it is served. */
 export type Resource = {

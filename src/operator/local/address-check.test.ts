@@ -20,9 +20,9 @@ test('a port that another program listens on is named with that program', async 
   };
   assert.equal(await addressConflict([place]), undefined);
   // An unrelated server that listens on all addresses, as most programs do.
-  const stranger = createServer((socket) => socket.destroy());
-  await new Promise<void>((resolve) => stranger.listen(peer, resolve));
-  t.after(() => stranger.close());
+  const foreign = createServer((socket) => socket.destroy());
+  await new Promise<void>((resolve) => foreign.listen(peer, resolve));
+  t.after(() => foreign.close());
   const conflict = await addressConflict([place]);
   const words = `port ${peer}, which c-0 needs, is in use`;
   assert.match(conflict ?? 'free', new RegExp(`^${words}`));

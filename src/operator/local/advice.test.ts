@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { clusterOf } from '../../../test/support/operator/operator-fixtures.ts';
 import type { Condition } from '../api/etcd-cluster.ts';
-import { inManifestWords, quorumAdvice, securityNews } from './advice.ts';
+import { localAdvice, quorumAdvice, securityNews } from './advice.ts';
 
 const logEnd = { term: 2, index: 9 };
 const command = ['etcd-ts', 'server', '--data-dir=/my data/c-0/data'];
@@ -34,13 +35,19 @@ test('the data of the old cluster is moved away before anything restarts', () =>
   assert.match(advice, /2\. move away the data of the others: \/d\/c-4\n +3\. run this/);
 });
 
-test('a command that annotates the cluster becomes a line of its manifest', () => {
-  const command = 'kubectl annotate --overwrite etcdcluster -n default up example.com/key=1f';
+test('advice is an edit of the manifest or of the folder, never a kubectl command', () => {
+  const cluster = clusterOf({});
+  const advice = localAdvice('c.yaml', '/my dir');
   assert.equal(
-    inManifestWords(`lost. To go on: ${command}`, 'c.yaml'),
-    'lost. To go on: write example.com/key: "1f" below metadata.annotations in c.yaml',
+    advice.annotate(cluster, 'example.com/key', '1f'),
+    'write example.com/key: "1f" below metadata.annotations in c.yaml',
   );
-  assert.match(inManifestWords(command, '-'), /in the manifest$/);
+  assert.match(localAdvice('-', '/d').annotate(cluster, 'k', 'v'), /in the manifest$/);
+  assert.match(
+    advice.createSecret(cluster, 'a', 'password'),
+    /^mkdir -p '\/my dir\/secrets\/a' && /,
+  );
+  assert.equal(advice.retainVolume(cluster, '/my dir/c-1'), "mv '/my dir/c-1' ANOTHER-PLACE");
 });
 
 const lastTransitionTime = '2026-01-01T00:00:00Z';

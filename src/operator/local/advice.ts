@@ -1,7 +1,8 @@
 import { join } from 'node:path';
 import { inShell } from '../../base/in-shell.ts';
 import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
-import type { LostQuorum } from '../model/lost-quorum.ts';
+import type { Advice } from '../core/step.ts';
+import type { LostQuorum } from '../features/recovery/lost-quorum.ts';
 
 /**
  * Lists the shell steps that recover the cluster; `command` starts the survivor manually. The other
@@ -23,24 +24,6 @@ export function quorumAdvice(quorum: LostQuorum, dir: string, command: readonly 
     `If their data cannot be brought back, go on with what ${best} has:`,
     ...steps.map((step, at) => `  ${at + 1}. ${step}`),
   ].join('\n');
-}
-
-const annotateCommand = /kubectl annotate --overwrite etcdcluster -n \S+ \S+ (\S+)=(\S+)/g;
-
-/** Rewrites a status's kubectl advice as an edit to the manifest. */
-export function inManifestWords(message: string, file: string): string {
-  const place = file === '-' ? 'the manifest' : file;
-  return message.replace(
-    annotateCommand,
-    (_, key: string, word: string) =>
-      `write ${key}: "${word}" below metadata.annotations in ${place}`,
-  );
-}
-
-/** Rewrites the error of `backup restore` for a user who edits a manifest. */
-export function trialAdvice(error: string): string {
-  const why = error.replace(/^Error: /, '').replace(/(?<= )--latest\b/g, '"latest: true"');
-  return `${why}; edit spec.restore, or restart etcd-ts up to retry it unchanged`;
 }
 
 /** Lists the result of a restore and the status's warnings, for the output of `etcd-ts up`. */
@@ -75,4 +58,18 @@ export function securityNews({
     const what = type === 'TLSReady' ? 'TLS' : 'authentication';
     return [{ type, text: `${what}: ${message}${where}`, isProblem: status === 'False' }];
   });
+}
+
+/** Without kubectl, a user edits the manifest in `file` and the folders in `dir`. */
+export function localAdvice(file: string, dir: string): Advice {
+  const manifest = file === '-' ? 'the manifest' : file;
+  return {
+    annotate: (_, key, value) =>
+      `write ${key}: "${value}" below metadata.annotations in ${manifest}`,
+    createSecret: (_, name, key) => {
+      const folder = inShell(join(dir, 'secrets', name));
+      return `mkdir -p ${folder} && printf %s PASSWORD >${folder}/${inShell(key)}`;
+    },
+    retainVolume: (_, folder) => `mv ${inShell(folder)} ANOTHER-PLACE`,
+  };
 }

@@ -3,8 +3,8 @@ import { closeSync, existsSync, mkdirSync, openSync, rmSync, statSync } from 'no
 import { join } from 'node:path';
 import { printable, printableLines } from '../../base/printable.ts';
 import type { FirstAnswer } from './first-answer.ts';
-import { lastWords, sizeOf } from './last-words.ts';
-import { downCommand, type UpOptions, upWords } from './up-arguments.ts';
+import { lastOutput, sizeOf } from './last-words.ts';
+import { downCommand, type UpOptions, upArguments } from './up-arguments.ts';
 
 /** Receives the output of a background run. */
 const OUTPUT_FILE = 'output.log';
@@ -42,13 +42,15 @@ export async function runInBackground(options: UpOptions, text: string): Promise
 
   function endText({ isAsked }: Ended): string {
     if (isAsked) return 'stopped before it served';
-    return lastWords(outputFile, start).trim().replace('etcd-ts up: ', '') || 'it ended in silence';
+    return (
+      lastOutput(outputFile, start).trim().replace('etcd-ts up: ', '') || 'it ended in silence'
+    );
   }
 }
 
 function spawnUp(options: UpOptions, output: number): ChildProcess {
   const own = [...process.execArgv, process.argv[1] ?? ''];
-  return spawn(process.execPath, [...own, ...upWords(options, process.cwd())], {
+  return spawn(process.execPath, [...own, ...upArguments(options, process.cwd())], {
     detached: true,
     stdio: ['pipe', output, output, 'ipc'],
   });

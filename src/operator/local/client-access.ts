@@ -1,11 +1,11 @@
 import { inShell } from '../../base/in-shell.ts';
 import { typedProgram } from '../../base/typed-program.ts';
-import { rootUser } from '../api/auth-spec.ts';
+import { conditionIn } from '../api/conditions.ts';
 import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
-import type { MemberPlan } from '../api/member-plan.ts';
-import { securedUrl } from '../model/tls-stages.ts';
-import { clientSecretName, tlsFiles } from '../resources/tls-names.ts';
-import { rootSecret } from '../users/wanted-access.ts';
+import { type MemberPlan, securedUrl } from '../core/member-plan.ts';
+import { clientSecretName, tlsFiles } from '../features/tls/names.ts';
+import { rootUser } from '../features/users/spec.ts';
+import { rootSecret } from '../features/users/wanted-access.ts';
 
 /** The endpoints and credential files for a local client. */
 export type ClientAccess = {
@@ -30,14 +30,14 @@ export function clientAccess(
   // While ports accept both schemes, show the one that will remain.
   const isNext = cluster.spec.tls?.client !== undefined && stages.every((one) => one === 'both');
   const isSecured = stages.includes('tls') || (stages.length > 0 && isNext);
-  const auth = status?.conditions.find(({ type }) => type === 'AuthReady');
+  const auth = conditionIn(status, 'AuthReady');
   const isAsked = cluster.spec.auth?.enabled === true && auth?.status === 'True';
   if (!isSecured && !isAsked) return undefined;
   const urls = plans.map(({ clientUrl }) => clientUrl);
   const endpoints = isSecured ? urls.map(securedUrl) : urls;
   const file = (key: string): string => `${folderOf(clientSecretName(cluster))}/${key}`;
   const files = {
-    cacert: file(tlsFiles.authorities),
+    cacert: file(tlsFiles.caBundle),
     cert: file(tlsFiles.certificate),
     key: file(tlsFiles.key),
   };

@@ -1,10 +1,9 @@
 import { readFileSync } from 'node:fs';
-import type { KubernetesObject } from '@kubernetes/client-node';
-import { accessFinalizer, type DeclaredStatus } from '../api/declared-access.ts';
-import type { EtcdRole } from '../api/etcd-role.ts';
-import type { EtcdUser } from '../api/etcd-user.ts';
-import type { AccessWriter } from '../controller/access-keeper.ts';
-import type { DeclaredAccess } from '../observe/access-observer.ts';
+import { accessFinalizer, type DeclaredStatus } from '../features/users/declared-access.ts';
+import type { EtcdRole } from '../features/users/etcd-role.ts';
+import type { EtcdUser } from '../features/users/etcd-user.ts';
+import type { DeclaredAccess } from '../features/users/io/access-observer.ts';
+import type { AccessWriter } from '../features/users/io/access-reconciler.ts';
 import { replaceFile, StateDamagedError } from './state-file.ts';
 
 type Declared = EtcdRole | EtcdUser;
@@ -64,7 +63,7 @@ export class DeclaredObjects {
     this.#save(
       this.#objects.flatMap((one) => (one !== before ? [one] : isReleased ? [] : [after])),
     );
-    return Promise.resolve(after as unknown as KubernetesObject);
+    return Promise.resolve(after as never);
   };
 
   #declared(wanted: Declared): Declared {

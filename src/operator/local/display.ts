@@ -5,8 +5,8 @@ import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
 export interface Display {
   show(status: EtcdClusterStatus, pidOf: (memberName: string) => number | undefined): void;
   event(message: string): void;
-  /** Erases the table, whose processes have ended, and prints `lastWords`. */
-  close(lastWords: string): void;
+  /** Erases the table, whose processes have ended, and prints `lastOutput`. */
+  close(lastOutput: string): void;
 }
 
 const SEE_BELOW = 'see below';
@@ -55,10 +55,10 @@ export function createDisplay(out: NodeJS.WriteStream): Display {
       }
       summary = nextSummary;
     },
-    close: (lastWords) => {
+    close: (lastOutput) => {
       if (out.isTTY) erase();
       table = '';
-      event(lastWords);
+      event(lastOutput);
     },
   };
 }
@@ -96,8 +96,8 @@ export function renderTable(
     const health = line.at(-1) ?? '';
     const start = line.slice(0, -1).map((cell, column) => `${cell.padEnd(widths[column] ?? 0)}  `);
     const row = start.join('');
-    const hasRoom = row.length + health.length <= width;
-    if (hasRoom || health.length <= SEE_BELOW.length) return row + health;
+    const hasCapacity = row.length + health.length <= width;
+    if (hasCapacity || health.length <= SEE_BELOW.length) return row + health;
     rest.push(...wrapped(`${line[0]}: ${health}`, width));
     return row + SEE_BELOW;
   });

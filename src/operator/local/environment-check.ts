@@ -1,4 +1,4 @@
-import { startProblem } from '../api/etcd-options.ts';
+import { startProblem } from '../features/rollout/etcd-options.ts';
 import { serverFlags } from '../resources/server-flags.ts';
 import { loopbackUrls } from './loopback-addresses.ts';
 
@@ -16,12 +16,12 @@ export function environmentProblem(
     return 'unset ETCD_CONFIG_FILE: the members would read that file and nothing else';
   }
   const urls = loopbackUrls(1, 0);
-  const birth = {
+  const bootstrap = {
     initialCluster: [{ name: 'member', peerUrl: urls.peerUrl }],
     initialClusterState: 'new' as const,
     initialClusterToken: 'token',
   };
-  const plan = { name: 'member', birth, etcdOptions, ...urls };
+  const plan = { name: 'member', bootstrap, etcdOptions, ...urls };
   const flags = serverFlags(plan, {
     dataDir: 'data',
     listenPeerUrl: urls.peerUrl,

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
-import type { ObservedInstance } from '../model/observed.ts';
+import type { ObservedInstance } from '../core/observed.ts';
 import { FirstAnswerJudge } from './first-answer.ts';
 
 function statusOf(phase: string, isAvailable: boolean): EtcdClusterStatus {
@@ -12,7 +12,12 @@ function statusOf(phase: string, isAvailable: boolean): EtcdClusterStatus {
 }
 
 const instances = (restartCount: number): readonly ObservedInstance[] => {
-  const instance = { memberName: 'm-0', restartCount, lastEnd: '', lastWords: 'a\nno such file\n' };
+  const instance = {
+    memberName: 'm-0',
+    restartCount,
+    lastEnd: '',
+    lastOutput: 'a\nno such file\n',
+  };
   return [instance as ObservedInstance];
 };
 

@@ -1,6 +1,7 @@
+import { conditionIn } from '../api/conditions.ts';
 import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
-import { whyEnded } from '../model/member-health.ts';
-import type { ObservedInstance } from '../model/observed.ts';
+import { whyEnded } from '../core/member-health.ts';
+import type { ObservedInstance } from '../core/observed.ts';
 
 /** What `etcd-ts up -d` waits for. */
 export type FirstAnswer =
@@ -37,7 +38,7 @@ export class FirstAnswerJudge {
     instances: readonly ObservedInstance[],
     nowMs: number,
   ): FirstAnswer | undefined {
-    const available = status.conditions.find(({ type }) => type === 'Available');
+    const available = conditionIn(status, 'Available');
     if (available?.status === 'True') {
       this.#servesSinceMs ??= nowMs;
       const isComplete = status.phase === 'Healthy' || nowMs - this.#servesSinceMs >= COMPLETE_MS;

@@ -8,7 +8,7 @@ export function sizeOf(file: number): number {
 }
 
 /** Returns the tail of a process's output, which begins at `start` in a shared log file. */
-export function lastWords(path: string, start: number): string {
+export function lastOutput(path: string, start: number): string {
   let file: number;
   try {
     file = openSync(path, 'r');

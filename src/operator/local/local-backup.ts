@@ -1,10 +1,10 @@
 import { existsSync, readFileSync } from 'node:fs';
 import type { RestoredStatus } from '../api/etcd-cluster.ts';
-import type { MemberPlan } from '../api/member-plan.ts';
-import type { RestoreSource } from '../api/restore-spec.ts';
-import { readRestored } from '../observe/read-objects.ts';
-import { backupPlace } from '../resources/backup-place.ts';
-import { restoreFlags, sourceArguments } from '../resources/founder-restore.ts';
+import type { MemberPlan } from '../core/member-plan.ts';
+import { backupPlace } from '../features/backup/backup-place.ts';
+import { restoreFlags, sourceArguments } from '../features/restore/founder-restore.ts';
+import { readRestored } from '../features/restore/observed.ts';
+import type { RestoreSource } from '../features/restore/spec.ts';
 
 /** The `etcd-ts` arguments that restore a founder's data; undefined if it starts empty. */
 export function restoreArguments(
@@ -14,7 +14,7 @@ export function restoreArguments(
   rootPasswordFile: string | undefined,
 ): readonly string[] | undefined {
   if (plan.restore === undefined) return undefined;
-  const state = plan.birth.initialClusterState;
+  const state = plan.bootstrap.initialClusterState;
   const flags = restoreFlags(plan, { dataDir, state, resultFile });
   const password =
     rootPasswordFile === undefined ? [] : [`--root-password-file=${rootPasswordFile}`];

@@ -2,27 +2,35 @@ import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
-import type { Log } from '../../base/log.ts';
 import { httpGet } from '../../base/net/http-get.ts';
 import { typedProgram } from '../../base/typed-program.ts';
+import { isoSeconds } from '../api/conditions.ts';
 import type { EtcdCluster, EtcdClusterStatus, RestoredStatus } from '../api/etcd-cluster.ts';
-import type { MemberPlan, VolumePlan } from '../api/member-plan.ts';
-import { firstData, formedId } from '../api/replaced-cluster.ts';
-import { executeForgetLeader, executeMemberAction } from '../execute/member-actions.ts';
-import { FailoverRecords } from '../failover/rate-limit.ts';
-import { MemberClient } from '../member-client/member-client.ts';
-import { expectedClusterId } from '../member-client/member-identity.ts';
-import type { Action } from '../model/action.ts';
-import type { MemberView, Observed, ObservedWorkload } from '../model/observed.ts';
-import { FailoverStreams } from '../observe/failover-streams.ts';
-import { observeMembers } from '../observe/observe-members.ts';
-import { StoreComparison } from '../observe/store-comparison.ts';
-import { restoreHash } from '../resources/founder-restore.ts';
+import type { PlatformAction } from '../core/action.ts';
+import { type MemberPlan, templateIn, type VolumePlan } from '../core/member-plan.ts';
+import type { MemberView, ObservedWorkload } from '../core/observed.ts';
+import { restoreHash } from '../features/restore/founder-restore.ts';
+import { firstData, formedId } from '../features/restore/open-restore.ts';
+import { tlsFlags } from '../features/tls/flags.ts';
+import { secretOf } from '../features/tls/io/secret-of.ts';
+import { peerSecretName, serverSecretName } from '../features/tls/names.ts';
+import type { DeclaredAccess } from '../features/users/io/access-observer.ts';
+import { rootSecret } from '../features/users/wanted-access.ts';
+import { maybeOrdinal } from '../resources/names.ts';
 import { serverFlags } from '../resources/server-flags.ts';
+import type {
+  EventNote,
+  EventSubject,
+  Platform,
+  PlatformObserved,
+  Snapshot,
+} from '../runner/platform.ts';
 import { addressConflict, type MemberPlace } from './address-check.ts';
 import { type ClientAccess, clientAccess } from './client-access.ts';
+import { DeclaredObjects } from './declared-objects.ts';
+import { FirstQuorum } from './first-quorum.ts';
 import { restoreArguments, restoredIn } from './local-backup.ts';
-import { LocalSecurity } from './local-security.ts';
+import { LocalSecrets } from './local-secrets.ts';
 import { LocalTrial } from './local-trial.ts';
 import { LocalVolumes } from './local-volumes.ts';
 import { listenUrls, loopbackUrls, type Place, probesOf } from './loopback-addresses.ts';
@@ -32,7 +40,7 @@ import {
   lastingText,
   mismatchOf,
   readState,
-  replaceFile,
+  writeState,
 } from './state-file.ts';
 import { type ProcessPlan, Supervisor } from './supervisor.ts';
 
@@ -45,30 +53,35 @@ export type LocalClusterOptions = {
   /** Program and leading arguments that start `etcd-ts`. */
   readonly program: readonly string[];
   readonly clock: Clock;
-  readonly log: Log;
   /** Called on any change that could affect a failover or the next pass. */
   readonly onChange: () => void;
   /** Reports an action to the user. */
   readonly onEvent: (message: string) => void;
+  /** Reports a failure, which may recur in every pass. */
+  readonly onFailure: (message: string) => void;
 };
+
+/** Hidden events: those about Kubernetes objects, and those that are printed in another form. */
+const hiddenEvents: ReadonlySet<string> = new Set([
+  ...['ServiceApplied', 'DisruptionBudgetApplied', 'PassedOver'],
+  ...['Refused', 'EvenSize', 'RestoreNotStarted'],
+]);
 
 /**
  * Runs a cluster on this machine with the same observations and actions as on Kubernetes. A
  * supervised process replaces a StatefulSet, a directory a volume claim, and a file the API server.
  */
-export class LocalCluster {
+export class LocalCluster implements Platform {
   readonly #options: LocalClusterOptions;
   readonly #stateFile: string;
   readonly #volumes: LocalVolumes;
-  readonly #security: LocalSecurity;
+  readonly #secrets: LocalSecrets;
   readonly #trial: LocalTrial;
   readonly #supervisors = new Map<string, Supervisor>();
-  readonly #clients = new Map<string, MemberClient>();
-  readonly #streams: FailoverStreams;
+  readonly #firstQuorum: FirstQuorum;
+  readonly users: DeclaredObjects;
+  readonly objects: Platform['objects'];
   #state: LocalState;
-  #views: readonly MemberView[] = [];
-  readonly #stores = new StoreComparison();
-  readonly #failovers = new FailoverRecords();
   #savedStatus = '';
   #stopping = false;
 
@@ -85,20 +98,23 @@ export class LocalCluster {
       objects: [],
       status: undefined,
     };
-    this.#security = new LocalSecurity({
-      folder: join(options.dir, 'secrets'),
-      declaredFile: join(options.dir, 'declared.json'),
-      clusterUid: this.#state.uid,
-      clock: options.clock,
-      cluster: options.cluster,
-      connections: () => ({ views: this.#views, clientOf: (name) => this.#clientOf(name) }),
-      onEvent: options.onEvent,
-    });
-    this.#streams = new FailoverStreams(
-      options.clock,
-      ({ memberName, endpoint }) => this.#newClient(memberName, endpoint),
-      options.onChange,
+    const { dir, clock, onEvent } = options;
+    const secrets = new LocalSecrets(join(dir, 'secrets'), this.#state.uid);
+    this.#secrets = secrets;
+    this.#firstQuorum = new FirstQuorum(clock.wallMs());
+    this.users = new DeclaredObjects(
+      join(dir, 'declared.json'),
+      () => isoSeconds(clock.wallMs()),
+      onEvent,
     );
+    this.objects = {
+      ...{
+        get: secrets.get.bind(secrets),
+        list: secrets.list.bind(secrets),
+        create: secrets.create.bind(secrets),
+      },
+      mergePatch: this.users.mergePatch,
+    };
   }
 
   /**
@@ -112,10 +128,6 @@ export class LocalCluster {
 
   get uid(): string {
     return this.#state.uid;
-  }
-
-  get security(): Pick<LocalSecurity, 'declare' | 'problems'> {
-    return this.#security;
   }
 
   /** Why this directory's cluster cannot be run under this name and port; undefined when it can. */
@@ -153,7 +165,7 @@ export class LocalCluster {
   }
 
   /** Whether a member has exited unexpectedly in this run. */
-  get hasFailed(): boolean {
+  get #hasFailed(): boolean {
     return [...this.#supervisors.values()].some((supervisor) => {
       const { restartCount, container } = supervisor.observed();
       return restartCount > 0 || container.state === 'terminated';
@@ -179,144 +191,115 @@ export class LocalCluster {
   /** The credentials that clients need; undefined if the cluster is open. */
   get clientAccess(): ClientAccess | undefined {
     const plans = this.#state.workloads.map(({ plan }) => plan);
-    const folderOf = (name: string) => this.#security.folderOf(name);
+    const folderOf = (name: string) => this.#secrets.folderOf(name);
     return clientAccess(this.#options.cluster(), plans, this.#state.status, folderOf);
   }
 
+  declared(): DeclaredAccess {
+    return this.users.all;
+  }
+
+  mayAct(): boolean {
+    return !this.#stopping;
+  }
+
   /** Keeps the status for the next pass, and persists it unless only volatile figures changed. */
-  keepStatus(status: EtcdClusterStatus): void {
+  async writeStatus(_: EtcdCluster, computed: EtcdClusterStatus): Promise<boolean> {
+    const status = this.#firstQuorum.shown(computed, this.#hasFailed, this.#options.clock.wallMs());
     this.#state = { ...this.#state, status };
     const lasting = lastingText(status);
-    if (lasting === this.#savedStatus) return;
+    if (lasting !== this.#savedStatus) this.#save({ status });
     this.#savedStatus = lasting;
-    this.#save({ status });
+    return true;
   }
 
-  /** Queries every member; `observe` returns the latest answers. */
-  async refreshViews(): Promise<void> {
-    await this.#security.readSecrets(this.#state.workloads.some(({ plan }) => plan.tls));
-    const members = this.#state.workloads.flatMap(({ plan }) => {
-      const client = this.#clientOf(plan.name);
-      if (client === undefined) return [];
-      return [{ memberName: plan.name, client, probesUrl: probesOf(plan) }];
-    });
-    this.#views = this.#stores.follow(members, await observeMembers(members));
-    await Promise.all(this.#state.workloads.map(({ plan }) => this.#checkReady(plan)));
-    await this.#security.askForUsers();
+  async record({ kind, metadata }: EventSubject, { reason, message }: EventNote): Promise<void> {
+    const { onEvent, onFailure } = this.#options;
+    if (reason === 'ActionFailed') onFailure(message);
+    else if (!hiddenEvents.has(reason))
+      onEvent(`${kind ? `${kind} ${metadata.name}` : reason}: ${message}`);
   }
 
-  /** Runs `work` once the members' pending reports are read. */
-  whenCaughtUp(work: () => void): void {
-    this.#streams.whenCaughtUp(work);
+  async observe(_: EtcdCluster, views: readonly MemberView[]): Promise<PlatformObserved> {
+    const probe = async ({ plan }: LocalWorkload): Promise<void> => {
+      const isForeign = views.some(
+        ({ memberName, kind }) => memberName === plan.name && kind === 'foreign',
+      );
+      const isReady = !isForeign && (await isMemberReady(plan));
+      this.#supervisors.get(plan.name)?.setReady(isReady);
+    };
+    await Promise.all(this.#state.workloads.map(probe));
+    return this.snapshot();
   }
 
-  observe(): Observed {
+  snapshot(): Snapshot {
     const instances = [...this.#supervisors.values()].map((supervisor) => {
       const one = supervisor.observed();
       return { ...one, restored: this.#restoredOf(one.memberName) };
     });
-    this.#streams.setTargets(
-      instances.flatMap((instance) => {
-        const endpoint = this.#planOf(instance.memberName)?.clientUrl;
-        // A dead instance keeps its stream: the break and the refused reconnect are the evidence.
-        if (endpoint === undefined || instance.container.state === 'waiting') return [];
-        return [{ memberName: instance.memberName, instanceUid: instance.uid, endpoint }];
-      }),
-    );
+    const targets = instances.flatMap(({ memberName, uid: instanceUid, container }) => {
+      const plan = this.#planOf(memberName);
+      // A dead instance keeps its stream: the break and the refused reconnect are the evidence.
+      if (plan === undefined || container.state === 'waiting') return [];
+      const urls = { endpoint: plan.clientUrl, probesUrl: probesOf(plan) };
+      return [{ memberName, instanceUid, ...urls, isRunning: true }];
+    });
     return {
+      ...{ instances, targets, takenNames: [], keptVolumes: [], foreignObjects: [] },
       objects: this.#state.objects,
       workloads: this.#state.workloads.map(observedWorkload),
       volumes: this.#volumes.observed(),
-      instances,
-      takenNames: [],
-      keptVolumes: [],
       replacedVolumes: this.#volumes.replaced,
-      strangers: [],
-      views: this.#views,
-      streams: this.#streams.observed(),
-      failovers: this.#failovers.all,
       trial: this.#trial.observed,
-      ...this.#security.observed,
     };
   }
 
-  async execute(action: Action): Promise<void> {
+  async execute(cluster: EtcdCluster, action: PlatformAction): Promise<void> {
     if (this.#stopping) throw new Error('stopping');
     switch (action.kind) {
       case 'apply-object':
-        this.#rememberObject(action.object.kind ?? '', action.object.metadata?.name ?? '', action);
-        return;
+        return this.#rememberObject(
+          action.object.kind ?? '',
+          action.object.metadata?.name ?? '',
+          action,
+        );
       case 'ensure-volume':
-        this.#ensureVolume(action.volume);
-        return;
+        return this.#ensureVolume(action.volume);
       case 'own-volume':
       case 'grow-volume':
       case 'adopt-volume':
       case 'run-member':
-        return; // A directory has no size and no owner, and nothing else changes it.
+      case 'start-instance':
+        return; // A directory has no size and no owner, and nothing else changes a process.
       case 'write-secret':
-        this.#security.writeCertificates(action.secret);
-        return;
+        return this.#secrets.write(secretOf(cluster, action.secret));
       case 'settle-member':
-        this.#settle([action.memberName]);
-        return;
+        return this.#settle([action.memberName]);
       case 'retain-volume':
       case 'set-volume-aside':
       case 'take-volume-back':
       case 'delete-volume':
-        this.#volumes.change(action);
-        return;
+        return this.#volumes.change(action);
       case 'ensure-member':
-        await this.#ensureMember(action.member);
-        return;
+        return await this.#ensureMember(action.member);
       case 'delete-member':
-        await this.#deleteMember(action.memberName);
-        return;
+        return await this.#deleteMember(action.memberName);
       case 'record-volume':
-        this.#recordVolume(action.memberName, action.volumeId);
-        return;
-      case 'start-instance':
-        return;
-      case 'add-learner':
-        await this.#requireAddress(action.memberName, action.peerUrl);
-        await executeMemberAction(action, (name) => this.#clientOf(name));
-        return;
-      case 'promote-member':
-      case 'remove-member':
-      case 'update-member':
-      case 'move-leader':
-      case 'compact':
-      case 'disarm-alarm':
-      case 'disarm-corrupt':
-      case 'defragment':
-        await executeMemberAction(action, (name) => this.#clientOf(name));
-        return;
-      case 'forget-leader':
-        await this.#forgetLeader(action);
-        return;
+        return this.#recordVolume(action.memberName, action.volumeId);
       case 'try-restore':
       case 'end-trial':
-        await this.#trial.execute(action);
-        return;
-      case 'change-access':
-        await this.#security.changeAccess(action.change);
-        return;
-      case 'emit-event':
-        this.#options.onEvent(`${action.reason}: ${action.message}`);
-        return;
+        return await this.#trial.execute(action);
     }
   }
 
   /** Stops the followers first and the leader last. */
   async stop(leaderName: string | undefined): Promise<void> {
     this.#stopping = true;
-    this.#streams.close();
     const names = [...this.#supervisors.keys()];
     const followers = names.filter((name) => name !== leaderName);
     const stops = followers.map((name) => this.#supervisors.get(name)?.stop());
     await Promise.all([...stops, this.#trial.end()]);
     if (leaderName !== undefined) await this.#supervisors.get(leaderName)?.stop();
-    for (const client of this.#clients.values()) client.close();
   }
 
   /** Kills all members without a graceful shutdown. */
@@ -324,12 +307,9 @@ export class LocalCluster {
     for (const supervisor of this.#supervisors.values()) supervisor.kill();
   }
 
-  /** Checks the ports first, so that a member that cannot start is never added to etcd. */
-  async #requireAddress(name: string, peerUrl: string): Promise<void> {
-    if (this.#supervisors.has(name)) return;
-    const { basePort } = this.#options;
-    const ordinal = (Number(new URL(peerUrl).port) - basePort - 1) / 10;
-    const place = this.#placeOf({ name, ...loopbackUrls(basePort, ordinal) });
+  async admit(name: string): Promise<void> {
+    const ordinal = maybeOrdinal(this.#cluster, name) ?? 0;
+    const place = this.#placeOf({ name, ...loopbackUrls(this.#options.basePort, ordinal) });
     const conflict = await addressConflict([place]);
     if (conflict !== undefined) throw new Error(conflict);
   }
@@ -342,14 +322,6 @@ export class LocalCluster {
 
   #recordFile(memberName: string): string {
     return join(this.#options.dir, `${memberName}.pid`);
-  }
-
-  async #forgetLeader(action: Extract<Action, { kind: 'forget-leader' }>): Promise<void> {
-    this.#failovers.add(action, this.#options.clock.wallMs());
-    const clientOf = (name: string) => this.#clientOf(name);
-    const { campaigned, answers } = await executeForgetLeader(action, clientOf, this.#options.log);
-    if (campaigned) return;
-    throw new Error(`${action.leaderName} was not forgotten: ${answers.join(', ')}`);
   }
 
   #rememberObject(kind: string, name: string, action: { readonly hash: string }): void {
@@ -388,8 +360,6 @@ export class LocalCluster {
     const supervisor = this.#supervisors.get(memberName);
     await supervisor?.stop();
     this.#supervisors.delete(memberName);
-    this.#clients.get(memberName)?.close();
-    this.#clients.delete(memberName);
     this.#save({
       workloads: this.#state.workloads.filter(({ plan }) => plan.name !== memberName),
     });
@@ -410,8 +380,8 @@ export class LocalCluster {
     const workloads = this.#state.workloads.map((workload) => {
       const { plan } = workload;
       if (!memberNames.includes(plan.name)) return workload;
-      const birth = { ...plan.birth, initialClusterState: 'existing' as const };
-      return { ...workload, plan: { ...plan, birth, restore: undefined } };
+      const bootstrap = { ...plan.bootstrap, initialClusterState: 'existing' as const };
+      return { ...workload, plan: { ...plan, bootstrap, restore: undefined } };
     });
     this.#save({ workloads });
     for (const { plan } of workloads) {
@@ -427,8 +397,13 @@ export class LocalCluster {
     const [command = '', ...leading] = this.#options.program;
     const dataDir = this.dataDirOf(plan.name);
     const resultFile = this.#volumes.resultFileOf(plan.name);
-    const first =
-      plan.restore && restoreArguments(plan, dataDir, resultFile, this.#security.rootPasswordFile);
+    const cluster = this.#options.cluster();
+    const root = rootSecret(cluster);
+    const password = join(this.#secrets.folderOf(root.name), root.key);
+    const hasPassword = cluster.spec.auth?.enabled === true && existsSync(password);
+    const first = restoreArguments(plan, dataDir, resultFile, hasPassword ? password : undefined);
+    const secrets = { peer: peerSecretName(cluster), client: serverSecretName(cluster) };
+    const tls = tlsFlags(cluster, plan.tls, (surface) => this.#secrets.folderOf(secrets[surface]));
     const flags = serverFlags(plan, {
       dataDir,
       listenPeerUrl: listenUrls(plan.peerUrl, plan.tls?.peer),
@@ -440,40 +415,11 @@ export class LocalCluster {
       templateHash: plan.templateHash,
       recovery: plan.recovery,
       command,
-      args: [...leading, 'server', ...flags, ...this.#security.flagsOf(plan.tls)],
+      args: [...leading, 'server', ...flags, ...tls],
       first: first && [...leading, ...first],
       logFile: join(this.#options.dir, `${plan.name}.log`),
       recordFile: this.#recordFile(plan.name),
     };
-  }
-
-  async #checkReady(plan: MemberPlan): Promise<void> {
-    const supervisor = this.#supervisors.get(plan.name);
-    if (supervisor === undefined) return;
-    const view = this.#views.find(({ memberName }) => memberName === plan.name);
-    // A `stranger` is another server answering at this member's address.
-    supervisor.setReady(view?.kind !== 'stranger' && (await isMemberReady(plan)));
-  }
-
-  #clientOf(memberName: string): MemberClient | undefined {
-    const plan = this.#planOf(memberName);
-    if (plan === undefined) return undefined;
-    const known = this.#clients.get(memberName);
-    if (known !== undefined && known.endpoint === plan.clientUrl) return known;
-    known?.close();
-    const client = this.#newClient(memberName, plan.clientUrl);
-    this.#clients.set(memberName, client);
-    return client;
-  }
-
-  #newClient(memberName: string, endpoint: string): MemberClient {
-    const expected = () => {
-      const peerUrl = this.#planOf(memberName)?.peerUrl;
-      if (peerUrl === undefined) return undefined;
-      return { peerUrl, clusterId: expectedClusterId(this.#cluster, this.#restoredOf(memberName)) };
-    };
-    const credentials = () => this.#security.credentialsFor(memberName);
-    return new MemberClient(endpoint, expected, credentials, this.#security.tokens);
   }
 
   get #hasFormed(): boolean {
@@ -494,7 +440,7 @@ export class LocalCluster {
 
   #save(change: Partial<LocalState>): void {
     this.#state = { ...this.#state, ...change };
-    replaceFile(this.#stateFile, `${JSON.stringify(this.#state, undefined, 2)}\n`);
+    writeState(this.#stateFile, this.#state);
   }
 }
 
@@ -518,9 +464,22 @@ async function isMemberReady(plan: MemberPlan): Promise<boolean> {
 
 /** A local workload never drifts: only this program changes it, and it does so at once. */
 function observedWorkload({ uid, plan }: LocalWorkload): ObservedWorkload {
-  const { name: memberName, ordinal, birth, templateHash, image, volumeId, tls, recovery } = plan;
+  const {
+    name: memberName,
+    ordinal,
+    bootstrap,
+    templateHash,
+    image,
+    volumeId,
+    tls,
+    recovery,
+  } = plan;
   return {
-    ...{ memberName, uid, ordinal, birth, templateHash, image, volumeId, tls, recovery },
+    ...{ memberName, uid, ordinal, bootstrap, templateHash, image, volumeId, tls, recovery },
+    name: memberName,
+    // 0.2.0 and earlier recorded no pod template.
+    template: plan.podTemplate && templateIn(plan),
+    address: { peerUrl: plan.peerUrl, clientUrl: plan.clientUrl },
     restoreHash: plan.restore && restoreHash(plan.restore),
     isAltered: false,
     replicas: 1,

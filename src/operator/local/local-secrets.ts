@@ -11,7 +11,6 @@ import {
 } from 'node:fs';
 import { basename, join } from 'node:path';
 import type { KubernetesObject, V1Secret } from '@kubernetes/client-node';
-import { inShell } from '../../base/in-shell.ts';
 import { KubernetesError, type ObjectList } from '../kubernetes-client/kubernetes-client.ts';
 import type { ObjectName, Resource } from '../kubernetes-client/resources.ts';
 import { labelKeys } from '../resources/labels.ts';
@@ -57,23 +56,12 @@ export class LocalSecrets {
     return Promise.resolve(secret as T);
   }
 
-  /** Rewrites a message's kubectl advice in terms of local files. */
-  asFiles(message: string): string {
-    return message.replace(
-      /kubectl create secret generic -n \S+ (\S+) --from-literal=(\S+)=PASSWORD/,
-      (_, name: string, key: string) => {
-        const folder = inShell(this.folderOf(name));
-        return `mkdir -p ${folder} && printf %s PASSWORD >${folder}/${inShell(key)}`;
-      },
-    );
-  }
-
   list<T>(): Promise<ObjectList<T>> {
     return Promise.resolve({ items: [], resourceVersion: '' });
   }
 
   /** Does nothing if the Secret exists. */
-  create(_: Resource, secret: KubernetesObject): Promise<KubernetesObject> {
+  create<T extends KubernetesObject>(_: Resource, secret: T): Promise<T> {
     const name = secret.metadata?.name ?? '';
     if (existsSync(this.folderOf(name))) {
       return Promise.reject(new KubernetesError(409, 'AlreadyExists', `${name} already exists`));

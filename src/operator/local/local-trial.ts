@@ -2,17 +2,16 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
-import { restoreTimeoutSeconds } from '../api/restore-spec.ts';
-import type { TrialAction } from '../model/action.ts';
-import { wholeError } from '../model/member-health.ts';
-import type { ObservedTrial } from '../model/observed.ts';
-import { restoreHash } from '../resources/founder-restore.ts';
-import { trialAdvice } from './advice.ts';
+import type { TrialAction } from '../core/action.ts';
+import { wholeError } from '../core/member-health.ts';
+import { restoreHash } from '../features/restore/founder-restore.ts';
+import type { ObservedTrial } from '../features/restore/observed.ts';
+import { restoreTimeoutSeconds } from '../features/restore/spec.ts';
 import { backupArguments } from './local-backup.ts';
 import { endRecordedProcess, removeProcessRecord, writeProcessRecord } from './process-record.ts';
 
 /** How much of a failed process's output is reported. */
-const WORDS_MAX = 2_048;
+const OUTPUT_MAX = 2_048;
 /** A longer timer would fire at once. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
@@ -59,7 +58,7 @@ export class LocalTrial {
     if (child.pid !== undefined) writeProcessRecord(this.#recordFile, child.pid);
     let words = '';
     child.stderr.setEncoding('utf8').on('data', (text: string) => {
-      words = (words + text).slice(-WORDS_MAX);
+      words = (words + text).slice(-OUTPUT_MAX);
     });
     const about = { uid: `${child.pid}`, hash: restoreHash(action.source), isBeingDeleted: false };
     this.#observed = { ...about, state: 'running', message: '' };
@@ -68,7 +67,7 @@ export class LocalTrial {
       this.#child = undefined;
       removeProcessRecord(this.#recordFile);
       this.#removeFolder();
-      const message = trialAdvice(why);
+      const message = `${why}; edit spec.restore, or restart etcd-ts up to retry it unchanged`;
       this.#observed = isGood
         ? { ...about, state: 'passed', message: '' }
         : { ...about, state: 'failed', message };
@@ -77,7 +76,10 @@ export class LocalTrial {
     child.once('error', ({ message }) => ended(false, message));
     child.once('close', (code, signal) => {
       const late = child.killed ? `not done within spec.restore.timeout (${seconds} s)` : '';
-      ended(code === 0, late || wholeError(words) || `it ended with ${signal ?? code}`);
+      ended(
+        code === 0,
+        late || wholeError(words).replace(/^Error: /, '') || `it ended with ${signal ?? code}`,
+      );
     });
   }
 

@@ -10,8 +10,9 @@ import {
   rmSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
-import type { Action } from '../model/action.ts';
-import type { ObservedVolume, ReplacedVolume } from '../model/observed.ts';
+import type { Action } from '../core/action.ts';
+import type { ReplacedVolume } from '../features/restore/observed.ts';
+import type { ObservedVolume } from '../features/storage/observed.ts';
 import { replaceFile, syncFolder } from './state-file.ts';
 
 /** Marks a directory as a volume, so it is written last and deleted first. */

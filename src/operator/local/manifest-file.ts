@@ -1,7 +1,15 @@
 import { closeSync, openSync, readSync } from 'node:fs';
 import { type Document, isScalar, LineCounter, parseAllDocuments, visit } from 'yaml';
 import { decodeText } from '../../base/decode-text.ts';
-import { clusterKind } from '../api/etcd-cluster.ts';
+import { messageOf } from '../../base/error-text.ts';
+import { printable } from '../../base/printable.ts';
+import { clusterKind, type EtcdCluster } from '../api/etcd-cluster.ts';
+import { parseEtcdCluster } from '../api/parse.ts';
+import type { EtcdRole } from '../features/users/etcd-role.ts';
+import type { EtcdUser } from '../features/users/etcd-user.ts';
+import { parseDeclared } from '../features/users/parse-declared.ts';
+import { fieldOf, unavailableFields } from './unavailable-fields.ts';
+import type { UpOptions } from './up-arguments.ts';
 
 /** Matches Kubernetes' object size limit, and bounds the read of an endless file. */
 const MANIFEST_BYTES_MAX = 1 << 20;
@@ -103,11 +111,6 @@ function itemsOf(object: unknown): readonly unknown[] {
   return isList && Array.isArray(items) ? items.flatMap(itemsOf) : [object];
 }
 
-export function fieldOf(object: unknown, field: string): unknown {
-  if (typeof object !== 'object' || object === null) return undefined;
-  return (object as Readonly<Record<string, unknown>>)[field];
-}
-
 /** Reads the file up to the manifest size limit. */
 function beginningOf(file: string): Uint8Array {
   const bytes = Buffer.alloc(MANIFEST_BYTES_MAX + 1);
@@ -135,4 +138,78 @@ function readSome(descriptor: number, bytes: Buffer, at: number): number {
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10);
     }
   }
+}
+
+export type Manifest = {
+  readonly text: string;
+  readonly cluster: EtcdCluster;
+  readonly declared: readonly Declared[];
+  /** Notes on parts of the file that have no effect locally. */
+  readonly remarks: readonly string[];
+};
+
+/** The cluster, or what is wrong with the file. */
+export function readManifest({ file, name }: UpOptions, uid: string): Manifest | string {
+  const shown = file === '-' ? 'standard input' : file;
+  let text: string;
+  let found: ClusterManifest;
+  try {
+    text = readManifestText(file);
+    found = clusterManifest(text, name);
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    // System and parser errors have a code; the others concern the file's content.
+    if (code === undefined) return `${shown}: ${messageOf(error)}`;
+    return `cannot read ${shown}: ${fileProblems.get(code) ?? messageOf(error)}`;
+  }
+  const parsed = parseEtcdCluster(found.cluster);
+  if (parsed.kind === 'refused') {
+    const problems = parsed.problems.map(printable);
+    const [only = ''] = problems;
+    return problems.length === 1 ? `${shown}: ${only}` : [`${shown}:`, ...problems].join('\n  ');
+  }
+  const { cluster } = parsed;
+  const unavailable = unavailableFields(cluster, found.cluster);
+  if (unavailable.length > 0) return [`${shown}:`, ...unavailable].join('\n  ');
+  const beside = sortObjects(found.others, cluster.metadata.name);
+  if (beside.problems.length > 0) {
+    return [`${shown}:`, ...beside.problems.map(printable)].join('\n  ');
+  }
+  const others = beside.others.map(titleOf).join(', ');
+  const remarks = [
+    ...(others === '' ? [] : [`${shown}: left alone: ${printable(others)}`]),
+    ...cluster.warnings.map((warning) => `${shown}: ${printable(warning)}`),
+  ];
+  return { text, remarks, cluster: withIdentity(cluster, uid), declared: beside.declared };
+}
+
+/** The namespace is fixed: it has no meaning locally, but certificates contain it. */
+export function withIdentity(cluster: EtcdCluster, uid: string): EtcdCluster {
+  return { ...cluster, metadata: { ...cluster.metadata, uid, namespace: 'default' } };
+}
+
+const fileProblems: ReadonlyMap<string, string> = new Map([
+  ['ENOENT', 'there is no such file'],
+  ['EISDIR', 'it is a folder, and one file is wanted'],
+  ['EACCES', 'this user may not read it'],
+]);
+
+type Declared = EtcdRole | EtcdUser;
+
+type Beside = {
+  /** EtcdUsers and EtcdRoles of this cluster. */
+  readonly declared: readonly Declared[];
+  readonly others: readonly unknown[];
+  readonly problems: readonly string[];
+};
+
+function sortObjects(objects: readonly unknown[], clusterName: string): Beside {
+  const [declared, others, problems]: [Declared[], unknown[], string[]] = [[], [], []];
+  for (const object of objects) {
+    const parsed = parseDeclared(object);
+    if (parsed?.kind === 'refused') problems.push(...parsed.problems);
+    else if (parsed?.declared.clusterRef === clusterName) declared.push(parsed.declared);
+    else others.push(object);
+  }
+  return { declared, others, problems };
 }

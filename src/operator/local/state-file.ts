@@ -9,8 +9,8 @@ import {
 } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
-import type { MemberPlan } from '../api/member-plan.ts';
-import type { ObservedObject } from '../model/observed.ts';
+import type { MemberBootstrap, MemberPlan } from '../core/member-plan.ts';
+import type { ObservedObject } from '../core/observed.ts';
 
 /** A member that should have a process: what a StatefulSet object remembers in Kubernetes. */
 export type LocalWorkload = {
@@ -30,6 +30,20 @@ export type LocalState = {
   readonly status: EtcdClusterStatus | undefined;
 };
 
+/** The file calls a plan's `bootstrap` `birth`, as every release has. */
+export function writeState(file: string, state: LocalState): void {
+  const workloads = state.workloads.map(({ uid, plan: { bootstrap: birth, ...plan } }) => ({
+    uid,
+    plan: { ...plan, birth },
+  }));
+  replaceFile(file, `${JSON.stringify({ ...state, workloads }, undefined, 2)}\n`);
+}
+
+function fromFile({ uid, plan: stored }: LocalWorkload): LocalWorkload {
+  const { birth: bootstrap, ...plan } = stored as MemberPlan & { readonly birth: MemberBootstrap };
+  return { uid, plan: { ...plan, bootstrap } };
+}
+
 /** Returns undefined if the file is missing. Throws if it is invalid: guessing could lose data. */
 export function readState(file: string): LocalState | undefined {
   let text: string;
@@ -41,7 +55,7 @@ export function readState(file: string): LocalState | undefined {
   }
   try {
     const state = JSON.parse(text) as LocalState;
-    if (isWhole(state)) return state;
+    if (isWhole(state)) return { ...state, workloads: state.workloads.map(fromFile) };
   } catch {
     // The error below covers both invalid JSON and missing fields.
   }

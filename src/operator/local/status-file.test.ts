@@ -3,8 +3,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import type { DescribedCluster, RunFacts, RunState } from './status-file.ts';
-import { StatusFile } from './status-file.ts';
+import { type DescribedCluster, type RunFacts, type RunState, StatusFile } from './status-file.ts';
 
 const facts: RunFacts = {
   cluster: 'c',

@@ -65,7 +65,7 @@ test('a process that was killed is restarted as another instance', async (t) => 
   assert.deepEqual(ended.container, { state: 'terminated', reason: 'SIGKILL', exitCode: 128 });
   assert.equal(ended.uid, before.uid, 'evidence counts against this very instance');
   assert.match(events[0] ?? '', /m-0 \(pid \d+\) ended: SIGKILL; its log is /);
-  assert.equal(ended.lastWords, '', 'what it wrote before is not the cause');
+  assert.equal(ended.lastOutput, '', 'what it wrote before is not the cause');
   clock.advance(500);
   await turns(2);
   const after = supervisor.observed();
@@ -78,13 +78,13 @@ test('an exit reports the output of that process only', async (t) => {
   const { clock, supervise, plan, events } = setUp(t, 'echo first; exit 3');
   const supervisor = supervise();
   await until('it has ended', () => supervisor.pid === undefined);
-  assert.equal(supervisor.observed().lastWords, 'first\n');
+  assert.equal(supervisor.observed().lastOutput, 'first\n');
   assert.match(events[0] ?? '', /ended: exit code 3: first; its log is /);
   supervisor.replan(plan('echo second; exit 3'));
   clock.advance(500);
   await turns(2);
   await until('it has ended again', () => supervisor.pid === undefined);
-  assert.equal(supervisor.observed().lastWords, 'second\n');
+  assert.equal(supervisor.observed().lastOutput, 'second\n');
 });
 
 test('a lost data directory is reported without the advice for manual repair', async (t) => {

@@ -2,9 +2,9 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
-import { whyEnded } from '../model/member-health.ts';
-import type { ObservedInstance } from '../model/observed.ts';
-import { lastWords, sizeOf } from './last-words.ts';
+import { whyEnded } from '../core/member-health.ts';
+import type { ObservedInstance } from '../core/observed.ts';
+import { lastOutput, sizeOf } from './last-words.ts';
 import {
   endRecordedProcess,
   maybeRunningProcess,
@@ -64,7 +64,7 @@ export class Supervisor {
   #restarts = 0;
   #failures = 0;
   #ended: { reason: string; exitCode: number } | undefined;
-  #lastWords = '';
+  #lastOutput = '';
   /** Where the running process's part of the log begins. */
   #logStart = 0;
   /** Whether the current or last process is the init step. */
@@ -150,7 +150,7 @@ export class Supervisor {
             : { state: 'waiting', reason: 'Starting' },
       message: '',
       restartCount: this.#restarts,
-      lastWords: this.#lastWords,
+      lastOutput: this.#lastOutput,
       lastEnd: this.#ended?.reason ?? '',
       ...(this.#isFirst && { restoringSinceMs: this.#firstSinceMs }),
       isFounder: false,
@@ -210,7 +210,7 @@ export class Supervisor {
     this.#child = undefined;
     this.#isReady = false;
     this.#ended = ended;
-    this.#lastWords = hasSaidWhy ? lastWords(this.#plan.logFile, this.#logStart) : '';
+    this.#lastOutput = hasSaidWhy ? lastOutput(this.#plan.logFile, this.#logStart) : '';
     // Notify first, because a failover may be waiting for this.
     this.#options.onChange();
     removeProcessRecord(this.#plan.recordFile);

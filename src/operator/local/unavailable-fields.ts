@@ -1,8 +1,7 @@
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
-import type { RestoreSource } from '../api/restore-spec.ts';
-import { securedSurfaces } from '../certificates/secret-names.ts';
-import { rootSecret } from '../users/wanted-access.ts';
-import { fieldOf } from './manifest-file.ts';
+import type { RestoreSource } from '../features/restore/spec.ts';
+import { securedSurfaces } from '../features/tls/secret-names.ts';
+import { rootSecret } from '../features/users/wanted-access.ts';
 
 /**
  * Lists the fields that work only on Kubernetes, each with its alternative, so that a cluster never
@@ -90,4 +89,9 @@ function unavailablePlace(at: string, source: RestoreSource): readonly string[] 
     `${at}.destination.secretRef: there are no Secrets here; take it out, and set ` +
       'AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY where etcd-ts up starts',
   ];
+}
+
+export function fieldOf(object: unknown, field: string): unknown {
+  if (typeof object !== 'object' || object === null) return undefined;
+  return (object as Readonly<Record<string, unknown>>)[field];
 }

@@ -80,7 +80,7 @@ function refused(message: string): Parsed {
 
 /** The shell command that repeats this run from the folder `from`. */
 export function upCommand(options: UpOptions, from: string): string {
-  return typed(upWords(options, from), from);
+  return typed(upArguments(options, from), from);
 }
 
 /** The shell command that stops the run in `dir`. */
@@ -93,7 +93,7 @@ function typed(words: readonly string[], from: string): string {
 }
 
 /** Converts the options back into `etcd-ts` arguments. */
-export function upWords(options: UpOptions, from: string): readonly string[] {
+export function upArguments(options: UpOptions, from: string): readonly string[] {
   const { file, name, dir, basePort, failover, isDetached } = options;
   return [
     ...['up', ...(isDetached ? ['-d'] : []), '-f', file],

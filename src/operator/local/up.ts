@@ -4,49 +4,30 @@ import { destination } from 'pino';
 import { systemClock } from '../../base/clock.ts';
 import { messageOf } from '../../base/error-text.ts';
 import { jsonLog } from '../../base/log.ts';
-import { printable, printableLines } from '../../base/printable.ts';
+import { printableLines } from '../../base/printable.ts';
 import { identityOf } from '../../base/process-identity.ts';
 import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
-import type { EtcdRole } from '../api/etcd-role.ts';
-import type { EtcdUser } from '../api/etcd-user.ts';
-import { parseEtcdCluster } from '../api/parse.ts';
-import { parseDeclared } from '../api/parse-declared.ts';
-import type { Action } from '../model/action.ts';
-import { withGuardedMembers } from '../model/guarded-members.ts';
-import { lostQuorumOf } from '../model/lost-quorum.ts';
-import type { ReconcileSettings, StepInput } from '../model/outcome.ts';
-import { pictureOf } from '../model/picture.ts';
-import { reconcile, reconcileFailover } from '../reconcile/reconcile.ts';
-import { inManifestWords, quorumAdvice, securityNews, statusNews } from './advice.ts';
+import type { ReconcileResult } from '../core/reconcile.ts';
+import type { ClusterState } from '../core/state.ts';
+import { lostQuorumOf } from '../features/recovery/lost-quorum.ts';
+import { inPass, withPassFields } from '../runner/pass-log.ts';
+import { ActionError, CHECK_MS, Runner } from '../runner/runner.ts';
+import { localAdvice, quorumAdvice, securityNews, statusNews } from './advice.ts';
 import { runInBackground } from './background.ts';
 import { clientCommand } from './client-access.ts';
 import { acquireDirectory } from './directory-lock.ts';
 import { createDisplay, type Display } from './display.ts';
 import { environmentProblem } from './environment-check.ts';
 import { FirstAnswerJudge } from './first-answer.ts';
-import { FirstQuorum } from './first-quorum.ts';
 import { LocalCluster } from './local-cluster.ts';
 import { loopbackAddresses } from './loopback-addresses.ts';
-import {
-  type ClusterManifest,
-  clusterManifest,
-  readManifestText,
-  titleOf,
-} from './manifest-file.ts';
+import { type Manifest, readManifest, withIdentity } from './manifest-file.ts';
 import { StateDamagedError } from './state-file.ts';
 import { type RunState, StatusFile } from './status-file.ts';
-import { unavailableFields } from './unavailable-fields.ts';
 import { parseUpArguments, type UpOptions, upCommand, upUsage } from './up-arguments.ts';
 
 /** The interval between idle passes. */
 const PASS_STEP_MS = 500;
-/** Hidden events: those about Kubernetes objects, and those that are printed in another form. */
-const hiddenEvents: ReadonlySet<string> = new Set([
-  ...['ServiceApplied', 'DisruptionBudgetApplied', 'PassedOver'],
-  ...['Refused', 'EvenSize', 'RestoreNotStarted'],
-]);
-/** The polling interval for a hung leader, which causes no event. */
-const SILENCE_STEP_MS = 100;
 const SETTLE_MS = 100;
 
 export async function runUp(argv: readonly string[]): Promise<number> {
@@ -90,94 +71,21 @@ function refuse(message: string): number {
   return 1;
 }
 
-const fileProblems: ReadonlyMap<string, string> = new Map([
-  ['ENOENT', 'there is no such file'],
-  ['EISDIR', 'it is a folder, and one file is wanted'],
-  ['EACCES', 'this user may not read it'],
-]);
-
-type Declared = EtcdRole | EtcdUser;
-
-type Manifest = {
-  readonly text: string;
-  readonly cluster: EtcdCluster;
-  readonly declared: readonly Declared[];
-  /** Notes on parts of the file that have no effect locally. */
-  readonly remarks: readonly string[];
-};
-
-/** The cluster, or what is wrong with the file. */
-function readManifest({ file, name }: UpOptions, uid: string): Manifest | string {
-  const shown = file === '-' ? 'standard input' : file;
-  let text: string;
-  let found: ClusterManifest;
-  try {
-    text = readManifestText(file);
-    found = clusterManifest(text, name);
-  } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
-    // System and parser errors have a code; the others concern the file's content.
-    if (code === undefined) return `${shown}: ${messageOf(error)}`;
-    return `cannot read ${shown}: ${fileProblems.get(code) ?? messageOf(error)}`;
-  }
-  const parsed = parseEtcdCluster(found.cluster);
-  if (parsed.kind === 'refused') {
-    const problems = parsed.problems.map(printable);
-    const [only = ''] = problems;
-    return problems.length === 1 ? `${shown}: ${only}` : [`${shown}:`, ...problems].join('\n  ');
-  }
-  const { cluster } = parsed;
-  const unavailable = unavailableFields(cluster, found.cluster);
-  if (unavailable.length > 0) return [`${shown}:`, ...unavailable].join('\n  ');
-  const beside = sortObjects(found.others, cluster.metadata.name);
-  if (beside.problems.length > 0) {
-    return [`${shown}:`, ...beside.problems.map(printable)].join('\n  ');
-  }
-  const others = beside.others.map(titleOf).join(', ');
-  const remarks = [
-    ...(others === '' ? [] : [`${shown}: left alone: ${printable(others)}`]),
-    ...cluster.warnings.map((warning) => `${shown}: ${printable(warning)}`),
-  ];
-  return { text, remarks, cluster: withIdentity(cluster, uid), declared: beside.declared };
-}
-
-type Beside = {
-  /** EtcdUsers and EtcdRoles of this cluster. */
-  readonly declared: readonly Declared[];
-  readonly others: readonly unknown[];
-  readonly problems: readonly string[];
-};
-
-function sortObjects(objects: readonly unknown[], clusterName: string): Beside {
-  const [declared, others, problems]: [Declared[], unknown[], string[]] = [[], [], []];
-  for (const object of objects) {
-    const parsed = parseDeclared(object);
-    if (parsed?.kind === 'refused') problems.push(...parsed.problems);
-    else if (parsed?.declared.clusterRef === clusterName) declared.push(parsed.declared);
-    else others.push(object);
-  }
-  return { declared, others, problems };
-}
-
 class Up {
   readonly #options: UpOptions;
   readonly #local: LocalCluster;
   readonly #display: Display;
-  readonly #settings: ReconcileSettings;
+  readonly #runner: Runner;
   readonly #statusFile: StatusFile;
-  readonly #firstQuorum = new FirstQuorum(systemClock.wallMs());
   readonly #command: string;
   readonly #remarks: readonly string[];
   /** Set until the parent of a background run has received the startup result. */
   #judge: FirstAnswerJudge | undefined;
   #cluster: EtcdCluster;
-  #declared: readonly Declared[];
+  #declared: Manifest['declared'];
   #manifestMtimeMs = 0;
   #state: RunState = 'starting';
   #signals = 0;
-  #failingOver = false;
-  /** Whether a dead-leader check is scheduled for after pending input is read. */
-  #isLookedAt = false;
   /** Something changed since the last pass began. */
   #isDue = false;
   /** Whether a change just happened; the next pass waits for related changes. */
@@ -215,16 +123,30 @@ class Up {
       cluster: () => this.#cluster,
       program: [process.execPath, process.argv[1] ?? ''],
       clock: systemClock,
-      log: jsonLog('info', openLogFile(join(options.dir, 'up.log'))),
-      onChange: () => this.#changed(),
-      onEvent: (message) => this.#display.event(inManifestWords(message, options.file)),
+      onChange: () => {
+        this.#runner.changed();
+        this.#changed();
+      },
+      onEvent: (message) => this.#display.event(message),
+      onFailure: (message) => this.#refusal(message),
     });
-    this.#settings = {
-      defaultImage: 'etcd-ts:local',
-      fastFailover: options.failover,
-      addresses: loopbackAddresses(options.basePort),
-    };
     this.#cluster = withIdentity(cluster, this.#local.uid);
+    this.#runner = new Runner(
+      { ...this.#cluster, status: this.#local.status },
+      {
+        platform: this.#local,
+        settings: {
+          defaultImage: 'etcd-ts:local',
+          fastFailover: options.failover,
+          addresses: loopbackAddresses(options.basePort),
+          advice: localAdvice(options.file, options.dir),
+        },
+        clock: systemClock,
+        log: withPassFields(jsonLog('info', openLogFile(join(options.dir, 'up.log')))),
+        onChange: () => this.#changed(),
+        onResult: (result) => this.#show(result),
+      },
+    );
   }
 
   /** Returns why the run cannot start: another cluster owns the directory, or a port is taken. */
@@ -249,10 +171,11 @@ class Up {
     this.#display.event(`running ${shown} with its data in ${dir}`);
     for (const remark of this.#remarks) this.#display.event(remark);
     this.#local.start();
-    const stopLooking = systemClock.every(SILENCE_STEP_MS, () => this.#lookForDeadLeader());
+    const stopLooking = systemClock.every(CHECK_MS, () => this.#runner.check());
     // A pass that is interrupted by the stop fails or finishes on its own.
     await Promise.race([this.#passes(), stopAsked]);
     stopLooking();
+    this.#runner.close();
     const leader = this.#local.status?.members.find((member) => member.isLeader);
     this.#writeStatus('stopping');
     await this.#local.stop(leader?.name);
@@ -289,9 +212,9 @@ class Up {
     while (this.#signals === 0) {
       this.#isDue = false;
       this.#readChangedManifest();
-      const waitMs = await this.#pass().catch((error: unknown) => {
+      const waitMs = await inPass(() => this.#pass()).catch((error: unknown) => {
         // Changes that cannot be persisted (a full disk) are skipped; the members keep running.
-        this.#refusal(`waiting, because ${messageOf(error)}`);
+        if (!(error instanceof ActionError)) this.#refusal(`waiting, because ${messageOf(error)}`);
         return PASS_STEP_MS;
       });
       const isReady = this.#isDue && !this.#isUnsettled;
@@ -301,38 +224,23 @@ class Up {
 
   /** Returns how long the next pass may wait. */
   async #pass(): Promise<number> {
-    this.#local.security.declare(this.#declared);
-    await this.#local.refreshViews();
-    if (this.#signals > 0) return 0;
-    const result = reconcile(this.#input());
-    const status = this.#shown(result.status);
-    this.#local.keepStatus(status);
-    const refused =
-      result.outcome.then === 'fail'
-        ? [inManifestWords(result.outcome.message, this.#options.file)]
-        : [];
+    this.#local.users.declare(this.#declared);
+    return await this.#runner.pass({ ...this.#cluster, status: this.#local.status });
+  }
+
+  #show({ outcome, state, status: computed }: ReconcileResult): void {
+    const status = this.#local.status ?? computed;
+    const refused = outcome.then === 'fail' ? [outcome.message] : [];
     this.#obstacles = [
       ...refused,
       ...status.warnings.filter((one) => one.startsWith('spec.restore ')),
     ];
     this.#writeStatus('running');
     this.#display.show(status, (name) => this.#local.pidOf(name));
-    this.#answerFirst(status);
+    this.#answerFirst(status, state);
     this.#tellSecurity(status);
     this.#tellNews(new Set([...refused, ...statusNews(status)]));
-    this.#adviseOnQuorum(status);
-    for (const action of result.actions) {
-      if (this.#signals > 0) return 0;
-      if (action.kind === 'emit-event' && hiddenEvents.has(action.reason)) continue;
-      try {
-        await this.#local.execute(action);
-      } catch (error) {
-        // The next pass decides again; every action is safe to repeat.
-        this.#refusal(`${action.kind}: ${messageOf(error)}`);
-        return PASS_STEP_MS;
-      }
-    }
-    return result.requeueAfterMs;
+    if (status.phase === 'QuorumLost') this.#adviseOnQuorum(state);
   }
 
   /** Prints each message when it appears. The manifest's own warnings are printed as it is read. */
@@ -362,9 +270,8 @@ class Up {
   }
 
   /** Prints the recovery advice once per cause. */
-  #adviseOnQuorum({ phase }: EtcdClusterStatus): void {
-    if (phase !== 'QuorumLost') return;
-    const quorum = lostQuorumOf(pictureOf(withGuardedMembers(this.#input())), this.#cluster);
+  #adviseOnQuorum(state: ClusterState): void {
+    const quorum = lostQuorumOf(state, this.#runner.cluster);
     const command = this.#local.commandOf(quorum?.best ?? '');
     if (quorum === undefined || command === undefined) return;
     const advice = quorumAdvice(quorum, this.#options.dir, command);
@@ -374,22 +281,18 @@ class Up {
   }
 
   /** Sends the startup result to the parent of a background run, once. */
-  #answerFirst(status: EtcdClusterStatus): void {
-    const { instances } = this.#local.observe();
+  #answerFirst(status: EtcdClusterStatus, { members }: ClusterState): void {
+    const instances = members.flatMap(({ instance }) => instance ?? []);
     const judged = this.#judge?.judge(status, instances, systemClock.wallMs());
     if (judged === undefined) return;
     const command = this.#clientCommand(status);
     const unsafe = securityNews(status).filter(({ isProblem }) => isProblem);
-    const problems = [...unsafe.map(({ text }) => text), ...this.#local.security.problems];
+    const problems = [...unsafe.map(({ text }) => text), ...this.#local.users.problems];
     const answer = judged.kind === 'serves' ? { ...judged, command, problems } : judged;
     this.#judge = undefined;
     // The parent may already have exited.
     process.send?.(answer, undefined, undefined, () => undefined);
     if (answer.kind === 'fails' && answer.isOver) this.#signalled();
-  }
-
-  #shown(status: EtcdClusterStatus): EtcdClusterStatus {
-    return this.#firstQuorum.shown(status, this.#local.hasFailed, systemClock.wallMs());
   }
 
   /**
@@ -398,7 +301,6 @@ class Up {
    */
   #changed(): void {
     this.#isDue = true;
-    this.#lookForDeadLeader();
     if (this.#isUnsettled) return;
     this.#isUnsettled = true;
     void systemClock.after(SETTLE_MS).then(() => {
@@ -407,47 +309,6 @@ class Up {
       this.#writeStatus(this.#state);
       this.#wake();
     });
-  }
-
-  /** Reads pending messages first, since they may prove that a silent leader is alive. */
-  #lookForDeadLeader(): void {
-    if (this.#isLookedAt) return;
-    this.#isLookedAt = true;
-    this.#local.whenCaughtUp(() => {
-      this.#isLookedAt = false;
-      this.#failOver();
-    });
-  }
-
-  /**
-   * Runs only the failover, after a stream broke or a process exited. It uses the last pass's
-   * views, because refreshing them would delay the failover.
-   */
-  #failOver(): void {
-    if (this.#failingOver || this.#signals > 0 || !this.#options.failover) return;
-    const outcome = reconcileFailover(this.#input());
-    if (outcome.then !== 'act') return;
-    this.#failingOver = true;
-    void this.#carryOut(outcome.actions).finally(() => {
-      this.#failingOver = false;
-    });
-  }
-
-  async #carryOut(actions: readonly Action[]): Promise<void> {
-    try {
-      for (const action of actions) await this.#local.execute(action);
-    } catch (error) {
-      if (this.#signals === 0) this.#refusal(messageOf(error));
-    }
-  }
-
-  #input(): StepInput {
-    return {
-      cluster: { ...this.#cluster, status: this.#local.status },
-      observed: this.#local.observe(),
-      nowMs: systemClock.wallMs(),
-      settings: this.#settings,
-    };
   }
 
   #readChangedManifest(): void {
@@ -512,11 +373,6 @@ class Up {
       systemClock.after(ms, abort.signal).then(done, () => undefined);
     });
   }
-}
-
-/** The namespace is fixed: it has no meaning locally, but certificates contain it. */
-function withIdentity(cluster: EtcdCluster, uid: string): EtcdCluster {
-  return { ...cluster, metadata: { ...cluster.metadata, uid, namespace: 'default' } };
 }
 
 /** Appends JSON lines to a file; written synchronously, so the last line before a crash is there. */

@@ -16,8 +16,8 @@ import { MemberChannel } from './member-channel.ts';
 async function serve(t: TestContext, certifiedFor: readonly string[]) {
   const folder = mkdtempSync(join(tmpdir(), 'channel-'));
   t.after(() => rmSync(folder, { recursive: true }));
-  const authority = new CertificateAuthority(folder);
-  const { cert, key } = authority.issue('server', 'localhost', certifiedFor);
+  const ca = new CertificateAuthority(folder);
+  const { cert, key } = ca.issue('server', 'localhost', certifiedFor);
   const pair = { cert_chain: readFileSync(cert), private_key: readFileSync(key) };
   const server = new Server();
   t.after(() => server.forceShutdown());
@@ -26,9 +26,9 @@ async function serve(t: TestContext, certifiedFor: readonly string[]) {
       error === null ? resolve(bound) : reject(error),
     );
   });
-  const authorities = readFileSync(authority.file, 'utf8');
+  const caBundle = readFileSync(ca.file, 'utf8');
   return async (host: string, serverName?: string): Promise<string> => {
-    const tls = { authorities, ...(serverName !== undefined && { serverName }) };
+    const tls = { caBundle, ...(serverName !== undefined && { serverName }) };
     const channel = new MemberChannel(`https://${host}:${port}`, () => tls);
     const { channel: open, done } = channel.forCall();
     const answer = await open

@@ -79,9 +79,9 @@ function connect({ protocol, hostname, port }: URL, tls: TlsCredentials | undefi
 }
 
 function secured(tls: TlsCredentials | undefined): ClientTls {
-  const [certificate, key, authorities] = [tls?.certificate, tls?.key, tls?.authorities].map(
-    (pem) => (pem === undefined ? undefined : Buffer.from(pem)),
+  const [certificate, key, caBundle] = [tls?.certificate, tls?.key, tls?.caBundle].map((pem) =>
+    pem === undefined ? undefined : Buffer.from(pem),
   );
-  const context = grpcTlsContext({ certificate, key, authorities });
+  const context = grpcTlsContext({ certificate, key, authorities: caBundle });
   return { context, serverName: tls?.serverName };
 }

@@ -7,12 +7,13 @@ import {
   type sendUnaryData,
   type UntypedHandleCall,
 } from '@grpc/grpc-js';
+import { methods } from '../../etcd/proto/generated/descriptors.ts';
 import {
   encodeMemberListResponse,
   encodeStatusResponse,
 } from '../../etcd/proto/generated/etcdserverpb.ts';
 import { encodeObserveResponse } from '../../etcd/proto/generated/etcdtspb.ts';
-import { observeMembers } from '../observe/observe-members.ts';
+import { observeMembers } from '../runner/observe-members.ts';
 import { MemberClient } from './member-client.ts';
 import type { ExpectedMember } from './member-identity.ts';
 
@@ -76,11 +77,11 @@ const changing = [
 
 async function changeAll(client: MemberClient): Promise<readonly string[]> {
   const calls = [
-    client.addLearner('http://new:2380'),
-    client.promote(2n),
-    client.remove(2n),
-    client.moveLeader(2n),
-    client.forgetLeader(1n, 9, true),
+    client.change(methods.Cluster.MemberAdd, { peerURLs: ['http://new:2380'], isLearner: true }),
+    client.change(methods.Cluster.MemberPromote, { ID: 2n }),
+    client.change(methods.Cluster.MemberRemove, { ID: 2n }),
+    client.change(methods.Maintenance.MoveLeader, { targetID: 2n }),
+    client.change(methods.Failover.ForgetLeader, { leaderId: 1n, term: 9, campaign: true }),
   ];
   const settled = await Promise.allSettled(calls);
   return settled.map((one) => (one.status === 'fulfilled' ? 'done' : String(one.reason)));
@@ -91,7 +92,7 @@ const foreign = 'http://theirs:2380';
 
 type Row = readonly [what: string, answers: Etcd, expected: ExpectedMember | undefined, RegExp];
 
-const strangers: readonly Row[] = [
+const foreignObjects: readonly Row[] = [
   [
     'an etcd of another cluster',
     { clusterId: 0xbadn, peerUrl: url },
@@ -118,7 +119,7 @@ const strangers: readonly Row[] = [
   ],
 ];
 
-for (const [what, answers, expected, words] of strangers) {
+for (const [what, answers, expected, words] of foreignObjects) {
   test(`nothing is changed in ${what}`, async (t) => {
     const { changes, connect } = await startEtcd(t, answers);
     for (const outcome of await changeAll(connect(expected))) assert.match(outcome, words);
@@ -139,7 +140,7 @@ test('reports from a foreign etcd are ignored', async (t) => {
   const { connect } = await startEtcd(t, { clusterId: 0xbadn, peerUrl: foreign });
   const client = connect({ peerUrl: url, clusterId: 0xc1n });
   const [view] = await observeMembers([{ memberName: 'm', client }]);
-  assert.equal(view?.kind, 'stranger');
+  assert.equal(view?.kind, 'foreign');
   const heard: unknown[] = [];
   await new Promise((resolve) => client.observe((report) => heard.push(report), resolve));
   assert.deepEqual(heard, []);

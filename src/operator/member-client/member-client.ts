@@ -1,32 +1,25 @@
 import type { Method } from '../../client/channel.ts';
 import { mentions } from '../../etcd/errors.ts';
 import { methods } from '../../etcd/proto/generated/descriptors.ts';
-import {
-  AlarmRequest_AlarmAction,
-  AlarmType,
-  type Member,
-  type StatusResponse,
-} from '../../etcd/proto/generated/etcdserverpb.ts';
-import type { ForgetLeaderResponse, ObserveResponse } from '../../etcd/proto/generated/etcdtspb.ts';
+import type { Member, StatusResponse } from '../../etcd/proto/generated/etcdserverpb.ts';
+import type { ObserveResponse } from '../../etcd/proto/generated/etcdtspb.ts';
 import { MemberChannel } from './member-channel.ts';
 import type { MemberCredentials, UserCredentials } from './member-credentials.ts';
 import {
   type ExpectedMember,
+  ForeignServerError,
+  foreignReason,
   requireProof,
   type ShownIdentity,
-  StrangerError,
-  strangerReason,
 } from './member-identity.ts';
 import { isWrongPassword, type LogIn, UserTokens, wantsLogin } from './user-tokens.ts';
 
-const { Auth, Cluster, Failover, KV, Maintenance } = methods;
+const { Auth, Cluster, Failover, Maintenance } = methods;
 
 /** How long a call to a member may take; a member that does not answer is unreachable. */
 const CALL_TIMEOUT_MS = 2_000;
 /** Membership changes wait for a quorum's disks. */
 const CHANGE_TIMEOUT_MS = 10_000;
-/** The timeout for work on a whole store, which allows for a slow disk. */
-const STORE_TIMEOUT_MS = 600_000;
 /**
  * A login costs the member a slow hash and waits for a quorum's disks. Too short a timeout would
  * cause retries that add load to an already busy machine.
@@ -37,9 +30,15 @@ const LOGIN_TIMEOUT_MS = 5_000;
  */
 const LOGINS_MAX = 8;
 
+/** The calls that change a cluster, and that read its users. */
+export type MemberCalls = Pick<MemberClient, 'read' | 'change' | 'tryLogin'>;
+
+/** Undefined while the member has no address. */
+export type ClientOf = (memberName: string) => MemberCalls | undefined;
+
 /**
- * A client for one member: the etcd methods that the operator needs, and the failover extension. An
- * address can be reassigned, so every mutating call first verifies the member's identity.
+ * A client for one member. An address can be reassigned, so every mutating call first verifies the
+ * member's identity.
  */
 export class MemberClient {
   readonly endpoint: string;
@@ -87,61 +86,6 @@ export class MemberClient {
     return (await this.#call(Cluster.MemberList, { linearizable })).members;
   }
 
-  /** Names of the alarms raised for one member. */
-  async alarmsOf(memberId: bigint): Promise<readonly string[]> {
-    const request = { action: AlarmRequest_AlarmAction.GET };
-    const { alarms } = await this.#call(Maintenance.Alarm, request);
-    const names = Object.entries(AlarmType);
-    return alarms
-      .filter((alarm) => alarm.memberID === memberId)
-      .map((alarm) => names.find(([, value]) => value === alarm.alarm)?.[0] ?? 'UNKNOWN');
-  }
-
-  async disarmCorrupt(memberID: bigint): Promise<void> {
-    const action = AlarmRequest_AlarmAction.DEACTIVATE;
-    await this.change(Maintenance.Alarm, { action, memberID, alarm: AlarmType.CORRUPT });
-  }
-
-  async addLearner(peerUrl: string): Promise<void> {
-    await this.change(Cluster.MemberAdd, { peerURLs: [peerUrl], isLearner: true });
-  }
-
-  async promote(memberId: bigint): Promise<void> {
-    await this.change(Cluster.MemberPromote, { ID: memberId });
-  }
-
-  async remove(memberId: bigint): Promise<void> {
-    await this.change(Cluster.MemberRemove, { ID: memberId });
-  }
-
-  /** Sets the URLs at which the other members reach the given one. */
-  async update(memberId: bigint, peerURLs: readonly string[]): Promise<void> {
-    await this.change(Cluster.MemberUpdate, { ID: memberId, peerURLs: [...peerURLs] });
-  }
-
-  async moveLeader(targetId: bigint): Promise<void> {
-    await this.change(Maintenance.MoveLeader, { targetID: targetId });
-  }
-
-  /** Resolves when the old revisions have been removed from this member's store. */
-  async compact(revision: number): Promise<void> {
-    await this.change(KV.Compact, { revision, physical: true }, STORE_TIMEOUT_MS);
-  }
-
-  async disarm(memberID: bigint): Promise<void> {
-    const action = AlarmRequest_AlarmAction.DEACTIVATE;
-    await this.change(Maintenance.Alarm, { action, memberID, alarm: AlarmType.NOSPACE });
-  }
-
-  /** Resolves when the member has rewritten its store. */
-  async defragment(): Promise<void> {
-    await this.change(Maintenance.Defragment, {}, STORE_TIMEOUT_MS);
-  }
-
-  forgetLeader(leaderId: bigint, term: number, campaign: boolean): Promise<ForgetLeaderResponse> {
-    return this.change(Failover.ForgetLeader, { leaderId, term, campaign }, CALL_TIMEOUT_MS);
-  }
-
   /** Checks whether etcd accepts this user's password. Authentication must be enabled. */
   async tryLogin(user: UserCredentials): Promise<'let in' | 'wrong password' | 'has no password'> {
     try {
@@ -154,9 +98,9 @@ export class MemberClient {
   }
 
   /** Returns why the responder cannot be the expected member, or undefined if it can be. */
-  strangerReason(shown: ShownIdentity): string | undefined {
+  foreignReason(shown: ShownIdentity): string | undefined {
     const expected = this.#expected();
-    return expected === undefined ? undefined : strangerReason(expected, shown);
+    return expected === undefined ? undefined : foreignReason(expected, shown);
   }
 
   /** Reports until the returned function is called or the stream ends; `onEnd` is called at most once. */
@@ -166,7 +110,7 @@ export class MemberClient {
     const report = (one: ObserveResponse): void => {
       const clusterId = one.header?.clusterId ?? 0n;
       // Reports from another cluster say nothing about our leader.
-      if (this.strangerReason({ clusterId, peerUrls: undefined }) === undefined) onReport(one);
+      if (this.foreignReason({ clusterId, peerUrls: undefined }) === undefined) onReport(one);
     };
     const follow = async (): Promise<Error> => {
       for (let logins = 0; ; logins += 1) {
@@ -223,7 +167,8 @@ export class MemberClient {
   /** Verifies the identity every time, because the address may have been reassigned. */
   async #prove(): Promise<void> {
     const expected = this.#expected();
-    if (expected === undefined) throw new StrangerError('no member is expected at this address');
+    if (expected === undefined)
+      throw new ForeignServerError('no member is expected at this address');
     // Authentication may hide the member list; the cluster id must then suffice.
     const list = this.memberList(false).catch(() => undefined);
     const status = await this.status();

@@ -1,13 +1,13 @@
 /** The credentials for calling a member: PEM texts for TLS, and an etcd user. */
 export type MemberCredentials = {
-  /** Used for `https://` endpoints. Without it, the system's authorities are trusted. */
+  /** Used for `https://` endpoints. Without it, the system's CAs are trusted. */
   readonly tls?: TlsCredentials;
   readonly user?: UserCredentials;
 };
 
 export type TlsCredentials = {
-  /** The trusted authorities. */
-  readonly authorities: string;
+  /** The trusted CAs. */
+  readonly caBundle: string;
   readonly certificate?: string;
   readonly key?: string;
   /** The name to verify in the member's certificate; by default the endpoint's host. */
@@ -21,7 +21,7 @@ export function isSameTls(
   other: TlsCredentials | undefined,
 ): boolean {
   return (
-    one?.authorities === other?.authorities &&
+    one?.caBundle === other?.caBundle &&
     one?.certificate === other?.certificate &&
     one?.key === other?.key &&
     one?.serverName === other?.serverName

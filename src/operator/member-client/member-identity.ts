@@ -1,5 +1,5 @@
 import type { EtcdCluster, RestoredStatus } from '../api/etcd-cluster.ts';
-import { formedId } from '../api/replaced-cluster.ts';
+import { formedId } from '../features/restore/open-restore.ts';
 
 /** The identity that a member must show to be accepted as one that this operator runs. */
 export type ExpectedMember = {
@@ -16,12 +16,12 @@ export type ShownIdentity = {
 };
 
 /** A foreign etcd is answering at one of our addresses. */
-export class StrangerError extends Error {
+export class ForeignServerError extends Error {
   override readonly name = 'StrangerError';
 }
 
 /** Returns why the responder cannot be the expected member, or undefined if it can be. */
-export function strangerReason(
+export function foreignReason(
   expected: ExpectedMember,
   { clusterId, peerUrls }: ShownIdentity,
 ): string | undefined {
@@ -45,10 +45,10 @@ function isSamePlace(one: string, other: string): boolean {
  * must contain our peer URL if it is shown, and at least one of the two must be available.
  */
 export function requireProof(expected: ExpectedMember, shown: ShownIdentity): void {
-  const reason = strangerReason(expected, shown);
-  if (reason !== undefined) throw new StrangerError(reason);
+  const reason = foreignReason(expected, shown);
+  if (reason !== undefined) throw new ForeignServerError(reason);
   if (expected.clusterId === undefined && shown.peerUrls === undefined) {
-    throw new StrangerError('the server at its address cannot be verified as ours');
+    throw new ForeignServerError('the server at its address cannot be verified as ours');
   }
 }
 

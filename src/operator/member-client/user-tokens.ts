@@ -1,3 +1,4 @@
+import { status } from '@grpc/grpc-js';
 import { type Clock, systemClock } from '../../base/clock.ts';
 import { mentions } from '../../etcd/errors.ts';
 import type { UserCredentials } from './member-credentials.ts';
@@ -140,4 +141,20 @@ function isLearners(error: unknown): boolean {
 export function wantsLogin(error: unknown, token: string | undefined): boolean {
   if (mentions(error, 'UserEmpty', 'InvalidAuthToken', 'AuthOldRevision')) return true;
   return token === undefined && mentions(error, 'PermissionDenied', 'UserNotFound');
+}
+
+/** Whether the member refused a call that had no user, or a user without the needed rights. */
+export function asksForUser(error: unknown): boolean {
+  return mentions(error, 'UserEmpty', 'PermissionDenied', 'InvalidAuthToken', 'UserNotFound');
+}
+
+/**
+ * Whether authentication is on and the operator has no accepted user. An unanswered login, as
+ * during an election, does not show that.
+ */
+export function isAuthRefusal(error: unknown): boolean {
+  if (!asksForUser(error)) return false;
+  const { cause } = error as Error;
+  const { code } = (cause ?? {}) as { readonly code?: unknown };
+  return code !== status.UNAVAILABLE && code !== status.DEADLINE_EXCEEDED;
 }

@@ -3,9 +3,9 @@ import { test } from 'node:test';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { clusterOf } from '../../../test/support/operator/operator-fixtures.ts';
 import { silentLog } from '../../base/log.ts';
-import type { OperatorPicture } from '../../base/page/operator-picture.ts';
+import type { OperatorState } from '../../base/page/operator-state.ts';
 import type { Condition, EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
-import { type OperatorPageSource, operatorPage, pictureOf } from './operator-page.ts';
+import { type OperatorPageSource, operatorPage, pageStateOf } from './operator-page.ts';
 import { RememberingRecorder } from './recent-events.ts';
 
 const clock = new ManualClock();
@@ -30,7 +30,7 @@ const condition = (type: Condition['type'], status: Condition['status'], message
 test('clusters in trouble come first', () => {
   const phases = ['Healthy', 'Degraded', 'QuorumLost', 'Healthy'] as const;
   const clusters = phases.map((phase, at) => named(`c${at}`, { phase }));
-  const { clusters: shown } = pictureOf(sourceOf(clusters));
+  const { clusters: shown } = pageStateOf(sourceOf(clusters));
   assert.deepEqual(
     shown.map(({ name, tone }) => `${name} ${tone}`),
     ['c2 broken', 'c1 look', 'c0 well', 'c3 well'],
@@ -45,7 +45,7 @@ test('only conditions that need attention are shown, each cause once', () => {
     condition('StorageHealthy', 'False', 'a slow disk'),
   ];
   const messagesOf = (all: readonly Condition[]): readonly string[] =>
-    pictureOf(sourceOf([named('c', { conditions: all })])).clusters.flatMap((one) =>
+    pageStateOf(sourceOf([named('c', { conditions: all })])).clusters.flatMap((one) =>
       one.conditions.map(({ message }) => message),
     );
   assert.deepEqual(messagesOf(conditions), ['no quorum', 'a slow disk']);
@@ -54,8 +54,8 @@ test('only conditions that need attention are shown, each cause once', () => {
 
 test('a thousand clusters are counted, a hundred are shown', () => {
   const clusters = Array.from({ length: 1_000 }, (_, at) => named(`c${at}`, { phase: 'Healthy' }));
-  const picture = pictureOf(sourceOf(clusters));
-  assert.deepEqual([picture.clusters.length, picture.moreClusters], [100, 900]);
+  const state = pageStateOf(sourceOf(clusters));
+  assert.deepEqual([state.clusters.length, state.moreClusters], [100, 900]);
 });
 
 test('only clients that ask for HTML get the page, and its data is built once a second', async () => {
@@ -68,7 +68,7 @@ test('only clients that ask for HTML get the page, and its data is built once a 
   assert.match(answer?.headers?.['content-security-policy'] ?? '', /^default-src 'none'/);
   const countNow = async (): Promise<number> => {
     const json = (await data?.(browser))?.body ?? '';
-    return (JSON.parse(json) as OperatorPicture).clusters.length;
+    return (JSON.parse(json) as OperatorState).clusters.length;
   };
   assert.equal(await countNow(), 0);
   clusters.push(named('c', {}));

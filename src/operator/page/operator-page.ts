@@ -1,11 +1,11 @@
 import type { Clock } from '../../base/clock.ts';
 import { asksForPage, dataHeaders, pageHeaders } from '../../base/page/http-rules.ts';
 import type {
-  OperatorPicture,
+  OperatorState,
   ShownCluster,
   ShownCondition,
   ShownEvent,
-} from '../../base/page/operator-picture.ts';
+} from '../../base/page/operator-state.ts';
 import { etcdTsVersion } from '../../version.ts';
 import type { Condition, EtcdCluster } from '../api/etcd-cluster.ts';
 import type { EndpointTable } from '../http-endpoints.ts';
@@ -13,7 +13,7 @@ import type { EndpointTable } from '../http-endpoints.ts';
 export type OperatorPageSource = {
   readonly clock: Clock;
   readonly namespaces: readonly string[];
-  readonly state: () => OperatorPicture['state'];
+  readonly state: () => OperatorState['state'];
   readonly clusters: () => readonly EtcdCluster[];
   readonly events: () => readonly ShownEvent[];
 };
@@ -36,7 +36,7 @@ export function operatorPage(source: OperatorPageSource): EndpointTable {
     '/page.json': async () => {
       const nowMs = source.clock.monotonicMs();
       if (nowMs - madeMs >= FRESH_MS) {
-        json = JSON.stringify(pictureOf(source));
+        json = JSON.stringify(pageStateOf(source));
         madeMs = nowMs;
       }
       return { status: 200, contentType: 'application/json', body: json, headers: dataHeaders };
@@ -44,7 +44,7 @@ export function operatorPage(source: OperatorPageSource): EndpointTable {
   };
 }
 
-export function pictureOf(source: OperatorPageSource): OperatorPicture {
+export function pageStateOf(source: OperatorPageSource): OperatorState {
   const clusters = source.clusters().map(shownCluster).sort(byUrgency);
   return {
     nowMs: source.clock.wallMs(),

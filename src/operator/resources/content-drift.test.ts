@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { clusterOf } from '../../../test/support/operator/operator-fixtures.ts';
-import { clientService } from './client-service.ts';
+import { disruptionBudget } from '../features/membership/disruption-budget.ts';
+import { clientService } from '../features/membership/services.ts';
 import { driftOf } from './content-drift.ts';
-import { disruptionBudget } from './disruption-budget.ts';
 
 const service = clientService(clusterOf({}));
 /** The applied object with the API server's additions. */

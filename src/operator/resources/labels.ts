@@ -1,4 +1,5 @@
-import type { EtcdCluster } from '../api/etcd-cluster.ts';
+import type { KubernetesObject, V1OwnerReference } from '@kubernetes/client-node';
+import { apiVersion, clusterKind, type EtcdCluster } from '../api/etcd-cluster.ts';
 
 export const labelKeys = Object.freeze({
   cluster: 'etcd-ts.dev/cluster',
@@ -14,6 +15,10 @@ export const labelKeys = Object.freeze({
 export const annotationKeys = Object.freeze({
   hash: 'etcd-ts.dev/hash',
   templateHash: 'etcd-ts.dev/template-hash',
+  /** On a StatefulSet: its MemberTemplate as JSON, and its member's URLs. */
+  template: 'etcd-ts.dev/template',
+  peerUrl: 'etcd-ts.dev/peer-url',
+  clientUrl: 'etcd-ts.dev/client-url',
   ordinal: 'etcd-ts.dev/ordinal',
   initialCluster: 'etcd-ts.dev/initial-cluster',
   initialClusterState: 'etcd-ts.dev/initial-cluster-state',
@@ -77,4 +82,35 @@ export function clusterLabels(cluster: EtcdCluster): Record<string, string> {
 
 export function memberLabels(cluster: EtcdCluster, member: string): Record<string, string> {
   return { ...clusterLabels(cluster), [labelKeys.member]: member };
+}
+
+/**
+ * Deletion is Kubernetes' own garbage collection over these references: it needs no finalizer, so
+ * a cluster can be deleted while no operator runs.
+ */
+export function ownerReference(cluster: EtcdCluster): V1OwnerReference {
+  return {
+    apiVersion,
+    kind: clusterKind,
+    name: cluster.metadata.name,
+    uid: cluster.metadata.uid,
+    controller: true,
+    blockOwnerDeletion: true,
+  };
+}
+
+/** The metadata of an object that is deleted with its cluster. */
+export function childMetadata(cluster: EtcdCluster, name: string) {
+  const { namespace } = cluster.metadata;
+  return {
+    name,
+    namespace,
+    labels: clusterLabels(cluster),
+    ownerReferences: [ownerReference(cluster)],
+  };
+}
+
+/** Whether the object belongs to this cluster, and not to an earlier one of the same name. */
+export function belongsTo(cluster: EtcdCluster, object: KubernetesObject): boolean {
+  return object.metadata?.labels?.[labelKeys.clusterUid] === cluster.metadata.uid;
 }

@@ -9,9 +9,18 @@ import type {
   V1Volume,
 } from '@kubernetes/client-node';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
-import type { MemberPlan } from '../api/member-plan.ts';
 import { containerSecurityFields } from '../api/pod-fields.ts';
-import { accountFields, restorePart } from './founder-restore.ts';
+import type { MemberPlan } from '../core/member-plan.ts';
+import { accountFields, restorePart } from '../features/restore/founder-restore.ts';
+import { quotaFlags } from '../features/storage/store-quota.ts';
+import {
+  clientEnvironment,
+  listenUrls,
+  tlsFlags,
+  tlsMounts,
+  tlsText,
+  tlsVolumes,
+} from '../features/tls/flags.ts';
 import { annotationKeys, clusterSelector, freshVolumeGate, memberLabels } from './labels.ts';
 import {
   claimName,
@@ -22,15 +31,6 @@ import {
   ports,
 } from './names.ts';
 import { serverFlags } from './server-flags.ts';
-import { quotaFlags } from './store-quota.ts';
-import {
-  clientEnvironment,
-  listenUrls,
-  tlsFlags,
-  tlsMounts,
-  tlsText,
-  tlsVolumes,
-} from './tls-flags.ts';
 
 /** Any unprivileged id; the image's user. */
 const userId = 65_532;
@@ -38,7 +38,7 @@ const userId = 65_532;
 const terminationGracePeriodSeconds = 30;
 
 export function memberPodTemplate(cluster: EtcdCluster, plan: MemberPlan): V1PodTemplateSpec {
-  const { metadata } = cluster.spec.podTemplate;
+  const { metadata } = plan.podTemplate;
   const borrowed = plan.restore?.pod?.podMetadata;
   return {
     metadata: {
@@ -56,7 +56,7 @@ export function memberPodTemplate(cluster: EtcdCluster, plan: MemberPlan): V1Pod
 }
 
 function podSpec(cluster: EtcdCluster, plan: MemberPlan): V1PodSpec {
-  const { spec } = cluster.spec.podTemplate;
+  const { spec } = plan.podTemplate;
   const member = container(cluster, plan);
   const { initContainers, volumes } = restorePart(
     cluster,
@@ -69,7 +69,7 @@ function podSpec(cluster: EtcdCluster, plan: MemberPlan): V1PodSpec {
     ...(spec.affinity && { affinity: spec.affinity }),
     ...(spec.nodeSelector && { nodeSelector: { ...spec.nodeSelector } }),
     ...(spec.tolerations && { tolerations: [...spec.tolerations] }),
-    topologySpreadConstraints: topologySpread(cluster),
+    topologySpreadConstraints: topologySpread(cluster, plan),
     ...(spec.priorityClassName && { priorityClassName: spec.priorityClassName }),
     ...(spec.schedulerName && { schedulerName: spec.schedulerName }),
     ...(spec.imagePullSecrets && { imagePullSecrets: [...spec.imagePullSecrets] }),
@@ -79,10 +79,10 @@ function podSpec(cluster: EtcdCluster, plan: MemberPlan): V1PodSpec {
     enableServiceLinks: false,
     securityContext: podSecurityContext(spec.securityContext),
     terminationGracePeriodSeconds,
-    ...(plan.medium === 'Memory' && { schedulingGates: [{ name: freshVolumeGate }] }),
+    ...(plan.memorySize !== undefined && { schedulingGates: [{ name: freshVolumeGate }] }),
     ...(initContainers.length > 0 && { initContainers }),
     containers: [member],
-    volumes: [dataVolume(cluster, plan), ...tlsVolumes(cluster, plan.tls), ...volumes],
+    volumes: [dataVolume(plan), ...tlsVolumes(cluster, plan.tls), ...volumes],
   } as V1PodSpec;
 }
 
@@ -104,7 +104,7 @@ export function podSecurityContext(given: V1PodSecurityContext = {}): V1PodSecur
 }
 
 function container(cluster: EtcdCluster, plan: MemberPlan): V1Container {
-  const { resources, imagePullPolicy } = cluster.spec.podTemplate.spec;
+  const { resources, imagePullPolicy } = plan.podTemplate.spec;
   const flags = serverFlags(plan, {
     dataDir: dataDirectory,
     listenPeerUrl: listenUrls(plan.tls?.peer, ports.peer),
@@ -146,8 +146,8 @@ function container(cluster: EtcdCluster, plan: MemberPlan): V1Container {
   };
 }
 
-function isFounder({ birth }: MemberPlan): boolean {
-  return birth.initialClusterState === 'new';
+function isFounder({ bootstrap }: MemberPlan): boolean {
+  return bootstrap.initialClusterState === 'new';
 }
 
 const foundingFlag = '--initial-cluster-state=';
@@ -166,11 +166,10 @@ const initialClusterState: V1EnvVar = {
   },
 };
 
-function dataVolume(cluster: EtcdCluster, plan: MemberPlan): V1Volume {
-  if (plan.medium === 'Memory') {
-    const sizeLimit = cluster.spec.storageSpec.volumeSizeRequest;
+function dataVolume(plan: MemberPlan): V1Volume {
+  const { memorySize: sizeLimit } = plan;
+  if (sizeLimit !== undefined)
     return { name: dataVolumeName, emptyDir: { medium: 'Memory', sizeLimit } };
-  }
   return {
     name: dataVolumeName,
     persistentVolumeClaim: { claimName: plan.claimName ?? claimName(plan.name) },
@@ -178,8 +177,8 @@ function dataVolume(cluster: EtcdCluster, plan: MemberPlan): V1Volume {
 }
 
 /** Unless told otherwise members avoid sharing a zone and a node, but run where they can. */
-function topologySpread(cluster: EtcdCluster): V1TopologySpreadConstraint[] {
-  const { topologySpreadConstraints } = cluster.spec.podTemplate.spec;
+function topologySpread(cluster: EtcdCluster, plan: MemberPlan): V1TopologySpreadConstraint[] {
+  const { topologySpreadConstraints } = plan.podTemplate.spec;
   if (topologySpreadConstraints !== undefined) {
     return [...topologySpreadConstraints] as V1TopologySpreadConstraint[];
   }

@@ -1,13 +1,12 @@
 import type { V1Container, V1StatefulSet } from '@kubernetes/client-node';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
-import type { MemberBirth, MemberPlan } from '../api/member-plan.ts';
+import { type MemberBootstrap, type MemberPlan, templateIn } from '../core/member-plan.ts';
+import { restoreHash, withoutRestore } from '../features/restore/founder-restore.ts';
+import { tlsText } from '../features/tls/flags.ts';
 import { contentHash } from './content-hash.ts';
-import { restoreHash, withoutRestore } from './founder-restore.ts';
-import { annotationKeys, memberLabels, memberSelector } from './labels.ts';
+import { annotationKeys, memberLabels, memberSelector, ownerReference } from './labels.ts';
 import { memberPodTemplate } from './member-pod.ts';
 import { containerName, peerServiceName } from './names.ts';
-import { ownerReference } from './owner.ts';
-import { tlsText } from './tls-flags.ts';
 
 /**
  * One StatefulSet per member: Kubernetes guarantees at most one pod with this identity and brings
@@ -24,15 +23,18 @@ export function memberStatefulSet(cluster: EtcdCluster, plan: MemberPlan): V1Sta
     apiVersion: 'apps/v1',
     kind: 'StatefulSet',
     metadata: {
-      name: plan.name,
+      name: plan.workloadName,
       namespace: cluster.metadata.namespace,
       labels: memberLabels(cluster, plan.name),
       annotations: {
         [annotationKeys.templateHash]: plan.templateHash,
+        [annotationKeys.template]: JSON.stringify(templateIn(plan)),
+        [annotationKeys.peerUrl]: plan.peerUrl,
+        [annotationKeys.clientUrl]: plan.clientUrl,
         [annotationKeys.ordinal]: String(plan.ordinal),
-        [annotationKeys.initialCluster]: initialClusterText(plan.birth),
-        [annotationKeys.initialClusterState]: plan.birth.initialClusterState,
-        [annotationKeys.initialClusterToken]: plan.birth.initialClusterToken,
+        [annotationKeys.initialCluster]: initialClusterText(plan.bootstrap),
+        [annotationKeys.initialClusterState]: plan.bootstrap.initialClusterState,
+        [annotationKeys.initialClusterToken]: plan.bootstrap.initialClusterToken,
         [annotationKeys.volumeId]: plan.volumeId,
         [annotationKeys.image]: plan.image,
         [annotationKeys.commandHash]: commandHash(template.spec?.containers[0]),
@@ -98,11 +100,11 @@ export function settlingPatch({ metadata, spec }: V1StatefulSet): readonly objec
   ];
 }
 
-export function initialClusterText(birth: MemberBirth): string {
-  return birth.initialCluster.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(',');
+export function initialClusterText(bootstrap: MemberBootstrap): string {
+  return bootstrap.initialCluster.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(',');
 }
 
-export function parseInitialCluster(text: string): MemberBirth['initialCluster'] {
+export function parseInitialCluster(text: string): MemberBootstrap['initialCluster'] {
   return text
     .split(',')
     .filter((pair) => pair.includes('='))

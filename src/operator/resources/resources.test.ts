@@ -3,13 +3,12 @@ import { test } from 'node:test';
 import { stringify } from 'yaml';
 import { clusterOf, hashOf, planOf } from '../../../test/support/operator/operator-fixtures.ts';
 import { assertGolden } from '../../../test/support/text/golden.ts';
-import { clientService } from './client-service.ts';
+import { disruptionBudget } from '../features/membership/disruption-budget.ts';
+import { clientService, peerService } from '../features/membership/services.ts';
+import { memberImage, presentImage } from '../features/rollout/image.ts';
+import { memberVolumeClaim, memberVolumePlan } from '../features/storage/claim.ts';
 import { contentHash } from './content-hash.ts';
-import { disruptionBudget } from './disruption-budget.ts';
-import { memberImage, presentImage } from './image.ts';
 import { memberStatefulSet, parseInitialCluster } from './member-stateful-set.ts';
-import { memberVolumeClaim, memberVolumePlan } from './member-volume-claim.ts';
-import { peerService } from './peer-service.ts';
 import { serverFlags } from './server-flags.ts';
 
 const golden = (name: string): string => `${import.meta.dirname}/testdata/${name}.yaml`;
@@ -198,5 +197,5 @@ test('the frozen list of members is read back as it was written', () => {
   const text = memberStatefulSet(clusterOf({}), plan).metadata?.annotations?.[
     'etcd-ts.dev/initial-cluster'
   ];
-  assert.deepEqual(parseInitialCluster(text ?? ''), plan.birth.initialCluster);
+  assert.deepEqual(parseInitialCluster(text ?? ''), plan.bootstrap.initialCluster);
 });

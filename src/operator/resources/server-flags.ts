@@ -1,4 +1,4 @@
-import type { MemberPlan } from '../api/member-plan.ts';
+import type { MemberPlan } from '../core/member-plan.ts';
 
 /** Where a process listens and keeps its data; a pod and `etcd-ts up` differ only here. */
 export type ServerPlace = {
@@ -15,15 +15,15 @@ export type ServerPlace = {
 export function serverFlags(
   plan: Pick<
     MemberPlan,
-    'name' | 'birth' | 'peerUrl' | 'clientUrl' | 'etcdOptions' | 'restore' | 'recovery'
+    'name' | 'bootstrap' | 'peerUrl' | 'clientUrl' | 'etcdOptions' | 'restore' | 'recovery'
   >,
   place: ServerPlace,
 ): readonly string[] {
-  const { birth } = plan;
-  const initialCluster = birth.initialCluster.map(({ name, peerUrl }) => `${name}=${peerUrl}`);
+  const { bootstrap } = plan;
+  const initialCluster = bootstrap.initialCluster.map(({ name, peerUrl }) => `${name}=${peerUrl}`);
   const metrics = place.listenMetricsUrl;
   // `existing` keeps a restored member from founding an empty cluster if its data is missing.
-  const state = plan.restore === undefined ? birth.initialClusterState : 'existing';
+  const state = plan.restore === undefined ? bootstrap.initialClusterState : 'existing';
   return [
     ...plan.etcdOptions,
     `--name=${plan.name}`,
@@ -35,7 +35,7 @@ export function serverFlags(
     `--advertise-client-urls=${plan.clientUrl}`,
     `--initial-cluster=${initialCluster.join(',')}`,
     `--initial-cluster-state=${state}`,
-    `--initial-cluster-token=${birth.initialClusterToken}`,
+    `--initial-cluster-token=${bootstrap.initialClusterToken}`,
     ...(plan.recovery === undefined ? [] : [`--force-new-cluster-once=${plan.recovery}`]),
   ];
 }

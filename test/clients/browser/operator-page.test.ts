@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import type { OperatorPicture } from '../../../src/base/page/operator-picture.ts';
+import type { OperatorState } from '../../../src/base/page/operator-state.ts';
 import { resources } from '../../../src/operator/kubernetes-client/resources.ts';
 import { freePort } from '../../support/network/ports.ts';
 import { serveApi } from '../../support/operator/fake-api-http.ts';
@@ -36,7 +36,7 @@ test("the operator's page lists only clusters in watched namespaces", async (t) 
   );
   const picture = await until('the cluster is looked after', async () => {
     const answer = await fetch(`http://${address}/page.json`);
-    const told = (await answer.json()) as OperatorPicture;
+    const told = (await answer.json()) as OperatorState;
     return told.clusters.length > 0 && told;
   });
   assert.deepEqual(

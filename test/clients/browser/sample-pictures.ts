@@ -1,9 +1,6 @@
 /** Fixed page data, for screenshots and for states that real clusters rarely reach. */
 import type { MemberPicture, ShownMember } from '../../../src/base/page/member-picture.ts';
-import type {
-  OperatorPicture,
-  ShownClusterMember,
-} from '../../../src/base/page/operator-picture.ts';
+import type { OperatorState, ShownClusterMember } from '../../../src/base/page/operator-state.ts';
 
 const nowMs = Date.UTC(2026, 10, 23, 10, 42, 7);
 const minuteMs = 60_000;
@@ -118,7 +115,7 @@ function clusterMember(name: string, more: Partial<ShownClusterMember> = {}): Sh
   return { name, ...common, ...more };
 }
 
-export const operator: OperatorPicture = {
+export const operator: OperatorState = {
   nowMs,
   version: '0.1.0',
   state: 'acts',

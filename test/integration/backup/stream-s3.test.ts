@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { readStreamReport } from '../../../src/operator/observe/read-stream-report.ts';
+import { readStreamReport } from '../../../src/operator/features/backup/io/read-stream-report.ts';
 import { EtcdClient } from '../../support/etcd-client.ts';
 import { freePort } from '../../support/network/ports.ts';
 import { DbWorld } from '../../support/storage/db-world.ts';

@@ -7,14 +7,17 @@ import type { EtcdCluster } from '../../../src/operator/api/etcd-cluster.ts';
 import {
   isTrusted,
   readCertificates,
-} from '../../../src/operator/certificates/certificate-text.ts';
+} from '../../../src/operator/features/tls/certificate-text.ts';
+import { secretOf } from '../../../src/operator/features/tls/io/secret-of.ts';
+import { tlsFiles } from '../../../src/operator/features/tls/names.ts';
+import type {
+  ObservedSecret,
+  UserCertificates,
+} from '../../../src/operator/features/tls/observed.ts';
 import {
   type CertificatePlan,
   planCertificates,
-} from '../../../src/operator/certificates/plan-certificates.ts';
-import { secretOf } from '../../../src/operator/execute/secret-of.ts';
-import type { ObservedSecret, UserCertificates } from '../../../src/operator/model/observed.ts';
-import { tlsFiles } from '../../../src/operator/resources/tls-names.ts';
+} from '../../../src/operator/features/tls/plan-certificates.ts';
 import { startMs } from './operator-fixtures.ts';
 
 /** The longest time that kubelet takes to update a mounted Secret. */
@@ -88,8 +91,8 @@ export class CertificateWorld {
       this.#held(to).flatMap((asked) => {
         const chain = readCertificates(shown.data[tlsFiles.certificate] ?? '');
         if (chain.length === 0) return [];
-        const authorities = readCertificates(asked.data[tlsFiles.authorities] ?? '');
-        return isTrusted(chain, authorities) ? [] : [`${to} refuses ${from}`];
+        const caBundle = readCertificates(asked.data[tlsFiles.caBundle] ?? '');
+        return isTrusted(chain, caBundle) ? [] : [`${to} refuses ${from}`];
       }),
     );
   }

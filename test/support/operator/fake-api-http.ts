@@ -32,10 +32,10 @@ export async function serveApi(
   isSilent: (asked: Asked) => boolean = () => false,
 ): Promise<ServedApi> {
   const folder = mkdtempSync(join(tmpdir(), 'etcd-ts-fake-api-'));
-  const authority = new CertificateAuthority(folder);
-  const files = authority.issue('api', 'kube-apiserver', ['127.0.0.1']);
+  const ca = new CertificateAuthority(folder);
+  const files = ca.issue('api', 'kube-apiserver', ['127.0.0.1']);
   const tls = { cert: readFileSync(files.cert), key: readFileSync(files.key) };
-  const trust = readFileSync(authority.file).toString('base64');
+  const trust = readFileSync(ca.file).toString('base64');
   rmSync(folder, { recursive: true, force: true });
   const server = createServer(tls, (request, response) => {
     const asked = maybeAsked(request.url ?? '');

@@ -9,11 +9,11 @@ import {
   clusterKind,
   type EtcdClusterStatus,
 } from '../../../src/operator/api/etcd-cluster.ts';
-import { Controller } from '../../../src/operator/controller/controller.ts';
-import { EventRecorder } from '../../../src/operator/execute/event-recorder.ts';
+import { Controller } from '../../../src/operator/kubernetes/controller.ts';
+import { EventRecorder } from '../../../src/operator/kubernetes/event-recorder.ts';
 import { objectPath, resources } from '../../../src/operator/kubernetes-client/resources.ts';
 import { OperatorMetrics } from '../../../src/operator/metrics.ts';
-import { podAddresses } from '../../../src/operator/resources/member-addresses.ts';
+import { podAddresses } from '../../../src/operator/resources/pod-settings.ts';
 import { ManualClock, turns } from '../manual-clock.ts';
 import { until } from '../until.ts';
 import { FakeApiServer } from './fake-api-server.ts';

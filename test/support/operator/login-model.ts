@@ -1,5 +1,5 @@
 /** Models what the operator sees of a cluster with users: no login is possible without a leader. */
-import type { MemberView, Observed } from '../../../src/operator/model/observed.ts';
+import type { MemberView, Observed } from '../../../src/operator/core/observed.ts';
 
 /**
  * `released` members show neither their log's end nor their voters. A `certificate` names a user

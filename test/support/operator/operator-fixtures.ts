@@ -1,22 +1,29 @@
 /** Builds complete EtcdClusters and observations from a test's overrides. */
 import type { EtcdCluster, EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
-import type { MemberBirth, MemberPlan } from '../../../src/operator/api/member-plan.ts';
 import { parseEtcdCluster } from '../../../src/operator/api/parse.ts';
+import type {
+  MemberBootstrap,
+  MemberPlan,
+  MemberTemplate,
+} from '../../../src/operator/core/member-plan.ts';
 import type {
   ListedMember,
   MemberReport,
   Observed,
   ObservedInstance,
-  ObservedStream,
-  ObservedVolume,
   ObservedWorkload,
+} from '../../../src/operator/core/observed.ts';
+import { isInMemory } from '../../../src/operator/core/state.ts';
+import type { ReconcileSettings, StepInput } from '../../../src/operator/core/step.ts';
+import type {
+  ObservedStream,
   StorageWarning,
-} from '../../../src/operator/model/observed.ts';
-import type { ReconcileSettings, StepInput } from '../../../src/operator/model/outcome.ts';
-import { memberImage } from '../../../src/operator/resources/image.ts';
-import { podAddresses } from '../../../src/operator/resources/member-addresses.ts';
+} from '../../../src/operator/features/failover/observed.ts';
+import { memberImage } from '../../../src/operator/features/rollout/image.ts';
+import { templateHash } from '../../../src/operator/features/rollout/template.ts';
+import type { ObservedVolume } from '../../../src/operator/features/storage/observed.ts';
 import { maybeOrdinal } from '../../../src/operator/resources/names.ts';
-import { memberTemplateHash } from '../../../src/operator/resources/template-hash.ts';
+import { kubectlAdvice, podAddresses } from '../../../src/operator/resources/pod-settings.ts';
 
 export const startMs = Date.UTC(2026, 10, 1);
 
@@ -24,6 +31,7 @@ export const podSettings: ReconcileSettings = {
   defaultImage: 'registry.example/etcd-ts:v0.1.0',
   fastFailover: true,
   addresses: podAddresses,
+  advice: kubectlAdvice,
 };
 
 /** The cluster `main`, as its manifest with this spec would be parsed. */
@@ -42,8 +50,15 @@ export function clusterOf(
   return parsed.cluster;
 }
 
-export function hashOf(cluster: EtcdCluster): string {
-  return memberTemplateHash(cluster, imageOf(cluster));
+export function hashOf(cluster: EtcdCluster, more: Partial<MemberTemplate> = {}): string {
+  return templateHash(cluster, { ...templateOf(cluster), ...more });
+}
+
+/** The template of a new cluster without TLS. */
+export function templateOf(cluster: EtcdCluster): MemberTemplate {
+  const { etcdOptions, podTemplate, storageSpec } = cluster.spec;
+  const memorySize = isInMemory(cluster) ? storageSpec.volumeSizeRequest : undefined;
+  return { image: imageOf(cluster), etcdOptions, podTemplate, memorySize };
 }
 
 /** The image that a new cluster would run. */
@@ -51,7 +66,7 @@ export function imageOf(cluster: EtcdCluster): string {
   return memberImage(cluster, podSettings.defaultImage, undefined);
 }
 
-export function birthOf(cluster: EtcdCluster, names: readonly string[]): MemberBirth {
+export function bootstrapOf(cluster: EtcdCluster, names: readonly string[]): MemberBootstrap {
   return {
     initialCluster: names.map((name) => ({ name, peerUrl: addressOf(cluster, name).peerUrl })),
     initialClusterState: (cluster.status?.clusterID ?? '') === '' ? 'new' : 'existing',
@@ -63,11 +78,10 @@ export function planOf(cluster: EtcdCluster, name: string, names: readonly strin
   return {
     name,
     ordinal: maybeOrdinal(cluster, name) ?? 0,
-    birth: birthOf(cluster, names),
+    bootstrap: bootstrapOf(cluster, names),
     ...addressOf(cluster, name),
-    image: imageOf(cluster),
-    etcdOptions: cluster.spec.etcdOptions,
-    medium: cluster.spec.storageSpec.medium,
+    ...templateOf(cluster),
+    workloadName: name,
     volumeId: `disk-${name}`,
     templateHash: hashOf(cluster),
   };
@@ -87,7 +101,7 @@ export type MemberOptions = {
   readonly workload?: Partial<ObservedWorkload> | false;
   readonly volume?: Partial<ObservedVolume> | false;
   readonly instance?: Partial<ObservedInstance> | false;
-  readonly report?: Partial<MemberReport> | false | 'stranger';
+  readonly report?: Partial<MemberReport> | false | 'foreign';
 };
 
 /** `members` by name; ids are 1n, 2n, … in order and the first leads unless reports say otherwise. */
@@ -115,7 +129,7 @@ export function observedOf(
     objects: [],
     takenNames: [],
     keptVolumes: [],
-    strangers: [],
+    foreignObjects: [],
     streams: [],
     failovers: [],
     workloads: entries.flatMap(({ name, options }) => {
@@ -132,8 +146,8 @@ export function observedOf(
     }),
     views: entries.map(({ name, options, id }) => {
       const { report } = options;
-      if (report === 'stranger') {
-        return { kind: 'stranger', memberName: name, reason: 'a stranger answers' };
+      if (report === 'foreign') {
+        return { kind: 'foreign', memberName: name, reason: 'a stranger answers' };
       }
       if (report === false || options.instance === false) {
         return { kind: 'unreachable', memberName: name, reason: 'connection refused' };
@@ -154,9 +168,10 @@ export function workloadOf(
 ): ObservedWorkload {
   return {
     memberName: name,
+    name,
     uid: `workload-${name}`,
     ordinal: maybeOrdinal(cluster, name) ?? 0,
-    birth: birthOf(cluster, names),
+    bootstrap: bootstrapOf(cluster, names),
     templateHash,
     image: imageOf(cluster),
     isAltered: false,
@@ -193,7 +208,7 @@ export function instanceOf(name: string, templateHash: string): ObservedInstance
     container: { state: 'running', startedMs: startMs },
     message: '',
     restartCount: 0,
-    lastWords: '',
+    lastOutput: '',
     lastEnd: '',
     isFounder: false,
     isGated: false,

@@ -12,19 +12,22 @@
  * - a recovery that is needless, repeated, beside old members or not from the best log,
  * - the deletion of a retained volume.
  */
-import { type Random } from '../../../src/base/random.ts';
+import type { Random } from '../../../src/base/random.ts';
 import type { EtcdCluster } from '../../../src/operator/api/etcd-cluster.ts';
-import type { MemberBirth, VolumePlan } from '../../../src/operator/api/member-plan.ts';
 import { bytesOf } from '../../../src/operator/api/quantity.ts';
-import type { Action } from '../../../src/operator/model/action.ts';
+import type { Action } from '../../../src/operator/core/action.ts';
+import {
+  type MemberBootstrap,
+  plainUrl,
+  type VolumePlan,
+} from '../../../src/operator/core/member-plan.ts';
 import type {
   MemberView,
   Observed,
   ObservedInstance,
-  ObservedTls,
-} from '../../../src/operator/model/observed.ts';
-import { plainUrl } from '../../../src/operator/model/tls-stages.ts';
-import { restoreHash } from '../../../src/operator/resources/founder-restore.ts';
+} from '../../../src/operator/core/observed.ts';
+import { restoreHash } from '../../../src/operator/features/restore/founder-restore.ts';
+import type { ObservedTls } from '../../../src/operator/features/tls/observed.ts';
 import { addressOf } from './operator-fixtures.ts';
 import { StoreModel } from './store-model.ts';
 import { TrialModel } from './trial-model.ts';
@@ -102,8 +105,7 @@ export class World {
         isBeingDeleted: false,
       })),
       workloads: [...this.workloads].map(([memberName, { deleting, restore, ...rest }]) => ({
-        memberName,
-        ...rest,
+        ...{ memberName, name: memberName, ...rest },
         restoreHash: restore && restoreHash(restore),
         isAltered: false,
         replicas: 1,
@@ -122,7 +124,7 @@ export class World {
       replacedVolumes: [...this.aside].map(([name, { memberName, clusterId, volume }]) => {
         return { memberName, name, id: volume.id, clusterId, removal: `rm ${clusterId}` };
       }),
-      strangers: [],
+      foreignObjects: [],
       views: [...this.workloads.keys()].map((name) => this.#view(name, unreachable(name))),
       streams: logEndsOf(this, (id) => this.#volumeOf(id)),
       failovers: [],
@@ -157,7 +159,7 @@ export class World {
       case 'settle-member': {
         const workload = this.workloads.get(action.memberName);
         if (workload?.uid !== action.uid) return false;
-        workload.birth = { ...workload.birth, initialClusterState: 'existing' };
+        workload.bootstrap = { ...workload.bootstrap, initialClusterState: 'existing' };
         return true;
       }
       case 'retain-volume':
@@ -320,7 +322,7 @@ export class World {
   /** No member would found a cluster if its disk were empty. */
   get hasSettled(): boolean {
     return [...this.workloads.values()].every(
-      ({ birth }) => birth.initialClusterState === 'existing',
+      ({ bootstrap }) => bootstrap.initialClusterState === 'existing',
     );
   }
 
@@ -355,7 +357,7 @@ export class World {
           memberId: 0n,
           exited: false,
           restarts: 0,
-          lastWords: '',
+          lastOutput: '',
           restore: workload.restore,
           restored: false,
         });
@@ -379,7 +381,7 @@ export class World {
       if (instance.gated || instance.memberId !== 0n) continue;
       if (instance.exited) {
         // Kubelet restarts the server, which refuses the empty disk every time.
-        if (instance.lastWords !== '') instance.restarts += 1;
+        if (instance.lastOutput !== '') instance.restarts += 1;
         continue;
       }
       if (this.#hasDisk(name) && instance.ticksToRun > 0) instance.ticksToRun -= 1;
@@ -402,20 +404,20 @@ export class World {
     const workload = this.workloads.get(name);
     if (volume === undefined || workload === undefined) return;
     const { restore } = instance;
-    if (restore !== undefined && workload.birth.initialClusterState === 'new') {
+    if (restore !== undefined && workload.bootstrap.initialClusterState === 'new') {
       // The init container keeps failing on a bad backup, unless the data is already there.
       if (restore.name !== 'good' && restore.name !== 'first' && volume.memberId === 0n) {
-        instance.lastWords = 'there is no such backup';
+        instance.lastOutput = 'there is no such backup';
         return;
       }
-      instance.lastWords = '';
+      instance.lastOutput = '';
       if (volume.memberId === 0n) this.restores.push(restore.name ?? '');
       instance.restored = true;
     }
     if (volume.memberId === 0n) {
       const { peerUrl } = addressOf(this.#cluster, name);
-      const { birth } = workload;
-      if (birth.initialClusterState === 'new') this.#found(birth);
+      const { bootstrap } = workload;
+      if (bootstrap.initialClusterState === 'new') this.#found(bootstrap);
       const listed = this.members.find((one) => plainUrl(one.peerUrl) === peerUrl);
       if (listed === undefined) {
         instance.exited = true;
@@ -425,12 +427,12 @@ export class World {
         if (!volume.wiped) {
           this.#accuse(`starts ${name} empty under an identity that has served`);
         }
-        if (this.leader === 0n && birth.initialClusterState === 'new') {
+        if (this.leader === 0n && bootstrap.initialClusterState === 'new') {
           this.#accuse(`lets ${name} found again under an identity that has served`);
         }
         // The server exits and is restarted, whether its peers refuse it or do not answer.
         instance.exited = this.leader !== 0n;
-        instance.lastWords = `member ${listed.id} has already been bootstrapped`;
+        instance.lastOutput = `member ${listed.id} has already been bootstrapped`;
         return;
       }
       listed.hasServed = true;
@@ -471,13 +473,13 @@ export class World {
     return intact.length < quorum(voters.length);
   }
 
-  #found(birth: MemberBirth): void {
-    const isOther = this.#token !== '' && birth.initialClusterToken !== this.#token;
-    this.#token = birth.initialClusterToken;
+  #found(bootstrap: MemberBootstrap): void {
+    const isOther = this.#token !== '' && bootstrap.initialClusterToken !== this.#token;
+    this.#token = bootstrap.initialClusterToken;
     if (isOther) this.#replace();
     const isAlive = [...this.volumes.values()].some(({ memberId }) => memberId !== 0n);
     if (this.members.length > 0 && (this.isFormed || isAlive)) return;
-    this.members = birth.initialCluster.map(({ name, peerUrl }) => {
+    this.members = bootstrap.initialCluster.map(({ name, peerUrl }) => {
       this.#serial += 1;
       return { id: BigInt(this.#serial), name, peerUrl, isLearner: false, hasServed: false };
     });
@@ -584,11 +586,12 @@ export class World {
   }
 
   #ensureMember(plan: Extract<Action, { kind: 'ensure-member' }>['member']): boolean {
-    const { name, birth } = plan;
+    const { name, bootstrap } = plan;
     const present = this.workloads.get(name);
     if (present?.deleting === true) return false;
-    const isReborn = birth.initialClusterToken === this.#token && this.#wasServed(name);
-    if (birth.initialClusterState === 'new' && present === undefined && isReborn) {
+    const isBootstrappedAgain =
+      bootstrap.initialClusterToken === this.#token && this.#wasServed(name);
+    if (bootstrap.initialClusterState === 'new' && present === undefined && isBootstrappedAgain) {
       this.#accuse(`${name} is born again`);
     }
     const next = workloadOf(plan, present?.uid ?? `workload-${this.#serial + 1}`);
@@ -607,8 +610,8 @@ export class World {
     const workload = this.workloads.get(name);
     if (workload?.uid !== uid) return true;
     // A restoring founder without data is not a voter yet.
-    const isUnborn = workload.restore !== undefined && this.volumes.get(name)?.memberId === 0n;
-    const isMeant = this.#isGivenUp() || isUnborn || this.#isQuorumGone();
+    const isUnstarted = workload.restore !== undefined && this.volumes.get(name)?.memberId === 0n;
+    const isMeant = this.#isGivenUp() || isUnstarted || this.#isQuorumGone();
     if (this.#isVoter(name) && !isMeant) {
       this.#accuse(`deletes the workload of voter ${name}`);
     }
@@ -754,7 +757,7 @@ export class World {
       isReady: listed?.isLearner === false && this.leader !== 0n && one.stopping === 0,
       message: '',
       restartCount: one.restarts,
-      lastWords: one.lastWords,
+      lastOutput: one.lastOutput,
       lastEnd: '',
       ...(one.restored && { restored: { clusterID: this.clusterId.toString(16) } }),
       isFounder: false,

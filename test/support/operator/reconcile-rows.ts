@@ -2,14 +2,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { EtcdCluster } from '../../../src/operator/api/etcd-cluster.ts';
-import type { Action } from '../../../src/operator/model/action.ts';
-import type { Observed } from '../../../src/operator/model/observed.ts';
-import type { ReconcileResult } from '../../../src/operator/model/outcome.ts';
-import { reconcile } from '../../../src/operator/reconcile/reconcile.ts';
-import { clientService } from '../../../src/operator/resources/client-service.ts';
+import type { Action } from '../../../src/operator/core/action.ts';
+import type { Observed } from '../../../src/operator/core/observed.ts';
+import { type ReconcileResult, reconcile } from '../../../src/operator/core/reconcile.ts';
+import { disruptionBudget } from '../../../src/operator/features/membership/disruption-budget.ts';
+import { clientService, peerService } from '../../../src/operator/features/membership/services.ts';
 import { contentHash } from '../../../src/operator/resources/content-hash.ts';
-import { disruptionBudget } from '../../../src/operator/resources/disruption-budget.ts';
-import { peerService } from '../../../src/operator/resources/peer-service.ts';
 import { hashOf, inputOf, type MemberOptions, observedOf, startMs } from './operator-fixtures.ts';
 
 export const formed = { status: { clusterID: 'c1' } } as const;

@@ -1,5 +1,5 @@
-import type { Action } from '../../../src/operator/model/action.ts';
-import type { MemberReport } from '../../../src/operator/model/observed.ts';
+import type { Action } from '../../../src/operator/core/action.ts';
+import type { MemberReport } from '../../../src/operator/core/observed.ts';
 
 const quota = 100;
 const data = 10;

@@ -1,9 +1,9 @@
 /** Models the trial restore that precedes stopping any member. */
 import type { Random } from '../../../src/base/random.ts';
 import type { EtcdCluster } from '../../../src/operator/api/etcd-cluster.ts';
-import type { TrialAction } from '../../../src/operator/model/action.ts';
-import type { ObservedTrial } from '../../../src/operator/model/observed.ts';
-import { restoreHash } from '../../../src/operator/resources/founder-restore.ts';
+import type { TrialAction } from '../../../src/operator/core/action.ts';
+import { restoreHash } from '../../../src/operator/features/restore/founder-restore.ts';
+import type { ObservedTrial } from '../../../src/operator/features/restore/observed.ts';
 
 /** `bad` is damaged from the beginning, `spoiled` from the moment after its trial. */
 export class TrialModel {

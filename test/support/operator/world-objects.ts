@@ -1,13 +1,23 @@
 /** The objects of the model in operator-world.ts. */
-import type { MemberBirth, MemberPlan, MemberTls } from '../../../src/operator/api/member-plan.ts';
+
 import { bytesOf } from '../../../src/operator/api/quantity.ts';
-import type { RestoreSource } from '../../../src/operator/api/restore-spec.ts';
-import type { ListedMember, Observed } from '../../../src/operator/model/observed.ts';
+import {
+  type MemberAddress,
+  type MemberBootstrap,
+  type MemberPlan,
+  type MemberTemplate,
+  type MemberTls,
+  templateIn,
+} from '../../../src/operator/core/member-plan.ts';
+import type { ListedMember, Observed } from '../../../src/operator/core/observed.ts';
+import type { RestoreSource } from '../../../src/operator/features/restore/spec.ts';
 
 export type Workload = {
   uid: string;
+  address: MemberAddress;
+  template: MemberTemplate;
   ordinal: number;
-  birth: MemberBirth;
+  bootstrap: MemberBootstrap;
   templateHash: string;
   image: string;
   volumeId: string;
@@ -54,7 +64,7 @@ export type Instance = {
   memberId: bigint;
   exited: boolean;
   restarts: number;
-  lastWords: string;
+  lastOutput: string;
   /** The pod's restore source; a correction reaches only the next pod. */
   restore: RestoreSource | undefined;
   restored: boolean;
@@ -79,7 +89,7 @@ export function emptyVolume(id: string, sizeRequest = ''): Volume {
 export function isOutdated(instance: Instance, workload: Workload): boolean {
   return (
     instance.revision !== workload.revision ||
-    (workload.birth.initialClusterState === 'new' && instance.restore !== workload.restore) ||
+    (workload.bootstrap.initialClusterState === 'new' && instance.restore !== workload.restore) ||
     (workload.recovery !== undefined && instance.recovery !== workload.recovery)
   );
 }
@@ -96,11 +106,15 @@ export function askForMore(volume: Volume, sizeRequest: string): boolean {
 }
 
 export function workloadOf(plan: MemberPlan, uid: string): Workload {
-  const { ordinal, birth, templateHash, image, volumeId, tls, recovery, restore } = plan;
+  const { ordinal, bootstrap, templateHash, image, volumeId, tls, recovery, restore } = plan;
   const { volumeBytes, quotaBytes } = plan;
-  const given = { ordinal, birth, templateHash, image, volumeId, tls, recovery, restore };
+  const given = { ordinal, bootstrap, templateHash, image, volumeId, tls, recovery, restore };
   const revision = `${templateHash} ${quotaBytes}`;
-  return { uid, ...given, volumeBytes, revision, deleting: false };
+  const records = {
+    template: templateIn(plan),
+    address: { peerUrl: plan.peerUrl, clientUrl: plan.clientUrl },
+  };
+  return { uid, ...given, ...records, volumeBytes, revision, deleting: false };
 }
 
 export function listOf(members: readonly Listed[]): readonly ListedMember[] {
@@ -109,10 +123,10 @@ export function listOf(members: readonly Listed[]): readonly ListedMember[] {
   });
 }
 
-export function containerOf({ exited, memberId, lastWords }: Instance) {
+export function containerOf({ exited, memberId, lastOutput }: Instance) {
   if (exited) return { state: 'terminated', reason: 'Error', exitCode: 1 } as const;
   if (memberId !== 0n) return { state: 'running', startedMs: 0 } as const;
-  const reason = lastWords === '' ? 'ContainerCreating' : stuckReason;
+  const reason = lastOutput === '' ? 'ContainerCreating' : stuckReason;
   return { state: 'waiting', reason } as const;
 }
 

@@ -1,6 +1,6 @@
 import { humanBytes } from '../../human-bytes.ts';
 import { countText, listText } from '../format.ts';
-import type { OperatorPicture, ShownCluster, ShownEvent } from '../operator-picture.ts';
+import type { OperatorState, ShownCluster, ShownEvent } from '../operator-state.ts';
 import type { Verdict } from '../verdict.ts';
 import { clockText, element, fill } from './elements.ts';
 import { Headline } from './headline.ts';
@@ -22,7 +22,7 @@ const details = element(
 document.body.append(element('main', {}, headline.node, details));
 details.hidden = true;
 
-poll<OperatorPicture>('page.json', (polled) => {
+poll<OperatorState>('page.json', (polled) => {
   document.body.classList.toggle('stale', polled.kind === 'silence');
   if (polled.kind === 'silence') return headline.silent('The operator', polled.sinceMs);
   const picture = polled.value;
@@ -37,7 +37,7 @@ poll<OperatorPicture>('page.json', (polled) => {
   fill(events, picture.events, () => eventNodes(picture.events));
 });
 
-function verdictOf({ state, clusters: all, moreClusters }: OperatorPicture): Verdict {
+function verdictOf({ state, clusters: all, moreClusters }: OperatorState): Verdict {
   if (state === 'waits') {
     return { tone: 'well', title: 'Ready to take over', detail: 'Another replica acts.' };
   }

@@ -38,7 +38,10 @@ metadata:
     etcd-ts.dev/cluster-uid: uid-main
     etcd-ts.dev/member: main-0
   annotations:
-    etcd-ts.dev/template-hash: dd9c900f767e418a
+    etcd-ts.dev/template-hash: ea40acb40739ae78
+    etcd-ts.dev/template: '{"image":"registry.example/other:v0.2.0","etcdOptions":["--heartbeat-interval=50","--election-timeout=500"],"podTemplate":{"metadata":{"labels":{"team":"infra"},"annotations":{"note":"x"}},"spec":{"affinity":{"podAntiAffinity":{}},"nodeSelector":{"disk":"nvme"},"tolerations":[{"key":"dedicated","operator":"Exists"}],"topologySpreadConstraints":[],"resources":{"limits":{"memory":"1Gi"}},"priorityClassName":"system-cluster-critical","schedulerName":"other","imagePullSecrets":[{"name":"pull"}],"imagePullPolicy":"Never","securityContext":{"runAsUser":1000,"fsGroup":1000}}}}'
+    etcd-ts.dev/peer-url: http://main-0-0.main-peer.db.svc:2380
+    etcd-ts.dev/client-url: http://main-0-0.main-peer.db.svc:2379
     etcd-ts.dev/ordinal: "0"
     etcd-ts.dev/initial-cluster: main-0=http://main-0-0.main-peer.db.svc:2380,main-1=http://main-1-0.main-peer.db.svc:2380,main-2=http://main-2-0.main-peer.db.svc:2380
     etcd-ts.dev/initial-cluster-state: new
@@ -76,7 +79,7 @@ spec:
         etcd-ts.dev/member: main-0
       annotations:
         note: x
-        etcd-ts.dev/template-hash: dd9c900f767e418a
+        etcd-ts.dev/template-hash: ea40acb40739ae78
         etcd-ts.dev/initial-cluster-state: new
     spec:
       affinity:

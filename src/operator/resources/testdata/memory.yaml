@@ -11,7 +11,10 @@ metadata:
     etcd-ts.dev/cluster-uid: uid-main
     etcd-ts.dev/member: main-0
   annotations:
-    etcd-ts.dev/template-hash: 3120aab04f520e73
+    etcd-ts.dev/template-hash: 071ac7f7d5dcc513
+    etcd-ts.dev/template: '{"image":"registry.example/etcd-ts:v0.1.0","etcdOptions":[],"podTemplate":{"metadata":{"labels":{},"annotations":{}},"spec":{}},"memorySize":"8Gi"}'
+    etcd-ts.dev/peer-url: http://main-0-0.main-peer.db.svc:2380
+    etcd-ts.dev/client-url: http://main-0-0.main-peer.db.svc:2379
     etcd-ts.dev/ordinal: "0"
     etcd-ts.dev/initial-cluster: main-0=http://main-0-0.main-peer.db.svc:2380
     etcd-ts.dev/initial-cluster-state: new
@@ -47,7 +50,7 @@ spec:
         etcd-ts.dev/cluster-uid: uid-main
         etcd-ts.dev/member: main-0
       annotations:
-        etcd-ts.dev/template-hash: 3120aab04f520e73
+        etcd-ts.dev/template-hash: 071ac7f7d5dcc513
         etcd-ts.dev/initial-cluster-state: new
     spec:
       topologySpreadConstraints:

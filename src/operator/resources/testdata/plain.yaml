@@ -122,7 +122,10 @@ metadata:
     etcd-ts.dev/cluster-uid: uid-main
     etcd-ts.dev/member: main-1
   annotations:
-    etcd-ts.dev/template-hash: 9165c7ccab1e2801
+    etcd-ts.dev/template-hash: 73bc47bda7769861
+    etcd-ts.dev/template: '{"image":"registry.example/etcd-ts:v0.1.0","etcdOptions":[],"podTemplate":{"metadata":{"labels":{},"annotations":{}},"spec":{}}}'
+    etcd-ts.dev/peer-url: http://main-1-0.main-peer.db.svc:2380
+    etcd-ts.dev/client-url: http://main-1-0.main-peer.db.svc:2379
     etcd-ts.dev/ordinal: "1"
     etcd-ts.dev/initial-cluster: main-0=http://main-0-0.main-peer.db.svc:2380,main-1=http://main-1-0.main-peer.db.svc:2380,main-2=http://main-2-0.main-peer.db.svc:2380
     etcd-ts.dev/initial-cluster-state: new
@@ -158,7 +161,7 @@ spec:
         etcd-ts.dev/cluster-uid: uid-main
         etcd-ts.dev/member: main-1
       annotations:
-        etcd-ts.dev/template-hash: 9165c7ccab1e2801
+        etcd-ts.dev/template-hash: 73bc47bda7769861
         etcd-ts.dev/initial-cluster-state: new
     spec:
       topologySpreadConstraints:

@@ -11,7 +11,10 @@ metadata:
     etcd-ts.dev/cluster-uid: uid-main
     etcd-ts.dev/member: main-0
   annotations:
-    etcd-ts.dev/template-hash: 9165c7ccab1e2801
+    etcd-ts.dev/template-hash: 73bc47bda7769861
+    etcd-ts.dev/template: '{"image":"registry.example/etcd-ts:v0.1.0","etcdOptions":[],"podTemplate":{"metadata":{"labels":{},"annotations":{}},"spec":{}},"tls":{"peer":"both","client":"both","clientCertAuth":true}}'
+    etcd-ts.dev/peer-url: http://main-0-0.main-peer.db.svc:2380
+    etcd-ts.dev/client-url: http://main-0-0.main-peer.db.svc:2379
     etcd-ts.dev/ordinal: "0"
     etcd-ts.dev/initial-cluster: main-0=http://main-0-0.main-peer.db.svc:2380
     etcd-ts.dev/initial-cluster-state: new
@@ -48,7 +51,7 @@ spec:
         etcd-ts.dev/cluster-uid: uid-main
         etcd-ts.dev/member: main-0
       annotations:
-        etcd-ts.dev/template-hash: 9165c7ccab1e2801
+        etcd-ts.dev/template-hash: 73bc47bda7769861
         etcd-ts.dev/initial-cluster-state: new
         etcd-ts.dev/tls: peer=both,client=both,certificates
     spec:
@@ -182,7 +185,10 @@ metadata:
     etcd-ts.dev/cluster-uid: uid-main
     etcd-ts.dev/member: main-0
   annotations:
-    etcd-ts.dev/template-hash: 9165c7ccab1e2801
+    etcd-ts.dev/template-hash: 73bc47bda7769861
+    etcd-ts.dev/template: '{"image":"registry.example/etcd-ts:v0.1.0","etcdOptions":[],"podTemplate":{"metadata":{"labels":{},"annotations":{}},"spec":{}},"tls":{"peer":"tls","client":"tls","clientCertAuth":true}}'
+    etcd-ts.dev/peer-url: http://main-0-0.main-peer.db.svc:2380
+    etcd-ts.dev/client-url: http://main-0-0.main-peer.db.svc:2379
     etcd-ts.dev/ordinal: "0"
     etcd-ts.dev/initial-cluster: main-0=http://main-0-0.main-peer.db.svc:2380
     etcd-ts.dev/initial-cluster-state: new
@@ -219,7 +225,7 @@ spec:
         etcd-ts.dev/cluster-uid: uid-main
         etcd-ts.dev/member: main-0
       annotations:
-        etcd-ts.dev/template-hash: 9165c7ccab1e2801
+        etcd-ts.dev/template-hash: 73bc47bda7769861
         etcd-ts.dev/initial-cluster-state: new
         etcd-ts.dev/tls: peer=tls,client=tls,certificates
     spec:

@@ -1,0 +1,51 @@
+import type { Condition, EtcdClusterStatus } from './etcd-cluster.ts';
+
+/** The conditions of all five resources. */
+
+export type Cause = { readonly reason: string; readonly message: string };
+
+/** A condition without its bookkeeping. */
+export type Verdict<Type extends string = Condition['type']> = Cause & {
+  readonly type: Type;
+  readonly status: 'True' | 'False' | 'Unknown';
+};
+
+type WithConditions<C> = { readonly conditions: readonly C[] } | undefined;
+
+export function conditionIn<C extends { readonly type: string }>(
+  status: WithConditions<C>,
+  type: C['type'],
+): C | undefined {
+  return status?.conditions.find((one) => one.type === type);
+}
+
+/** Adds the generation and the transition time, which changes only with the condition's status. */
+export function stamped<Type extends string>(
+  resource: {
+    readonly metadata: { readonly generation: number };
+    readonly status: WithConditions<Verdict<string> & { readonly lastTransitionTime: string }>;
+  },
+  { type, status, reason, message }: Verdict<Type>,
+  now: string,
+) {
+  const before = conditionIn(resource.status, type);
+  const lastTransitionTime = before?.status === status ? before.lastTransitionTime : now;
+  const { generation: observedGeneration } = resource.metadata;
+  return { type, status, reason, message, observedGeneration, lastTransitionTime };
+}
+
+/** Kubernetes' time format; milliseconds would make every status differ. */
+export function isoSeconds(ms: number): string {
+  return `${new Date(ms).toISOString().slice(0, 19)}Z`;
+}
+
+/** The conditions with this reason, with a message that a feature knows better. */
+export function withMessage(
+  status: EtcdClusterStatus,
+  reason: string,
+  message: string,
+): readonly Verdict[] {
+  return status.conditions
+    .filter((one) => one.reason === reason)
+    .map((one) => ({ ...one, message }));
+}

@@ -1,0 +1,186 @@
+import type { KubernetesObject } from '@kubernetes/client-node';
+import type { RestoreSource } from '../features/restore/spec.ts';
+import type { SecretPlan } from '../features/tls/secret-plan.ts';
+import type { AccessChange } from '../features/users/observed.ts';
+import type { MemberPlan, VolumePlan } from './member-plan.ts';
+import type { ObservedWorkload } from './observed.ts';
+
+/**
+ * Everything reconcile can ask for. The runner executes the actions of one pass in order and stops
+ * at the first that fails; the next pass starts from what is then observed. Every action is safe to
+ * repeat: when its effect is already there (etcd answers «peer URL exists» or «member not found»;
+ * Kubernetes answers 404 to a delete) it has succeeded.
+ */
+export type Action =
+  | PlatformAction
+  | MemberAction
+  | { readonly kind: 'change-access'; readonly change: AccessChange }
+  | ForgetLeader
+  | EmitEvent;
+
+/** A change to StatefulSets, claims and pods, or to the processes and folders of `etcd-ts up`. */
+export type PlatformAction =
+  /** Server-side apply. The local platform only remembers kind, name and hash. */
+  | { readonly kind: 'apply-object'; readonly object: KubernetesObject; readonly hash: string }
+  /** Writes a Secret, issuing any requested certificates with fresh keys. */
+  | { readonly kind: 'write-secret'; readonly secret: SecretPlan }
+  | { readonly kind: 'ensure-volume'; readonly volume: VolumePlan }
+  /** Requests a larger size. A refusal is recorded on the volume and does not fail the action. */
+  | ({ readonly kind: 'grow-volume'; readonly sizeRequest: string } & VolumeNamed)
+  /** Sets whether the volume is deleted with the cluster. */
+  | ({ readonly kind: 'own-volume'; readonly isOwned: boolean } & VolumeNamed)
+  /** Makes an earlier cluster's volume one of this cluster's, data and all. */
+  | ({ readonly kind: 'adopt-volume' } & VolumeNamed)
+  /** Marks the volume as retained, so that no member uses it. `until` is its expiry time. */
+  | ({ readonly kind: 'retain-volume'; readonly until?: string } & VolumeNamed)
+  | ({ readonly kind: 'delete-volume' } & VolumeNamed)
+  /**
+   * Retains a volume of the cluster that a restore replaces, apart from its successor's volumes.
+   */
+  | ({ readonly kind: 'set-volume-aside'; readonly clusterId: string } & VolumeNamed)
+  /** Undoes `set-volume-aside` before the successor has formed. */
+  | ({ readonly kind: 'take-volume-back' } & VolumeNamed)
+  /** Creates or changes a member's workload. A changed template restarts its process gracefully. */
+  | { readonly kind: 'ensure-member'; readonly member: MemberPlan }
+  /**
+   * Makes a founder join instead of found on every later start. Updates both the workload and its
+   * running instance, and restarts nothing.
+   */
+  | ({ readonly kind: 'settle-member' } & WorkloadNamed)
+  /** Scales the workload back to exactly one process, without changing its template. */
+  | ({ readonly kind: 'run-member' } & WorkloadNamed)
+  /** Deletes the workload, precondition UID; the process ends with SIGTERM. Data stays. */
+  | ({ readonly kind: 'delete-member' } & WorkloadNamed)
+  /** Merges the volume's identity into the workload's annotations; restarts nothing. */
+  | ({ readonly kind: 'record-volume'; readonly volumeId: string } & WorkloadNamed)
+  /** Lets a gated instance run (removes the pod's scheduling gate), precondition UID. */
+  | {
+      readonly kind: 'start-instance';
+      readonly memberName: string;
+      readonly instanceName: string;
+      readonly instanceUid: string;
+    }
+  | TrialAction;
+
+/** A call to etcd. `via` names the members to ask, best first. */
+export type MemberAction = { readonly via: readonly string[] } & (
+  | { readonly kind: 'add-learner'; readonly memberName: string; readonly peerUrl: string }
+  | ({ readonly kind: 'promote-member' | 'remove-member' } & MemberNamed)
+  | ({ readonly kind: 'update-member'; readonly peerUrls: readonly string[] } & MemberNamed)
+  /** Removes the versions of keys before this revision. */
+  | { readonly kind: 'compact'; readonly revision: number }
+  | ({ readonly kind: 'disarm-alarm' } & MemberNamed)
+  /** `memberId` is 0 if the alarm names no member. */
+  | ({ readonly kind: 'disarm-corrupt' } & MemberNamed)
+  | { readonly kind: 'defragment'; readonly memberName: string }
+  /** `via` must be the leader itself. */
+  | {
+      readonly kind: 'move-leader';
+      readonly fromName: string;
+      readonly toName: string;
+      readonly toId: bigint;
+    }
+);
+
+export type TrialAction =
+  /** Starts a trial restore of a backup, which does not affect the running members. */
+  | {
+      readonly kind: 'try-restore';
+      readonly source: RestoreSource;
+      readonly image: string;
+      /** Whether it requests as much as a member. */
+      readonly isFullSize?: boolean;
+    }
+  /** Removes the trial and what it has restored. */
+  | { readonly kind: 'end-trial'; readonly uid: string };
+
+/**
+ * Calls Failover.ForgetLeader on the `forgetters` in parallel, and once `needed` of them have
+ * forgotten, on the candidate with `campaign`. It stops if the members have already moved on. The
+ * runner always appends a FailoverRecord, so that the rate limit also counts failures.
+ */
+export type ForgetLeader = {
+  readonly kind: 'forget-leader';
+  readonly leaderName: string;
+  readonly leaderId: bigint;
+  readonly term: number;
+  readonly evidence: string;
+  readonly candidate: string;
+  readonly forgetters: readonly string[];
+  readonly needed: number;
+};
+
+/** Recorded against the EtcdCluster after the actions before it have succeeded. */
+export type EmitEvent = {
+  readonly kind: 'emit-event';
+  readonly type: 'Normal' | 'Warning';
+  readonly reason: string;
+  readonly message: string;
+};
+
+type MemberNamed = { readonly memberName: string; readonly memberId: bigint };
+
+/** The name locates the object; the id guards against a recreated one. */
+type VolumeNamed = ReturnType<typeof volumeNamed>;
+type WorkloadNamed = ReturnType<typeof workloadNamed>;
+
+export function volumeNamed(volume: Readonly<Record<'memberName' | 'name' | 'id', string>>) {
+  return { memberName: volume.memberName, volumeId: volume.id, volumeName: volume.name };
+}
+
+export function workloadNamed({ memberName, name: workloadName, uid }: ObservedWorkload) {
+  return { memberName, workloadName, uid };
+}
+
+/** Deletes those of the workloads that are not being deleted yet. */
+export function stopAll(workloads: readonly (ObservedWorkload | undefined)[]): readonly Action[] {
+  return workloads.flatMap((one) =>
+    one === undefined || one.isBeingDeleted
+      ? []
+      : [{ kind: 'delete-member', ...workloadNamed(one) }],
+  );
+}
+
+export function event(type: EmitEvent['type'], reason: string, message: string): EmitEvent {
+  return { kind: 'emit-event', type, reason, message };
+}
+
+const descriptions: Readonly<Record<Exclude<Action['kind'], 'emit-event'>, string>> = {
+  'apply-object': 'applying',
+  'write-secret': 'writing certificates',
+  'ensure-volume': 'creating the volume of',
+  'grow-volume': 'expanding the volume of',
+  'own-volume': 'applying the retention policy to the volume of',
+  'adopt-volume': 'adopting the volume of',
+  'retain-volume': 'retaining the volume of',
+  'delete-volume': 'deleting the volume of',
+  'set-volume-aside': 'retaining the volume of',
+  'take-volume-back': 'reusing the volume of',
+  'ensure-member': 'starting',
+  'settle-member': 'finishing the bootstrap of',
+  'run-member': 'starting',
+  'delete-member': 'stopping',
+  'record-volume': 'recording the volume of',
+  'start-instance': 'starting',
+  'try-restore': 'starting the trial restore',
+  'end-trial': 'removing the trial restore',
+  'add-learner': 'adding learner',
+  'promote-member': 'promoting',
+  'remove-member': 'removing member',
+  'update-member': 'changing the peer URL of',
+  compact: 'compacting',
+  'disarm-alarm': 'disarming the NOSPACE alarm of',
+  'disarm-corrupt': 'disarming the CORRUPT alarm',
+  defragment: 'defragmenting',
+  'move-leader': 'moving the leadership',
+  'change-access': 'changing users and roles',
+  'forget-leader': 'failing over',
+};
+
+/** Says what an action does, for conditions and events: `promoting main-3`. */
+export function describeAction(action: Exclude<Action, EmitEvent>): string {
+  const what = descriptions[action.kind];
+  if ('object' in action) return `${what} ${action.object.kind} ${action.object.metadata?.name}`;
+  if ('member' in action) return `${what} ${action.member.name}`;
+  return 'memberName' in action ? `${what} ${action.memberName}`.trim() : what;
+}

@@ -1,0 +1,65 @@
+import type { Cause } from '../api/conditions.ts';
+import type { ClusterState } from './state.ts';
+
+export type RaisedAlarm = {
+  readonly memberName: string;
+  readonly memberId: bigint;
+  readonly alarm: string;
+};
+
+/** The manual remedy for a full store. */
+const manualRemedy =
+  'Make room (etcdctl compact REVISION) or raise --quota-backend-bytes in spec.etcdOptions, ' +
+  'then: etcdctl alarm disarm';
+
+/**
+ * The distinct alarms that any member reports. One member's alarm blocks the whole cluster and
+ * outlasts that member, so all reports are searched.
+ */
+export function alarmsOf(state: ClusterState): readonly RaisedAlarm[] {
+  const found = new Map<string, RaisedAlarm>();
+  const add = (memberName: string, memberId: bigint, alarm: string): void => {
+    found.set(`${memberName} ${alarm}`, { memberName, memberId, alarm });
+  };
+  const nameOf = (id: bigint): string =>
+    state.members.find(({ listed, report }) => (report?.memberId ?? listed?.id) === id)?.name ??
+    id.toString(16);
+  for (const { name, report } of state.members) {
+    for (const alarm of report?.alarms ?? []) add(name, report?.memberId ?? 0n, alarm);
+    for (const error of report?.errors ?? []) {
+      const [, id, alarm] = /memberID:\s*(\d+)\s+alarm:\s*(\w+)/.exec(error) ?? [];
+      if (id !== undefined && alarm !== undefined) add(nameOf(BigInt(id)), BigInt(id), alarm);
+    }
+  }
+  return [...found.values()];
+}
+
+/** The member ids in CORRUPT alarms, including removed members; 0 if an alarm names no member. */
+export function corruptAlarmsOf(state: ClusterState): readonly bigint[] {
+  const texts = state.members.flatMap(({ report }) => report?.errors ?? []);
+  const found = texts.flatMap((text) => {
+    const id = /memberID:\s*(\d+)\s+alarm:\s*CORRUPT/.exec(text)?.[1];
+    if (id !== undefined) return [BigInt(id)];
+    return /^\s*alarm:\s*CORRUPT/.test(text) ? [0n] : [];
+  });
+  return [...new Set(found)];
+}
+
+/** Why etcd refuses writes although it has a leader, and what helps; undefined when it does not. */
+export function refusalOf(state: ClusterState, remedy = manualRemedy): Cause | undefined {
+  const alarms = alarmsOf(state);
+  const raisedBy = (wanted: string): string =>
+    alarms.flatMap(({ memberName, alarm }) => (alarm === wanted ? [memberName] : [])).join(', ');
+  const corrupt = raisedBy('CORRUPT');
+  if (corrupt !== '') {
+    const message =
+      `everything but reads is refused: alarm CORRUPT, the data of ${corrupt} differs. The stores ` +
+      'are being compared: a member that differs from a quorum is replaced. If none is found, ' +
+      'delete the claim and the pod of the one that is wrong, then: etcdctl alarm disarm';
+    return { reason: 'AlarmCorrupt', message };
+  }
+  const full = raisedBy('NOSPACE');
+  if (full === '') return undefined;
+  const message = `writes are refused: alarm NOSPACE, the store of ${full} has reached its quota. ${remedy}`;
+  return { reason: 'AlarmNoSpace', message };
+}

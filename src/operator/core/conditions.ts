@@ -1,0 +1,74 @@
+import type { Cause, Verdict } from '../api/conditions.ts';
+import { describeAction } from './action.ts';
+import { refusalOf } from './alarms.ts';
+import { obstaclesOf, reasonOf } from './member-reason.ts';
+import { type ClusterState, hasQuorum, type MemberState, voters } from './state.ts';
+import type { StepOutcome } from './step.ts';
+
+/** Available, Progressing and Degraded. Every other condition belongs to a feature. */
+export function conditionsOf(state: ClusterState, outcome: StepOutcome): readonly Verdict[] {
+  const outage = outageOf(state);
+  const message = `${state.leader?.name} leads ${voters(state).length} voters`;
+  return [
+    {
+      type: 'Available',
+      status: outage ? 'False' : 'True',
+      ...(outage ?? { reason: 'ClusterAvailable', message }),
+    },
+    { type: 'Progressing', ...progressing(outcome) },
+    { type: 'Degraded', ...degraded(state, outcome, outage) },
+  ];
+}
+
+/** Why the cluster takes no writes; undefined if it does. */
+function outageOf(state: ClusterState): Cause | undefined {
+  if (!state.hasFormed) {
+    const why = obstaclesOf(state).join('; ');
+    return { reason: 'NotFormed', message: `the cluster is being formed${why && `, but ${why}`}` };
+  }
+  if (state.isElecting) return { reason: 'Electing', message: 'the members are electing a leader' };
+  return hasQuorum(state) ? refusalOf(state) : { reason: 'QuorumLost', message: quorumLost(state) };
+}
+
+function quorumLost({ members, tls }: ClusterState): string {
+  if (members.length === 0) {
+    return (
+      'no member and no volume of this cluster is left; for a new, empty one delete this ' +
+      'EtcdCluster and apply it again'
+    );
+  }
+  const why = unhealthyOf(members.filter(({ identity }) => identity !== undefined));
+  return ['no quorum of members answers', ...(tls.advice === '' ? [] : [tls.advice]), ...why].join(
+    '; ',
+  );
+}
+
+function unhealthyOf(members: readonly MemberState[]): readonly string[] {
+  return members.flatMap((one) => (one.health.isHealthy ? [] : [`${one.name}: ${reasonOf(one)}`]));
+}
+
+function progressing(outcome: StepOutcome): Omit<Verdict, 'type'> {
+  if (outcome.then === 'continue')
+    return { status: 'False', reason: 'ClusterStable', message: 'as specified' };
+  const { reason } = outcome;
+  if (outcome.then === 'act') {
+    const work = outcome.actions.filter((one) => one.kind !== 'emit-event').map(describeAction);
+    return { status: 'True', reason, message: [...new Set(work)].join(', ') };
+  }
+  const isIdle = outcome.then === 'fail' || reason === 'Paused' || reason === 'WaitingForQuorum';
+  return { status: isIdle ? 'False' : 'True', reason, message: outcome.message };
+}
+
+function degraded(
+  state: ClusterState,
+  outcome: StepOutcome,
+  outage: Cause | undefined,
+): Omit<Verdict, 'type'> {
+  if (!state.hasFormed && outage) return { status: 'Unknown', ...outage };
+  const cause = outcome.then === 'fail' ? outcome : outage;
+  if (cause !== undefined) return { status: 'True', reason: cause.reason, message: cause.message };
+  const ill = unhealthyOf(voters(state));
+  if (ill.length > 0)
+    return { status: 'True', reason: 'MembersUnhealthy', message: ill.join('; ') };
+  return { status: 'False', reason: 'ClusterHealthy', message: 'all voters are healthy' };
+}

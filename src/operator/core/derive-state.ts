@@ -1,0 +1,207 @@
+import type { EtcdCluster } from '../api/etcd-cluster.ts';
+import { identityOf } from '../features/membership/identity.ts';
+import { formedId, openRestore } from '../features/restore/open-restore.ts';
+import { isUpdated, templateHash, wantedTemplate } from '../features/rollout/template.ts';
+import { tlsStateOf } from '../features/tls/stages.ts';
+import { memberName } from '../resources/names.ts';
+import { reconcileLimits } from './limits.ts';
+import { healthOf, lossOf } from './member-health.ts';
+import { plainUrl } from './member-plan.ts';
+import {
+  isLoginRefused,
+  type ListedMember,
+  type MemberReport,
+  type MemberView,
+  type Observed,
+  type ObservedInstance,
+  type ObservedWorkload,
+  reportsIn,
+} from './observed.ts';
+import type { ClusterState, MemberState } from './state.ts';
+import type { StepInput } from './step.ts';
+
+/** Joins the observations by member. Mode and intents are the defaults; reconcile.ts decides them. */
+export function stateOf(input: StepInput): ClusterState {
+  const { cluster, observed, nowMs } = input;
+  const reports = reportsIn(observed);
+  const list = newestConfirmedList(reports);
+  const { term, leaderId } = leaderOf(reports);
+  const leaderIndex = Math.max(0, ...reports.map(({ raftIndex }) => raftIndex));
+  const hasFormed = leaderId !== 0n || hasFormedBefore(input);
+  const tls = tlsStateOf(input, list, hasFormed);
+  const template = wantedTemplate(input, tls);
+  const wanted = { template, templateHash: templateHash(cluster, template) };
+  const around = { hasList: list !== undefined, term, leaderId, leaderIndex, nowMs };
+  const members = [...memberNames(input, list)].map(([name, listed]): MemberState => {
+    const isIts = ({ memberName }: { readonly memberName: string }) => memberName === name;
+    const view = observed.views.find(isIts);
+    const report = view?.kind === 'reported' ? view.report : undefined;
+    const workload = observed.workloads.find(isIts);
+    const volume = observed.volumes.find((one) => isIts(one) && !one.isRetained);
+    const instance = newestInstance(observed.instances.filter(isIts), workload);
+    const facts = { listed, workload, volume, instance, report };
+    const identity = identityOf(input, name);
+    const loss = identity && lossOf(facts, cluster.spec.storageSpec.medium);
+    const unreachable = whyNoReport(view);
+    return {
+      ...{ name, identity, intent: 'keep', unreachable, loss },
+      ...facts,
+      logEnd: logEndOf(observed, instance) ?? report?.logEnd,
+      isLeader: listed !== undefined && leaderId !== 0n && listed.id === leaderId,
+      isLearner: listed?.isLearner ?? report?.isLearner ?? false,
+      isUpdated: workload !== undefined && isUpdated(cluster, wanted, workload, volume),
+      isVolumeLost: loss !== undefined,
+      health: healthOf({ ...facts, ...around, loss, unreachable }),
+    };
+  });
+  members.sort(byOrdinal);
+  const restored = observed.instances.find((one) => one.restored !== undefined)?.restored;
+  return {
+    ...{ mode: 'Running', hasFormed, list, members, term, leaderIndex, tls },
+    ...wanted,
+    ...clusterIds(cluster, reports, restored?.clusterID ?? ''),
+    isElecting: (list === undefined || leaderId === 0n) && isElecting(input),
+    isLoginRefused: isLoginRefused(observed),
+    leader: members.find(({ isLeader }) => isLeader),
+  };
+}
+
+function logEndOf({ streams }: Observed, instance: ObservedInstance | undefined) {
+  const stream = streams.find(
+    ({ instanceUid, state }) => instanceUid === instance?.uid && state.kind === 'connected',
+  );
+  const last = stream?.last;
+  return last && { term: last.lastTerm, index: last.lastIndex };
+}
+
+function whyNoReport(view: MemberView | undefined): string {
+  if (view?.kind === 'foreign') return view.reason;
+  return `does not answer: ${view?.kind === 'unreachable' ? view.reason : 'not asked yet'}`;
+}
+
+function hasFormedBefore({ cluster, observed }: StepInput): boolean {
+  const { workloads, volumes } = observed;
+  if (formedId(cluster) !== '') return true;
+  if (workloads.some(({ bootstrap }) => bootstrap.initialClusterState === 'existing')) return true;
+  // A restore forms a new cluster even if volumes of removed members remain.
+  return openRestore(cluster) === undefined && volumes.some(({ origin }) => origin !== '');
+}
+
+function clusterIds(
+  cluster: EtcdCluster,
+  reports: readonly MemberReport[],
+  restoredId: string,
+): Pick<ClusterState, 'clusterId' | 'clusterIdConflict'> {
+  const recorded = formedId(cluster);
+  const ids = new Set(reports.map(({ clusterId }) => clusterId).filter((id) => id !== 0n));
+  // A member that requires a login hides its cluster id, but the restore has reported it.
+  if (ids.size === 0 && recorded === '' && restoredId !== '') ids.add(BigInt(`0x${restoredId}`));
+  if (recorded !== '') ids.add(BigInt(`0x${recorded}`));
+  const [clusterId] = ids;
+  if (ids.size <= 1) return { clusterId, clusterIdConflict: undefined };
+  const texts = [...ids].map((id) => id.toString(16)).sort();
+  return { clusterId, clusterIdConflict: texts.join(', ') };
+}
+
+/** Every confirmed list was true once; the one applied furthest is the latest. */
+function newestConfirmedList(reports: readonly MemberReport[]): ClusterState['list'] {
+  let newest: MemberReport | undefined;
+  for (const report of reports) {
+    if (report.memberList?.isConfirmed !== true) continue;
+    if (newest === undefined || isFurther(report, newest)) newest = report;
+  }
+  return newest?.memberList?.members;
+}
+
+function isFurther(a: MemberReport, b: MemberReport): boolean {
+  return a.raftAppliedIndex !== b.raftAppliedIndex
+    ? a.raftAppliedIndex > b.raftAppliedIndex
+    : a.term > b.term;
+}
+
+/** The highest reported term, and its leader if any member knows one. */
+function leaderOf(reports: readonly MemberReport[]): { term: number; leaderId: bigint } {
+  const term = Math.max(0, ...reports.map((report) => report.term));
+  const knowing = reports.find((report) => report.term === term && report.leader !== 0n);
+  return { term, leaderId: knowing?.leader ?? 0n };
+}
+
+/** Names of all members that are listed, run, or left something; each with its list entry. */
+function memberNames(
+  input: StepInput,
+  list: readonly ListedMember[] | undefined,
+): Map<string, ListedMember | undefined> {
+  const { cluster, observed } = input;
+  const names = new Map<string, ListedMember | undefined>();
+  for (const { memberName } of [...observed.workloads, ...observed.instances]) {
+    names.set(memberName, undefined);
+  }
+  for (const volume of observed.volumes)
+    if (!volume.isRetained) names.set(volume.memberName, undefined);
+  for (const listed of list ?? []) names.set(nameOf(listed), listed);
+  return names;
+
+  /**
+   * Prefers the name of the member that reports this id. An unstarted member is listed without a
+   * name, but its peer URL is derived from it.
+   */
+  function nameOf(listed: ListedMember): string {
+    const speaker = observed.views.find(
+      (view) => view.kind === 'reported' && view.report.memberId === listed.id,
+    );
+    if (speaker !== undefined) return speaker.memberName;
+    if (listed.name !== '') return listed.name;
+    for (const name of names.keys()) if (hasAddress(listed, name)) return name;
+    for (let ordinal = 0; ordinal < reconcileLimits.ordinalsMax; ordinal += 1) {
+      const name = memberName(cluster, ordinal);
+      if (hasAddress(listed, name)) return name;
+    }
+    return listed.peerUrls[0] ?? listed.id.toString(16);
+  }
+
+  function hasAddress(listed: ListedMember, name: string): boolean {
+    return listed.peerUrls.map(plainUrl).includes(identityOf(input, name)?.peerUrl ?? '');
+  }
+}
+
+/** While a pod is replaced two may be seen; the one that runs the workload's template counts. */
+function newestInstance(
+  instances: readonly ObservedInstance[],
+  workload: ObservedWorkload | undefined,
+): ObservedInstance | undefined {
+  const rank = (one: ObservedInstance): number =>
+    Number(!one.isBeingDeleted) * 2 + Number(one.templateHash === workload?.templateHash);
+  return [...instances].sort((a, b) => rank(b) - rank(a))[0];
+}
+
+function byOrdinal(a: MemberState, b: MemberState): number {
+  const difference = (a.identity?.ordinal ?? Infinity) - (b.identity?.ordinal ?? Infinity);
+  return Number.isFinite(difference) && difference !== 0 ? difference : a.name < b.name ? -1 : 1;
+}
+
+/**
+ * Whether a missing leader is only an election in progress: enough voters answer, and they recently
+ * followed a leader. If that lasts, something is keeping them apart.
+ */
+function isElecting({ observed, nowMs }: StepInput): boolean {
+  const reports = reportsIn(observed);
+  const voters = votersOf(reports);
+  const answering = voters.filter((id) => reports.some(({ memberId }) => memberId === id));
+  const wasLed = observed.streams.some(({ last }) => {
+    if (last === undefined) return false;
+    const silenceMs = last.millisSinceLeaderHeard + nowMs - last.receivedMs;
+    return silenceMs < reconcileLimits.electionMs;
+  });
+  return wasLed && answering.length > voters.length / 2;
+}
+
+/** The voters according to the member that has applied the most; learners give no list. */
+function votersOf(reports: readonly MemberReport[]): readonly bigint[] {
+  let best: MemberReport | undefined;
+  for (const report of reports) {
+    if (report.memberList === undefined) continue;
+    if (best === undefined || report.raftAppliedIndex > best.raftAppliedIndex) best = report;
+  }
+  const members = best?.memberList?.members ?? [];
+  return members.filter(({ isLearner }) => !isLearner).map(({ id }) => id);
+}

@@ -1,0 +1,90 @@
+import { backup } from '../features/backup/feature.ts';
+import { failover, forgetDeadLeader } from '../features/failover/feature.ts';
+import { defragment } from '../features/maintenance/defragmentation.ts';
+import { maintenance } from '../features/maintenance/feature.ts';
+import { reclaimSpace } from '../features/maintenance/reclaim-space.ts';
+import { awaitRecord, bootstrapMembers, settleFounders } from '../features/membership/bootstrap.ts';
+import { membership } from '../features/membership/feature.ts';
+import { promoteLearner, scaleMembers } from '../features/membership/scale.ts';
+import { ensureDisruptionBudget, ensureServices } from '../features/membership/services.ts';
+import {
+  createWorkloads,
+  recreateWorkloads,
+  removeLeftovers,
+  resetReplicas,
+} from '../features/membership/workloads.ts';
+import { disarmAlarms } from '../features/recovery/disarm-alarms.ts';
+import { recovery } from '../features/recovery/feature.ts';
+import { recoverQuorum } from '../features/recovery/recover-quorum.ts';
+import { deleteExpiredVolume, replaceLost } from '../features/recovery/replace-lost.ts';
+import { restore } from '../features/restore/feature.ts';
+import { replaceCluster } from '../features/restore/replace-cluster.ts';
+import {
+  awaitTrial,
+  awaitTrialWithoutQuorum,
+  tryRestore,
+} from '../features/restore/try-restore.ts';
+import { rollout } from '../features/rollout/feature.ts';
+import { rollOut, rollOutFounder, rollOutStopped } from '../features/rollout/roll-out.ts';
+import { adoptVolumes } from '../features/storage/adopt-volumes.ts';
+import { expandVolumes } from '../features/storage/expand-volumes.ts';
+import { storage } from '../features/storage/feature.ts';
+import { restartBootstrap, trackVolumes } from '../features/storage/memory-volumes.ts';
+import { applyRetention } from '../features/storage/retention.ts';
+import { tls } from '../features/tls/feature.ts';
+import { changePeerUrls, ensureCertificates } from '../features/tls/steps.ts';
+import { changeUsers, users } from '../features/users/feature.ts';
+import type { Feature, Step } from './step.ts';
+import { awaitHealth, awaitQuorum, standStill } from './waits.ts';
+
+/** The one place that knows every feature. */
+
+/** Where two features give a mode, an intent or a condition, the later one wins. */
+export const features: readonly Feature[] = [
+  ...[membership, rollout, failover, storage, tls, users],
+  ...[backup, recovery, restore, maintenance],
+];
+
+/** The steps by urgency. Each declares its own needs; the first that has work decides the pass. */
+export const steps: readonly Step[] = [
+  applyRetention,
+  standStill,
+  tryRestore,
+  replaceCluster,
+  forgetDeadLeader,
+  // What members need before they start. These disturb none.
+  ensureServices,
+  ensureCertificates,
+  ensureDisruptionBudget,
+  adoptVolumes,
+  resetReplicas,
+  // Forming a cluster, and getting a quorum back.
+  restartBootstrap,
+  trackVolumes,
+  bootstrapMembers,
+  awaitRecord,
+  settleFounders,
+  recoverQuorum,
+  rollOutStopped,
+  recreateWorkloads,
+  awaitTrialWithoutQuorum,
+  awaitQuorum,
+  // What clients wait for, and unfinished work.
+  rollOutFounder,
+  changeUsers,
+  reclaimSpace,
+  disarmAlarms,
+  removeLeftovers,
+  replaceLost,
+  createWorkloads,
+  promoteLearner,
+  // The spec, and housekeeping.
+  scaleMembers,
+  rollOut,
+  changePeerUrls,
+  defragment,
+  expandVolumes,
+  awaitTrial,
+  awaitHealth,
+  deleteExpiredVolume,
+];

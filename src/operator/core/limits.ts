@@ -1,0 +1,37 @@
+/** Bounds and waiting times of reconcile, each with its reason. */
+export const reconcileLimits = Object.freeze({
+  /** Entries a member may be behind the leader's log and still count as caught up. */
+  lagEntriesMax: 5_000,
+  /** etcd's own rule for promoting a learner: 90 % of the leader's log. */
+  promoteRatio: 0.9,
+  /** A quorum counts as lost after this long without a leader: a few ordinary elections. */
+  electionMs: 10_000,
+  /** How long a planned start may stay in one member phase before the cluster is Degraded. */
+  startingMs: 60_000,
+  /** The most ordinals searched for a free name; retained volumes occupy names. */
+  ordinalsMax: 1_000,
+  /** Restarts on an empty disk before the data counts as lost; kubelet takes about 30 s. */
+  emptyStartsMin: 2,
+  /** Kubelet's back-off after three consecutive crashes, when the cause counts as permanent. */
+  backOffSecondsMin: 40,
+  /** How long past its grace period a process may be stopping before its node is named. */
+  nodeSilenceMs: 60_000,
+  /** The time that watchers get to read the last write before a NOSPACE alarm. */
+  watchersMs: 5_000,
+  /** The time that members get to finish a compaction. */
+  compactionMs: 10_000,
+  /** The pause between attempts to make room; a store that refills sooner is too small. */
+  reclaimPauseMs: 60_000,
+  /** The minimum interval between unscheduled defragmentations of one member. */
+  defragPauseMs: 3_600_000,
+  /** The polling interval of a stable cluster; watches and streams wake the operator earlier. */
+  stableWaitMs: 15_000,
+  /** The delay before the pass that reads a status just written. */
+  recordWaitMs: 50,
+  /**
+   * The polling interval while a member starts or catches up; every step of a change waits for it.
+   */
+  settleWaitMs: 1_000,
+  /** The polling interval while waiting for a user; watches wake the operator earlier. */
+  pausedWaitMs: 60_000,
+});

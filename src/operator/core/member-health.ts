@@ -1,0 +1,318 @@
+import type { ObservedVolume } from '../features/storage/observed.ts';
+import { reconcileLimits } from './limits.ts';
+import type { ListedMember, MemberReport, ObservedInstance, ObservedWorkload } from './observed.ts';
+
+export type Health =
+  | { readonly isHealthy: true }
+  | { readonly isHealthy: false; readonly reason: string };
+
+export type MemberFacts = {
+  readonly listed: ListedMember | undefined;
+  readonly workload: ObservedWorkload | undefined;
+  readonly volume: ObservedVolume | undefined;
+  readonly instance: ObservedInstance | undefined;
+  readonly report: MemberReport | undefined;
+};
+
+/**
+ * Returns how the member lost its data, or undefined if it has not. A member's identity is bound to
+ * one disk and must never return on an empty one, which lacks its votes and acknowledged entries. A
+ * learner that never started holds nothing yet and may begin on a new disk.
+ */
+export function lossOf(facts: MemberFacts, medium: '' | 'Memory'): string | undefined {
+  if (isVolumeGone(facts, medium)) return 'its volume is lost';
+  if (endsWith(facts, emptyDiskMessages)) return 'its volume has come back empty';
+  if (endsWith(facts, damageMessages)) return 'its data cannot be read';
+  if (facts.report?.store === 'alone') return 'its data differs from what the others agree on';
+  const { volume, instance } = facts;
+  const isOnLostNode = volume !== undefined && volume.lostNode !== '' && isOutOfReach(instance);
+  return isOnLostNode ? `its volume went with node ${volume.lostNode}` : undefined;
+}
+
+/** Whether the volume still exists and holds data, however damaged. */
+export function hasData(facts: MemberFacts): boolean {
+  if (facts.volume?.state !== 'bound' || isVolumeGone(facts, '')) return false;
+  return !endsWith(facts, emptyDiskMessages) && !isOutOfReach(facts.instance);
+}
+
+function isVolumeGone(facts: MemberFacts, medium: '' | 'Memory'): boolean {
+  const { listed, workload, volume } = facts;
+  if (isOnLeavingVolume(facts)) return false;
+  const isGone = volume === undefined || volume.state === 'lost' || volume.state === 'deleting';
+  if (workload !== undefined) {
+    if (workload.volumeId === '') return false;
+    return isGone || volume.id !== workload.volumeId;
+  }
+  if (listed === undefined) return false;
+  const hasStarted = listed.name !== '' || !listed.isLearner;
+  return hasStarted && (isGone || medium === 'Memory');
+}
+
+/**
+ * Whether the member's claim is deleted but still held by its pod. Until the pod ends, the member
+ * serves with all its data and may have the last copy.
+ */
+export function isOnLeavingVolume({ instance, report, volume, workload }: MemberFacts): boolean {
+  if (volume?.state !== 'deleting' || report === undefined) return false;
+  return instance?.isBeingDeleted === false && volume.id === workload?.volumeId;
+}
+
+/**
+ * Whether no eligible node can reach the pod's volume. A node that is merely full or cordoned might
+ * be able to, so in that case a user must declare the volume lost.
+ */
+function isOutOfReach(instance: ObservedInstance | undefined): boolean {
+  if (!isHeldByVolume(instance)) return false;
+  const [, reasons = ''] = /available: (.*?)(\. |\.?$)/s.exec(instance?.message ?? '') ?? [];
+  return reasons
+    .split(/, (?=\d+ )/)
+    .every((reason) => volumeMessage.test(reason) || reason.includes('control-plane'));
+}
+
+const volumeMessage = /volume\S* node affinity/i;
+
+/** Whether the scheduler names the volume as a reason why the pod cannot run. */
+function isHeldByVolume(instance: ObservedInstance | undefined): boolean {
+  if (instance?.container.state !== 'waiting') return false;
+  const { reason } = instance.container;
+  return reason === 'Unschedulable' && volumeMessage.test(instance.message);
+}
+
+/**
+ * Whether the server repeatedly exits with one of these messages. It refuses to start a known
+ * member on an empty or unreadable disk. One refusal is not enough, because the file system may be
+ * mounted late.
+ */
+function endsWith(
+  { workload, instance, report }: MemberFacts,
+  reasons: readonly (string | RegExp)[],
+): boolean {
+  if (workload === undefined || instance === undefined || report !== undefined) return false;
+  if (instance.isBeingDeleted || instance.container.state === 'running') return false;
+  if (instance.restartCount < reconcileLimits.emptyStartsMin) return false;
+  return reasons.some((words) => instance.lastOutput.search(words) >= 0);
+}
+
+/** etcd's messages that occur only for a data directory without a log. */
+const emptyDiskMessages = ['has already been bootstrapped', 'error validating peerURLs'];
+
+/**
+ * The server's messages for a damaged log, a state older than its log, a damaged store, and (with
+ * InitialCorruptCheck) a store that differs from the others.
+ */
+const damageMessages = [
+  /\bwal: \S+ at offset \d+: /,
+  /or remove this member( from the cluster)? and add it again/,
+  /\bMDB_(CORRUPTED|PAGE_NOTFOUND|INVALID)\b/,
+  'found data inconsistency with peers',
+];
+
+/**
+ * Healthy means: a quorum lists it, its process runs the template asked for, it follows the leader
+ * of the newest term, has caught up, and (for a voter) kubelet calls it ready. Everything the
+ * operator does to one member requires that all others are healthy in this sense.
+ */
+export function healthOf(
+  facts: MemberFacts & {
+    readonly loss: string | undefined;
+    /** A quorum has confirmed a member list. */
+    readonly hasList: boolean;
+    readonly unreachable: string;
+    readonly term: number;
+    readonly leaderId: bigint;
+    readonly leaderIndex: number;
+    readonly nowMs: number;
+  },
+): Health {
+  const { listed, instance, report, workload } = facts;
+  if (facts.loss !== undefined) return unhealthy(facts.loss);
+  const obstacle = instance?.isBeingDeleted === false ? obstacleOf(instance) : undefined;
+  // Without a quorum no member is listed, so the member's own problem is the better reason.
+  if (listed === undefined) {
+    return unhealthy(obstacle ?? (facts.hasList ? 'not in the member list' : 'has no quorum'));
+  }
+  if (workload === undefined) return foreignHealth(facts);
+  if (workload.isBeingDeleted) return unhealthy('its workload is being deleted');
+  if (instance === undefined) return unhealthy('no process yet');
+  if (instance.isBeingDeleted) return unhealthy(stoppingReason(instance, facts.nowMs));
+  const isOfRevision = (workload.revision ?? instance.revision) === instance.revision;
+  if (instance.templateHash !== workload.templateHash || !isOfRevision) {
+    return unhealthy('waits for its restart with the new template');
+  }
+  if (obstacle !== undefined) {
+    const claim = facts.volume?.name ?? '';
+    const cure = `if the volume is gone for good, kubectl delete pvc ${claim} has it replaced`;
+    return unhealthy(isHeldByVolume(instance) ? `${obstacle}; ${cure}` : obstacle);
+  }
+  if (report === undefined) return unhealthy(facts.unreachable);
+  if (report.isLoading === true) return unhealthy('is loading a snapshot');
+  if (!listed.isLearner && !instance.isReady && !isWronglyAlarmed(report)) {
+    return unhealthy('not ready');
+  }
+  return reportHealth(facts, report, listed);
+}
+
+/** Explains a terminating pod. Only its node can confirm the end, and a dead node never does. */
+function stoppingReason({ endsByMs, nodeName }: ObservedInstance, nowMs: number): string {
+  const isOverdue = endsByMs !== undefined && nowMs > endsByMs + reconcileLimits.nodeSilenceMs;
+  if (!isOverdue) return 'its process is stopping';
+  return (
+    `node ${nodeName} does not confirm that its process has ended; if the node is gone for good, ` +
+    `kubectl delete node ${nodeName} lets the member go on elsewhere or be replaced`
+  );
+}
+
+/** Why the process is not running, as kubelet or the server reports it; undefined if it runs. */
+export function obstacleOf(instance: ObservedInstance): string | undefined {
+  const { container, message } = instance;
+  if (container.state === 'running') return undefined;
+  const end = whyEnded(instance);
+  if (container.state === 'waiting') {
+    // Between two starts kubelet only says how long it waits.
+    const why = end === '' ? message.slice(0, messageMax) : end;
+    return `waiting: ${container.reason}${why === '' ? '' : `: ${why}`}`;
+  }
+  const { reason, exitCode } = container;
+  // A process of `etcd-ts up` has no reason beside its exit code or its signal.
+  const isPlain = reason === `exit code ${exitCode}` || reason.startsWith('SIG');
+  const how = `ended: ${reason}${isPlain ? '' : ` (exit code ${exitCode})`}`;
+  return end === '' || how.endsWith(end) ? how : `${how}: ${end}`;
+}
+
+/** Why the process last exited: kubelet's reason, or the process's last log line. */
+export function whyEnded({ lastEnd, lastOutput, restoringSinceMs }: ObservedInstance): string {
+  if (restoringSinceMs !== undefined && !lastEnd.startsWith('OOMKilled')) {
+    return wholeError(lastOutput) || lastEnd;
+  }
+  if (lastEnd.startsWith('OOMKilled')) {
+    return 'OOMKilled: it needs more than spec.podTemplate.spec.resources.limits.memory';
+  }
+  const said = lastOutput.includes(aloneMessage) ? aloneReason : lastSentence(lastOutput);
+  return said === '' ? lastEnd : said;
+}
+
+const messageMax = 300;
+
+/**
+ * The last error of a restore on one line, with the candidates that a refusal lists below it. The
+ * text is the end of a log, which kubelet and `etcd-ts up` cut at 2 KiB.
+ */
+export function wholeError(log: string): string {
+  const lines = log.split('\n').map((line) => printable(line).trim().replace(/ {2,}/g, ' '));
+  const from = Math.max(
+    0,
+    lines.findLastIndex((line) => line.startsWith('Error: ')),
+  );
+  const kept = lines.slice(from).filter((line) => line !== '');
+  return kept.join('; ').replaceAll(':; ', ': ').slice(0, 2_048);
+}
+
+/** The server's message when it has no log and cannot reach a member that has one. */
+const aloneMessage = 'cannot fetch cluster info from peer urls';
+const aloneReason = 'its volume is empty, and no member that has the data answers';
+
+/** The cause in the server's long refusal. Its advice is for members that are run by hand. */
+const missingLogMessage = /member \w+ has already been bootstrapped, .*(?=: bring that back)/;
+
+/** The last line of a log, or its message if the line is JSON. */
+function lastSentence(text: string): string {
+  const line = text.trimEnd().split('\n').at(-1) ?? '';
+  const message = printable(maybeLogMessage(line) ?? line);
+  return (missingLogMessage.exec(message)?.[0] ?? message).slice(0, messageMax);
+}
+
+function maybeLogMessage(line: string): string | undefined {
+  if (!line.startsWith('{')) return undefined;
+  try {
+    const { msg, error } = JSON.parse(line) as { msg?: unknown; error?: unknown };
+    const parts = [msg, error].filter((part) => typeof part === 'string');
+    return parts.length === 0 ? undefined : parts.join(': ');
+  } catch {
+    return undefined; // The line was cut.
+  }
+}
+
+/** Removes control characters, because statuses are printed on terminals. */
+function printable(text: string): string {
+  return text.replace(/\p{Cc}/gu, ' ');
+}
+
+/** Lists the members whose process cannot run, with reasons; '' if there are none. */
+export function troublesOf(
+  members: readonly {
+    readonly name: string;
+    readonly instance: ObservedInstance | undefined;
+    readonly loss: string | undefined;
+    readonly health: Health;
+  }[],
+): string {
+  return members
+    .flatMap(({ name, instance, loss, health }) => {
+      const isHeld = instance !== undefined && (isStuck(instance) || instance.isBeingDeleted);
+      const hasEnded = instance?.container.state === 'terminated';
+      if (health.isHealthy || !(isHeld || hasEnded || loss !== undefined)) return [];
+      return [`${name}: ${health.reason}`];
+    })
+    .join('; ');
+}
+
+/**
+ * Detects repeated crashes from kubelet's back-off, which starts at 10 s and doubles with each
+ * consecutive crash.
+ */
+export function endsAgainAndAgain({ container, message }: ObservedInstance): boolean {
+  if (container.state !== 'waiting' || container.reason !== 'CrashLoopBackOff') return false;
+  const [, minutes = 0, seconds = 0] = /back-off (?:(\d+)m)?(?:(\d+)s)?/.exec(message) ?? [];
+  return Number(minutes) * 60 + Number(seconds) >= reconcileLimits.backOffSecondsMin;
+}
+
+/** Whether the container is down and will not start soon, so that replacing it loses nothing. */
+export function isStuck({ container }: ObservedInstance): boolean {
+  return container.state === 'waiting' && lastingReasons.has(container.reason);
+}
+
+const lastingReasons: ReadonlySet<string> = new Set([
+  'CrashLoopBackOff',
+  'ImagePullBackOff',
+  'ErrImagePull',
+  'ErrImageNeverPull',
+  'InvalidImageName',
+  'CreateContainerConfigError',
+  'CreateContainerError',
+  'RunContainerError',
+  'Unschedulable',
+]);
+
+/** The health of a member that the operator does not run, judged only by its report. */
+function foreignHealth(facts: Parameters<typeof healthOf>[0]): Health {
+  const { report, listed } = facts;
+  if (report === undefined || listed === undefined) return unhealthy('has no workload');
+  return reportHealth(facts, report, listed);
+}
+
+function reportHealth(
+  facts: { readonly term: number; readonly leaderId: bigint; readonly leaderIndex: number },
+  report: MemberReport,
+  listed: ListedMember,
+): Health {
+  if (report.memberId !== listed.id) return unhealthy('answers with another member id');
+  if (report.leader === 0n) return unhealthy('knows no leader');
+  if (report.leader !== facts.leaderId || report.term !== facts.term) {
+    return unhealthy('follows an older leader');
+  }
+  const lag = facts.leaderIndex - report.raftAppliedIndex;
+  if (lag > reconcileLimits.lagEntriesMax) return unhealthy(`${lag} entries behind the leader`);
+  if (report.alarms.includes('CORRUPT') && !isWronglyAlarmed(report)) {
+    return unhealthy('alarm CORRUPT');
+  }
+  return { isHealthy: true };
+}
+
+/** Whether the member is unready only because of an alarm that another member's store caused. */
+function isWronglyAlarmed({ alarms, store }: MemberReport): boolean {
+  return store === 'as-the-others' && alarms.includes('CORRUPT');
+}
+
+function unhealthy(reason: string): Health {
+  return { isHealthy: false, reason };
+}

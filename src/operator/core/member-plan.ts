@@ -1,0 +1,110 @@
+import type { EtcdCluster } from '../api/etcd-cluster.ts';
+import type { RestoreSource } from '../features/restore/spec.ts';
+import type { TlsStage } from '../features/tls/spec.ts';
+
+/**
+ * The facts of a member's first start: they are frozen into the workload so that a later change of
+ * the cluster does not change its command line (and restart it), and so that an operator that
+ * crashed while forming a cluster continues with the very same list. The state is `new` for
+ * founders and only until the cluster has formed: a founder whose disk is emptied later must not
+ * found another cluster under its old identity.
+ */
+export type MemberBootstrap = {
+  readonly initialCluster: readonly { readonly name: string; readonly peerUrl: string }[];
+  readonly initialClusterState: 'new' | 'existing';
+  readonly initialClusterToken: string;
+};
+
+/** A member's volume, independent of the platform. */
+export type VolumePlan = {
+  readonly memberName: string;
+  /** The claim's name. */
+  readonly name: string;
+  /** The id of the cluster being replaced by a restore, if any. */
+  readonly replaces?: string | undefined;
+  readonly accessModes: string;
+  readonly storageClassName: string | undefined;
+  readonly sizeRequest: string;
+  /** The volume dies with the EtcdCluster (owner reference). */
+  readonly isOwned: boolean;
+};
+
+export type MemberTls = {
+  readonly peer: TlsStage;
+  readonly client: TlsStage;
+  /** Whether TLS clients must present a certificate. */
+  readonly clientCertAuth: boolean;
+};
+
+export type MemberAddress = { readonly peerUrl: string; readonly clientUrl: string };
+
+/** What all members share. It is recorded on each workload; a member with another is outdated. */
+export type MemberTemplate = {
+  readonly image: string;
+  readonly etcdOptions: readonly string[];
+  readonly podTemplate: PodTemplate;
+  /** The size of an in-memory volume; undefined on disks. */
+  readonly memorySize?: string | undefined;
+  /** If undefined, no port uses TLS. */
+  readonly tls?: MemberTls | undefined;
+};
+
+/** One member, complete: enough to render its StatefulSet, or to start its process. */
+export type MemberPlan = MemberTemplate &
+  MemberAddress & {
+    readonly name: string;
+    readonly ordinal: number;
+    readonly workloadName: string;
+    readonly bootstrap: MemberBootstrap;
+    /** '' for Memory before its instance is known. */
+    readonly volumeId: string;
+    /** The name of the volume's claim, if it has one. */
+    readonly claimName?: string | undefined;
+    /** The backup to restore before the founding member's first start. */
+    readonly restore?: RestoreSource | undefined;
+    readonly templateHash: string;
+    /** The volume size from which the quota was computed; undefined if the volume has no size. */
+    readonly volumeBytes?: number | undefined;
+    /** If undefined, the server's default or the value in the options applies. */
+    readonly quotaBytes?: number | undefined;
+    /** A recovery token: the member forces a new cluster from its data, once per token. */
+    readonly recovery?: string | undefined;
+  };
+
+export function templateIn(plan: MemberTemplate): MemberTemplate {
+  const { image, etcdOptions, podTemplate, memorySize, tls } = plan;
+  return { image, etcdOptions, podTemplate, memorySize, tls };
+}
+
+type PodTemplate = EtcdCluster['spec']['podTemplate'];
+
+/** The same URL with the https scheme. */
+export function securedUrl(url: string): string {
+  return url.replace(/^http:/, 'https:');
+}
+
+export function plainUrl(url: string): string {
+  return url.replace(/^https:/, 'http:');
+}
+
+/** The current TLS state of the members, and the next stage towards the spec. */
+export type TlsState = {
+  /** What every member's workload should have next; undefined: everything is plain. */
+  readonly stages: MemberTls | undefined;
+  /**
+   * Whether ports accept both plain and TLS connections. The first release cannot do that between
+   * members, so they get the default image during the restarts that happen anyway.
+   */
+  readonly isChanging: boolean;
+  /** Whether a new member gets an https peer URL. */
+  readonly joinsSecured: boolean;
+  /**
+   * Whether members run without certificates on data that lists https peer URLs. They cannot reach
+   * each other, so there is no quorum for a restart to disturb.
+   */
+  readonly isCutOff: boolean;
+  /** The manifest change that reconnects such members; '' if none applies. */
+  readonly advice: string;
+  /** Whether the status gives clients https URLs. */
+  readonly servesSecured: boolean;
+};

@@ -1,0 +1,153 @@
+import { assert } from '../../base/assert.ts';
+import { bytesOf } from '../api/quantity.ts';
+import { identityOf } from '../features/membership/identity.ts';
+import { founderHash } from '../features/restore/founder-restore.ts';
+import { firstData } from '../features/restore/open-restore.ts';
+import { memberVolumePlan } from '../features/storage/claim.ts';
+import { volumeQuota } from '../features/storage/volume-quota.ts';
+import { claimName, memberName } from '../resources/names.ts';
+import { reconcileLimits } from './limits.ts';
+import {
+  type MemberBootstrap,
+  type MemberPlan,
+  plainUrl,
+  securedUrl,
+  type VolumePlan,
+} from './member-plan.ts';
+import type { ObservedWorkload } from './observed.ts';
+import { type MemberIdentity, ownMembers } from './state.ts';
+import type { PlanInput, StepInput } from './step.ts';
+
+/** The plan of one member. Its bootstrap and its volume are fixed, and so are passed in. */
+export function memberPlan(
+  input: PlanInput,
+  name: string,
+  { bootstrap, volumeId }: Pick<ObservedWorkload, 'bootstrap' | 'volumeId'>,
+): MemberPlan {
+  const { cluster, observed, state } = input;
+  const identity = joiningIdentity(input, name);
+  const { peerUrl } = identity;
+  const initial = bootstrap.initialCluster.find((one) => one.name === name)?.peerUrl ?? peerUrl;
+  const restore = bootstrap.initialClusterState === 'new' ? firstData(cluster) : undefined;
+  return {
+    ...{ name, bootstrap, volumeId, ...identity, ...state.template },
+    // A member on an empty disk must find its own URL in its initial cluster list.
+    peerUrl: initial.startsWith('https:') ? securedUrl(peerUrl) : plainUrl(peerUrl),
+    ...quotaOf(input, name),
+    claimName: observed.volumes.find(({ id }) => id === volumeId)?.name,
+    ...(restore && { restore }),
+    templateHash: founderHash(state.templateHash, restore),
+  };
+}
+
+function quotaOf({ cluster, state: { members } }: PlanInput, name: string) {
+  const { volume, workload } = members.find((one) => one.name === name) ?? {};
+  // The status supplies the last known sizes when no member answers.
+  const sizes = [...members.map(({ report }) => report), ...(cluster.status?.members ?? [])];
+  const dataBytes = Math.max(0, ...sizes.map((one) => one?.dbSizeInUse ?? 0));
+  return volumeQuota(cluster, { volume, workload, dataBytes });
+}
+
+/** Plans a new volume, avoiding the names of volumes that a restore has replaced. */
+export function volumePlan({ cluster, observed }: StepInput, member: string): VolumePlan {
+  const { replacedVolumes = [] } = observed;
+  const plan = memberVolumePlan(
+    cluster,
+    member,
+    replacedVolumes.map(({ name }) => name),
+  );
+  // The data, and so the backup, may have outgrown the manifest's size.
+  const sizes = replacedVolumes
+    .filter(({ clusterId }) => clusterId === plan.replaces)
+    .map(({ sizeRequest = plan.sizeRequest }) => sizeRequest);
+  const [sizeRequest = ''] = [plan.sizeRequest, ...sizes].sort((a, b) => bytesOf(b) - bytesOf(a));
+  return { ...plan, sizeRequest };
+}
+
+/** A managed member's identity, with the URLs that it would get now. */
+export function joiningIdentity(input: PlanInput, name: string): MemberIdentity {
+  const { tls } = input.state;
+  const identity = identityOf(input, name);
+  assert(identity !== undefined, 'a foreign member is never planned');
+  const { peerUrl, clientUrl } = identity;
+  return {
+    ...identity,
+    peerUrl: tls.joinsSecured ? securedUrl(peerUrl) : peerUrl,
+    // Members advertise a plain URL for as long as they accept plain clients.
+    clientUrl: tls.stages?.client === 'tls' ? securedUrl(clientUrl) : clientUrl,
+  };
+}
+
+/**
+ * The initial cluster of a member that joins: all listed members. Without a list (a workload is
+ * recreated while there is no quorum) the known members are used; the server then reads its own log
+ * and only needs to find itself.
+ */
+export function joiningBootstrap(input: PlanInput, name: string): MemberBootstrap {
+  const { members, list } = input.state;
+  const initialCluster = members.flatMap(({ name: other, listed, identity, workload, volume }) => {
+    if (list !== undefined) {
+      return (listed?.peerUrls ?? []).map((peerUrl) => ({ name: safeName(other), peerUrl }));
+    }
+    const isKnown = workload !== undefined || volume?.state === 'bound' || other === name;
+    return isKnown && identity
+      ? [{ name: other, peerUrl: joiningIdentity(input, other).peerUrl }]
+      : [];
+  });
+  return {
+    initialCluster,
+    initialClusterState: 'existing',
+    initialClusterToken: tokenOf(input, name),
+  };
+}
+
+/** An adopted volume keeps the token that its identity was derived from. */
+function tokenOf({ cluster, observed }: StepInput, name: string): string {
+  const origin = observed.volumes.find(({ memberName }) => memberName === name)?.origin ?? '';
+  return origin === '' ? cluster.metadata.uid : origin;
+}
+
+/** Escapes the URL that stands in for the name of an unstarted foreign member. */
+function safeName(name: string): string {
+  return name.replace(/[=,]/g, '_');
+}
+
+/** Whether a foreign object has the name that the member's workload or volume needs. */
+function isNameTaken({ observed }: StepInput, member: string): boolean {
+  return observed.foreignObjects.some(
+    ({ kind, name }) =>
+      (kind === 'StatefulSet' && name === member) ||
+      (kind === 'PersistentVolumeClaim' && name === claimName(member)),
+  );
+}
+
+/**
+ * The lowest names with no workload, pod, list entry or volume, including retained volumes. A
+ * new member therefore always starts on an empty disk, and an old disk never gets a new identity.
+ */
+export function freeNames(
+  input: PlanInput,
+  count: number,
+  mayReuse: (name: string) => boolean = () => false,
+): readonly string[] {
+  const { cluster, observed, state } = input;
+  const taken = new Set<string>([
+    ...observed.takenNames,
+    ...observed.volumes.map((volume) => volume.memberName),
+    ...observed.instances.map((instance) => instance.memberName),
+    ...state.members.map(({ name }) => name),
+  ]);
+  const found: string[] = [];
+  for (let ordinal = 0; ordinal < reconcileLimits.ordinalsMax; ordinal += 1) {
+    if (found.length === count) break;
+    const name = memberName(cluster, ordinal);
+    if (isNameTaken(input, name)) continue;
+    if (!taken.has(name) || mayReuse(name)) found.push(name);
+  }
+  return found;
+}
+
+/** One more than the size while a member is exchanged, so that the new one catches up first. */
+export function wantedMembers({ cluster, state }: PlanInput): number {
+  return cluster.spec.size + Number(ownMembers(state).some(({ intent }) => intent === 'exchange'));
+}

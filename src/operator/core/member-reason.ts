@@ -1,0 +1,26 @@
+import { obstacleOf, whyEnded } from './member-health.ts';
+import type { ClusterState, MemberState } from './state.ts';
+
+/**
+ * Why a member is unhealthy; '' if it is healthy. A process that cannot run takes precedence,
+ * because without a quorum the only other reason would be that the member is not listed.
+ */
+export function reasonOf({ health, instance, isVolumeLost, report }: MemberState): string {
+  if (health.isHealthy) return '';
+  if (instance === undefined || instance.isBeingDeleted || isVolumeLost) return health.reason;
+  const obstacle = obstacleOf(instance);
+  if (obstacle !== undefined) return obstacle;
+  // A crashing process runs briefly between failures; its last failure is still the reason.
+  const isRetrying = report === undefined && !instance.isReady && instance.lastEnd !== '';
+  return isRetrying ? `starts again after: ${whyEnded(instance)}` : health.reason;
+}
+
+/** `name: reason` of the members whose processes do not run. */
+export function obstaclesOf(state: ClusterState): readonly string[] {
+  return state.members.flatMap((member) => {
+    const { name, instance, workload, report } = member;
+    if (workload === undefined || instance === undefined || report !== undefined) return [];
+    const isHeldUp = obstacleOf(instance) !== undefined || instance.lastEnd !== '';
+    return isHeldUp ? [`${name}: ${reasonOf(member)}`] : [];
+  });
+}

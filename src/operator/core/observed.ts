@@ -1,0 +1,246 @@
+import type { KubernetesObject } from '@kubernetes/client-node';
+import type { RestoredStatus } from '../api/etcd-cluster.ts';
+import type { EtcdBackup } from '../features/backup/etcd-backup.ts';
+import type { ObservedBackups } from '../features/backup/observed.ts';
+import type { FailoverRecord, ObservedStream } from '../features/failover/observed.ts';
+import type { ObservedTrial, ReplacedVolume } from '../features/restore/observed.ts';
+import type { KeptVolume, ObservedVolume } from '../features/storage/observed.ts';
+import type { ObservedTls } from '../features/tls/observed.ts';
+import type { ObservedAccess } from '../features/users/observed.ts';
+import type { MemberAddress, MemberBootstrap, MemberTemplate, MemberTls } from './member-plan.ts';
+
+/**
+ * One snapshot of a cluster, taken by its platform (Kubernetes, or local processes) and
+ * the only thing reconcile looks at besides the resource itself. Words are neutral: a *workload*
+ * is what keeps one member's process running (a StatefulSet with one replica; a supervised
+ * process), a *volume* is its data (a PersistentVolumeClaim; a directory), an *instance* is one
+ * life of the process's container (a pod).
+ *
+ * Duties of a platform:
+ * - Read your own writes: every action this operator has executed must be visible (wait until the
+ *   caches have caught up, or read live). The rule «never two members down» rests on it.
+ * - Unknown is a value. A member that does not answer is `unreachable`, never an exception.
+ * - Workloads, volumes and objects of this cluster's UID only, but `takenNames` of everything.
+ */
+export type Observed = {
+  readonly objects: readonly ObservedObject[];
+  readonly workloads: readonly ObservedWorkload[];
+  /** Includes Memory volumes, one for each pod (`readMemoryVolume`). */
+  readonly volumes: readonly ObservedVolume[];
+  readonly instances: readonly ObservedInstance[];
+  /**
+   * Member names that must not be given to a new member although no volume of this cluster has
+   * them: volumes that an earlier cluster of the same name left behind, for example.
+   */
+  readonly takenNames: readonly string[];
+  /** Volumes that an earlier cluster of this name kept, and that this one could adopt. */
+  readonly keptVolumes: readonly KeptVolume[];
+  /** Volumes that restores have replaced; they are kept but unused. */
+  readonly replacedVolumes?: readonly ReplacedVolume[];
+  /** Foreign objects that have names we need, found when a write was refused. */
+  readonly foreignObjects: readonly ForeignObject[];
+  /** Each member's own report, including listed members without a workload. */
+  readonly views: readonly MemberView[];
+  readonly streams: readonly ObservedStream[];
+  /** Oldest first, at most `failoverBounds.recordsMax`; kept by the edge across passes. */
+  readonly failovers: readonly FailoverRecord[];
+  /** undefined if the cluster neither uses nor wants TLS. */
+  readonly tls?: ObservedTls | undefined;
+  /** Absent if no users are declared or managed. */
+  readonly access?: ObservedAccess | undefined;
+  /** Absent where backups are not managed. */
+  readonly backups?: ObservedBackups | undefined;
+  /** All EtcdBackups in the namespace that a restore could name, of any cluster. */
+  readonly restorable?: readonly EtcdBackup[] | undefined;
+  /** The trial restore of the backup that `spec.restore` names, if there is one. */
+  readonly trial?: ObservedTrial | undefined;
+};
+
+export type ForeignObject = { readonly kind: string; readonly name: string };
+
+/** A child object that is neither workload, volume nor pod: services, the disruption budget. */
+export type ObservedObject = {
+  readonly kind: string;
+  readonly name: string;
+  readonly uid: string;
+  /** The content hash annotation that the operator wrote; '' when it is missing. */
+  readonly hash: string;
+  /** The live object; undefined where only the operator could change it. */
+  readonly content: KubernetesObject | undefined;
+  readonly isBeingDeleted: boolean;
+};
+
+export type ObservedWorkload = {
+  readonly memberName: string;
+  readonly name: string;
+  /** The URLs and the template that it records; 0.2.0 and earlier recorded neither. */
+  readonly address?: MemberAddress | undefined;
+  readonly template?: MemberTemplate | undefined;
+  readonly uid: string;
+  readonly ordinal: number;
+  /** How the member is told to start on an empty disk (see MemberBootstrap). */
+  readonly bootstrap: MemberBootstrap;
+  /** The template the workload asks for; the instance may still run an older one. */
+  readonly templateHash: string;
+  /** The image that the operator set; '' if unknown. */
+  readonly image: string;
+  /** Whether the image or command line differs from what the operator set. */
+  readonly isAltered: boolean;
+  /** The requested number of processes; the operator always sets 1. */
+  readonly replicas: number;
+  /**
+   * The target revision; instances of any other are about to restart. '' means not yet known, and
+   * undefined means that no instance will be restarted.
+   */
+  readonly revision: string | undefined;
+  /** The volume its identity is bound to; '' until known (Memory before the pod exists). */
+  readonly volumeId: string;
+  /** The volume size that the quota was computed for; undefined for members without a quota. */
+  readonly volumeBytes?: number | undefined;
+  /** How its ports are secured; undefined: they are plain. */
+  readonly tls?: MemberTls | undefined;
+  /** The confirmation code of the recovery in which this member is the survivor. */
+  readonly recovery?: string | undefined;
+  /** A hash of the source that its first data is restored from; undefined: it begins empty. */
+  readonly restoreHash?: string | undefined;
+  readonly isBeingDeleted: boolean;
+};
+
+export type ObservedInstance = {
+  readonly memberName: string;
+  /** The pod's UID; for a process its pid and start time. */
+  readonly uid: string;
+  readonly name: string;
+  readonly templateHash: string;
+  readonly revision: string;
+  readonly isReady: boolean;
+  /** `waiting` covers everything before the process runs, `reason` says which. */
+  readonly container:
+    | { readonly state: 'waiting'; readonly reason: string }
+    | { readonly state: 'running'; readonly startedMs: number }
+    | { readonly state: 'terminated'; readonly reason: string; readonly exitCode: number };
+  /** Kubelet's or the scheduler's explanation for a waiting container. */
+  readonly message: string;
+  readonly restartCount: number;
+  /** The last output of the process that most recently exited; '' if none has. */
+  readonly lastOutput: string;
+  /** How it last ended, such as `OOMKilled (exit code 137)`; '' when it never did. */
+  readonly lastEnd: string;
+  /** When the restore before its first start began; undefined unless that is unfinished. */
+  readonly restoringSinceMs?: number | undefined;
+  /** What was restored before its first start; undefined until that is done. */
+  readonly restored?: RestoredStatus | undefined;
+  /** Whether a restart on an empty disk would found a cluster, even if the workload has settled. */
+  readonly isFounder: boolean;
+  /** Waits for `start-instance` (a pod with our scheduling gate). */
+  readonly isGated: boolean;
+  readonly isBeingDeleted: boolean;
+  /** When a process that is being deleted should have ended; undefined for any other. */
+  readonly endsByMs: number | undefined;
+  readonly nodeName: string;
+  /** Whether the Node object is gone, so that the pod's status is no longer updated. */
+  readonly isNodeGone: boolean;
+};
+
+export type MemberView =
+  | { readonly kind: 'reported'; readonly memberName: string; readonly report: MemberReport }
+  | {
+      readonly kind: 'unreachable';
+      readonly memberName: string;
+      readonly reason: string;
+      /** The peer URLs that the member's peer port reports; undefined if that is silent too. */
+      readonly peerUrls?: readonly string[] | undefined;
+      /** The public data of a member that wants a login and has no leader to grant one. */
+      readonly leaderless?: PublicReport | undefined;
+    }
+  /** A server of another cluster answers at the member's address; its report is ignored. */
+  | { readonly kind: 'foreign'; readonly memberName: string; readonly reason: string }
+  /** Authentication is on and the operator has no user, so only public data is available. */
+  | { readonly kind: 'public'; readonly memberName: string; readonly report: PublicReport };
+
+/** Probes, version and metrics of one member. */
+export type PublicReport = Pick<
+  MemberReport,
+  | 'memberId'
+  | 'raftIndex'
+  | 'raftAppliedIndex'
+  | 'revision'
+  | 'version'
+  | 'dbSize'
+  | 'dbSizeInUse'
+  | 'isLearner'
+  | 'alarms'
+  | 'logEnd'
+> & {
+  /** Absent for members of 0.2.0 and earlier. */
+  readonly voterIds?: readonly bigint[] | undefined;
+  /** A linearizable read went through. */
+  readonly hasQuorum: boolean;
+  readonly hasLeader: boolean;
+  readonly isLeader: boolean;
+};
+
+/** Maintenance.Status of one member and, where it answers, Cluster.MemberList. */
+export type MemberReport = {
+  readonly clusterId: bigint;
+  readonly memberId: bigint;
+  /** 0n if the member knows no leader. */
+  readonly leader: bigint;
+  readonly term: number;
+  readonly raftIndex: number;
+  readonly raftAppliedIndex: number;
+  readonly revision: number;
+  readonly version: string;
+  readonly dbSize: number;
+  readonly dbSizeInUse: number;
+  /** Negative means no quota; undefined or 0 means the default. */
+  readonly dbSizeQuota?: number | undefined;
+  readonly isLearner: boolean;
+  /** Alarm names raised *for this member*, such as NOSPACE. */
+  readonly alarms: readonly string[];
+  readonly errors: readonly string[];
+  /** It has acknowledged a snapshot, and cannot serve until that is loaded. */
+  readonly isLoading?: boolean;
+  /** undefined: learners refuse MemberList, and so does a member that lost its quorum. */
+  readonly memberList: MemberList | undefined;
+  /** How the store compares with a quorum's at one revision, during a CORRUPT alarm. */
+  readonly store?: 'as-the-others' | 'alone';
+  /** The peer URLs that the member's peer port reports, if there is no member list. */
+  readonly peerUrls?: readonly string[] | undefined;
+  /** Whether the report was built from public data (public-reports.ts); its cluster id is 0. */
+  readonly isLoginRefused?: boolean;
+  /** Whether it was built from public data only because no login is possible without a quorum. */
+  readonly isProbed?: boolean;
+  /** Whether the member has users and no leader, so that its stream may not open. */
+  readonly lacksLogin?: boolean;
+  /** The last log entry by the member's metrics; members of 0.2.0 and earlier do not show it. */
+  readonly logEnd?: LogEnd | undefined;
+};
+
+export type LogEnd = { readonly term: number; readonly index: number };
+
+/**
+ * `isConfirmed` means that a linearizable read returned the list, so a quorum backs it. Only a
+ * confirmed list justifies a change; a serializable one may be stale.
+ */
+export type MemberList = {
+  readonly isConfirmed: boolean;
+  readonly members: readonly ListedMember[];
+};
+
+export type ListedMember = {
+  readonly id: bigint;
+  /** '' until the member has started once and published itself. */
+  readonly name: string;
+  readonly peerUrls: readonly string[];
+  readonly clientUrls: readonly string[];
+  readonly isLearner: boolean;
+};
+
+export function reportsIn({ views }: Observed): readonly MemberReport[] {
+  return views.flatMap((view) => (view.kind === 'reported' ? [view.report] : []));
+}
+
+export function isLoginRefused(observed: Observed): boolean {
+  return reportsIn(observed).some((report) => report.isLoginRefused);
+}

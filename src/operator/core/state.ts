@@ -1,0 +1,152 @@
+import { type EtcdCluster, reconcileAnnotation } from '../api/etcd-cluster.ts';
+import type { ObservedVolume } from '../features/storage/observed.ts';
+import type { Health } from './member-health.ts';
+import type { MemberAddress, MemberTemplate, TlsState } from './member-plan.ts';
+import type {
+  ListedMember,
+  LogEnd,
+  MemberReport,
+  ObservedInstance,
+  ObservedWorkload,
+} from './observed.ts';
+
+/** What the cluster as a whole is doing. A step runs only in its modes. */
+export type Mode =
+  | 'Running'
+  | 'Paused'
+  | 'Deleting'
+  /** A restore stops the old cluster, or a withdrawn one brings it back. */
+  | 'Replacing'
+  /** The cluster goes on from one survivor after it has lost its quorum for good. */
+  | 'Recovering';
+
+/** What is to become of one member. */
+export type Intent =
+  | 'keep'
+  /** It restarts with the current template. */
+  | 'update'
+  /** A new member catches up first, and then this one leaves: a restart would lose its data. */
+  | 'exchange'
+  /** It has lost its data, so it leaves and a new member joins. */
+  | 'replace'
+  /** etcd no longer lists it, and its workload and volume go. */
+  | 'remove'
+  /** It was added by hand and is never touched. */
+  | 'ignore';
+
+/** Who a managed member is. The URLs are in their plain form: the scheme follows the TLS stage. */
+export type MemberIdentity = MemberAddress & {
+  /** Orders the members, and decides nothing else. */
+  readonly ordinal: number;
+  readonly workloadName: string;
+};
+
+/**
+ * The observations joined by member (list entry, process, report), with the verdicts that all steps
+ * share. Every pass rebuilds it from scratch.
+ */
+export type ClusterState = {
+  readonly mode: Mode;
+  /**
+   * Whether a quorum has ever existed, as shown by a leader, the recorded cluster id, a joining
+   * member or an adopted volume. From then on no member starts with state `new`.
+   */
+  readonly hasFormed: boolean;
+  /** The conflicting ids if members and status disagree on the cluster id. */
+  readonly clusterIdConflict: string | undefined;
+  readonly clusterId: bigint | undefined;
+  /** The member list that a quorum confirmed; undefined without a quorum. */
+  readonly list: readonly ListedMember[] | undefined;
+  /** Whether there is no leader at the moment, but enough members to elect one. */
+  readonly isElecting: boolean;
+  readonly members: readonly MemberState[];
+  readonly leader: MemberState | undefined;
+  readonly term: number;
+  readonly leaderIndex: number;
+  /** Whether a member has refused the operator for lack of a valid user. */
+  readonly isLoginRefused: boolean;
+  /** What every member should run. */
+  readonly template: MemberTemplate;
+  readonly templateHash: string;
+  readonly tls: TlsState;
+};
+
+export type MemberState = {
+  readonly name: string;
+  /** Undefined for a foreign member. */
+  readonly identity: MemberIdentity | undefined;
+  readonly intent: Intent;
+  readonly listed: ListedMember | undefined;
+  readonly workload: ObservedWorkload | undefined;
+  readonly volume: ObservedVolume | undefined;
+  readonly instance: ObservedInstance | undefined;
+  readonly report: MemberReport | undefined;
+  /** The last log entry, committed or not; undefined if neither stream nor metrics show it. */
+  readonly logEnd: LogEnd | undefined;
+  readonly unreachable: string;
+  readonly isLeader: boolean;
+  readonly isLearner: boolean;
+  /** Whether the workload has the current template and quota, and was not edited by hand. */
+  readonly isUpdated: boolean;
+  /** How the member permanently lost its data, if it has. */
+  readonly loss: string | undefined;
+  readonly isVolumeLost: boolean;
+  readonly health: Health;
+};
+
+/** Voters of the confirmed list, foreign ones included: they count for every quorum. */
+export function voters(state: ClusterState): readonly MemberState[] {
+  return state.members.filter(({ listed }) => listed !== undefined && !listed.isLearner);
+}
+
+/** The listed members that the operator runs. Members added by hand are never touched. */
+export function ownMembers(state: ClusterState): readonly MemberState[] {
+  return state.members.filter(
+    ({ listed, identity }) => listed !== undefined && identity !== undefined,
+  );
+}
+
+export function quorumOf(voterCount: number): number {
+  return Math.floor(voterCount / 2) + 1;
+}
+
+/** Members that can carry a membership change out, the leader first. */
+export function via(state: ClusterState): readonly string[] {
+  const able = voters(state).filter(({ report }) => report?.memberList?.isConfirmed === true);
+  return [...able].sort((a, b) => Number(b.isLeader) - Number(a.isLeader)).map(({ name }) => name);
+}
+
+/** Whether a quorum has just confirmed the member list, and has a leader. */
+export function hasQuorum({ list, leader }: ClusterState): boolean {
+  return list !== undefined && leader !== undefined;
+}
+
+/** Whether the data lives in the pods' memory, so that a restart loses it. */
+export function isInMemory({ spec }: EtcdCluster): boolean {
+  return spec.storageSpec.medium === 'Memory';
+}
+
+/** Whether the member's process is meant to run. */
+export function isMeantToRun({ intent }: MemberState): boolean {
+  return intent === 'keep' || intent === 'update' || intent === 'exchange';
+}
+
+/** Sorts by rank, and within a rank from the highest ordinal down. */
+export function firstBy(
+  members: readonly MemberState[],
+  rank: (member: MemberState) => number,
+): MemberState | undefined {
+  const ordinal = ({ identity }: MemberState): number => identity?.ordinal ?? 0;
+  return members.toSorted((a, b) => rank(b) - rank(a) || ordinal(b) - ordinal(a))[0];
+}
+
+/** `main-1`, or `main-1: not ready` for an unhealthy member. */
+export function withReason({ name, health }: MemberState): string {
+  return health.isHealthy ? name : `${name}: ${health.reason}`;
+}
+
+/** The mode in which the operator changes no member, if the cluster is in one. */
+export function standstillOf({ metadata }: EtcdCluster): 'Deleting' | 'Paused' | undefined {
+  if (metadata.isBeingDeleted) return 'Deleting';
+  return metadata.annotations[reconcileAnnotation] === 'disabled' ? 'Paused' : undefined;
+}

@@ -1,0 +1,151 @@
+import { conditionIn, isoSeconds, stamped, type Verdict } from '../api/conditions.ts';
+import {
+  type ClusterPhase,
+  type Condition,
+  clusterStatus,
+  type EtcdCluster,
+  type EtcdClusterStatus,
+} from '../api/etcd-cluster.ts';
+import { formedId } from '../features/restore/open-restore.ts';
+import { clusterSelectorText } from '../resources/labels.ts';
+import { type Action, event } from './action.ts';
+import { alarmsOf, refusalOf } from './alarms.ts';
+import { conditionsOf } from './conditions.ts';
+import { reconcileLimits } from './limits.ts';
+import { isStuck } from './member-health.ts';
+import { hasQuorum, type MemberState, voters } from './state.ts';
+import type { Feature, PlanInput, Report, StepOutcome } from './step.ts';
+
+/**
+ * Computes the whole status in every pass: the core's verdicts, and then each feature's report.
+ * Only records that cannot be observed, such as transition times and the cluster id, are carried
+ * over.
+ */
+export function reportOn(input: PlanInput, outcome: StepOutcome, features: readonly Feature[]) {
+  const { cluster } = input;
+  const now = isoSeconds(input.nowMs);
+  let status = { ...emptyStatus(cluster), phase: phaseOf(input, outcome) };
+  const events: Action[] = [];
+  const add = (report: Report = {}): void => {
+    const conditions = new Map(status.conditions.map((one) => [one.type, one]));
+    for (const one of report.conditions ?? []) {
+      if (one !== undefined) conditions.set(one.type, stamped(cluster, one, now));
+    }
+    const warnings = [...status.warnings, ...(report.warnings ?? [])];
+    status = { ...status, ...report.status, conditions: [...conditions.values()], warnings };
+    events.push(...(report.events ?? []));
+  };
+  add({
+    conditions: conditionsOf(input.state, outcome),
+    warnings: warningsOf(input),
+    events: notices(input, outcome),
+  });
+  for (const { report } of features) add(report?.(input, outcome, status));
+  return { status, events };
+}
+
+function emptyStatus(cluster: EtcdCluster): EtcdClusterStatus {
+  const { metadata, spec } = cluster;
+  const known = { observedGeneration: metadata.generation, selector: clusterSelectorText(cluster) };
+  return { ...defaults, ...known, ready: `0/${spec.size}` };
+}
+
+const defaults = clusterStatus.parse({}) as EtcdClusterStatus;
+
+/** Why a cluster is blocked, as a condition's reason and message. */
+export type Obstacle = {
+  readonly reason: string;
+  readonly message: string;
+  /** Whether the obstacle clears by itself soon. Otherwise an event alerts the user. */
+  readonly isPassing: boolean;
+};
+
+/** The status of a cluster that the operator cannot manage. The last known members are kept. */
+export function blockedStatus(
+  cluster: EtcdCluster,
+  obstacle: Obstacle,
+  nowMs: number,
+): EtcdClusterStatus {
+  const { metadata, status } = cluster;
+  const hasFormed = (status?.clusterID ?? '') !== '';
+  const condition = (type: Verdict['type'], value: Verdict['status']): Condition =>
+    stamped(cluster, { type, status: value, ...obstacle }, isoSeconds(nowMs));
+  return {
+    ...emptyStatus(cluster),
+    ...status,
+    observedGeneration: metadata.generation,
+    phase: hasFormed ? 'Degraded' : 'Creating',
+    conditions: [
+      condition('Available', hasFormed ? 'Unknown' : 'False'),
+      condition('Progressing', obstacle.isPassing ? 'True' : 'False'),
+      condition('Degraded', hasFormed ? 'True' : 'Unknown'),
+      condition('StorageHealthy', 'Unknown'),
+      ...(conditionIn(status, 'TLSReady') ? [condition('TLSReady', 'Unknown')] : []),
+      // Existing backups are unaffected.
+      ...(status?.conditions ?? []).filter(({ type }) => type === 'BackupReady'),
+    ],
+  };
+}
+
+function phaseOf(input: PlanInput, outcome: StepOutcome): ClusterPhase {
+  const { cluster, state } = input;
+  if (state.mode === 'Deleting' || state.mode === 'Paused') return state.mode;
+  if (!state.hasFormed) return 'Creating';
+  if (state.isElecting) return formedId(cluster) === '' ? 'Creating' : 'Degraded';
+  if (!hasQuorum(state)) return 'QuorumLost';
+  if (refusalOf(state) !== undefined || outcome.then === 'fail') return 'Degraded';
+  if (outcome.then === 'continue') return 'Healthy';
+  const isIll = voters(state).some((one) => !one.health.isHealthy && !isStarting(input, one));
+  const isMeant = outcome.reason === 'RollingOut' || outcome.reason === 'ChangingTls';
+  return isIll && !isMeant ? 'Degraded' : 'Progressing';
+}
+
+/**
+ * Whether an unhealthy voter is only starting up because the operator has just created, promoted or
+ * restarted it. A crash, a stuck pod or a start that takes too long is a fault.
+ */
+function isStarting({ cluster, nowMs }: PlanInput, member: MemberState): boolean {
+  const { status } = cluster;
+  const { instance } = member;
+  if (status?.phase !== 'Creating' && status?.phase !== 'Progressing') return false;
+  const before = status.members.find(({ name }) => name === member.name);
+  if (before === undefined || member.isVolumeLost) return false;
+  const isCurrent = instance?.templateHash === member.workload?.templateHash;
+  if (isCurrent && instance?.isBeingDeleted === false) {
+    if (isStuck(instance) || instance.lastEnd !== '') return false;
+  }
+  if (!before.isHealthy) {
+    return nowMs - Date.parse(before.lastTransitionTime) < reconcileLimits.startingMs;
+  }
+  const doing = conditionIn(status, 'Progressing')?.reason;
+  return before.isLearner || doing === 'RollingOut';
+}
+
+function warningsOf({ cluster, observed, state }: PlanInput): readonly string[] {
+  return [
+    ...cluster.warnings,
+    ...observed.foreignObjects.map(
+      ({ kind, name }) => `${kind} ${name} does not belong to this cluster and is left alone`,
+    ),
+    ...alarmsOf(state).map(({ memberName, alarm }) => `member ${memberName}: alarm ${alarm}`),
+  ];
+}
+
+function notices({ cluster, state }: PlanInput, outcome: StepOutcome): readonly Action[] {
+  const { metadata, status, warnings } = cluster;
+  const before = conditionIn(status, 'Progressing');
+  const isNewGeneration = status?.observedGeneration !== metadata.generation;
+  // A field that the API server drops adds a warning without a new generation.
+  const found = warnings
+    .filter(
+      (text) => state.mode !== 'Deleting' && (isNewGeneration || !status.warnings.includes(text)),
+    )
+    .map((text) => event('Warning', 'PassedOver', text));
+  if (outcome.then === 'fail' && before?.message !== outcome.message) {
+    found.push(event('Warning', 'Refused', outcome.message));
+  }
+  if (outcome.then === 'wait' && outcome.reason === 'Paused' && before?.reason !== 'Paused') {
+    found.push(event('Normal', 'Paused', outcome.message));
+  }
+  return found;
+}

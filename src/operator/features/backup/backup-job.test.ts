@@ -1,0 +1,88 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { stringify } from 'yaml';
+import { clusterOf } from '../../../../test/support/operator/operator-fixtures.ts';
+import { assertGolden } from '../../../../test/support/text/golden.ts';
+import { backupCronJob, backupJob, streamDeployment } from './backup-job.ts';
+import { readEtcdBackup } from './etcd-backup.ts';
+import { readEtcdBackupSchedule } from './etcd-backup-schedule.ts';
+
+const metadata = { name: 'nightly', namespace: 'db', uid: 'u' };
+const image = 'registry.example/etcd-ts:v1';
+const members = ['http://main-0-0.main-peer.db.svc:2379'];
+
+function yaml(object: object): string {
+  return stringify(object, { lineWidth: 100, aliasDuplicateObjects: false });
+}
+
+test('a backup of a plain cluster to a volume is this Job', () => {
+  const endpoints = { client: 'http://main.db.svc:2379', members };
+  const cluster = clusterOf({}, { status: { endpoints } });
+  const destination = { pvc: { claimName: 'backups' }, prefix: 'main' };
+  const backup = readEtcdBackup({ metadata, ...{ spec: { clusterRef: 'main', destination } } });
+  const job = backupJob(backup, { cluster, image, password: undefined });
+  assertGolden(`${import.meta.dirname}/testdata/backup-job.yaml`, yaml(job));
+});
+
+test('a schedule for a secured cluster to S3 is this CronJob', () => {
+  const endpoints = { client: 'https://main.db.svc:2379', members, secret: 'main-client-tls' };
+  const podTemplate = { spec: { nodeSelector: { disk: 'any' }, imagePullPolicy: 'Always' } };
+  const cluster = clusterOf({ podTemplate }, { status: { endpoints } });
+  const s3 = { bucket: 'bb', endpoint: 'https://s3.example.com' };
+  const template = {
+    destination: { s3, secretRef: { name: 's3' } },
+    retention: { keep: 7, keepWithin: '30d' },
+    resources: { limits: { memory: '512Mi' } },
+    serviceAccountName: 'saver',
+  };
+  const when = { schedule: '0 3 * * *', timeZone: 'Europe/Berlin', startingDeadlineSeconds: 600 };
+  const spec = { clusterRef: 'main', ...when, template };
+  const password = { name: 'main-root', key: 'password' };
+  const schedule = readEtcdBackupSchedule({ metadata, ...{ spec } });
+  const cronJob = backupCronJob(schedule, { cluster, image, password });
+  assertGolden(`${import.meta.dirname}/testdata/backup-cron-job.yaml`, yaml(cronJob));
+  const { labels } = cronJob.spec?.jobTemplate.spec?.template.metadata ?? {};
+  // The cluster's services select pods by this label.
+  assert.equal(labels?.['etcd-ts.dev/cluster'], undefined);
+});
+
+test('Job and stream get recipients in flags, one key of their Secret, labels and the proxy', () => {
+  const serverSideEncryption = { algorithm: 'aws:kms', kmsKeyID: 'alias/k' };
+  const s3 = { bucket: 'bb', serverSideEncryption, proxy: { url: 'http://proxy:3128' } };
+  const template = {
+    destination: { s3 },
+    encryption: { recipients: ['age1one'], recipientsSecretRef: { name: 'keys' } },
+    podMetadata: { labels: { team: 'db' }, annotations: { mesh: 'off' } },
+  };
+  const schedule = readEtcdBackupSchedule({
+    metadata,
+    ...{ spec: { clusterRef: 'main', schedule: '@daily', template } },
+  });
+  assert.deepEqual(schedule.problems, []);
+  const source = { cluster: clusterOf({}), image, password: undefined };
+  for (const pod of [
+    backupCronJob(schedule, source).spec?.jobTemplate.spec?.template,
+    streamDeployment(schedule, source, 10).spec?.template,
+  ]) {
+    const { args = [], env = [], envFrom } = pod?.spec?.containers[0] ?? {};
+    assert.deepEqual(args.slice(-5), [
+      ...['--encrypt-to=age1one', '--encrypt-to=$(AGE_RECIPIENTS)'],
+      ...['--s3-sse=aws:kms', '--s3-sse-kms-key-id=alias/k', 's3://bb/'],
+    ]);
+    const secrets = env.flatMap(({ valueFrom }) => valueFrom?.secretKeyRef ?? []);
+    assert.deepEqual([secrets, envFrom], [[{ name: 'keys', key: 'recipients' }], undefined]);
+    const proxies = env.filter(({ name }) => name.endsWith('_PROXY')).map(({ value }) => value);
+    assert.deepEqual(proxies, ['http://proxy:3128', 'http://proxy:3128', '.svc']);
+    const { labels, annotations } = pod?.metadata ?? {};
+    assert.deepEqual([labels?.['team'], annotations?.['mesh']], ['db', 'off']);
+  }
+});
+
+test('encryption without a recipient is a problem, which keeps any Job from being made', () => {
+  const spec = {
+    clusterRef: 'main',
+    destination: { pvc: { claimName: 'backups' } },
+    encryption: {},
+  };
+  assert.match(readEtcdBackup({ metadata, ...{ spec } }).problems.join(), /give recipients/);
+});

@@ -1,0 +1,97 @@
+import { conditionIn, type Verdict } from '../../api/conditions.ts';
+import type {
+  ClusterBackups,
+  Condition,
+  EtcdCluster,
+  SavedBackup,
+} from '../../api/etcd-cluster.ts';
+import type { Feature } from '../../core/step.ts';
+import type { EtcdBackup } from './etcd-backup.ts';
+import type { ObservedBackups } from './observed.ts';
+
+export const backup: Feature = {
+  report: ({ cluster, observed: { backups } }) => ({
+    status: { backup: clusterBackups(cluster, backups) },
+    conditions: [backupReady(cluster, backups)],
+  }),
+};
+
+/**
+ * The newest good backups. They are remembered after their EtcdBackups are deleted, because the
+ * stored data remains.
+ */
+export function clusterBackups(
+  { status }: EtcdCluster,
+  observed: ObservedBackups | undefined,
+): ClusterBackups | undefined {
+  const id = status?.clusterID ?? '';
+  const good = (observed?.backups ?? []).filter(
+    (one) => one.status?.phase === 'Completed' && one.status.clusterID === id,
+  );
+  const known = status?.backup;
+  const lastSuccessful = newest(good, known?.lastSuccessful);
+  const proved = good.filter((one) => one.status?.verified === true);
+  const lastVerified = newest(proved, known?.lastVerified);
+  if (lastSuccessful === undefined) return undefined;
+  return { lastSuccessful, ...(lastVerified && { lastVerified }) };
+}
+
+function newest(
+  backups: readonly EtcdBackup[],
+  known: SavedBackup | undefined,
+): SavedBackup | undefined {
+  const saved = backups.map(({ metadata, status }) => ({
+    name: metadata.name,
+    time: status?.savedTime ?? '',
+    revision: status?.revision ?? 0,
+    location: status?.location ?? '',
+  }));
+  return [...(known ? [known] : []), ...saved]
+    .toSorted((a, b) => Date.parse(a.time) - Date.parse(b.time))
+    .at(-1);
+}
+
+/** Returns undefined if the cluster has no backups or schedules. */
+export function backupReady(
+  cluster: EtcdCluster,
+  observed: ObservedBackups | undefined,
+): Verdict | undefined {
+  const type = 'BackupReady';
+  // An operator that has just started has not listed the backups yet.
+  const before = conditionIn(cluster.status, type);
+  if (observed === undefined)
+    return (
+      before && { type, status: before.status, reason: before.reason, message: before.message }
+    );
+  const { backups, schedules } = observed;
+  if (backups.length + schedules.length === 0) return undefined;
+  const last = clusterBackups(cluster, observed)?.lastSuccessful;
+  const good = last && `the last good one is ${last.name} of ${last.time}`;
+  const broken = schedules.find(({ status }) => status?.conditions.some(isFault));
+  const failed = backups
+    .filter(({ status }) => status?.phase === 'Failed')
+    .toSorted((a, b) => endMs(a) - endMs(b))
+    .at(-1);
+  const isNews =
+    failed !== undefined && (last === undefined || endMs(failed) > Date.parse(last.time));
+  const fault = isNews ? failed : broken;
+  if (fault !== undefined) {
+    const why = isNews ? failed.status?.conditions[0] : broken?.status?.conditions.find(isFault);
+    const words = `${fault.kind} ${fault.metadata.name}: ${why?.message ?? ''}`;
+    const message = `${words}; ${good ?? 'there is no good backup'}`;
+    return { type, status: 'False', reason: why?.reason ?? 'Failed', message };
+  }
+  if (good === undefined) {
+    const message = 'there is no backup yet';
+    return { type, status: 'Unknown', reason: 'NoneYet', message };
+  }
+  return { type, status: 'True', reason: 'BackedUp', message: good };
+}
+
+function isFault({ status, reason }: Pick<Condition, 'status' | 'reason'>): boolean {
+  return status === 'False' && reason !== 'Suspended';
+}
+
+function endMs({ status }: EtcdBackup): number {
+  return Date.parse(status?.completionTime ?? '') || 0;
+}

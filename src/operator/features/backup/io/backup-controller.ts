@@ -1,0 +1,80 @@
+import type { Log } from '../../../../base/log.ts';
+import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
+import type { TrialAction } from '../../../core/action.ts';
+import type { Observed } from '../../../core/observed.ts';
+import { queueOptions, WorkQueue } from '../../../kubernetes/work-queue.ts';
+import { RestoreTrials } from '../../restore/io/restore-trials.ts';
+import { BackupCaches, type BackupCachesOptions } from './backup-caches.ts';
+import { type BackupEdge, BackupReconciler } from './backup-reconciler.ts';
+import { ScheduleReconciler } from './schedule-reconciler.ts';
+
+export type BackupControllerOptions = Omit<BackupEdge, 'caches' | 'client'> &
+  Pick<BackupCachesOptions, 'namespaces' | 'onCluster'> & {
+    readonly client: BackupEdge['client'] & BackupCachesOptions['client'];
+    readonly log: Log;
+    /** Whether the EtcdCluster cache is complete for this namespace. */
+    readonly knowsClusters: (namespace: string) => boolean;
+  };
+
+/** A pass is a few calls to the API server; the work itself is done by Jobs. */
+const WORKERS_MAX = { all: 8, perNamespace: 2 };
+/** The retry delay while the caches are incomplete. */
+const UNKNOWN_MS = 1_000;
+
+/** Reconciles EtcdBackups and schedules in its own queue, independently of cluster passes. */
+export class BackupController {
+  readonly #caches: BackupCaches;
+  readonly #queue: WorkQueue;
+  readonly #trials: RestoreTrials;
+
+  constructor(options: BackupControllerOptions) {
+    const { client, clock, log, namespaces, onCluster, knowsClusters } = options;
+    this.#caches = new BackupCaches({
+      namespaces,
+      client,
+      clock,
+      log,
+      onCluster,
+      onBackup: (namespace, name) => this.#queue.add(`${namespace}/backup/${name}`),
+      onSchedule: (namespace, name) => this.#queue.add(`${namespace}/schedule/${name}`),
+    });
+    const edge: BackupEdge = { ...options, caches: this.#caches };
+    this.#trials = new RestoreTrials(edge);
+    const reconcilers = {
+      backup: new BackupReconciler(edge),
+      schedule: new ScheduleReconciler(edge),
+    };
+    this.#queue = new WorkQueue(
+      queueOptions(WORKERS_MAX),
+      clock,
+      async (key) => {
+        const [namespace = '', kind, name = ''] = key.split('/');
+        const isKnown = this.#caches.knows(namespace) && knowsClusters(namespace);
+        if (!isKnown) return { againAfterMs: UNKNOWN_MS };
+        const reconciler = kind === 'backup' ? reconcilers.backup : reconcilers.schedule;
+        return { againAfterMs: await reconciler.pass(namespace, name) };
+      },
+      (key, error) => log.warn('the pass over a backup failed; trying again', { key, error }),
+    );
+  }
+
+  start(signal: AbortSignal): void {
+    this.#caches.start(signal);
+  }
+
+  close(): Promise<void> {
+    return this.#queue.close();
+  }
+
+  /** Collects the backup state that a cluster pass needs. */
+  async observe(cluster: EtcdCluster): Promise<Partial<Observed>> {
+    const { namespace, name } = cluster.metadata;
+    const trial = await this.#trials.observe(cluster);
+    const restorable = this.#caches.backupsIn(namespace);
+    return { backups: this.#caches.observedFor(`${namespace}/${name}`), restorable, trial };
+  }
+
+  async execute(cluster: EtcdCluster, action: TrialAction): Promise<void> {
+    await this.#trials.execute(cluster, action);
+  }
+}

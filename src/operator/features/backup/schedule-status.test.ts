@@ -1,0 +1,62 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { V1Pod } from '@kubernetes/client-node';
+import { clusterOf, startMs } from '../../../../test/support/operator/operator-fixtures.ts';
+import { isoSeconds } from '../../api/conditions.ts';
+import { type EtcdBackupScheduleStatus, readEtcdBackupSchedule } from './etcd-backup-schedule.ts';
+import { backupReady } from './feature.ts';
+import {
+  reportedStream,
+  type StreamState,
+  scheduleStatus,
+  silentStream,
+  stoppedStream,
+} from './schedule-status.ts';
+
+const range = { clusterID: 'c1', fromRevision: 1, toRevision: 5, fromTime: 'a', toTime: 'b' };
+const coverage = { restorable: [range], gaps: [] };
+const good = reportedStream({ problem: '', coverage }, 'c1');
+const starting = reportedStream({ problem: '', isStarting: true, coverage }, 'c1');
+const failing = reportedStream({ problem: 'the bucket is full', isStarting: true, coverage }, 'c1');
+const podless = silentStream({}, undefined, 0);
+
+const lastSuccessful = { name: 'b', time: isoSeconds(startMs), revision: 1, location: '' };
+const cluster = clusterOf({}, { status: { clusterID: 'c1', backup: { lastSuccessful } } });
+
+/** Streaming and BackupReady after each state, 25 minutes apart. Only the status is carried over. */
+function conditionsAfter(...states: readonly StreamState[]): readonly string[] {
+  let status: EtcdBackupScheduleStatus | undefined;
+  const schedule = () => readEtcdBackupSchedule({ metadata: { name: 'nightly' }, ...{ status } });
+  const verdict = { status: 'True', reason: 'Scheduled', message: '' } as const;
+  return states.map((stream, at) => {
+    const now = isoSeconds(startMs + at * 25 * 60_000);
+    const facts = { verdict, stream, now, lastScheduleTime: undefined, isBegun: true };
+    status = scheduleStatus(schedule(), [], facts);
+    const ready = backupReady(cluster, { backups: [], schedules: [schedule()] });
+    return `${status.conditions[1]?.reason} ${ready?.status}`;
+  });
+}
+
+test('a stream that has failed has no good moment until it keeps up', () => {
+  assert.deepEqual(conditionsAfter(failing, podless, starting, failing, starting, good), [
+    ...Array<string>(5).fill('StreamStalled False'),
+    'Streaming True',
+  ]);
+});
+
+test('a planned restart raises no alert, unless it outlasts the time for a snapshot', () => {
+  const suspended = stoppedStream('Suspended', '');
+  assert.deepEqual(conditionsAfter(good, podless, starting, good, suspended, starting), [
+    ...['Streaming True', 'Starting True', 'Starting True'],
+    ...['Streaming True', 'Suspended True', 'Starting True'],
+  ]);
+  assert.equal(conditionsAfter(starting, starting, starting, starting)[3], 'StreamStalled False');
+});
+
+test('a stream that starts again in the same pod has failed, even if no pass saw that', () => {
+  const lastState = { terminated: { exitCode: 137, reason: 'OOMKilled' } };
+  const pod = { status: { containerStatuses: [{ name: 'backup', lastState }] } } as V1Pod;
+  const again = reportedStream({ problem: '', isStarting: true, coverage }, 'c1', pod);
+  const back = reportedStream({ problem: '', coverage }, 'c1', pod);
+  assert.deepEqual(conditionsAfter(again, back), ['StreamFailed False', 'Streaming True']);
+});

@@ -1,0 +1,168 @@
+import type {
+  V1ContainerStateTerminated,
+  V1ContainerStatus,
+  V1Deployment,
+  V1Pod,
+} from '@kubernetes/client-node';
+import type { Coverage, StreamReport } from '../../../base/stream-report.ts';
+import { conditionIn, stamped, type Verdict } from '../../api/conditions.ts';
+import { streamStatusPort } from './backup-job.ts';
+import { backupContainer } from './backup-pod.ts';
+import { lastLines, obstacleOf } from './backup-status.ts';
+import type { EtcdBackup } from './etcd-backup.ts';
+import type {
+  EtcdBackupSchedule,
+  EtcdBackupScheduleStatus,
+  ScheduleCondition,
+} from './etcd-backup-schedule.ts';
+
+export type ReadyVerdict = Omit<Verdict, 'type'>;
+
+/** The `Streaming` condition, and the coverage if the stream has just reported it. */
+export type StreamState = {
+  readonly verdict: ReadyVerdict;
+  readonly coverage?: Coverage | undefined;
+};
+
+/** A stream's pod that has not reported within this time counts as failed. */
+const STREAM_START_MS = 120_000;
+
+type Facts = {
+  readonly stream: StreamState | undefined;
+  readonly verdict: ReadyVerdict;
+  /** Taken from the CronJob's status. */
+  readonly lastScheduleTime: Date | string | undefined;
+  readonly isBegun: boolean;
+  readonly now: string;
+};
+
+/** `backups` are the schedule's own, sorted by completion time. */
+export function scheduleStatus(
+  schedule: EtcdBackupSchedule,
+  backups: readonly EtcdBackup[],
+  { verdict, lastScheduleTime, isBegun, stream, now }: Facts,
+): EtcdBackupScheduleStatus {
+  const { metadata, status } = schedule;
+  const conditionOf = (type: ScheduleCondition['type'], found: ReadyVerdict) =>
+    stamped(schedule, { type, ...found }, now);
+  const continuous = stream && (stream.coverage ?? status?.continuous);
+  const last = backups.findLast((one) => one.status?.phase === 'Completed' && one.status.savedTime);
+  const time = last?.status?.savedTime;
+  const { lastSuccessful = '', lastSuccessfulTime = '' } = status ?? {};
+  const isNewer = time !== undefined && time >= lastSuccessfulTime;
+  const known = lastSuccessful === '' ? {} : { lastSuccessful, lastSuccessfulTime };
+  return {
+    observedGeneration: metadata.generation,
+    isBegun,
+    ...(lastScheduleTime && { lastScheduleTime: String(lastScheduleTime) }),
+    ...(isNewer ? { lastSuccessful: last?.metadata.name ?? '', lastSuccessfulTime: time } : known),
+    ...(continuous && { continuous }),
+    conditions: [
+      conditionOf('Ready', verdict),
+      ...(stream ? [conditionOf('Streaming', lasting(schedule, stream.verdict, now))] : []),
+    ],
+  };
+}
+
+/** The reasons for which a stream stands still although nothing has failed. */
+const waitingReasons = ['Suspended', 'ClusterMissing', 'ClusterNotFormed'];
+
+/**
+ * A start is no good news: a stream that has failed stays failed until it keeps up, and so does one
+ * that starts for longer than a snapshot may take. The status remembers this for the next operator.
+ */
+function lasting(
+  { status, run }: EtcdBackupSchedule,
+  found: ReadyVerdict,
+  now: string,
+): ReadyVerdict {
+  const before = conditionIn(status, 'Streaming');
+  if (found.status !== 'Unknown' || before === undefined) return found;
+  const { reason, message, lastTransitionTime } = before;
+  if (before.status === 'False' && !waitingReasons.includes(reason)) {
+    return { status: 'False', reason, message };
+  }
+  const startingMs = Date.parse(now) - Date.parse(lastTransitionTime);
+  if (before.status !== 'Unknown' || startingMs <= run.timeoutSeconds * 1_000) return found;
+  const late = `not started within ${run.timeoutSeconds} s: ${found.message}`;
+  return { status: 'False', reason: 'StreamStalled', message: late };
+}
+
+export function stoppedStream(reason: string, message: string): StreamState {
+  return { verdict: { status: 'False', reason, message } };
+}
+
+function startingStream(message: string): StreamState {
+  return { verdict: { status: 'Unknown', reason: 'Starting', message } };
+}
+
+export function reportedStream(
+  { problem, isStarting, coverage }: StreamReport,
+  clusterId: string,
+  pod?: V1Pod,
+): StreamState {
+  if (problem !== '') return { ...stoppedStream('StreamStalled', problem), coverage };
+  const range = coverage?.restorable.findLast(({ clusterID }) => clusterID === clusterId);
+  if (range === undefined || isStarting) {
+    const ended = containerOf(pod)?.lastState?.terminated;
+    // A planned restart makes a new pod, so a new container in the same pod follows a failure.
+    if (isStarting && ended !== undefined) return { ...failedStream(ended), coverage };
+    return { ...startingStream('waiting for the first snapshot and changes'), coverage };
+  }
+  const gap = coverage?.gaps.findLast(({ clusterID }) => clusterID === clusterId);
+  const since = `restorable from revision ${range.fromRevision} (${range.fromTime}) on`;
+  const reason = gap === undefined ? 'Streaming' : 'StreamingAfterGap';
+  const message = gap === undefined ? since : `${since}; ${describeGap(gap)}`;
+  return { verdict: { status: 'True', reason, message }, coverage };
+}
+
+/** Explains from Kubernetes' own objects why a stream does not report. */
+export function silentStream(
+  deployment: V1Deployment,
+  pod: V1Pod | undefined,
+  nowMs: number,
+): StreamState {
+  if (pod === undefined) {
+    const failure = deployment.status?.conditions?.find(
+      ({ type, reason }) => type === 'ReplicaFailure' || reason === 'ProgressDeadlineExceeded',
+    );
+    if (failure === undefined) return startingStream('waiting for the pod');
+    return stoppedStream('StreamRefused', failure.message ?? '');
+  }
+  const { state, lastState } = containerOf(pod) ?? {};
+  const ended = state?.running ? undefined : (state?.terminated ?? lastState?.terminated);
+  if (ended !== undefined) return failedStream(ended);
+  const obstacle = obstacleOf(pod);
+  if (obstacle !== undefined) return stoppedStream(obstacle.reason, obstacle.message);
+  const { name, creationTimestamp } = pod.metadata ?? {};
+  const ageMs = nowMs - new Date(creationTimestamp ?? nowMs).getTime();
+  if (ageMs < STREAM_START_MS) return startingStream('waiting for the pod');
+  return stoppedStream(
+    'StreamUnreachable',
+    `pod ${name} does not answer on port ${streamStatusPort}`,
+  );
+}
+
+function containerOf(pod: V1Pod | undefined): V1ContainerStatus | undefined {
+  return pod?.status?.containerStatuses?.find(({ name }) => name === backupContainer);
+}
+
+function failedStream({ exitCode, reason, message }: V1ContainerStateTerminated): StreamState {
+  const exit = `the container exited with ${exitCode} (${reason ?? 'Error'})`;
+  return stoppedStream('StreamFailed', lastLines(message ?? '') || exit);
+}
+
+/** Describes the gaps that the previous status did not list. */
+export function newGaps(
+  before: EtcdBackupScheduleStatus | undefined,
+  after: EtcdBackupScheduleStatus,
+): readonly string[] {
+  const known = new Set(before?.continuous?.gaps.map(({ fromTime }) => fromTime));
+  return (after.continuous?.gaps ?? [])
+    .filter(({ fromTime }) => !known.has(fromTime))
+    .map(describeGap);
+}
+
+function describeGap({ fromRevision, toRevision, reason }: Coverage['gaps'][number]): string {
+  return `there is a gap between revisions ${fromRevision} and ${toRevision}: ${reason}`;
+}

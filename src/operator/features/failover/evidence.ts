@@ -1,0 +1,92 @@
+import type { ObservedInstance } from '../../core/observed.ts';
+import type { FailoverReport, ObservedStream } from './observed.ts';
+import { failoverBounds } from './rate-limit.ts';
+
+/**
+ * Evidence that a leader is dead comes in two kinds:
+ * - Its process is known to be gone: connections are refused, its container has ended, or its pod
+ *   or node no longer exists. This counts only against the instance that the stream was opened to.
+ * - Silence: its state is unknown (node cut off, process stopped), but a quorum of voters has not
+ *   heard from it for several heartbeats. One observer's broken connection never counts.
+ *
+ * A leader that still reports is alive, regardless of other evidence.
+ */
+export type Evidence =
+  | { readonly isDead: true; readonly evidence: EvidenceKind }
+  | { readonly isDead: false; readonly why: string };
+
+export type EvidenceKind =
+  | 'ConnectionRefused'
+  | 'ContainerEnded'
+  | 'PodGone'
+  | 'NodeGone'
+  | 'ProcessRestarted'
+  | 'Silent';
+
+export type Accused = {
+  readonly memberId: bigint;
+  readonly term: number;
+  readonly instance: ObservedInstance | undefined;
+  /** Undefined if it was never observed, as after an operator restart; only silence counts then. */
+  readonly stream: ObservedStream | undefined;
+};
+
+export function examineLeader(
+  accused: Accused,
+  survivors: readonly FailoverReport[],
+  quorum: number,
+  heartbeatMs: number,
+  nowMs: number,
+): Evidence {
+  const { stream, memberId, term } = accused;
+  const isConnected = stream?.state.kind === 'connected';
+  const last = stream?.last;
+  const isFresh =
+    last !== undefined && nowMs - last.receivedMs <= failoverBounds.silentHeartbeats * heartbeatMs;
+  if (isConnected && isFresh && last.leader === memberId && last.term >= term) {
+    return { isDead: false, why: 'it says that it leads' };
+  }
+  const gone = stream && processGone(accused, stream);
+  if (gone !== undefined) return { isDead: true, evidence: gone };
+  const silentMs = failoverBounds.silentHeartbeats * heartbeatMs;
+  const silent = survivors.filter((report) => leaderSilenceMs(report, nowMs) > silentMs);
+  if (silent.length < quorum) return { isDead: false, why: 'a quorum has heard it lately' };
+  const hasDenied = isConnected && isFresh && last.leader !== memberId;
+  return { isDead: true, evidence: hasDenied ? 'ProcessRestarted' : 'Silent' };
+}
+
+function processGone(accused: Accused, stream: ObservedStream): EvidenceKind | undefined {
+  const { instance } = accused;
+  if (stream.state.kind === 'connected') return undefined;
+  if (instance === undefined || instance.uid !== stream.instanceUid) return 'PodGone';
+  if (instance.container.state === 'terminated') return 'ContainerEnded';
+  if (instance.isNodeGone) return 'NodeGone';
+  if (stream.state.kind === 'broken' && stream.state.isRefused) return 'ConnectionRefused';
+  return undefined;
+}
+
+/** How long ago this survivor heard its leader, as of now. */
+export function leaderSilenceMs(report: FailoverReport, nowMs: number): number {
+  return report.millisSinceLeaderHeard + (nowMs - report.receivedMs);
+}
+
+/**
+ * Chooses the survivor with the most up-to-date log (raft paper section 5.4.1: last term, then last
+ * index), since it could refuse its vote to any other. Ties go to the lower member id, so that two
+ * operators would choose the same one.
+ */
+export function chooseCandidate<T extends { readonly report: FailoverReport }>(
+  survivors: readonly T[],
+): T | undefined {
+  let best: T | undefined;
+  for (const survivor of survivors) {
+    if (best === undefined || isMoreUpToDate(survivor.report, best.report)) best = survivor;
+  }
+  return best;
+}
+
+function isMoreUpToDate(a: FailoverReport, b: FailoverReport): boolean {
+  if (a.lastTerm !== b.lastTerm) return a.lastTerm > b.lastTerm;
+  if (a.lastIndex !== b.lastIndex) return a.lastIndex > b.lastIndex;
+  return a.memberId < b.memberId;
+}

@@ -1,0 +1,30 @@
+import { isoSeconds } from '../../api/conditions.ts';
+import type { FailoverStatus } from '../../api/etcd-cluster.ts';
+import { type Feature, type PlanInput, step } from '../../core/step.ts';
+import { planFailover } from './forget-dead-leader.ts';
+
+export const failover: Feature = {
+  report: (input) => ({ status: { failover: failoverStatus(input) } }),
+};
+
+/** The runner keeps recent records only, so the count goes on from the status. */
+function failoverStatus({ cluster, observed }: PlanInput): FailoverStatus | undefined {
+  const before = cluster.status?.failover;
+  const last = observed.failovers.at(-1);
+  if (last === undefined) return before;
+  const beforeMs = before === undefined ? -1 : Date.parse(before.lastTime);
+  const added = observed.failovers.filter(
+    ({ atMs }) => Math.floor(atMs / 1_000) * 1_000 > beforeMs,
+  ).length;
+  if (before !== undefined && added === 0) return before;
+  return {
+    count: (before?.count ?? 0) + added,
+    lastTime: isoSeconds(last.atMs),
+    leader: last.leader.toString(16),
+    term: last.term,
+    candidate: last.candidate,
+    evidence: last.evidence,
+  };
+}
+
+export const forgetDeadLeader = step({ needs: [] }, planFailover);

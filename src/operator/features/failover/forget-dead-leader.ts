@@ -1,0 +1,143 @@
+import { event } from '../../core/action.ts';
+import type { ListedMember } from '../../core/observed.ts';
+import { quorumOf } from '../../core/state.ts';
+import { act, proceed, type StepInput, type StepOutcome, waitFor } from '../../core/step.ts';
+import { optionValue } from '../rollout/etcd-options.ts';
+import { chooseCandidate, examineLeader } from './evidence.ts';
+import type { FailoverReport, ObservedStream } from './observed.ts';
+import { failoverBounds, failoverDelayMs } from './rate-limit.ts';
+
+const heartbeatMsDefault = 100;
+
+/**
+ * A dead leader costs its followers an election timeout before they stand for election. When the
+ * evidence is clear the operator asks the survivors to forget it and one of them to campaign, so
+ * that writes go on after a round trip. It cannot break safety: the election is an ordinary one.
+ *
+ * It looks at streams, instances and the last known member list only, so the runner can run it by
+ * itself the moment a stream breaks, without asking members that may not answer. Acts only when a
+ * quorum of voters survives and still follows that leader in that term.
+ */
+export function planFailover(input: StepInput): StepOutcome {
+  const { cluster, observed, nowMs, settings } = input;
+  if (!cluster.spec.fastFailover.enabled || !settings.fastFailover) return proceed;
+  const list = lastKnownList(input);
+  if (list === undefined) return proceed;
+  const heartbeatMs = heartbeatOf(cluster.spec.etcdOptions);
+  const votersListed = list.filter(({ isLearner }) => !isLearner);
+  const quorum = quorumOf(votersListed.length);
+  const watched = watchedVoters(votersListed, observed.streams, heartbeatMs, nowMs);
+  const suspect = suspectOf(watched);
+  if (suspect === undefined) return proceed;
+  const { leaderId, term } = suspect;
+  const survivors = watched.filter(
+    ({ report }) => report.memberId !== leaderId && report.term === term,
+  );
+  // A survivor may have no leader after a partial attempt, but none may follow a different one.
+  if (survivors.some(({ report }) => report.leader !== leaderId && report.leader !== 0n)) {
+    return proceed;
+  }
+  if (survivors.length < quorum) return proceed;
+  const streamOfLeader = observed.streams.findLast(({ last }) => last?.memberId === leaderId);
+  const verdict = examineLeader(
+    {
+      memberId: leaderId,
+      term,
+      stream: streamOfLeader,
+      instance: observed.instances.find(({ uid }) => uid === streamOfLeader?.instanceUid),
+    },
+    survivors.map(({ report }) => report),
+    quorum,
+    heartbeatMs,
+    nowMs,
+  );
+  if (!verdict.isDead) return proceed;
+  const delay = failoverDelayMs(observed.failovers, { leader: leaderId, term }, nowMs);
+  if (delay > 0) {
+    if (delay > failoverBounds.attemptIntervalMs) return proceed;
+    return waitFor('FailingOver', 'next attempt is due soon', delay);
+  }
+  const leaderName = list.find(({ id }) => id === leaderId)?.name ?? '';
+  return forget(leaderName, suspect, verdict.evidence, survivors, quorum - 1);
+}
+
+type Suspect = { readonly leaderId: bigint; readonly term: number };
+
+function forget(
+  leaderName: string,
+  { leaderId, term }: Suspect,
+  evidence: string,
+  survivors: readonly Watched[],
+  needed: number,
+): StepOutcome {
+  const candidate = chooseCandidate(survivors);
+  if (candidate === undefined) return proceed;
+  const forgetters = survivors.filter((one) => one !== candidate).map(({ name }) => name);
+  const message =
+    `leader ${leaderName} (${leaderId.toString(16)}, term ${term}) is dead: ${evidence}; ` +
+    `${[candidate.name, ...forgetters].join(', ')} forgot it, ${candidate.name} campaigns`;
+  const call = {
+    leaderName,
+    leaderId,
+    term,
+    evidence,
+    candidate: candidate.name,
+    forgetters,
+    needed,
+  };
+  return act('FailingOver', [
+    { kind: 'forget-leader', ...call },
+    event('Warning', 'LeaderForgotten', message),
+  ]);
+}
+
+type Watched = { readonly name: string; readonly report: FailoverReport };
+
+/** Voters with a connected stream and a recent report. */
+function watchedVoters(
+  listed: readonly ListedMember[],
+  streams: readonly ObservedStream[],
+  heartbeatMs: number,
+  nowMs: number,
+): readonly Watched[] {
+  const ageMax = failoverBounds.reportHeartbeatsMax * heartbeatMs;
+  return streams.flatMap(({ memberName, state, last }) => {
+    if (state.kind !== 'connected' || last === undefined) return [];
+    if (nowMs - last.receivedMs > ageMax) return [];
+    if (!listed.some(({ id }) => id === last.memberId)) return [];
+    return [{ name: memberName, report: last }];
+  });
+}
+
+/** The leader that members of the newest term follow, other than itself. */
+function suspectOf(watched: readonly Watched[]): Suspect | undefined {
+  const term = Math.max(0, ...watched.map(({ report }) => report.term));
+  const follower = watched.find(
+    ({ report }) =>
+      report.term === term && report.leader !== 0n && report.leader !== report.memberId,
+  );
+  return follower && { leaderId: follower.report.leader, term };
+}
+
+/**
+ * Any member's list will do, since none can be confirmed without a leader. The election uses the
+ * true configuration, so a wrong list can only make the failover fail.
+ */
+function lastKnownList(input: StepInput): readonly ListedMember[] | undefined {
+  let best: { index: number; members: readonly ListedMember[] } | undefined;
+  for (const view of input.observed.views) {
+    if (view.kind !== 'reported' || view.report.memberList === undefined) continue;
+    // With authentication on the survivors would refuse the call.
+    if (view.report.isLoginRefused || view.report.isProbed) continue;
+    const index = view.report.raftAppliedIndex;
+    if (best === undefined || index > best.index) {
+      best = { index, members: view.report.memberList.members };
+    }
+  }
+  return best?.members;
+}
+
+function heartbeatOf(options: readonly string[]): number {
+  const value = Number(optionValue(options, 'heartbeat-interval'));
+  return Number.isInteger(value) && value > 0 ? value : heartbeatMsDefault;
+}

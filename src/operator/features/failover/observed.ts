@@ -1,0 +1,37 @@
+/** The Failover.Observe stream to one member. */
+export type ObservedStream = {
+  readonly memberName: string;
+  /** The instance the stream was opened to; evidence counts against this one only. */
+  readonly instanceUid: string;
+  readonly state:
+    | { readonly kind: 'connecting'; readonly sinceMs: number }
+    | { readonly kind: 'connected'; readonly sinceMs: number }
+    /** The stream has ended. `isRefused` means that a reconnect to the same address was refused. */
+    | { readonly kind: 'broken'; readonly sinceMs: number; readonly isRefused: boolean };
+  /** The last report, which is kept after the stream breaks. */
+  readonly last: FailoverReport | undefined;
+};
+
+/** A member's warning that its storage should be moved or reconfigured. */
+export type StorageWarning = { readonly name: string; readonly message: string };
+
+export type FailoverReport = {
+  readonly memberId: bigint;
+  readonly leader: bigint;
+  readonly term: number;
+  readonly lastTerm: number;
+  readonly lastIndex: number;
+  readonly appliedIndex: number;
+  readonly millisSinceLeaderHeard: number;
+  readonly storageWarnings: readonly StorageWarning[];
+  /** The edge's clock when it arrived; same clock as `nowMs`. */
+  readonly receivedMs: number;
+};
+
+export type FailoverRecord = {
+  readonly atMs: number;
+  readonly leader: bigint;
+  readonly term: number;
+  readonly candidate: string;
+  readonly evidence: string;
+};

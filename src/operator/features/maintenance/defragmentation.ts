@@ -1,0 +1,81 @@
+import { nextCronMs } from '../../api/cron.ts';
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import { quantityValue } from '../../api/quantity.ts';
+import { event } from '../../core/action.ts';
+import { reconcileLimits } from '../../core/limits.ts';
+import { type ClusterState, type MemberState, ownMembers } from '../../core/state.ts';
+import { act, proceed, type StepInput, step } from '../../core/step.ts';
+
+/**
+ * Returns the members due for defragmentation, followers first. Finished members are recognised by
+ * a time in the status, which is written before the work starts. An operator that dies in between
+ * skips one member and never repeats one.
+ */
+export function dueMembers(input: StepInput, state: ClusterState): readonly MemberState[] {
+  const due = ownMembers(state).filter((member) => isDue(input, member));
+  return [...due].sort((a, b) => Number(a.isLeader) - Number(b.isLeader));
+}
+
+function isDue({ cluster, nowMs }: StepInput, member: MemberState): boolean {
+  const { report, name } = member;
+  if (report === undefined) return false;
+  const { maintenance: policy } = cluster.spec;
+  const known = cluster.status?.members.find((one) => one.name === name)?.defragmentedTime;
+  const lastMs = timeOf(known) ?? -Infinity;
+  const compactedMs = timeOf(cluster.status?.maintenance?.compactedTime);
+  const isAfterAlarm = policy?.nospace === 'Remediate' && compactedMs !== undefined;
+  const free = report.dbSize - report.dbSizeInUse;
+  if (isAfterAlarm && lastMs < compactedMs && free > report.dbSize / 10) return true;
+  if (policy?.defrag === undefined) return false;
+  const { schedule, freeSpaceAbove = '0' } = policy.defrag;
+  if (free <= (quantityValue(freeSpaceAbove) ?? 0)) return false;
+  if (schedule === undefined) return nowMs - lastMs >= reconcileLimits.defragPauseMs;
+  const dueMs = scheduledMs(cluster);
+  return dueMs !== undefined && dueMs <= nowMs && lastMs < dueMs;
+}
+
+/**
+ * The next scheduled time, for the status. A time that has arrived stays until every member is
+ * done, so missing members or an ongoing change only postpone the work.
+ */
+export function nextDefragMs(input: StepInput, state: ClusterState): number | undefined {
+  const { cluster, nowMs } = input;
+  const schedule = cluster.spec.maintenance?.defrag?.schedule;
+  if (schedule === undefined) return undefined;
+  const presentMs = scheduledMs(cluster);
+  if (presentMs !== undefined && presentMs > nowMs) return presentMs;
+  const isOver = state.members.every(({ report }) => report !== undefined);
+  if (presentMs !== undefined && (!isOver || dueMembers(input, state).length > 0)) {
+    return presentMs;
+  }
+  return nextCronMs(schedule, nowMs);
+}
+
+/** Returns undefined if the status has no time for this schedule yet. */
+function scheduledMs({ spec, status }: EtcdCluster): number | undefined {
+  const { defragSchedule, nextDefragTime } = status?.maintenance ?? {};
+  const isSame = defragSchedule === spec.maintenance?.defrag?.schedule;
+  return isSame ? timeOf(nextDefragTime) : undefined;
+}
+
+export function timeOf(text: string | undefined): number | undefined {
+  return text === undefined ? undefined : Date.parse(text);
+}
+
+/**
+ * Defragments one member per pass, and only when all are healthy and earlier steps have nothing to
+ * do, because copying a whole store loads the disk.
+ */
+export const defragment = step({ needs: ['quorum', 'login'] }, (input) => {
+  const { state } = input;
+  const [next] = dueMembers(input, state);
+  if (next?.report === undefined) return proceed;
+  const isCalm = state.members.every(({ health, isLearner }) => health.isHealthy && !isLearner);
+  if (!isCalm) return proceed;
+  const { dbSize, dbSizeInUse } = next.report;
+  const free = `${Math.round((dbSize - dbSizeInUse) / 1_024 ** 2)} MiB of ${next.name}'s file`;
+  return act('Defragmenting', [
+    { kind: 'defragment', memberName: next.name, via: [next.name] },
+    event('Normal', 'Defragmented', `${free} were unused and have been released`),
+  ]);
+});

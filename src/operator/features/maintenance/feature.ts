@@ -1,0 +1,77 @@
+import { isoSeconds, withMessage } from '../../api/conditions.ts';
+import type { EtcdCluster, MemberStatus } from '../../api/etcd-cluster.ts';
+import type { Action } from '../../core/action.ts';
+import { refusalOf } from '../../core/alarms.ts';
+import type { Feature, PlanInput, StepOutcome } from '../../core/step.ts';
+import { dueMembers, nextDefragMs } from './defragmentation.ts';
+import { commonRevision } from './reclaim-space.ts';
+import type { MaintenanceStatus } from './spec.ts';
+
+export const maintenance: Feature = {
+  report: (input, outcome, soFar) => {
+    const { cluster, state } = input;
+    const now = isoSeconds(input.nowMs);
+    const members = soFar.members.map((one) => ({
+      ...one,
+      ...defragmentedTime(cluster, outcome, one.name, now),
+    }));
+    const refusal =
+      cluster.spec.maintenance?.nospace === 'Remediate' && refusalOf(state, remedyOf(input));
+    return {
+      status: { members, maintenance: maintenanceStatus(input, outcome, now) },
+      conditions: refusal ? withMessage(soFar, refusal.reason, refusal.message) : [],
+    };
+  },
+};
+
+/** What the operator does about a full store, or what is left to do after it has tried. */
+function remedyOf(input: PlanInput): string {
+  const { cluster, state } = input;
+  const isCompacted = commonRevision(state) === cluster.status?.maintenance?.compactedRevision;
+  return isCompacted && dueMembers(input, state).length === 0
+    ? 'Old versions of keys are removed and the data itself is that large: it needs a larger ' +
+        'volume (spec.storageSpec; or --quota-backend-bytes where etcdOptions have it), or fewer keys'
+    : 'Old versions of keys are being removed to make room';
+}
+
+/**
+ * Records planned maintenance. The status is written before the actions, so the work may not have
+ * happened; the record keeps a crashing or failing operator from repeating it endlessly.
+ */
+function maintenanceStatus(
+  input: PlanInput,
+  outcome: StepOutcome,
+  now: string,
+): MaintenanceStatus | undefined {
+  const { cluster, state } = input;
+  if (cluster.spec.maintenance === undefined) return undefined;
+  const { defragSchedule: _, nextDefragTime: __, ...before } = cluster.status?.maintenance ?? {};
+  const actions = outcome.then === 'act' ? outcome.actions : [];
+  const compaction = actions.find((action) => action.kind === 'compact');
+  const isDisarmed = actions.some(({ kind }) => kind === 'disarm-alarm');
+  const schedule = cluster.spec.maintenance.defrag?.schedule;
+  const nextMs = nextDefragMs(input, state);
+  return {
+    ...before,
+    ...(compaction && { compactedRevision: compaction.revision, compactedTime: now }),
+    ...(isDisarmed && { disarmedTime: now }),
+    ...(schedule !== undefined &&
+      nextMs !== undefined && {
+        defragSchedule: schedule,
+        nextDefragTime: isoSeconds(nextMs),
+      }),
+  };
+}
+
+function defragmentedTime(
+  { status }: EtcdCluster,
+  outcome: StepOutcome,
+  name: string,
+  now: string,
+): Pick<MemberStatus, 'defragmentedTime'> {
+  const isDone = (action: Action): boolean =>
+    action.kind === 'defragment' && action.memberName === name;
+  if (outcome.then === 'act' && outcome.actions.some(isDone)) return { defragmentedTime: now };
+  const last = status?.members.find((one) => one.name === name)?.defragmentedTime;
+  return last === undefined ? {} : { defragmentedTime: last };
+}

@@ -1,0 +1,82 @@
+import { conditionIn } from '../../api/conditions.ts';
+import { type Action, event } from '../../core/action.ts';
+import { alarmsOf } from '../../core/alarms.ts';
+import { reconcileLimits } from '../../core/limits.ts';
+import { type ClusterState, via } from '../../core/state.ts';
+import { act, proceed, step, waitFor } from '../../core/step.ts';
+import { defaultQuotaBytes } from '../storage/store-quota.ts';
+import { usedShareMax } from '../storage/volume-quota.ts';
+import { timeOf } from './defragmentation.ts';
+
+/**
+ * Remedies a NOSPACE alarm, which stops all writes and which etcd never clears itself. If the spec
+ * asks for it, the step compacts to the revision that all members have applied, and disarms the
+ * alarm once there is room. No revision is compacted twice, so if that is not enough, later steps
+ * still run and may grow the volumes.
+ */
+export const reclaimSpace = step({ needs: ['quorum', 'login'] }, (input) => {
+  const { cluster, state, nowMs } = input;
+  if (cluster.spec.maintenance?.nospace !== 'Remediate') return proceed;
+  const alarms = alarmsOf(state);
+  const full = alarms.filter(({ alarm }) => alarm === 'NOSPACE');
+  if (full.length === 0 || alarms.some(({ alarm }) => alarm === 'CORRUPT')) {
+    return proceed;
+  }
+  const { compactedRevision = 0, compactedTime, disarmedTime } = cluster.status?.maintenance ?? {};
+  const since = (time: string | undefined): number => nowMs - (timeOf(time) ?? -Infinity);
+  const able = via(state);
+  if (hasCapacity(state)) {
+    if (since(disarmedTime) < reconcileLimits.reclaimPauseMs) return proceed;
+    const names = full.map(({ memberName }) => memberName).join(', ');
+    const disarm = full.map(
+      ({ memberName, memberId }): Action => ({
+        kind: 'disarm-alarm',
+        memberName,
+        memberId,
+        via: able,
+      }),
+    );
+    const message = `there is room again: disarmed the alarm NOSPACE of ${names}`;
+    const actions = [...disarm, event('Normal', 'AlarmDisarmed', message)];
+    return act('MakingRoom', actions);
+  }
+  const available = conditionIn(cluster.status, 'Available');
+  const isRecorded = available?.reason === 'AlarmNoSpace';
+  if (!isRecorded || since(available.lastTransitionTime) < reconcileLimits.watchersMs) {
+    return waitFor('MakingRoom', 'watchers are given time to read what was written last');
+  }
+  if (since(compactedTime) < reconcileLimits.compactionMs) {
+    return waitFor('MakingRoom', `removing what was before revision ${compactedRevision}`);
+  }
+  const revision = commonRevision(state);
+  const isTooSoon = since(compactedTime) < reconcileLimits.reclaimPauseMs;
+  // A lower revision does not count as compacted: the cluster was restored from a backup.
+  if (revision === compactedRevision || isTooSoon) return proceed;
+  const message = `the store is full: removed old versions of keys before revision ${revision}`;
+  return act('MakingRoom', [
+    { kind: 'compact', revision, via: able },
+    event('Warning', 'Compacted', message),
+  ]);
+});
+
+/** Whether every answering member has enough headroom that the alarm will not return at once. */
+function hasCapacity({ members }: ClusterState): boolean {
+  return members.every(({ report, listed }) => {
+    if (report === undefined || listed === undefined) return true;
+    const { dbSizeQuota = 0, dbSizeInUse } = report;
+    // A negative quota means no limit.
+    if (dbSizeQuota < 0) return true;
+    return dbSizeInUse <= (dbSizeQuota === 0 ? defaultQuotaBytes : dbSizeQuota) * usedShareMax;
+  });
+}
+
+/**
+ * The revision that all members have applied. The alarm prevents new keys, so watchers have
+ * received everything up to it.
+ */
+export function commonRevision({ members }: ClusterState): number {
+  const revisions = members.flatMap(({ report, listed }) =>
+    report === undefined || listed === undefined ? [] : [report.revision],
+  );
+  return Math.min(...revisions);
+}

@@ -1,0 +1,81 @@
+import { cronPattern, nextCronMs } from '../../api/cron.ts';
+import { quantityComplaint, quantityValue } from '../../api/quantity.ts';
+import {
+  checked,
+  choice,
+  integer,
+  object,
+  type Parsed,
+  reported,
+  text,
+  time,
+  unquoted,
+} from '../../api/schema.ts';
+
+const defragFields = object(
+  'When members are defragmented, one at a time. With both fields: at the scheduled times, only ' +
+    'members above the threshold. Default: never.',
+  {
+    schedule: text('Five fields of cron, in UTC: `0 3 * * *` is each night at three.', {
+      maxLength: 128,
+      pattern: cronPattern,
+      expected: 'five fields of cron, such as "0 3 * * *"',
+    }).optional(),
+    freeSpaceAbove: unquoted(
+      text('Only members whose file has more free space than this, such as 200Mi.', {
+        maxLength: 32,
+      }),
+    ).optional(),
+  },
+);
+
+function defragComplaint({ schedule, freeSpaceAbove }: Parsed<typeof defragFields>) {
+  if ((schedule ?? freeSpaceAbove) === undefined) return ' needs a schedule or freeSpaceAbove';
+  if (schedule !== undefined && nextCronMs(schedule, 0) === undefined) {
+    return `.schedule ${JSON.stringify(schedule)} never comes: write "0 3 * * *"`;
+  }
+  if (freeSpaceAbove === undefined || quantityValue(freeSpaceAbove) !== undefined) return undefined;
+  return `.freeSpaceAbove ${quantityComplaint(freeSpaceAbove)}`;
+}
+
+/** A stored cluster ignores a policy that it cannot follow, with a warning. */
+const defrag = checked(defragFields, {
+  rules: [
+    {
+      rule: 'has(self.schedule) || has(self.freeSpaceAbove)',
+      message: 'a schedule or freeSpaceAbove is needed',
+    },
+    {
+      rule: '!has(self.freeSpaceAbove) || isQuantity(self.freeSpaceAbove)',
+      message: 'freeSpaceAbove is not a Kubernetes quantity, such as 200Mi',
+    },
+  ],
+  review(policy, { doubt }) {
+    const complaint = defragComplaint(policy);
+    if (complaint !== undefined) doubt(complaint);
+  },
+}).transform((policy) => (defragComplaint(policy) === undefined ? policy : undefined));
+
+const maintenance = object('Automatic handling of a full or fragmented store.', {
+  nospace: choice(
+    'When the alarm NOSPACE stops all writes. Remediate: the store is compacted, members are ' +
+      'defragmented, and the alarm is disarmed once there is space.',
+    ['ReportOnly', 'Remediate'],
+  ).default('ReportOnly'),
+  defrag: defrag.optional(),
+});
+
+export type MaintenanceStatus = Parsed<typeof maintenanceStatus>;
+
+export const maintenanceStatus = reported('The last maintenance, from which an operator resumes.', {
+  compactedRevision: integer('The revision compacted after a NOSPACE alarm.').exactOptional(),
+  compactedTime: time('When it was compacted.').exactOptional(),
+  disarmedTime: time('When that alarm was disarmed.').exactOptional(),
+  defragSchedule: text('The schedule that nextDefragTime was computed from.').exactOptional(),
+  nextDefragTime: time('When the next scheduled defragmentation is due.').exactOptional(),
+});
+
+export const maintenanceFields = {
+  spec: { maintenance: maintenance.exactOptional() },
+  status: { maintenance: maintenanceStatus.optional() },
+};

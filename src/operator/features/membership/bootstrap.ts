@@ -1,0 +1,213 @@
+import { type Action, event, workloadNamed } from '../../core/action.ts';
+import { reconcileLimits } from '../../core/limits.ts';
+import { isStuck, troublesOf } from '../../core/member-health.ts';
+import type { MemberBootstrap } from '../../core/member-plan.ts';
+import { freeNames, joiningIdentity, memberPlan, volumePlan } from '../../core/member-plans.ts';
+import type { ObservedWorkload } from '../../core/observed.ts';
+import { isInMemory, type MemberState } from '../../core/state.ts';
+import {
+  act,
+  alsoInRecovery,
+  fail,
+  type PlanInput,
+  proceed,
+  type StepOutcome,
+  step,
+  waitFor,
+} from '../../core/step.ts';
+import { restoreHash } from '../restore/founder-restore.ts';
+import { missingBackup } from '../restore/named-backups.ts';
+import { firstData, formedId, foundingToken } from '../restore/open-restore.ts';
+import { restoreTimeoutSeconds } from '../restore/spec.ts';
+import { hasTemplate } from '../rollout/template.ts';
+import { changeId, passwordId } from '../users/observed.ts';
+import { rootUser } from '../users/spec.ts';
+import { rootSecret } from '../users/wanted-access.ts';
+import { identityOf } from './identity.ts';
+
+/**
+ * Forms a new cluster: volumes first, then all members at once with state `new` and a common list.
+ * The list is stored in the first workload, so a restarted operator reuses it even if the size has
+ * changed. Once the cluster has formed this step never acts again; missing members are then
+ * restored or replaced. Nothing can be disturbed yet, so one pass may take many actions.
+ */
+export const bootstrapMembers = step({ needs: ['unformed'] }, (input) => {
+  const { state } = input;
+  const otherwise = begunOtherwise(input);
+  if (otherwise !== undefined) return otherwise;
+  const missing = missingBackup(firstData(input.cluster));
+  if (missing !== undefined) return waitFor('Bootstrapping', missing);
+  const password = rootPasswordFirst(input);
+  if (password !== undefined) return password;
+  const founders = foundersOf(input);
+  const volumes = missingVolumes(input, founders);
+  if (volumes.length > 0) return act('Bootstrapping', volumes);
+  const actions = founders.flatMap((name): Action[] => {
+    const member = state.members.find((one) => one.name === name);
+    const workload = member?.workload;
+    if (workload?.isBeingDeleted === true || isAsWanted(input, workload)) return [];
+    if (workload !== undefined && mayBeForming(input, member)) return [];
+    const fixed = workload ?? {
+      bootstrap: bootstrapOf(input, founders),
+      volumeId: volumeIdFor(input, name),
+    };
+    return [{ kind: 'ensure-member', member: memberPlan(input, name, fixed) }];
+  });
+  if (actions.length === 0) {
+    const troubles = troublesOf(state.members);
+    const late = lateRestore(input);
+    if (late !== undefined) {
+      const message = troubles === '' ? late : `${late}; ${troubles}`;
+      return fail('Bootstrapping', message);
+    }
+    return waitFor(
+      'Bootstrapping',
+      `${founders.length} members are starting${troubles === '' ? '' : `; ${troubles}`}`,
+    );
+  }
+  return act('Bootstrapping', [...actions, announce(input, founders)]);
+});
+
+/** A restore gives root the password in its Secret, so the Secret is made before the founder. */
+function rootPasswordFirst({ cluster, observed }: PlanInput): StepOutcome | undefined {
+  if (firstData(cluster) === undefined || cluster.spec.auth?.enabled !== true) return undefined;
+  const secret = rootSecret(cluster);
+  const { passwords, refused } = observed.access ?? {};
+  // A founder that has begun may have read the Secret already.
+  if (!secret.isOurs || observed.workloads.length > 0) return undefined;
+  if (passwords?.get(passwordId(rootUser, secret))?.kind !== 'missing') return undefined;
+  const change = { do: 'make-secret', user: rootUser, secret } as const;
+  const refusal = refused?.get(changeId(change));
+  if (refusal !== undefined) return waitFor('Bootstrapping', `Secret ${secret.name}: ${refusal}`);
+  return act('Bootstrapping', [{ kind: 'change-access', change }]);
+}
+
+/** Reports a restore past its timeout. It is not ended, because no other member serves meanwhile. */
+function lateRestore({ cluster, observed, nowMs }: PlanInput): string | undefined {
+  const source = firstData(cluster);
+  if (source === undefined) return undefined;
+  const seconds = restoreTimeoutSeconds(source);
+  const late = observed.instances.find(
+    ({ restoringSinceMs = nowMs }) => nowMs - restoringSinceMs > seconds * 1_000,
+  );
+  if (late === undefined) return undefined;
+  const mayGoBack = (observed.replacedVolumes ?? []).length > 0 && cluster.status?.restoring;
+  const back = mayGoBack ? '; without spec.restore the former cluster resumes' : '';
+  return `${late.memberName} has not restored the backup within the timeout of ${seconds} s, and goes on trying${back}`;
+}
+
+/**
+ * Detects a manifest that switches between an empty start and a restore after the founders have
+ * started. Either kind may already hold data, so the switch is refused.
+ */
+function begunOtherwise({ cluster, observed }: PlanInput): StepOutcome | undefined {
+  const founder = observed.workloads.find(isFounding);
+  const isWanted = firstData(cluster) !== undefined;
+  if (founder === undefined || (founder.restoreHash !== undefined) === isWanted) return undefined;
+  const message =
+    `${founder.memberName} has begun ${isWanted ? 'without' : 'with'} a backup: to begin ` +
+    `${isWanted ? 'with' : 'without'} one, delete this EtcdCluster and its volumes, and apply it again`;
+  return fail('Bootstrapping', message);
+}
+
+function isUsable(volume: { readonly isRetained: boolean; readonly state: string }): boolean {
+  return !volume.isRetained && volume.state !== 'deleting' && volume.state !== 'lost';
+}
+
+/**
+ * Whether a Memory founder is running or about to. It may be forming the cluster, and a restart
+ * would lose its data. A founder on a claim can always be restarted.
+ */
+function mayBeForming({ cluster }: PlanInput, member: MemberState | undefined): boolean {
+  if (!isInMemory(cluster) || member?.instance === undefined) return false;
+  return !member.instance.isGated && !isStuck(member.instance);
+}
+
+function announce({ cluster }: PlanInput, founders: readonly string[]): Action {
+  const from = firstData(cluster) === undefined ? '' : ', which begins with a backup';
+  return event(
+    'Normal',
+    'BootstrapStarted',
+    `forming a new cluster of ${founders.join(', ')}${from}`,
+  );
+}
+
+function isFounding({ bootstrap }: ObservedWorkload): boolean {
+  return bootstrap.initialClusterState === 'new';
+}
+
+function foundersOf(input: PlanInput): readonly string[] {
+  const { cluster, observed } = input;
+  const frozen = observed.workloads.find(isFounding)?.bootstrap.initialCluster;
+  if (frozen !== undefined)
+    return frozen.flatMap(({ name }) => (identityOf(input, name) ? [name] : []));
+  // Volumes from an interrupted attempt are still empty and can be reused.
+  const isOurs = (name: string): boolean =>
+    !observed.takenNames.includes(name) &&
+    observed.volumes.every((volume) => volume.memberName !== name || isUsable(volume));
+  // Only one member restores the backup, because two might pick different ones.
+  return freeNames(input, firstData(cluster) === undefined ? cluster.spec.size : 1, isOurs);
+}
+
+/** Compares the restore source as well as the template, since either may have been corrected. */
+function isAsWanted(
+  { cluster, state }: PlanInput,
+  workload: ObservedWorkload | undefined,
+): boolean {
+  const source = firstData(cluster);
+  if (workload === undefined || !hasTemplate(cluster, state, workload)) return false;
+  return workload.restoreHash === (source && restoreHash(source));
+}
+
+function missingVolumes(input: PlanInput, founders: readonly string[]): readonly Action[] {
+  const { cluster, observed } = input;
+  return founders
+    .filter((name) => !observed.workloads.some((one) => one.memberName === name))
+    .filter((name) => !isInMemory(cluster) && volumeIdFor(input, name) === '')
+    .map((name) => ({ kind: 'ensure-volume', volume: volumePlan(input, name) }));
+}
+
+function volumeIdFor({ cluster, state }: PlanInput, name: string): string {
+  return isInMemory(cluster)
+    ? ''
+    : (state.members.find((one) => one.name === name)?.volume?.id ?? '');
+}
+
+function bootstrapOf(input: PlanInput, founders: readonly string[]): MemberBootstrap {
+  const peerOf = (name: string) => ({ name, peerUrl: joiningIdentity(input, name).peerUrl });
+  return (
+    input.observed.workloads.find(isFounding)?.bootstrap ?? {
+      initialCluster: founders.map(peerOf),
+      initialClusterState: 'new',
+      initialClusterToken: foundingToken(input.cluster),
+    }
+  );
+}
+
+/**
+ * Waits until the status holds the cluster id before changing a formed cluster. Without that
+ * record, an operator that starts while there is no quorum would form the cluster again.
+ */
+export const awaitRecord = step({ needs: ['formed'] }, ({ cluster, state }) => {
+  // If no member answers, the settled workloads already record that the cluster has formed.
+  if (formedId(cluster) !== '' || state.clusterId === undefined) return proceed;
+  const message = 'the cluster has formed; its id is being recorded';
+  return waitFor('Bootstrapping', message, reconcileLimits.recordWaitMs);
+});
+
+/**
+ * Switches the founders to joining once the cluster has formed. Otherwise a founder with an emptied
+ * disk would found it again under its old identity, and its vote could undo acknowledged writes.
+ * This restarts nothing. It also settles founders left by an interrupted operator or by the first
+ * release.
+ */
+export const settleFounders = step({ needs: ['formed'], modes: alsoInRecovery }, ({ observed }) => {
+  const actions = observed.workloads.flatMap((workload): Action[] => {
+    const isFounder =
+      isFounding(workload) ||
+      observed.instances.some((one) => one.memberName === workload.memberName && one.isFounder);
+    if (!isFounder || workload.isBeingDeleted) return [];
+    return [{ kind: 'settle-member', ...workloadNamed(workload) }];
+  });
+  return act('Bootstrapping', actions);
+});

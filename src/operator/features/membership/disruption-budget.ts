@@ -1,0 +1,32 @@
+import type { V1PodDisruptionBudget } from '@kubernetes/client-node';
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import { childMetadata, clusterSelector } from '../../resources/labels.ts';
+import { disruptionBudgetName } from '../../resources/names.ts';
+
+/**
+ * Evictions (a drain, an autoscaler) must leave a quorum of `voters`. Only ready pods count, and
+ * learners are never ready, so the selector may be the whole cluster.
+ */
+export function disruptionBudget(cluster: EtcdCluster, voters: number): V1PodDisruptionBudget {
+  return {
+    apiVersion: 'policy/v1',
+    kind: 'PodDisruptionBudget',
+    metadata: childMetadata(cluster, disruptionBudgetName(cluster)),
+    spec: {
+      minAvailable: readyMin(cluster, voters),
+      unhealthyPodEvictionPolicy: 'IfHealthyBudget',
+      selector: { matchLabels: { ...clusterSelector(cluster) } },
+    },
+  };
+}
+
+/**
+ * With one or two voters any eviction breaks the quorum, but forbidding it would block drains
+ * forever. One eviction at a time is allowed, because the member returns with its volume. Two
+ * in-memory members are the exception: the survivor could never regain a quorum.
+ */
+function readyMin({ spec }: EtcdCluster, voters: number): number {
+  const comesBack = spec.storageSpec.medium !== 'Memory';
+  if (voters <= 1 || (voters === 2 && comesBack)) return voters - 1;
+  return Math.floor(voters / 2) + 1;
+}

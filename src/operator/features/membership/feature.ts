@@ -1,0 +1,159 @@
+import { isoSeconds } from '../../api/conditions.ts';
+import type { ClientEndpoints, MemberPhase, MemberStatus } from '../../api/etcd-cluster.ts';
+import { type Action, event } from '../../core/action.ts';
+import { isStuck } from '../../core/member-health.ts';
+import { securedUrl } from '../../core/member-plan.ts';
+import { reasonOf } from '../../core/member-reason.ts';
+import type { ClusterState, MemberState } from '../../core/state.ts';
+import type { Feature, PlanInput } from '../../core/step.ts';
+import { formedId } from '../restore/open-restore.ts';
+import { clientSecretName } from '../tls/names.ts';
+
+export const membership: Feature = {
+  report: (input) => {
+    const { cluster, state } = input;
+    const { metadata, spec, status } = cluster;
+    const now = isoSeconds(input.nowMs);
+    const members = state.members.filter(({ identity, listed }) => identity ?? listed);
+    const present = state.members.filter(({ workload }) => workload !== undefined);
+    const ready = present.filter(({ health, isLearner }) => health.isHealthy && !isLearner);
+    const even =
+      spec.size % 2 === 0
+        ? [`size ${spec.size} is even: it survives no more failures than ${spec.size - 1}`]
+        : [];
+    const isNews = status?.observedGeneration !== metadata.generation && state.mode !== 'Deleting';
+    return {
+      status: {
+        currentReplicas: present.length,
+        readyReplicas: ready.length,
+        ready: `${ready.length}/${spec.size}`,
+        memberCount: state.list?.length ?? status?.memberCount ?? 0,
+        leaderID: state.leader?.listed?.id.toString(16) ?? '',
+        clusterID: recordedClusterId(input),
+        endpoints: endpointsOf(input),
+        members: [
+          ...members.map((one) => memberStatus(input, one, now)),
+          ...vanishedMembers(input, now),
+        ],
+      },
+      warnings: [
+        ...even,
+        ...members
+          .filter(({ intent }) => intent === 'ignore')
+          .map(({ name }) => `member ${name} was not added by the operator and is left alone`),
+      ],
+      events: [
+        ...(isNews ? even : []).map((text) => event('Warning', 'EvenSize', text)),
+        ...memberNotices(input),
+      ],
+    };
+  },
+};
+
+/**
+ * The cluster id is recorded once and prevents any further bootstrap. A restore keeps the old id
+ * until the new cluster has formed; recording the new id completes the restore.
+ */
+function recordedClusterId({ cluster, state }: PlanInput): string {
+  const recorded = cluster.status?.clusterID ?? '';
+  if (formedId(cluster) !== '' || !state.hasFormed) return recorded;
+  return state.clusterId?.toString(16) ?? recorded;
+}
+
+/** An event for each member that cannot start, when that begins or its cause changes. */
+function memberNotices({ state, cluster }: PlanInput): readonly Action[] {
+  return state.members.flatMap((member): readonly Action[] => {
+    const { name, instance } = member;
+    if (instance === undefined || !isStuck(instance)) return [];
+    const reason = reasonOf(member);
+    const before = cluster.status?.members.find((one) => one.name === name)?.reason;
+    if (before === reason) return [];
+    const message = `${name}: ${reason}`;
+    return [event('Warning', 'MemberCannotStart', message)];
+  });
+}
+
+function memberStatus(input: PlanInput, member: MemberState, now: string): MemberStatus {
+  const { state } = input;
+  const { listed, report, volume, instance, workload, health, isLeader, isLearner } = member;
+  const before = input.cluster.status?.members.find(({ name }) => name === member.name);
+  const isRemoved = state.list === undefined && before?.phase === 'Removing';
+  const phase = isRemoved ? 'Removing' : memberPhase(state, member);
+  // Without a quorum, the previous status may be the only record of a silent member's identity.
+  const known = state.list === undefined && report === undefined ? before : undefined;
+  const isSame = before?.phase === phase && before.isHealthy === health.isHealthy;
+  return {
+    name: member.name,
+    id: (listed?.id ?? report?.memberId)?.toString(16) ?? known?.id ?? '',
+    phase,
+    role: roleOf(member),
+    version: report?.version ?? '',
+    isHealthy: health.isHealthy,
+    isLearner: known?.isLearner ?? isLearner,
+    isLeader,
+    revision: report?.revision ?? 0,
+    raftTerm: report?.term ?? 0,
+    raftIndex: report?.raftIndex ?? 0,
+    raftAppliedIndex: report?.raftAppliedIndex ?? 0,
+    dbSize: report?.dbSize ?? 0,
+    dbSizeInUse: report?.dbSizeInUse ?? 0,
+    alarms: report?.alarms ?? [],
+    templateHash: workload?.templateHash ?? '',
+    ...identityStatus(state, member),
+    volume: volume?.name ?? '',
+    node: instance?.nodeName ?? '',
+    reason: reasonOf(member),
+    lastTransitionTime: isSame ? before.lastTransitionTime : now,
+  };
+}
+
+/**
+ * Members of which nothing is left stay in the status until a quorum gives a list. With users on,
+ * this may be the only record that they vote.
+ */
+function vanishedMembers({ cluster, state }: PlanInput, now: string): readonly MemberStatus[] {
+  if (state.list !== undefined || formedId(cluster) === '') return [];
+  return (cluster.status?.members ?? [])
+    .filter(({ id, phase }) => id !== '' && phase !== 'Removing')
+    .filter(({ name }) => !state.members.some((one) => one.name === name))
+    .map((before) => ({
+      ...before,
+      ...({ phase: 'Replacing', role: 'unknown', isHealthy: false, isLeader: false } as const),
+      reason: 'has neither process nor volume',
+      lastTransitionTime: before.phase === 'Replacing' ? before.lastTransitionTime : now,
+    }));
+}
+
+function roleOf({ isLeader, isLearner, listed, report }: MemberState): MemberStatus['role'] {
+  if (isLeader) return 'leader';
+  if (isLearner) return 'learner';
+  return listed !== undefined && report !== undefined ? 'follower' : 'unknown';
+}
+
+function memberPhase(state: ClusterState, member: MemberState): MemberPhase {
+  const { listed, instance, health, isLearner, isVolumeLost, report } = member;
+  if (state.list !== undefined && listed === undefined) return 'Removing';
+  if (isVolumeLost) return 'Replacing';
+  if (instance === undefined || instance.container.state === 'waiting') return 'Pending';
+  if (health.isHealthy) return isLearner ? 'Learner' : 'Ready';
+  return report === undefined && (listed?.name ?? '') === '' ? 'Joining' : 'Unhealthy';
+}
+
+function endpointsOf({ cluster, settings, state }: PlanInput): ClientEndpoints {
+  const { servesSecured } = state.tls;
+  const told = (url: string): string => (servesSecured ? securedUrl(url) : url);
+  const members = state.members.flatMap(({ identity, workload }) =>
+    workload && identity ? [told(identity.clientUrl)] : [],
+  );
+  const client = told(settings.addresses.clientEndpoint(cluster));
+  return { client, members, ...(servesSecured && { secret: clientSecretName(cluster) }) };
+}
+
+/** Records the identity, which must outlive a deleted workload. */
+function identityStatus({ tls }: ClusterState, { identity, listed }: MemberState) {
+  if (identity === undefined) return {};
+  const { peerUrl, clientUrl, workloadName: workload } = identity;
+  const isSecured = listed?.peerUrls.includes(securedUrl(peerUrl)) ?? tls.joinsSecured;
+  const clientURL = tls.servesSecured ? securedUrl(clientUrl) : clientUrl;
+  return { peerURL: isSecured ? securedUrl(peerUrl) : peerUrl, clientURL, workload };
+}

@@ -1,0 +1,73 @@
+import type { KubernetesObject, V1Service } from '@kubernetes/client-node';
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import { planObjects } from '../../core/apply-objects.ts';
+import { voters } from '../../core/state.ts';
+import { alsoInRecovery, type PlanInput, proceed, step } from '../../core/step.ts';
+import { childMetadata, clusterSelector } from '../../resources/labels.ts';
+import { clientServiceName, peerServiceName, ports } from '../../resources/names.ts';
+import { disruptionBudget } from './disruption-budget.ts';
+
+/** Creates both services before any member, because pods find each other by the peer service. */
+export const ensureServices = step({ needs: [], modes: alsoInRecovery }, (input) => {
+  const { cluster } = input;
+  const services: KubernetesObject[] = [peerService(cluster), clientService(cluster)];
+  return planObjects(input, services, 'ServiceApplied');
+});
+
+/**
+ * Sizes the budget for the larger of the current voters and the wanted size, so that an eviction
+ * during scaling cannot break either quorum.
+ */
+export const ensureDisruptionBudget = step({ needs: [], modes: alsoInRecovery }, (input) => {
+  const { state } = input;
+  // Without a confirmed list the present budget stands: it may be protecting the last survivors.
+  if (state.hasFormed && state.list === undefined && hasBudget(input)) {
+    return proceed;
+  }
+  const count = Math.max(input.cluster.spec.size, voters(state).length);
+  return planObjects(input, [disruptionBudget(input.cluster, count)], 'DisruptionBudgetApplied');
+});
+
+function hasBudget({ observed }: PlanInput): boolean {
+  return observed.objects.some(({ kind }) => kind === 'PodDisruptionBudget');
+}
+
+/** Ready pods only, so a learner or a member cut off from the quorum gets no client traffic. */
+export function clientService(cluster: EtcdCluster): V1Service {
+  return {
+    apiVersion: 'v1',
+    kind: 'Service',
+    metadata: childMetadata(cluster, clientServiceName(cluster)),
+    spec: {
+      type: 'ClusterIP',
+      // On a dual-stack cluster, members are reachable over IPv4 and IPv6.
+      ipFamilyPolicy: 'PreferDualStack',
+      selector: { ...clusterSelector(cluster) },
+      ports: [{ name: 'client', port: ports.client, targetPort: 'client', protocol: 'TCP' }],
+    },
+  };
+}
+
+/**
+ * Gives each member a DNS name. It publishes addresses that are not ready: members must find each
+ * other to become ready at all, and after a lost quorum none of them is.
+ */
+export function peerService(cluster: EtcdCluster): V1Service {
+  return {
+    apiVersion: 'v1',
+    kind: 'Service',
+    metadata: childMetadata(cluster, peerServiceName(cluster)),
+    spec: {
+      clusterIP: 'None',
+      // On a dual-stack cluster, members are reachable over IPv4 and IPv6.
+      ipFamilyPolicy: 'PreferDualStack',
+      publishNotReadyAddresses: true,
+      selector: { ...clusterSelector(cluster) },
+      ports: [
+        { name: 'client', port: ports.client, targetPort: 'client', protocol: 'TCP' },
+        { name: 'peer', port: ports.peer, targetPort: 'peer', protocol: 'TCP' },
+        { name: 'metrics', port: ports.metrics, targetPort: 'metrics', protocol: 'TCP' },
+      ],
+    },
+  };
+}

@@ -1,0 +1,27 @@
+import { type Action, event } from '../../core/action.ts';
+import { corruptAlarmsOf } from '../../core/alarms.ts';
+import { via, voters } from '../../core/state.ts';
+import { act, proceed, step } from '../../core/step.ts';
+
+/**
+ * Disarms a CORRUPT alarm, which blocks the whole cluster, once its member has left or the
+ * comparison of all stores shows that it names the wrong member.
+ */
+export const disarmAlarms = step({ needs: ['quorum'] }, ({ state }) => {
+  const members = voters(state);
+  // The alarm must stay while clients could still read the differing store.
+  if (members.some(({ report }) => report?.store === 'alone')) return proceed;
+  const areAllEqual = members.every(({ report }) => report?.store === 'as-the-others');
+  const over = corruptAlarmsOf(state).filter((id) => {
+    if (id === 0n) return areAllEqual;
+    const member = state.members.find(({ listed }) => listed?.id === id);
+    return member === undefined || member.report?.store === 'as-the-others';
+  });
+  if (over.length === 0) return proceed;
+  const actions = over.map((memberId): Action => {
+    return { kind: 'disarm-corrupt', memberName: '', memberId, via: via(state) };
+  });
+  const names = over.map((id) => id.toString(16)).join(', ');
+  const message = `disarmed the alarm CORRUPT of ${names}: that store is gone or matches the others`;
+  return act('ReplacingMember', [...actions, event('Normal', 'AlarmDisarmed', message)]);
+});

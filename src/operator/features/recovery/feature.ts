@@ -1,0 +1,114 @@
+import { isoSeconds, withMessage } from '../../api/conditions.ts';
+import { type Action, event } from '../../core/action.ts';
+import { reasonOf } from '../../core/member-reason.ts';
+import type { Feature, PlanInput } from '../../core/step.ts';
+import { silentMembers } from './lost-quorum.ts';
+import { mayRestart, recoveryOf } from './recovery.ts';
+import { isHopeless } from './replace-lost.ts';
+import {
+  acceptLossAnnotation,
+  type DataLossStatus,
+  type QuorumLossStatus,
+  type RecoveryStatus,
+  recoverAnnotation,
+} from './spec.ts';
+
+export const recovery: Feature = {
+  mode: (input) => (recoveryOf(input)?.loss.phase === 'Recovering' ? 'Recovering' : undefined),
+  intent: ({ state }, member) =>
+    member.isVolumeLost || isHopeless(state, member) ? 'replace' : undefined,
+  report: (input, _, soFar) => {
+    const status = recoveryStatusOf(input, isoSeconds(input.nowMs));
+    const { quorumLoss, dataLoss } = status ?? {};
+    const before = input.cluster.status?.recovery;
+    const advice = quorumLoss ? lossAdvice(input, quorumLoss) : silenceAdvice(input);
+    const conditions = advice === undefined ? [] : [...withMessage(soFar, 'QuorumLost', advice)];
+    const events: Action[] = [];
+    if (quorumLoss !== undefined && advice !== undefined) {
+      const { phase: reason, confirmation } = quorumLoss;
+      conditions.push({ type: 'QuorumLost', status: 'True', reason, message: advice });
+      const isNews = before?.quorumLoss?.confirmation !== confirmation;
+      if (isNews) events.push(event('Warning', 'QuorumLost', advice));
+    }
+    if (dataLoss !== undefined) {
+      const message = costOf(input, dataLoss);
+      const verdict = dataLoss.isAccepted
+        ? ({ status: 'False', reason: 'Accepted' } as const)
+        : ({ status: 'True', reason: 'QuorumRecovered' } as const);
+      conditions.push({ type: 'DataLossPossible', ...verdict, message });
+      const isNews = before?.dataLoss?.recoveredAt !== dataLoss.recoveredAt;
+      if (isNews) events.push(event('Warning', 'QuorumRecovered', message));
+    }
+    return { status: { recovery: status }, conditions, events };
+  },
+};
+
+/** Advice for a lost quorum whose verdict waits for a silent member. */
+function silenceAdvice({ cluster, state, settings }: PlanInput): string | undefined {
+  const [silent] = silentMembers(state, cluster);
+  if (silent?.volume === undefined) return undefined;
+  return (
+    `the quorum is lost for good, and ${silent.name} may have the latest data but does not answer: ` +
+    `${reasonOf(silent)}. If it never will, this sets its volume aside: ` +
+    settings.advice.retainVolume(cluster, silent.volume.name)
+  );
+}
+
+/** The current quorum loss, and the possible data loss of the last recovery. */
+function recoveryStatusOf(input: PlanInput, now: string): RecoveryStatus | undefined {
+  const { cluster } = input;
+  const before = cluster.status?.recovery;
+  const quorumLoss = recoveryOf(input)?.loss;
+  const found = recoveredJustNow(input, now) ?? before?.dataLoss;
+  const word = cluster.metadata.annotations[acceptLossAnnotation];
+  const dataLoss = found && {
+    ...found,
+    isAccepted: found.isAccepted || word === found.confirmation,
+  };
+  if (quorumLoss === undefined && dataLoss === undefined) return undefined;
+  return { ...(quorumLoss && { quorumLoss }), ...(dataLoss && { dataLoss }) };
+}
+
+/** Detects a finished recovery: the survivor leads a cluster without any of the lost members. */
+function recoveredJustNow({ cluster, state }: PlanInput, now: string): DataLossStatus | undefined {
+  const loss = cluster.status?.recovery?.quorumLoss;
+  if (loss?.phase !== 'Recovering' || state.leader === undefined) return undefined;
+  const { phase: _, since: __, ...remains } = loss;
+  const survivor = state.members.find(({ name }) => name === loss.survivor);
+  const isAlone = state.list?.every(({ name }) => !loss.lostMembers.includes(name)) === true;
+  if (!isAlone || survivor?.workload?.recovery !== loss.confirmation) return undefined;
+  return { ...remains, recoveredAt: now, isAccepted: false };
+}
+
+/** Names the lost members and the command that recovers the cluster. */
+function lossAdvice({ cluster, state, settings }: PlanInput, loss: QuorumLossStatus): string {
+  const { survivor, lostMembers, revision, phase, confirmation } = loss;
+  const what = `the quorum is lost for good: the data of ${lostMembers.join(', ')} is gone`;
+  const rest = `what ${survivor} has (revision ${revision})`;
+  if (phase === 'Recovering') return `${what}; the cluster goes on with ${rest}`;
+  if (!mayRestart(cluster, state, survivor)) {
+    return (
+      `${what}, and ${survivor} loses its own when its pod ends. Save ${rest}: etcdctl snapshot ` +
+      'save FILE; then restore it into a new cluster'
+    );
+  }
+  if (cluster.spec.recovery?.quorumLoss.policy === 'Disabled') {
+    return `${what}. spec.recovery.quorumLoss.policy is Disabled: the cluster is not recovered from ${rest}`;
+  }
+  const stale =
+    cluster.metadata.annotations[recoverAnnotation] === undefined
+      ? ''
+      : ` The code in the annotation is not that of ${survivor}'s present log.`;
+  const command = settings.advice.annotate(cluster, recoverAnnotation, confirmation);
+  return `${what}.${stale} To go on with ${rest}: ${command}`;
+}
+
+function costOf({ cluster, settings }: PlanInput, loss: DataLossStatus): string {
+  const { survivor, lostMembers, revision, recoveredAt, confirmation, keptVolumes } = loss;
+  const kept = keptVolumes.length === 0 ? '' : `; kept as they were: ${keptVolumes.join(', ')}`;
+  const what =
+    `at ${recoveredAt} the cluster went on with what ${survivor} had, everything up to revision ` +
+    `${revision}; a later write that only ${lostMembers.join(', ')} had is missing${kept}`;
+  if (loss.isAccepted) return what;
+  return `${what}. When that is dealt with: ${settings.advice.annotate(cluster, acceptLossAnnotation, confirmation)}`;
+}

@@ -1,0 +1,98 @@
+import { methods } from '../../../../etcd/proto/generated/descriptors.ts';
+import type { HashKVResponse } from '../../../../etcd/proto/generated/etcdserverpb.ts';
+import type { MemberReport, MemberView } from '../../../core/observed.ts';
+import type { MemberClient } from '../../../member-client/member-client.ts';
+
+/** Hashing reads a whole store. */
+const HASH_TIMEOUT_MS = 300_000;
+
+type Store = NonNullable<MemberReport['store']>;
+type Asked = { readonly memberName: string; readonly client: MemberClient };
+
+/**
+ * Finds the store that differs after a CORRUPT alarm. The alarm may name the wrong member or none,
+ * because comparing two stores cannot show which is right; a quorum of equal stores can. The
+ * comparison runs beside the passes and is repeated when the members change.
+ */
+export class StoreComparison {
+  #found: ReadonlyMap<bigint, Store> = new Map();
+  #compared = '';
+  #isUnderWay = false;
+
+  /** Returns the views with the comparison's results added. */
+  follow(members: readonly Asked[], views: readonly MemberView[]): readonly MemberView[] {
+    const reports = views.flatMap((view) => (view.kind === 'reported' ? [view] : []));
+    const isAlarmed = reports.some(({ report }) => report.errors.some(isCorrupt));
+    // A verdict outlives the alarm until the differing member is gone.
+    const isOver = !reports.some(({ report }) => this.#found.get(report.memberId) === 'alone');
+    if (!isAlarmed && isOver) {
+      this.#found = new Map();
+      this.#compared = '';
+      return views;
+    }
+    const voters = reports.filter(({ report }) => !report.isLearner);
+    const key = voters.map(({ report }) => report.memberId).join();
+    if (!this.#isUnderWay && this.#compared !== key) {
+      this.#isUnderWay = true;
+      void compare(members, voters)
+        .then((found) => {
+          this.#found = found;
+          // Without a verdict the next pass tries again.
+          this.#compared = found.size === 0 ? '' : key;
+        })
+        .finally(() => {
+          this.#isUnderWay = false;
+        });
+    }
+    return views.map((view) => {
+      const store = view.kind === 'reported' ? this.#found.get(view.report.memberId) : undefined;
+      if (view.kind !== 'reported' || store === undefined) return view;
+      return { ...view, report: { ...view.report, store } };
+    });
+  }
+}
+
+function isCorrupt(text: string): boolean {
+  return text.includes('CORRUPT');
+}
+
+type Reported = Extract<MemberView, { kind: 'reported' }>;
+
+/** Returns verdicts by member id; empty unless a quorum of all voters has the same store. */
+async function compare(
+  members: readonly Asked[],
+  voters: readonly Reported[],
+): Promise<ReadonlyMap<bigint, Store>> {
+  const revision = Math.min(...voters.map(({ report }) => report.revision));
+  const lists = voters.map(({ report }) => report.memberList?.members ?? []);
+  const size = Math.max(...lists.map((list) => list.filter((one) => !one.isLearner).length));
+  const answers = await Promise.all(
+    voters.map(async ({ memberName, report }) => {
+      const client = members.find((one) => one.memberName === memberName)?.client;
+      const answer = await hashOf(client, revision).catch(() => undefined);
+      return { id: report.memberId, answer };
+    }),
+  );
+  const textOf = (answer: HashKVResponse | undefined): string =>
+    answer === undefined ? '' : `${answer.compactRevision} ${answer.hash}`;
+  const equal = answers.find(({ answer }) => {
+    const same = answers.filter((one) => textOf(one.answer) === textOf(answer));
+    return answer !== undefined && same.length > size / 2;
+  })?.answer;
+  const found = new Map<bigint, Store>();
+  if (equal === undefined) return found;
+  for (const { id, answer } of answers) {
+    // Hashes are comparable only at the same compaction revision.
+    if (answer?.compactRevision !== equal.compactRevision) continue;
+    found.set(id, answer.hash === equal.hash ? 'as-the-others' : 'alone');
+  }
+  return found;
+}
+
+async function hashOf(
+  client: MemberClient | undefined,
+  revision: number,
+): Promise<HashKVResponse | undefined> {
+  const request = { revision };
+  return await client?.read(methods.Maintenance.HashKV, request, HASH_TIMEOUT_MS);
+}

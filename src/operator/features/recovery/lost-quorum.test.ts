@@ -1,0 +1,95 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import {
+  clusterOf,
+  type MemberOptions,
+  observedOf,
+  podSettings,
+  startMs,
+  streamOf,
+} from '../../../../test/support/operator/operator-fixtures.ts';
+import { stateOf } from '../../core/derive-state.ts';
+import type { ListedMember, MemberView } from '../../core/observed.ts';
+import { type LostQuorum, lostQuorumOf } from './lost-quorum.ts';
+
+const lost: MemberOptions = { volume: false, report: false };
+const silent: MemberOptions = { report: false };
+
+type Seen = MemberOptions & { readonly log?: readonly [term: number, index: number] };
+
+function found(members: readonly Seen[], isConfirmed = false): LostQuorum | undefined {
+  const cluster = clusterOf({ size: 3 }, { status: { clusterID: 'c1' } });
+  const named = Object.fromEntries(members.map((member, at) => [`main-${at}`, member]));
+  const streams = members.map(({ log: [lastTerm, lastIndex] = [2, 100] }, at) =>
+    streamOf(`main-${at}`, BigInt(at + 1), 0n, { lastTerm, lastIndex }),
+  );
+  const leader = isConfirmed ? 1n : 0n;
+  const observed = observedOf(cluster, named, { isConfirmed, leader, streams });
+  const input = { cluster, observed, nowMs: startMs, settings: podSettings };
+  return lostQuorumOf(stateOf(input), cluster);
+}
+
+test('a quorum is lost for good when too few voters have data, and the furthest log is named', () => {
+  assert.deepEqual(found([{}, lost, lost]), {
+    voterCount: 3,
+    lost: ['main-1', 'main-2'],
+    best: 'main-0',
+    logEnd: { term: 2, index: 100 },
+    revision: 50,
+    others: [],
+  });
+  const longest = found([lost, { log: [2, 900] }, lost, { log: [2, 901] }, lost]);
+  assert.deepEqual([longest?.best, longest?.others], ['main-3', ['main-1']]);
+  const newest = found([lost, { log: [3, 200] }, lost, { log: [2, 900] }, lost]);
+  assert.equal(newest?.best, 'main-1', 'a later term stands above more entries');
+  const learner = { listed: { isLearner: true }, log: [2, 901] } as const;
+  assert.equal(found([lost, lost, { log: [2, 900] }, learner])?.best, 'main-3', 'data is data');
+});
+
+test('a learner that was added a moment before, and never began, holds nothing up', () => {
+  const unstarted = { listed: { isLearner: true, name: '' }, report: false } as const;
+  assert.equal(found([{}, lost, lost, unstarted])?.best, 'main-0');
+});
+
+test('a quorum that could come back is never called lost for good', () => {
+  assert.equal(found([{}, {}, lost]), undefined, 'two of three have data');
+  assert.equal(found([{}, silent, silent]), undefined, 'they only do not answer');
+  assert.equal(found([{}, silent, lost, lost, lost]), undefined, 'a longer log may be there');
+  assert.equal(found([lost, lost, lost]), undefined, 'nothing is left to go on with');
+  assert.equal(found([{}, lost, lost], true), undefined, 'a quorum has answered');
+  const led = { report: { leader: 2n } };
+  assert.equal(found([led, lost, lost]), undefined, 'a member still hears a leader');
+  const learner = { listed: { isLearner: true }, volume: false, report: false } as const;
+  assert.equal(found([{}, {}, lost, learner]), undefined, 'a learner has no vote');
+  const foreign = { listed: { name: 'elsewhere' }, ...lost, workload: false, instance: false };
+  assert.equal(found([{}, lost, foreign as Seen]), undefined, 'one that others run may be well');
+});
+
+test('lost voters are named in their order, and one without a name yet still counts', () => {
+  const cluster = clusterOf({ size: 3 }, { status: { clusterID: 'c1' } });
+  const listing = (change: (members: readonly ListedMember[]) => readonly ListedMember[]) => {
+    const named = { 'main-0': {}, 'main-1': lost, 'main-2': lost, 'main-10': lost };
+    const streams = [streamOf('main-0', 1n, 0n)];
+    const observed = observedOf(cluster, named, { isConfirmed: false, leader: 0n, streams });
+    const views = observed.views.map((view): MemberView => {
+      if (view.kind !== 'reported' || view.report.memberList === undefined) return view;
+      const { memberList } = view.report;
+      const members = change(memberList.members);
+      return { ...view, report: { ...view.report, memberList: { ...memberList, members } } };
+    });
+    const seen = { cluster, observed: { ...observed, views }, nowMs: startMs };
+    return lostQuorumOf(stateOf({ ...seen, settings: podSettings }), cluster)?.lost;
+  };
+  const inOrder = ['main-1', 'main-2', 'main-10'];
+  assert.deepEqual(
+    listing((members) => members),
+    inOrder,
+  );
+  assert.deepEqual(
+    listing((members) => members.toReversed()),
+    inOrder,
+  );
+  const unnamed = listing((members) => members.map((one) => ({ ...one, name: '' }))) ?? [];
+  assert.equal(unnamed.length, 3);
+  assert.match(unnamed.join(), /main-1\b.*main-2\b.*main-10\b/);
+});

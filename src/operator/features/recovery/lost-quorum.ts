@@ -1,0 +1,107 @@
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import type { ListedMember, LogEnd } from '../../core/observed.ts';
+import { type ClusterState, type MemberState, quorumOf } from '../../core/state.ts';
+import { maybeOrdinal } from '../../resources/names.ts';
+import { recordOf } from '../membership/identity.ts';
+
+/** A cluster that no restart brings back: too many of its voters have lost their data. */
+export type LostQuorum = {
+  readonly voterCount: number;
+  readonly lost: readonly string[];
+  /** The member with the most advanced log. */
+  readonly best: string;
+  /** The end of that log, which identifies this loss: no later log of the cluster ends there. */
+  readonly logEnd: LogEnd;
+  readonly revision: number;
+  /** The other members that still have data. */
+  readonly others: readonly string[];
+};
+
+/** Sorts c-2 before c-10. etcd lists members by id, which is an arbitrary order. */
+const collator = new Intl.Collator('en', { numeric: true });
+
+/**
+ * Returns undefined while the quorum could still return. The voter with the longest log defines the
+ * membership. A silent member may have a longer log, so every member with data must answer.
+ */
+export function lostQuorumOf(state: ClusterState, cluster: EtcdCluster): LostQuorum | undefined {
+  const { quorum, silent } = assess(state, cluster);
+  return silent.length === 0 ? quorum : undefined;
+}
+
+/** Members that prevent the verdict because they have data and do not answer. */
+export function silentMembers(state: ClusterState, cluster: EtcdCluster): readonly MemberState[] {
+  const { quorum, silent } = assess(state, cluster);
+  return quorum === undefined ? [] : silent;
+}
+
+/** `quorum` is set if the answering members show that the quorum is permanently lost. */
+function assess(
+  { list, members, hasFormed }: ClusterState,
+  cluster: EtcdCluster,
+): { readonly quorum?: LostQuorum; readonly silent: readonly MemberState[] } {
+  if (list !== undefined || !hasFormed) return { silent: [] };
+  const withData = members.filter((one) => !one.isVolumeLost && !isUnstarted(one, members));
+  const isByCommit = withData.some(({ logEnd, report }) => !logEnd && report?.lacksLogin === true);
+  const living = withData.flatMap((member) => {
+    const logEnd = logEndOf(member, isByCommit, withData.length === 1);
+    return logEnd === undefined ? [] : [{ member, logEnd }];
+  });
+  living.sort((a, b) => compare(b.logEnd, a.logEnd));
+  const silent = withData.filter((one) => !living.some(({ member }) => member === one));
+  const [best] = living;
+  const voters = living.map(({ member }) => votersOf(member)).find(({ length }) => length > 0);
+  if (best === undefined || voters === undefined) return { silent };
+  // Match by id, because a voter is listed without a name until it has published one.
+  const ids = living.map(({ member }) => member.report?.memberId);
+  const lost = voters.filter(({ id, name }) => {
+    if (ids.includes(id) || silent.some((member) => member.name === name)) return false;
+    // Foreign members are not observed, so they may be healthy and connected.
+    return name === '' || (recordOf(cluster, name) ?? maybeOrdinal(cluster, name)) !== undefined;
+  });
+  if (voters.length - lost.length >= quorumOf(voters.length)) return { silent };
+  const quorum: LostQuorum = {
+    voterCount: voters.length,
+    lost: lost
+      .map((voter) => (voter.name === '' ? voter.peerUrls.join(',') : voter.name))
+      .sort(collator.compare),
+    best: best.member.name,
+    logEnd: best.logEnd,
+    revision: best.member.report?.revision ?? 0,
+    others: living.slice(1).map(({ member }) => member.name),
+  };
+  return { quorum, silent };
+}
+
+/** Whether this is a newly added, unnamed learner, which holds nothing that the others lack. */
+function isUnstarted({ name, report, workload }: MemberState, all: readonly MemberState[]) {
+  const own = workload?.bootstrap.initialCluster.find((one) => one.name === name)?.peerUrl;
+  if (report !== undefined || own === undefined) return false;
+  const lists = all.flatMap((one) => one.report?.memberList?.members ?? []);
+  return lists.some((one) => one.isLearner && one.name === '' && one.peerUrls.includes(own));
+}
+
+/** Learners give no list. */
+function votersOf({ report }: MemberState): readonly ListedMember[] {
+  return (report?.memberList?.members ?? []).filter(({ isLearner }) => !isLearner);
+}
+
+/**
+ * Returns undefined if the member is silent or still follows a leader, because its log may change.
+ * Without a login, a member of 0.2.0 or earlier shows only its commit index. That has to do where
+ * no login is possible, and is enough where there is no other survivor to compare it with.
+ */
+function logEndOf(
+  { report, logEnd }: MemberState,
+  isByCommit: boolean,
+  isOnly: boolean,
+): LogEnd | undefined {
+  if (report === undefined || report.leader !== 0n) return undefined;
+  const isEnough = isByCommit || (isOnly && logEnd === undefined && report.isLoginRefused === true);
+  return isEnough ? { term: 0, index: report.raftIndex } : logEnd;
+}
+
+/** Raft's own order of logs. */
+function compare(a: LogEnd, b: LogEnd): number {
+  return a.term - b.term || a.index - b.index;
+}

@@ -1,0 +1,47 @@
+import { type Action, event, stopAll, volumeNamed } from '../../core/action.ts';
+import { memberPlan } from '../../core/member-plans.ts';
+import { type MemberState, withReason } from '../../core/state.ts';
+import { act, proceed, step, waitFor } from '../../core/step.ts';
+import { recoveryOf } from './recovery.ts';
+
+/**
+ * Recovers a permanently lost quorum once that is confirmed. All other members stop, their volumes
+ * are retained unchanged, and the survivor restarts as the only member; scaling then adds new ones.
+ * This order ensures that no old member runs beside the new cluster, even after a crash. The status
+ * says `Recovering` before the first action, and each pass resumes from what it sees.
+ */
+export const recoverQuorum = step({ needs: [], modes: ['Recovering'] }, (input) => {
+  const { members } = input.state;
+  const recovery = recoveryOf(input);
+  if (recovery === undefined) return proceed;
+  const { survivor: name, confirmation } = recovery.loss;
+  const others = members.filter((one) => one.name !== name && one.intent !== 'ignore');
+  const stopping = stopAll(others.map(({ workload }) => workload));
+  if (stopping.length > 0) {
+    const message = `the quorum is lost for good; the cluster goes on with what ${name} has`;
+    return act('RecoveringQuorum', [...stopping, event('Warning', 'RecoveringQuorum', message)]);
+  }
+  const running = others.find(({ workload, instance }) => workload ?? instance);
+  if (running) return waitFor('RecoveringQuorum', `waiting for the end of ${withReason(running)}`);
+  const kept = others.flatMap(retentionOf);
+  if (kept.length > 0) return act('RecoveringQuorum', kept);
+  const survivor = members.find((one) => one.name === name);
+  const workload = survivor?.workload;
+  if (survivor === undefined || workload === undefined) return proceed;
+  const isTold = workload.recovery === confirmation && survivor.isUpdated;
+  if (!isTold && (recovery.isCertain || workload.recovery === confirmation)) {
+    const member = { ...memberPlan(input, name, workload), recovery: confirmation };
+    return act('RecoveringQuorum', [{ kind: 'ensure-member', member }]);
+  }
+  const why = survivor.health.isHealthy ? '' : `: ${survivor.health.reason}`;
+  return waitFor('RecoveringQuorum', `${name} is restarting as the only member${why}`);
+});
+
+function retentionOf({ name, volume }: MemberState): readonly Action[] {
+  if (volume === undefined || volume.state === 'deleting') return [];
+  const message = `kept the volume of ${name} as it is; its name is not used again`;
+  return [
+    { kind: 'retain-volume', ...volumeNamed(volume) },
+    event('Normal', 'VolumeRetained', message),
+  ];
+}

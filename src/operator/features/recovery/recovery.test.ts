@@ -1,0 +1,180 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import {
+  clusterOf,
+  hashOf,
+  inputOf,
+  type MemberOptions,
+  observedOf,
+  startMs,
+  streamOf,
+} from '../../../../test/support/operator/operator-fixtures.ts';
+import { doing, formed, settled } from '../../../../test/support/operator/reconcile-rows.ts';
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import { type ReconcileResult, reconcile } from '../../core/reconcile.ts';
+import { acceptLossAnnotation, recoverAnnotation } from './spec.ts';
+
+/** Tests for a permanently lost quorum: its status, and the recovery once a user confirms it. */
+
+const lost: MemberOptions = {
+  volume: false,
+  report: false,
+  instance: { isReady: false, container: { state: 'waiting', reason: 'Unschedulable' } },
+};
+const stopped: MemberOptions = { ...lost, workload: false, instance: false };
+const isolated: MemberOptions = { instance: { isReady: false } };
+const two = { 'main-0': lost, 'main-1': isolated, 'main-2': lost };
+
+type Given = {
+  readonly cluster?: EtcdCluster;
+  readonly before?: ReconcileResult;
+  readonly annotations?: Readonly<Record<string, string>>;
+  readonly laterMs?: number;
+  readonly lastIndex?: number;
+  readonly isConfirmed?: boolean;
+};
+
+/** Runs one pass, starting from the status of `given.before`. */
+function pass(members: Readonly<Record<string, MemberOptions>>, given: Given = {}) {
+  const { before, annotations = {}, laterMs = 0, lastIndex = 700, isConfirmed = false } = given;
+  const plain = given.cluster ?? clusterOf({ size: 3 }, formed);
+  const metadata = { ...plain.metadata, annotations };
+  const cluster = { ...plain, metadata, status: before?.status ?? plain.status };
+  const leader = isConfirmed ? undefined : 0n;
+  const observed = observedOf(cluster, members, {
+    isConfirmed,
+    ...(leader !== undefined && { leader }),
+    objects: settled(cluster, 3),
+    streams: Object.keys(members).map((name, at) =>
+      streamOf(name, BigInt(at + 1), 0n, { lastIndex }),
+    ),
+  });
+  return reconcile(inputOf(cluster, observed, startMs + laterMs));
+}
+
+function wordOf({ status }: ReconcileResult): string {
+  return status.recovery?.quorumLoss?.confirmation ?? '';
+}
+
+function messageOf({ status }: ReconcileResult, type: string): string {
+  return status.conditions.find((one) => one.type === type)?.message ?? '';
+}
+
+test('a lost quorum waits for a person, and the status has the command to type', () => {
+  const result = pass(two);
+  assert.match(doing(result), /^wait: no quorum of members answers/);
+  assert.equal(result.status.phase, 'QuorumLost');
+  const command =
+    'kubectl annotate --overwrite etcdcluster -n db main ' +
+    `etcd-ts.dev/recover-quorum=${wordOf(result)}`;
+  assert.match(wordOf(result), /^[0-9a-f]{10}$/);
+  for (const type of ['Available', 'QuorumLost']) {
+    const message = messageOf(result, type);
+    assert.match(message, /the data of main-0, main-2 is gone/);
+    assert.ok(message.endsWith(command), message);
+  }
+});
+
+test('a confirmed recovery stops the others, keeps their volumes and restarts the survivor', () => {
+  const five = { ...two, 'main-3': lost, 'main-4': isolated };
+  const first = pass(five);
+  const annotations = { [recoverAnnotation]: wordOf(first) };
+  const stopping = pass(five, { before: first, annotations });
+  assert.equal(
+    doing(stopping),
+    'delete-member main-0, delete-member main-2, delete-member main-3, delete-member main-4',
+  );
+  assert.equal(stopping.status.recovery?.quorumLoss?.phase, 'Recovering');
+  assert.deepEqual(stopping.status.recovery.quorumLoss.keptVolumes, ['data-main-4-0']);
+
+  const rest = { 'main-0': stopped, 'main-1': isolated, 'main-2': stopped, 'main-3': stopped };
+  const ending: MemberOptions = { workload: false, report: false };
+  const waiting = pass({ ...rest, 'main-4': ending }, { before: stopping, annotations });
+  assert.match(doing(waiting), /^wait: waiting for the end of main-4/);
+  const keeping = pass(
+    { ...rest, 'main-4': { ...ending, instance: false } },
+    { before: waiting, annotations },
+  );
+  assert.equal(doing(keeping), 'retain-volume main-4');
+
+  const alone = { ...rest, 'main-4': stopped };
+  const going = pass(alone, { before: keeping, annotations });
+  assert.equal(doing(going), 'ensure-member main-1');
+  const plan = going.outcome.then === 'act' ? going.outcome.actions[0] : undefined;
+  assert.ok(plan?.kind === 'ensure-member');
+  assert.equal(plan.member.recovery, wordOf(first));
+});
+
+test('the status reports the possible data loss until a user accepts it', () => {
+  const first = pass(two);
+  const annotations = { [recoverAnnotation]: wordOf(first) };
+  const before = pass(two, { before: first, annotations });
+  const recovery = wordOf(first);
+  const hash = hashOf(clusterOf({ size: 3 }, formed));
+  const survivor = { 'main-1': { id: 2n, workload: { recovery, templateHash: hash } } };
+  // The survivor confirms its list before it reports that it leads.
+  const leaderless = { 'main-1': { ...survivor['main-1'], report: { leader: 0n } } };
+  const early = pass(leaderless, { before, annotations, isConfirmed: true });
+  const back = pass(survivor, { before: early, annotations, isConfirmed: true });
+  const { quorumLoss, dataLoss } = back.status.recovery ?? {};
+  assert.equal(quorumLoss, undefined);
+  assert.deepEqual([dataLoss?.survivor, dataLoss?.raftIndex], ['main-1', 700]);
+  assert.match(messageOf(back, 'DataLossPossible'), /accept-data-loss=[0-9a-f]{10}$/);
+  const events = back.actions.flatMap((one) => (one.kind === 'emit-event' ? [one.reason] : []));
+  assert.ok(events.includes('QuorumRecovered'));
+
+  const accepted = pass(survivor, {
+    ...{ before: back, isConfirmed: true },
+    annotations: { [acceptLossAnnotation]: recovery },
+  });
+  const isPossible = ({ status }: ReconcileResult): string | undefined =>
+    status.conditions.find(({ type }) => type === 'DataLossPossible')?.status;
+  assert.deepEqual([isPossible(back), isPossible(accepted)], ['True', 'False']);
+  const later = pass(survivor, { before: accepted, isConfirmed: true });
+  assert.equal(isPossible(later), 'False', 'once accepted it stays so');
+});
+
+test('an old confirmation does not apply to a later loss', () => {
+  const annotations = { [recoverAnnotation]: wordOf(pass(two)) };
+  const later = pass(two, { annotations, lastIndex: 701 });
+  assert.match(doing(later), /^wait: no quorum/);
+  assert.match(messageOf(later, 'QuorumLost'), /The code in the annotation is not that of main-1/);
+  assert.ok(messageOf(later, 'QuorumLost').endsWith(`=${wordOf(later)}`));
+  assert.doesNotMatch(messageOf(pass(two), 'QuorumLost'), /code in the annotation/);
+});
+
+test('the policy starts a recovery after the grace window, or disables it', () => {
+  const withPolicy = (policy: string) =>
+    clusterOf({ size: 3, recovery: { quorumLoss: { policy, graceWindow: '2m' } } }, formed);
+  const cluster = withPolicy('Automatic');
+  const before = pass(two, { cluster });
+  assert.match(doing(pass(two, { cluster, before, laterMs: 119_000 })), /^wait/);
+  const due = pass(two, { cluster, before, laterMs: 120_000 });
+  assert.equal(doing(due), 'delete-member main-0, delete-member main-2');
+  const annotations = { [recoverAnnotation]: wordOf(before) };
+  const never = pass(two, { cluster: withPolicy('Disabled'), before, annotations });
+  assert.match(doing(never), /^wait/);
+  assert.match(messageOf(never, 'Available'), /Disabled/);
+});
+
+test('the last member with data is not restarted if its claim has been deleted', () => {
+  const leaving = { ...two, 'main-1': { ...isolated, volume: { state: 'deleting' } } } as const;
+  const before = pass(leaving);
+  const annotations = { [recoverAnnotation]: wordOf(before) };
+  assert.match(doing(pass(leaving, { before, annotations })), /^wait: no quorum/);
+  assert.match(messageOf(before, 'QuorumLost'), /main-1 loses its own .*etcdctl snapshot save/);
+});
+
+test('a silent member with data blocks recovery, and the status says how to set it aside', () => {
+  const silent = {
+    ...two,
+    'main-3': lost,
+    'main-4': { report: false, instance: { isReady: false } },
+  };
+  const result = pass(silent as Record<string, MemberOptions>);
+  assert.equal(result.status.recovery, undefined);
+  assert.match(
+    messageOf(result, 'Available'),
+    /main-4 may have .*kubectl label pvc -n db data-main-4-0 etcd-ts\.dev\/retained=true$/,
+  );
+});

@@ -1,0 +1,84 @@
+import { isoSeconds } from '../../api/conditions.ts';
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import { type ClusterState, hasQuorum } from '../../core/state.ts';
+import type { PlanInput, StepInput } from '../../core/step.ts';
+import { contentHash } from '../../resources/content-hash.ts';
+import { openRestore } from '../restore/open-restore.ts';
+import { type LostQuorum, lostQuorumOf } from './lost-quorum.ts';
+import { type QuorumLossStatus, recoverAnnotation, recoveryByDefault } from './spec.ts';
+
+/** A permanently lost quorum and the state of its recovery. */
+export type Recovery = {
+  readonly loss: QuorumLossStatus;
+  /**
+   * Whether this pass observed the loss. Otherwise it comes from the status, while the other
+   * members stop or the survivor restarts.
+   */
+  readonly isCertain: boolean;
+};
+
+/** undefined as long as the quorum may come back by itself. */
+export function recoveryOf(input: PlanInput): Recovery | undefined {
+  const { cluster, state, nowMs } = input;
+  // A cluster that a restore is replacing no longer needs a quorum.
+  if (openRestore(cluster) !== undefined) return undefined;
+  // Both are checked, because a member may confirm the list just after reporting no leader.
+  if (hasQuorum(state)) return undefined;
+  const before = cluster.status?.recovery?.quorumLoss;
+  const quorum = lostQuorumOf(state, cluster);
+  if (quorum === undefined) {
+    const isUnderWay = before?.phase === 'Recovering' && isWanted(input, state, before);
+    if (!isUnderWay || !hasSurvivor(state, before)) return undefined;
+    return { loss: before, isCertain: false };
+  }
+  const confirmation = confirmationOf(input, quorum);
+  const since = isoSeconds(nowMs);
+  const loss: QuorumLossStatus =
+    before?.confirmation === confirmation
+      ? before
+      : { ...remainsOf(quorum, state), confirmation, since, phase: 'WaitingForConfirmation' };
+  const phase = isWanted(input, state, loss) ? 'Recovering' : 'WaitingForConfirmation';
+  return { loss: { ...loss, phase }, isCertain: true };
+}
+
+function remainsOf(quorum: LostQuorum, { members }: ClusterState) {
+  return {
+    survivor: quorum.best,
+    lostMembers: quorum.lost,
+    keptVolumes: members
+      .filter(({ name }) => quorum.others.includes(name))
+      .flatMap(({ volume }) => (volume === undefined ? [] : [volume.name])),
+    revision: quorum.revision,
+    raftTerm: quorum.logEnd.term,
+    raftIndex: quorum.logEnd.index,
+  };
+}
+
+/**
+ * A short confirmation code. It is never valid twice, since a recovered log grows past this end.
+ */
+function confirmationOf({ cluster }: StepInput, { best, logEnd }: LostQuorum): string {
+  const { metadata, status } = cluster;
+  return contentHash({ of: [metadata.uid, status?.clusterID], best, logEnd }).slice(0, 10);
+}
+
+/** Whether the survivor keeps its data across the restart that a recovery needs. */
+export function mayRestart({ spec }: EtcdCluster, state: ClusterState, survivor: string): boolean {
+  const volume = state.members.find(({ name }) => name === survivor)?.volume;
+  return spec.storageSpec.medium !== 'Memory' && volume?.state !== 'deleting';
+}
+
+function isWanted(
+  { cluster, nowMs }: StepInput,
+  state: ClusterState,
+  loss: QuorumLossStatus,
+): boolean {
+  const { policy, graceWindowMs } = (cluster.spec.recovery ?? recoveryByDefault).quorumLoss;
+  if (policy === 'Disabled' || !mayRestart(cluster, state, loss.survivor)) return false;
+  if (cluster.metadata.annotations[recoverAnnotation] === loss.confirmation) return true;
+  return policy === 'Automatic' && nowMs - Date.parse(loss.since) >= graceWindowMs;
+}
+
+function hasSurvivor({ members }: ClusterState, { survivor }: QuorumLossStatus): boolean {
+  return members.some(({ name, isVolumeLost }) => name === survivor && !isVolumeLost);
+}

@@ -1,0 +1,61 @@
+import type { RestoredStatus } from '../../api/etcd-cluster.ts';
+import { type Action, event } from '../../core/action.ts';
+import type { Feature, PlanInput, StepOutcome } from '../../core/step.ts';
+import { withNamedBackups } from './named-backups.ts';
+import { openRestore } from './open-restore.ts';
+import { planReplacement } from './replace-cluster.ts';
+import { restoreObstacle, restoringOf, trialOf } from './restore-trial.ts';
+
+export const restore: Feature = {
+  prepare: withNamedBackups,
+  mode: (input) => (planReplacement(input).then === 'continue' ? undefined : 'Replacing'),
+  report: (input, outcome, { phase }) => {
+    const isShown = openRestore(input.cluster) && phase !== 'Paused' && phase !== 'Deleting';
+    const restored = restoredOf(input);
+    const obstacle = restoreObstacle(input);
+    return {
+      status: {
+        phase: isShown ? 'Restoring' : phase,
+        restoring: restoringOf(input),
+        ...(restored && { restored }),
+      },
+      warnings: [...restoreWarnings(input), ...(obstacle === undefined ? [] : [obstacle])],
+      events: restoreNotices(input, outcome),
+    };
+  },
+};
+
+/** The restore result appears only on the founder's first instance, so the status keeps it. */
+function restoredOf({ cluster, observed }: PlanInput): RestoredStatus | undefined {
+  const seen = observed.instances.find(({ restored }) => restored !== undefined)?.restored;
+  const before = cluster.status?.restored;
+  return seen === undefined || seen.clusterID === before?.clusterID ? before : seen;
+}
+
+/** Warns about volumes kept from before a restore, and a `spec.restore` for another cluster. */
+function restoreWarnings({ cluster, observed }: PlanInput): readonly string[] {
+  const removals = new Map<string, string[]>();
+  for (const { name, removal } of observed.replacedVolumes ?? []) {
+    removals.set(removal, [...(removals.get(removal) ?? []), name]);
+  }
+  const kept = [...removals].map(
+    ([removal, names]) =>
+      `${names.sort().join(', ')}: data from before a restore, kept until you remove it: ${removal}`,
+  );
+  const { restore } = cluster.spec;
+  const recorded = cluster.status?.clusterID ?? '';
+  const isDone = kept.length > 0 || cluster.status?.restored?.clusterID === recorded;
+  if (restore === undefined || recorded === '' || restore.replaces === recorded || isDone) {
+    return kept;
+  }
+  const message = `spec.restore is for cluster ${restore.replaces}, and this is ${recorded}: nothing is restored`;
+  return [...kept, message];
+}
+
+/** Warns once about a failed trial restore, unless the pass's outcome already reports it. */
+function restoreNotices(plan: PlanInput, outcome: StepOutcome): readonly Action[] {
+  const message = trialOf(plan)?.state === 'failed' ? restoreObstacle(plan) : undefined;
+  const isTold = outcome.then === 'fail' && outcome.message === message;
+  if (message === undefined || isTold || plan.cluster.status?.warnings.includes(message)) return [];
+  return [event('Warning', 'RestoreNotStarted', message)];
+}

@@ -1,0 +1,186 @@
+import type { V1Container, V1EnvVar, V1PodSpec } from '@kubernetes/client-node';
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import type { MemberPlan } from '../../core/member-plan.ts';
+import { contentHash } from '../../resources/content-hash.ts';
+import { backupPlace } from '../backup/backup-place.ts';
+import type { BackupPodSettings } from '../backup/backup-pod-settings.ts';
+import { rootSecretKey } from '../users/spec.ts';
+import type { RestoreSource } from './spec.ts';
+
+export const restoreContainerName = 'restore';
+const scratchVolume = 'restore-scratch';
+/** The revision bump; it puts the restored cluster ahead of what old clients have seen. */
+export const revisionsAhead = 1_000_000_000;
+
+/** Identifies a source, to detect that the manifest has changed it. */
+export function restoreHash({ place, name, point, identity, pod }: RestoreSource): string {
+  return contentHash({ place, name, point, identity, pod });
+}
+
+const borrowedSuffix = '-restoring';
+
+/**
+ * The template hash of a founder. A pod has one account and one set of labels, so a founder borrows
+ * those of its restore. Its hash then differs, and it is restarted without them once it has formed.
+ */
+export function founderHash(templateHash: string, source: RestoreSource | undefined): string {
+  const { serviceAccountName, podMetadata } = source?.pod ?? {};
+  return (serviceAccountName ?? podMetadata) ? `${templateHash}${borrowedSuffix}` : templateHash;
+}
+
+export function withoutBorrowing(templateHash: string): string {
+  return templateHash.replace(borrowedSuffix, '');
+}
+
+export function isBorrowing(templateHash: string): boolean {
+  return templateHash.endsWith(borrowedSuffix);
+}
+
+/** The API server fills each of the two fields from the other, so both are set and removed. */
+export function accountFields({ serviceAccountName }: BackupPodSettings = {}) {
+  return serviceAccountName ? { serviceAccountName, serviceAccount: serviceAccountName } : {};
+}
+
+/**
+ * The secrets of a restore. Root gets the password of its Secret, because the one in the backup may
+ * be lost. A Secret that the operator makes may not exist yet during the trial.
+ */
+export function restoreEnvironment(
+  { metadata, spec }: EtcdCluster,
+  { identity }: RestoreSource,
+): readonly V1EnvVar[] {
+  const { name, key, isOurs: optional } = rootSecretKey(metadata.name, spec.auth);
+  const variables = {
+    ETCD_TS_AGE_IDENTITY: identity !== undefined && 'name' in identity && identity,
+    ETCD_TS_RESTORE_ROOT_PASSWORD: spec.auth?.enabled === true && { name, key, optional },
+  };
+  return Object.entries(variables).flatMap(([variable, secretKeyRef]) =>
+    secretKeyRef ? [{ name: variable, valueFrom: { secretKeyRef } }] : [],
+  );
+}
+
+/**
+ * The flags of `etcd-ts backup restore` that give the member its identity. The command is safe to
+ * repeat: it does nothing if data exists or the state is `existing`.
+ */
+export function restoreFlags(
+  {
+    name,
+    bootstrap,
+    peerUrl,
+    restore,
+  }: Pick<MemberPlan, 'restore' | 'name' | 'bootstrap' | 'peerUrl'>,
+  place: { readonly dataDir: string; readonly state: string; readonly resultFile: string },
+): readonly string[] {
+  const initialCluster = bootstrap.initialCluster.map((one) => `${one.name}=${one.peerUrl}`);
+  return [
+    `--data-dir=${place.dataDir}`,
+    `--name=${name}`,
+    `--initial-advertise-peer-urls=${peerUrl}`,
+    `--initial-cluster=${initialCluster.join(',')}`,
+    `--initial-cluster-state=${place.state}`,
+    `--initial-cluster-token=${bootstrap.initialClusterToken}`,
+    // The bump and the compaction force watchers and caches to resync.
+    `--bump-revision=${revisionsAhead}`,
+    ...(restore?.bumpFrom === undefined ? [] : [`--bump-from=${restore.bumpFrom}`]),
+    '--mark-compacted',
+    `--result-file=${place.resultFile}`,
+  ];
+}
+
+/** The arguments of `etcd-ts backup restore` that select the backup and the restore point. */
+export function sourceArguments(
+  location: string,
+  { name, point, identity }: RestoreSource,
+): readonly string[] {
+  const { toRevision, toTime, latest, clusterID, history } = point ?? {};
+  return [
+    name === undefined ? location : `${location}${name}.snapshot`,
+    ...(toRevision === undefined ? [] : [`--to-revision=${toRevision}`]),
+    ...(toTime === undefined ? [] : [`--to-time=${toTime}`]),
+    ...(latest ? ['--latest'] : []),
+    ...(clusterID === undefined ? [] : [`--cluster-id=${clusterID}`]),
+    ...(history === undefined ? [] : [`--history=${history}`]),
+    ...(identity !== undefined && 'path' in identity ? [`--identity-file=${identity.path}`] : []),
+  ];
+}
+
+/**
+ * The founder's init container and its volumes. It rereads the cluster state at each start, because
+ * a founder that later returns on an empty disk must not restore the old data.
+ */
+export function restorePart(
+  cluster: EtcdCluster,
+  plan: MemberPlan,
+  member: V1Container,
+  state: V1EnvVar,
+  dataDir: string,
+): { readonly initContainers: V1Container[]; readonly volumes: NonNullable<V1PodSpec['volumes']> } {
+  const { restore } = plan;
+  // A local folder is only for `etcd-ts up`; the CRD has no such field.
+  if (restore === undefined || !('place' in restore.place)) {
+    return { initContainers: [], volumes: [] };
+  }
+  const place = backupPlace(restore.place);
+  const resultFile = '/dev/termination-log';
+  const flags = restoreFlags(plan, { dataDir, state: `$(${state.name})`, resultFile });
+  const { image, imagePullPolicy, securityContext, volumeMounts = [] } = member;
+  const resources = restore.pod?.resources ?? member.resources;
+  return {
+    initContainers: [
+      {
+        name: restoreContainerName,
+        ...(image !== undefined && { image }),
+        ...(imagePullPolicy !== undefined && { imagePullPolicy }),
+        command: ['etcd-ts', 'backup', 'restore'],
+        args: [...sourceArguments(place.location, restore), ...place.flags, ...flags],
+        env: [
+          state,
+          { name: 'TMPDIR', value: '/scratch' },
+          ...place.env,
+          ...restoreEnvironment(cluster, restore),
+        ],
+        envFrom: place.envFrom,
+        ...(resources && { resources }),
+        ...(securityContext && { securityContext }),
+        terminationMessagePolicy: 'FallbackToLogsOnError',
+        volumeMounts: [
+          ...volumeMounts.filter(({ mountPath }) => dataDir.startsWith(mountPath)),
+          ...place.volumeMounts,
+          { name: scratchVolume, mountPath: '/scratch' },
+        ],
+      },
+    ],
+    volumes: [...place.volumes, { name: scratchVolume, emptyDir: {} }],
+  };
+}
+
+/**
+ * A JSON patch that removes the init container and its volumes, so that future pods do not depend
+ * on the backup's Secret, volume or service account.
+ */
+export function withoutRestore(spec: V1PodSpec | undefined): readonly object[] {
+  const containers = spec?.initContainers ?? [];
+  const at = containers.findIndex(({ name }) => name === restoreContainerName);
+  const own = containers[at];
+  if (own === undefined) return [];
+  const needed = (spec?.containers ?? []).flatMap(({ volumeMounts = [] }) => volumeMounts);
+  const volumes = (spec?.volumes ?? []).flatMap(({ name }, index) => {
+    const isOurs = own.volumeMounts?.some((mount) => mount.name === name) === true;
+    return isOurs && !needed.some((mount) => mount.name === name) ? [{ name, index }] : [];
+  });
+  const removal = (path: string, name: string): readonly object[] => [
+    { op: 'test', path: `${path}/name`, value: name },
+    { op: 'remove', path },
+  ];
+  return [
+    ...removal(`/spec/template/spec/initContainers/${at}`, restoreContainerName),
+    ...(['serviceAccountName', 'serviceAccount'] as const)
+      .filter((field) => spec?.[field] !== undefined)
+      .map((field) => ({ op: 'remove', path: `/spec/template/spec/${field}` })),
+    // Remove from the end, so that the remaining indexes stay valid.
+    ...volumes
+      .toReversed()
+      .flatMap(({ name, index }) => removal(`/spec/template/spec/volumes/${index}`, name)),
+  ];
+}

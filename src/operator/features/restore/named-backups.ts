@@ -1,0 +1,80 @@
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import type { StepInput } from '../../core/step.ts';
+import type { BackupDestination } from '../backup/backup-destination.ts';
+import type { EtcdBackup } from '../backup/etcd-backup.ts';
+import type { RestoreSource } from './spec.ts';
+
+/**
+ * Resolves each `backupRef` in the cluster's spec to a destination and a name, and lets a restore
+ * run as its backup did.
+ */
+export function withNamedBackups<Input extends StepInput>(input: Input): Input {
+  const { spec, status } = input.cluster;
+  const { restorable } = input.observed;
+  const found = <Source extends RestoreSource>(source: Source): Source => {
+    // An EtcdBackup may be deleted during the restore; the status remembers what the trial had.
+    const saver = saverOf(source, restorable ?? []);
+    const pod = { ...(saver?.run ?? status?.restoring?.source)?.pod, ...source.pod };
+    const hasPod = Object.keys(pod).length > 0;
+    return { ...source, ...sourceFrom(source, restorable), ...(hasPod && { pod }) };
+  };
+  const { bootstrap, restore } = spec;
+  const cluster: EtcdCluster = {
+    ...input.cluster,
+    spec: {
+      ...spec,
+      ...(bootstrap && { bootstrap: { restore: found(bootstrap.restore) } }),
+      ...(restore && { restore: found(restore) }),
+    },
+  };
+  return { ...input, cluster };
+}
+
+/** Returns why a `backupRef` is unresolved; undefined if the location is known. */
+export function missingBackup(source: RestoreSource | undefined): string | undefined {
+  if (source === undefined || !('backupRef' in source.place)) return undefined;
+  return `EtcdBackup ${source.place.backupRef} ${source.place.why}`;
+}
+
+/** The named EtcdBackup, or else the newest completed one at the same destination. */
+function saverOf({ place }: RestoreSource, backups: readonly EtcdBackup[]): EtcdBackup | undefined {
+  if ('backupRef' in place)
+    return backups.find(({ metadata }) => metadata.name === place.backupRef);
+  if ('path' in place) return undefined;
+  const addressOf = ({ place: at, prefix }: BackupDestination): string =>
+    [at.kind, ...(at.kind === 's3' ? [at.endpoint, at.bucket] : [at.claimName]), prefix].join(' ');
+  const timeOf = ({ status }: EtcdBackup): string => status?.savedTime ?? '';
+  return backups
+    .filter(({ status }) => status?.phase === 'Completed')
+    .filter(({ run }) => addressOf(run.destination) === addressOf(place))
+    .toSorted((a, b) => timeOf(a).localeCompare(timeOf(b)))
+    .at(-1);
+}
+
+function sourceFrom(
+  source: RestoreSource,
+  backups: readonly EtcdBackup[] | undefined,
+): RestoreSource {
+  const { place } = source;
+  if (!('backupRef' in place)) return source;
+  const backup = backups?.find(({ metadata }) => metadata.name === place.backupRef);
+  const { phase, name, encrypted, conditions = [] } = backup?.status ?? {};
+  if (backup !== undefined && phase === 'Completed') {
+    const lacksKey = encrypted === true && source.identity === undefined;
+    if (name !== undefined && !lacksKey) return { place: backup.run.destination, name };
+    const why = lacksKey
+      ? 'is encrypted: name the Secret with its private key in identitySecretRef'
+      : 'does not know the name of its file: give destination and name instead';
+    return { place: { ...place, why }, name: undefined };
+  }
+  const [{ message } = { message: 'it was not begun' }] = conditions;
+  const why =
+    backups === undefined
+      ? 'cannot be seen: the operator may not list EtcdBackups here'
+      : backup === undefined
+        ? 'is not there'
+        : phase === 'Failed'
+          ? `has failed, name another one: ${message}`
+          : `is not finished: ${message}`;
+  return { place: { ...place, why }, name: undefined };
+}

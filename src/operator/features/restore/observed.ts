@@ -1,0 +1,36 @@
+import type { RestoredStatus } from '../../api/etcd-cluster.ts';
+/** A Job or process that restores a backup elsewhere to check that it is usable. */
+export type ObservedTrial = {
+  /** '' if the trial could not be created; `message` then says why. */
+  readonly uid: string;
+  /** The `restoreHash` of the source being tried. */
+  readonly hash: string;
+  readonly state: 'running' | 'passed' | 'failed';
+  /** What it waits for, or why it has failed; '' when all is well. */
+  readonly message: string;
+  /** Whether it gets no pod, perhaps because the namespace demands requests and it makes none. */
+  readonly mayLackRequests?: boolean;
+  readonly isBeingDeleted: boolean;
+};
+
+export type ReplacedVolume = {
+  readonly memberName: string;
+  readonly name: string;
+  readonly id: string;
+  /** The id of the cluster whose data the volume holds, in hexadecimal. */
+  readonly clusterId: string;
+  /** A Kubernetes quantity; left out where a volume has no size of its own. */
+  readonly sizeRequest?: string | undefined;
+  /** The command that deletes all volumes of that cluster. */
+  readonly removal: string;
+};
+
+/** Parses the content of `--result-file`. The restore counts as done even if that is missing. */
+export function readRestored(text: string | undefined): RestoredStatus {
+  try {
+    const { clusterId = '', ...rest } = JSON.parse(text ?? '') as Record<string, string>;
+    return { ...rest, clusterID: clusterId };
+  } catch {
+    return { clusterID: '' };
+  }
+}

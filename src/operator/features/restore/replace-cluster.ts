@@ -1,0 +1,102 @@
+import { type Action, event, stopAll, volumeNamed } from '../../core/action.ts';
+import type { ObservedInstance, ObservedWorkload } from '../../core/observed.ts';
+import { isInMemory } from '../../core/state.ts';
+import {
+  act,
+  fail,
+  type PlanInput,
+  proceed,
+  type StepOutcome,
+  step,
+  waitFor,
+} from '../../core/step.ts';
+import type { ObservedVolume } from '../storage/observed.ts';
+import { isSuccessors, openRestore } from './open-restore.ts';
+import { restoringOf } from './restore-trial.ts';
+import { describeSource } from './spec.ts';
+
+/**
+ * Shuts down the old cluster once the trial of `spec.restore` has passed (try-restore.ts): it stops
+ * every member, then sets every volume aside. The bootstrap steps do the rest. All members stop at
+ * once, because a remaining quorum would acknowledge writes that are about to be discarded.
+ *
+ * The recorded cluster id does not change here, so a restarted operator resumes this step. Members
+ * and volumes carry marks that show whether they belong to the new cluster.
+ */
+export const replaceCluster = step({ needs: [], modes: ['Replacing'] }, planReplacement);
+
+/** Proceeds when nothing is left to replace or to take back. */
+export function planReplacement(input: PlanInput): StepOutcome {
+  const { cluster, observed } = input;
+  const restore = openRestore(cluster);
+  if (restore === undefined) return takeBack(input);
+  if (restoringOf(input) === undefined) {
+    return waitFor('Restoring', 'another backup is asked for, which is to be tried first');
+  }
+  const old = observed.workloads.filter(({ bootstrap }) => !isSuccessors(cluster, bootstrap));
+  const stopping = stop(input, old, [
+    event(
+      'Warning',
+      'RestoreStarted',
+      `cluster ${restore.replaces} is being replaced by ${describeSource(restore)}`,
+    ),
+  ]);
+  if (stopping !== undefined) return stopping;
+  const left = observed.volumes.filter(
+    ({ replaces, isRetained, state }) =>
+      replaces !== restore.replaces && !isRetained && state !== 'deleting',
+  );
+  return isInMemory(cluster) ? proceed : act('Restoring', setAside(left, restore.replaces));
+}
+
+function setAside(volumes: readonly ObservedVolume[], clusterId: string): readonly Action[] {
+  return volumes.map((one) => ({ kind: 'set-volume-aside', ...volumeNamed(one), clusterId }));
+}
+
+/** Returns undefined once the workloads and their processes are gone. */
+function stop(
+  { observed }: PlanInput,
+  workloads: readonly ObservedWorkload[],
+  more: readonly Action[],
+): StepOutcome | undefined {
+  const deletions = stopAll(workloads);
+  if (deletions.length > 0) return act('Restoring', [...deletions, ...more]);
+  const staying = observed.workloads.filter((one) => !workloads.includes(one));
+  const names = observed.instances
+    .map(({ memberName }) => memberName)
+    .filter((name) => !staying.some(({ memberName }) => memberName === name));
+  const left = new Set([...names, ...workloads.map(({ memberName }) => memberName)]);
+  if (left.size === 0) return undefined;
+  return waitFor('Restoring', `${[...left].sort().join(', ')}: the old process is stopping`);
+}
+
+/**
+ * Rolls back a restore that was removed from the manifest before the new cluster formed: the old
+ * cluster resumes on its own volumes. It refuses if the new cluster may have served, because
+ * acknowledged writes must not be lost.
+ */
+function takeBack(input: PlanInput): StepOutcome {
+  const { cluster, observed } = input;
+  const recorded = cluster.status?.clusterID ?? '';
+  const successors = observed.workloads.filter(({ bootstrap }) => isSuccessors(cluster, bootstrap));
+  const own = (observed.replacedVolumes ?? []).filter(({ clusterId }) => clusterId === recorded);
+  if (recorded === '' || (successors.length === 0 && own.length === 0)) return proceed;
+  if (own.length === 0 || observed.instances.some(mayHaveServed)) {
+    const message =
+      `a backup takes the place of cluster ${recorded}, and that cannot be taken back any more: put ` +
+      'spec.restore back until status.clusterID is another one';
+    return fail('Restoring', message);
+  }
+  const stopping = stop(input, successors, []);
+  if (stopping !== undefined) return stopping;
+  const made = observed.volumes.filter(({ replaces }) => replaces === recorded);
+  return act('Restoring', [
+    ...setAside(made, `${recorded}-unused`),
+    ...own.map((one): Action => ({ kind: 'take-volume-back', ...volumeNamed(one) })),
+    event('Normal', 'RestoreTakenBack', `cluster ${recorded} goes on with its own data`),
+  ]);
+}
+
+function mayHaveServed(instance: ObservedInstance): boolean {
+  return instance.restored !== undefined || instance.container.state === 'running';
+}

@@ -1,0 +1,61 @@
+import type { StepInput } from '../../core/step.ts';
+import { restoreHash, revisionsAhead } from './founder-restore.ts';
+import { missingBackup } from './named-backups.ts';
+import type { ObservedTrial } from './observed.ts';
+import { isSuccessors, openRestore, wantedRestore } from './open-restore.ts';
+import { describeSource, type RestoringStatus } from './spec.ts';
+
+/**
+ * Computes `status.restoring`, which is set once a trial has passed; until then the members keep
+ * serving. A changed source needs a new trial only while an old member remains. After the last one
+ * has stopped, a trial would only prolong the outage.
+ */
+export function restoringOf({ cluster, observed }: StepInput): RestoringStatus | undefined {
+  const recorded = cluster.status?.clusterID ?? '';
+  const before = cluster.status?.restoring;
+  const known = before?.replaces === recorded ? before : undefined;
+  const isOver = observed.workloads.every(
+    ({ isBeingDeleted, bootstrap }) => isBeingDeleted || isSuccessors(cluster, bootstrap),
+  );
+  if (known !== undefined && isOver) return known;
+  const restore = wantedRestore(cluster);
+  if (restore === undefined || missingBackup(restore) !== undefined) return undefined;
+  const hash = restoreHash(restore);
+  if (known !== undefined && restoreHash(known.source) === hash) return known;
+  const { trial } = observed;
+  if (trial?.state !== 'passed' || trial.hash !== hash) return undefined;
+  const { replaces, ...source } = restore;
+  return { replaces, source: { ...source, ...bumpBase(cluster) } };
+}
+
+/**
+ * A cluster that was itself restored is already a whole bump ahead of older backups. The next bump
+ * must count from its revision, or clients would see revisions repeat and keep stale caches.
+ */
+function bumpBase({ status }: StepInput['cluster']): { readonly bumpFrom?: number } {
+  const { members = [], restored } = status ?? {};
+  const start = restored === undefined ? 0 : (restored.revision ?? 0) + revisionsAhead;
+  const bumpFrom = Math.max(start, ...members.map(({ revision }) => revision));
+  return bumpFrom >= revisionsAhead ? { bumpFrom } : {};
+}
+
+/** Returns the trial of the current source, or its rejection; undefined if it has not started. */
+export function trialOf({ cluster, observed }: StepInput): ObservedTrial | undefined {
+  const restore = wantedRestore(cluster);
+  const { trial } = observed;
+  if (restore === undefined || trial === undefined) return undefined;
+  return trial.uid === '' || trial.hash === restoreHash(restore) ? trial : undefined;
+}
+
+/** Returns what blocks a requested restore, if anything. */
+export function restoreObstacle(input: StepInput): string | undefined {
+  const { cluster } = input;
+  const restore = wantedRestore(cluster);
+  if (restore === undefined || openRestore(cluster) !== undefined) return undefined;
+  const missing = missingBackup(restore);
+  const trial = trialOf(input);
+  const why = missing ?? trial?.message ?? '';
+  if (why === '') return undefined;
+  const what = trial?.state === 'failed' ? `${describeSource(restore)} cannot be restored: ` : '';
+  return `spec.restore has stopped no member: ${what}${why}`;
+}

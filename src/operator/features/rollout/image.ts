@@ -1,0 +1,46 @@
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+
+/**
+ * Chooses the members' image. `defaultImage` is the operator's own, which holds both programs. The
+ * running image, `present`, stays while it satisfies the manifest, so upgrading or moving the
+ * operator restarts no cluster.
+ */
+export function memberImage(
+  cluster: EtcdCluster,
+  defaultImage: string,
+  present: string | undefined,
+): string {
+  const { image, imageRegistry, version } = cluster.spec;
+  if (image !== undefined) return image;
+  if (present !== undefined) {
+    const [repository, tag] = splitReference(present);
+    const isAsked =
+      (imageRegistry ?? repository) === repository && (version === undefined || version === tag);
+    if (isAsked) return present;
+  }
+  if (imageRegistry === undefined && version === undefined) return defaultImage;
+  const [repository, tag] = splitReference(defaultImage);
+  return `${imageRegistry ?? repository}:${version ?? tag}`;
+}
+
+/**
+ * Returns the image that most workloads run; the first member breaks a tie. A cluster in
+ * mid-rollout thus converges on one image.
+ */
+export function presentImage(
+  workloads: readonly { readonly ordinal: number; readonly image: string }[],
+): string | undefined {
+  const images = [...workloads]
+    .sort((a, b) => a.ordinal - b.ordinal)
+    .flatMap(({ image }) => (image === '' ? [] : [image]));
+  const count = (image: string): number => images.filter((one) => one === image).length;
+  return images.toSorted((a, b) => count(b) - count(a))[0];
+}
+
+/** Splits repository and tag. A colon before a slash belongs to the registry's port. */
+function splitReference(image: string): readonly [string, string] {
+  const [undigested = image] = image.split('@');
+  const colon = undigested.lastIndexOf(':');
+  if (colon <= undigested.lastIndexOf('/')) return [undigested, 'latest'];
+  return [undigested.slice(0, colon), undigested.slice(colon + 1)];
+}

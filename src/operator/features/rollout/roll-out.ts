@@ -1,0 +1,81 @@
+import { event } from '../../core/action.ts';
+import { isStuck } from '../../core/member-health.ts';
+import { memberPlan } from '../../core/member-plans.ts';
+import { disturbedVoter, planHandOver } from '../../core/safety.ts';
+import { firstBy, type MemberState, ownMembers, voters, withReason } from '../../core/state.ts';
+import {
+  act,
+  alsoInRecovery,
+  type PlanInput,
+  proceed,
+  type StepOutcome,
+  step,
+  waitFor,
+} from '../../core/step.ts';
+import { isBorrowing } from '../restore/founder-restore.ts';
+import { hasTemplate } from './template.ts';
+
+/**
+ * Rolls a new template out one member at a time: unhealthy members and learners, then followers
+ * from the highest ordinal down, then the leader after a handover. Each restart waits until all
+ * other voters are healthy, so the operator never takes two down.
+ */
+export const rollOut = step({ needs: ['quorum'] }, (input) => {
+  const { state } = input;
+  const next = firstBy(ownMembers(state).filter(isOutdated), ({ isLeader, isLearner, health }) => {
+    if (isLeader) return 0;
+    return health.isHealthy && !isLearner ? 1 : 2;
+  });
+  if (next === undefined) return proceed;
+  const disturbed = disturbedVoter(state, next);
+  if (disturbed !== undefined) {
+    return waitFor('RollingOut', `the next member waits for ${withReason(disturbed)}`);
+  }
+  // A handover request needs a login; without one, the leader hands over itself when stopped.
+  if (next.isLeader && voters(state).length > 1 && !state.isLoginRefused) {
+    return planHandOver(state, next, 'RollingOut');
+  }
+  return update(input, next);
+});
+
+/**
+ * Restarts a founder without the account and labels of its restore. This comes before others join,
+ * because those labels may keep it out of the members' mesh or network policy.
+ */
+export const rollOutFounder = step({ needs: ['quorum'] }, (input) => {
+  const isDue = input.observed.workloads.some(({ templateHash }) => isBorrowing(templateHash));
+  return isDue ? rollOut(input) : proceed;
+});
+
+/**
+ * Updates members that are stuck (image pull, scheduling, crashes) or cut off for lack of
+ * certificates, even without a quorum. They lose nothing by a restart, and the new template may be
+ * the fix. A member between two pods is not stuck.
+ */
+export const rollOutStopped = step({ needs: ['formed'], modes: alsoInRecovery }, (input) => {
+  const { members, tls } = input.state;
+  const stopped = members
+    .filter(isOutdated)
+    .find(
+      ({ instance }) => tls.isCutOff || (instance?.isBeingDeleted === false && isStuck(instance)),
+    );
+  return stopped === undefined ? proceed : update(input, stopped);
+});
+
+function isOutdated({ intent, workload }: MemberState): boolean {
+  return intent === 'update' && workload?.isBeingDeleted === false;
+}
+
+function update(input: PlanInput, { name, workload }: MemberState): StepOutcome {
+  if (workload === undefined) return proceed;
+  const { cluster, state } = input;
+  const isSame = hasTemplate(cluster, state, workload) && !isBorrowing(workload.templateHash);
+  const what = isSame ? 'the quota that fits its larger volume' : `template ${state.templateHash}`;
+  const notice = workload.isAltered
+    ? event('Warning', 'PutBack', `StatefulSet ${workload.name} had been changed by hand; put back`)
+    : event('Normal', 'RollOutMember', `${name} gets ${what}`);
+  return act('RollingOut', [
+    { kind: 'ensure-member', member: memberPlan(input, name, workload) },
+    notice,
+  ]);
+}

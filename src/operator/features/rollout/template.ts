@@ -1,0 +1,70 @@
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import type { MemberTemplate, TlsState } from '../../core/member-plan.ts';
+import type { ObservedWorkload } from '../../core/observed.ts';
+import { type ClusterState, isInMemory } from '../../core/state.ts';
+import type { StepInput } from '../../core/step.ts';
+import { contentHash } from '../../resources/content-hash.ts';
+import { memberPodTemplate } from '../../resources/member-pod.ts';
+import { isBorrowing, withoutBorrowing } from '../restore/founder-restore.ts';
+import { formedId } from '../restore/open-restore.ts';
+import type { ObservedVolume } from '../storage/observed.ts';
+import { hasOutgrownQuota } from '../storage/volume-quota.ts';
+import { memberImage, presentImage } from './image.ts';
+import { releasedHash } from './released-hash.ts';
+
+/** Decides which members are outdated, by the pods that their templates render to. */
+
+type Wanted = Pick<ClusterState, 'template' | 'templateHash'>;
+
+export function wantedTemplate(
+  { cluster, observed, settings }: StepInput,
+  tls: TlsState,
+): MemberTemplate {
+  const { etcdOptions, podTemplate, storageSpec } = cluster.spec;
+  // A cluster whose workloads are all gone comes back with the image that it had.
+  const last = formedId(cluster) === '' ? undefined : cluster.status?.lastGoodTemplate?.image;
+  const present = tls.isChanging ? undefined : (presentImage(observed.workloads) ?? last);
+  return {
+    ...{ image: memberImage(cluster, settings.defaultImage, present), etcdOptions, podTemplate },
+    ...(isInMemory(cluster) && { memorySize: storageSpec.volumeSizeRequest }),
+    ...(tls.stages && { tls: tls.stages }),
+  };
+}
+
+/** Hashes the pod that this template gives a member without a name. */
+export function templateHash(cluster: EtcdCluster, template: MemberTemplate): string {
+  const nobody = { name: '', workloadName: '', peerUrl: '', clientUrl: '', volumeId: '' };
+  const bootstrap = {
+    initialCluster: [],
+    initialClusterState: 'existing',
+    initialClusterToken: '',
+  } as const;
+  const plan = { ...template, ...nobody, ordinal: 0, bootstrap, templateHash: '' };
+  return contentHash(memberPodTemplate(cluster, plan));
+}
+
+/**
+ * Both templates are rendered by this operator, so an upgrade that changes the rendering restarts
+ * no member. Such a change reaches a member at its next restart.
+ */
+export function hasTemplate(
+  cluster: EtcdCluster,
+  wanted: Wanted,
+  workload: ObservedWorkload,
+): boolean {
+  const hash = withoutBorrowing(workload.templateHash);
+  if (hash === wanted.templateHash) return true;
+  return workload.template === undefined
+    ? hash === releasedHash(cluster, wanted.template)
+    : templateHash(cluster, workload.template) === wanted.templateHash;
+}
+
+export function isUpdated(
+  cluster: EtcdCluster,
+  wanted: Wanted,
+  workload: ObservedWorkload,
+  volume: ObservedVolume | undefined,
+): boolean {
+  if (workload.isAltered || isBorrowing(workload.templateHash)) return false;
+  return hasTemplate(cluster, wanted, workload) && !hasOutgrownQuota(cluster, workload, volume);
+}

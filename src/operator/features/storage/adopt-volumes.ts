@@ -1,0 +1,52 @@
+import { type Action, event, volumeNamed } from '../../core/action.ts';
+import { act, fail, proceed, type StepOutcome, step, waitFor } from '../../core/step.ts';
+import type { KeptVolume } from './observed.ts';
+
+/**
+ * Adopts the kept volumes when a cluster is recreated under its old name. Names, claims and peer
+ * addresses are unchanged, so each member recognises its data. All volumes are adopted before any
+ * member starts. Each is marked with its origin, so a restarted operator adopts the rest of the
+ * same cluster.
+ */
+export const adoptVolumes = step({ needs: ['disks'] }, (input) => {
+  const { cluster, observed, state } = input;
+  const begun = observed.volumes.find(({ origin }) => origin !== '')?.origin;
+  // A cluster with its own data adopts nothing. A status alone does not prove that it has any,
+  // because a backup tool may have restored the object with an old status.
+  const hasOwn = observed.workloads.length > 0 || (state.hasFormed && observed.volumes.length > 0);
+  if (begun === undefined && hasOwn) return proceed;
+  const kept = observed.keptVolumes.filter(
+    ({ clusterUid }) => begun === undefined || clusterUid === begun,
+  );
+  if (kept.length === 0) return proceed;
+  const origins = new Set(kept.map(({ clusterUid }) => clusterUid));
+  if (origins.size > 1) return askWhich(cluster.metadata, kept, [...origins]);
+  const used = kept.find(({ isInUse }) => isInUse);
+  if (used !== undefined) {
+    const message = `${used.name} is still used by ${used.memberName} of the cluster that left it`;
+    return waitFor('AdoptingVolumes', message);
+  }
+  const names = kept.map(({ name }) => name).join(', ');
+  const message = `the cluster goes on with the data in ${names}, which an earlier one left`;
+  const actions = kept.map((one): Action => ({ kind: 'adopt-volume', ...volumeNamed(one) }));
+  return act('AdoptingVolumes', [...actions, event('Normal', 'VolumesAdopted', message)]);
+});
+
+/** Asks the user to choose between earlier clusters, instead of starting an empty one. */
+function askWhich(
+  { namespace }: { readonly namespace: string },
+  kept: readonly KeptVolume[],
+  origins: readonly string[],
+): StepOutcome {
+  const groups = origins.map((uid) => {
+    const names = kept.filter(({ clusterUid }) => clusterUid === uid).map(({ name }) => name);
+    return `${names.join(', ')} (${uid})`;
+  });
+  const selector = `pvc -n ${namespace} -l etcd-ts.dev/cluster-uid=UID`;
+  return fail(
+    'AdoptingVolumes',
+    `earlier clusters of this name left volumes: ${groups.join('; ')}. The cluster goes on ` +
+      `with the data of one of them when the others are deleted (kubectl delete ${selector}) or set ` +
+      `aside (kubectl label ${selector} etcd-ts.dev/retained=true)`,
+  );
+}

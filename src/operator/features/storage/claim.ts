@@ -1,0 +1,51 @@
+import type { V1PersistentVolumeClaim } from '@kubernetes/client-node';
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import type { VolumePlan } from '../../core/member-plan.ts';
+import { annotationKeys, memberLabels, ownerReference } from '../../resources/labels.ts';
+import { freeClaimName } from '../../resources/names.ts';
+import { openRestore } from '../restore/open-restore.ts';
+
+/** `taken` lists the claims that hold data replaced by a restore. */
+export function memberVolumePlan(
+  cluster: EtcdCluster,
+  member: string,
+  taken: readonly string[] = [],
+): VolumePlan {
+  const { accessModes, storageClassName, volumeSizeRequest, retentionPolicy } =
+    cluster.spec.storageSpec;
+  const isOwned = retentionPolicy.whenDeleted === 'Delete';
+  return {
+    memberName: member,
+    name: freeClaimName(member, taken),
+    replaces: openRestore(cluster)?.replaces,
+    accessModes,
+    storageClassName,
+    sizeRequest: volumeSizeRequest,
+    isOwned,
+  };
+}
+
+/**
+ * The owner is the cluster, never the StatefulSet: a workload may be deleted and made again while
+ * its data stays. Without an owner the claim outlives the cluster.
+ */
+export function memberVolumeClaim(cluster: EtcdCluster, plan: VolumePlan): V1PersistentVolumeClaim {
+  return {
+    apiVersion: 'v1',
+    kind: 'PersistentVolumeClaim',
+    metadata: {
+      name: plan.name,
+      namespace: cluster.metadata.namespace,
+      labels: memberLabels(cluster, plan.memberName),
+      ...(plan.replaces !== undefined && {
+        annotations: { [annotationKeys.replaces]: plan.replaces },
+      }),
+      ...(plan.isOwned && { ownerReferences: [ownerReference(cluster)] }),
+    },
+    spec: {
+      accessModes: [plan.accessModes],
+      ...(plan.storageClassName !== undefined && { storageClassName: plan.storageClassName }),
+      resources: { requests: { storage: plan.sizeRequest } },
+    },
+  };
+}

@@ -1,0 +1,40 @@
+import { bytesOf } from '../../api/quantity.ts';
+import { type Action, event, volumeNamed } from '../../core/action.ts';
+import { ownMembers } from '../../core/state.ts';
+import { act, fail, proceed, step } from '../../core/step.ts';
+import { volumeGrowth } from './volume-growth.ts';
+
+/**
+ * Expands existing claims to the wanted size (volume-growth.ts), one per pass. This step comes late
+ * so that a storage class that cannot expand blocks no other change. Every pass retries a refused
+ * request, because the class or a quota may have changed.
+ */
+export const expandVolumes = step({ needs: ['quorum', 'disks'] }, (input) => {
+  const { volumeSizeRequest } = input.cluster.spec.storageSpec;
+  const { size: wanted } = volumeGrowth(input.cluster, input.state);
+  const refused: { readonly text: string; readonly action: Action }[] = [];
+  for (const { name, volume } of ownMembers(input.state)) {
+    if (volume?.state !== 'bound' || !(bytesOf(wanted) > bytesOf(volume.sizeRequest))) continue;
+    const action: Action = { kind: 'grow-volume', ...volumeNamed(volume), sizeRequest: wanted };
+    if (volume.refusedSize?.size === wanted) {
+      const { why } = volume.refusedSize;
+      refused.push({ text: `${volume.name} stays at ${volume.sizeRequest}: ${why}`, action });
+      continue;
+    }
+    const message = `volume of ${name}: ${wanted} requested instead of ${volume.sizeRequest}`;
+    const actions = [action, event('Normal', 'VolumeExpanded', message)];
+    return act('ExpandingVolumes', actions);
+  }
+  const [first] = refused;
+  if (first === undefined) return proceed;
+  const cure =
+    wanted === volumeSizeRequest
+      ? 'set volumeSizeRequest back to what they have'
+      : 'set autoGrow.enabled to false';
+  return fail(
+    'ExpandingVolumes',
+    `volumes cannot grow to ${wanted} (${first.text}); ${cure}, or use a storage class that ` +
+      'allows expansion',
+    refused.map(({ action }) => action),
+  );
+});

@@ -1,0 +1,88 @@
+import type { Verdict } from '../../api/conditions.ts';
+import { bytesOf } from '../../api/quantity.ts';
+import { isOnLeavingVolume } from '../../core/member-health.ts';
+import { type ClusterState, isInMemory, ownMembers } from '../../core/state.ts';
+import type { Feature, PlanInput } from '../../core/step.ts';
+import type { StorageWarning } from '../failover/observed.ts';
+import { volumeGrowth } from './volume-growth.ts';
+
+export const storage: Feature = {
+  intent: ({ cluster }, member) => {
+    const isOutdated = member.workload !== undefined && !member.isUpdated;
+    return isOnLeavingVolume(member) || (isOutdated && isInMemory(cluster))
+      ? 'exchange'
+      : undefined;
+  },
+  report: (input) => ({
+    conditions: [storageHealthy(input)],
+    warnings: growingVolumes(input.state),
+  }),
+};
+
+/**
+ * Reports failed volume expansions first, then the members' storage warnings. Those arrive on the
+ * failover streams, so the condition is Unknown without them.
+ */
+export function storageHealthy(input: PlanInput): Verdict {
+  const type = 'StorageHealthy';
+  const trouble = growthTrouble(input);
+  if (trouble !== undefined) return { type, status: 'False', ...trouble };
+  const { cluster, observed } = input;
+  const reports = observed.streams.flatMap(({ memberName, last }) =>
+    last === undefined ? [] : [{ memberName, warnings: last.storageWarnings }],
+  );
+  if (reports.length === 0) {
+    const message = 'no member has reported on its storage';
+    return { type, status: 'Unknown', reason: 'NotReported', message };
+  }
+  const isMeant = ({ name }: StorageWarning): boolean => name === 'memory' && isInMemory(cluster);
+  const found = reports.flatMap(({ memberName, warnings }) =>
+    warnings.filter((warning) => !isMeant(warning)).map((warning) => ({ memberName, ...warning })),
+  );
+  if (found.length === 0) {
+    const message = 'no member finds a fault with its storage';
+    return { type, status: 'True', reason: 'NoWarnings', message };
+  }
+  const names = new Set(found.map(({ name }) => name));
+  const [first = ''] = names;
+  const reason = names.size === 1 ? camelCase(first) : 'SeveralWarnings';
+  const message = found
+    .map(({ memberName, message: text }) => `${memberName}: ${text.slice(0, warningCharsMax)}`)
+    .sort()
+    .join('; ');
+  return { type, status: 'False', reason, message };
+}
+
+function growthTrouble({
+  cluster,
+  state,
+}: PlanInput): Pick<Verdict, 'reason' | 'message'> | undefined {
+  const { size, isAtLimit } = volumeGrowth(cluster, state);
+  const held = ownMembers(state).flatMap(({ volume }) => {
+    if (volume?.state !== 'bound') return [];
+    const { name, sizeRequest, refusedSize, resizeProblem = '' } = volume;
+    const isWanted = bytesOf(size) > bytesOf(sizeRequest);
+    const why = isWanted ? (refusedSize?.why ?? '') : resizeProblem;
+    return why === '' ? [] : [`${name}: ${why.slice(0, warningCharsMax)}`];
+  });
+  if (held.length > 0) return { reason: 'VolumeCannotGrow', message: held.join('; ') };
+  if (!isAtLimit) return undefined;
+  const message = `the data needs volumes of more than ${size}: raise spec.storageSpec.autoGrow.max`;
+  return { reason: 'GrowthLimitReached', message };
+}
+
+/** Lists pending expansions, because some storage classes accept one and never carry it out. */
+export function growingVolumes(state: ClusterState): readonly string[] {
+  return ownMembers(state).flatMap(({ volume }) => {
+    const { name = '', sizeRequest = '', bytes } = volume ?? {};
+    if (bytes === undefined || !(bytes < bytesOf(sizeRequest))) return [];
+    return [`${name} is to have ${sizeRequest} and has ${Math.floor(bytes / 1_024 ** 2)}Mi so far`];
+  });
+}
+
+const warningCharsMax = 500;
+
+/** Kubernetes' form of a reason: `slow-disk` is `SlowDisk`. */
+function camelCase(name: string): string {
+  return name.replace(/(?:^|-)([a-z0-9])/g, (_, letter: string) => letter.toUpperCase());
+}

@@ -1,0 +1,42 @@
+export type ObservedVolume = {
+  readonly memberName: string;
+  /** Object or directory name, for people. */
+  readonly name: string;
+  /** Identity of the disk: a claim's UID, a marker file's content, a Memory pod's UID. */
+  readonly id: string;
+  readonly state: 'pending' | 'bound' | 'lost' | 'deleting';
+  /** Whether the volume is deliberately kept and must not be used by any member. */
+  readonly isRetained: boolean;
+  /** When a retained volume expires; undefined if it is kept until a user deletes it. */
+  readonly keptUntilMs?: number;
+  /** Whether the volume is deleted with the cluster; undefined unless it is a claim. */
+  readonly isOwned: boolean | undefined;
+  /**
+   * The node that the volume was provisioned for, if that node is known to be gone; otherwise ''.
+   */
+  readonly lostNode: string;
+  /** The UID of the earlier cluster whose data it has; '' for a volume that began empty. */
+  readonly origin: string;
+  /** For a volume created by a restore, the id of the cluster being replaced. */
+  readonly replaces?: string | undefined;
+  /** A Kubernetes quantity; '' where a volume has no size of its own. */
+  readonly sizeRequest: string;
+  /** The current size, which lags the request while the disk grows; undefined if it has no size. */
+  readonly bytes?: number | undefined;
+  /** Whether the operator has expanded the volume. */
+  readonly hasGrown?: boolean | undefined;
+  /** Why the driver fails to expand the volume; '' if nothing is wrong. */
+  readonly resizeProblem?: string | undefined;
+  /** The last refused size request, and the reason. */
+  readonly refusedSize: { readonly size: string; readonly why: string } | undefined;
+};
+
+export type KeptVolume = {
+  readonly memberName: string;
+  readonly name: string;
+  readonly id: string;
+  /** The UID of the cluster that left it. */
+  readonly clusterUid: string;
+  /** A workload or process of that cluster is still there. */
+  readonly isInUse: boolean;
+};

@@ -1,0 +1,28 @@
+import { type Action, event, volumeNamed } from '../../core/action.ts';
+import { act, proceed, step } from '../../core/step.ts';
+
+/**
+ * Applies `whenDeleted` to the volumes' owner references. The operator does not take part in a
+ * deletion, so they must be right beforehand. This step therefore runs in every mode,
+ * and uses a separate write that no other change can make fail.
+ */
+export const applyRetention = step({ needs: [], modes: 'all' }, ({ cluster, observed }) => {
+  const isOwned = cluster.spec.storageSpec.retentionPolicy.whenDeleted === 'Delete';
+  // During a deletion volumes may still be saved, but none is added to it.
+  if (isOwned && cluster.metadata.isBeingDeleted) return proceed;
+  const changed = observed.volumes.filter(
+    (volume) =>
+      volume.isOwned === !isOwned &&
+      (!volume.isRetained || volume.keptUntilMs !== undefined) &&
+      volume.state !== 'deleting',
+  );
+  if (changed.length === 0) return proceed;
+  const names = changed.map(({ name }) => name).join(', ');
+  const message = isOwned
+    ? `${names}: deleted with the cluster from now on`
+    : `${names}: kept when the cluster is deleted`;
+  return act('TrackingVolumes', [
+    ...changed.map((one): Action => ({ kind: 'own-volume', ...volumeNamed(one), isOwned })),
+    event('Normal', 'VolumeRetention', message),
+  ]);
+});

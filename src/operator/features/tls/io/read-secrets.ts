@@ -1,0 +1,116 @@
+import type { KubernetesObject, V1Secret } from '@kubernetes/client-node';
+import { messageOf } from '../../../../base/error-text.ts';
+import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
+import { type ApiVerbs, hasStatus } from '../../../kubernetes-client/kubernetes-client.ts';
+import { resources } from '../../../kubernetes-client/resources.ts';
+import type { TlsCredentials } from '../../../member-client/member-credentials.ts';
+import { belongsTo, clusterSelectorText } from '../../../resources/labels.ts';
+import { podHost } from '../../../resources/names.ts';
+import type { EtcdUser } from '../../users/etcd-user.ts';
+import { userCertificatesOf } from '../../users/user-certificates.ts';
+import { serverSecretName, tlsFiles } from '../names.ts';
+import type { ObservedSecret, ObservedTls, SecretRefusal } from '../observed.ts';
+import { secretNames } from '../secret-names.ts';
+
+/** The timeout for one Secret. It is short because every pass reads them. */
+export const SECRET_READ_MS = 5_000;
+
+export type SecretReader = ApiVerbs<'get' | 'list'>;
+
+/**
+ * Reads a cluster's certificate Secrets by name; the operator never lists or caches Secrets.
+ * Returns undefined if the cluster neither uses nor wants TLS.
+ */
+export async function readTlsObjects(
+  reader: SecretReader,
+  cluster: EtcdCluster,
+  hasSecuredMembers: boolean,
+  declared: readonly EtcdUser[] = [],
+): Promise<ObservedTls | undefined> {
+  const names = secretNames(cluster, hasSecuredMembers);
+  if (names.length === 0) return undefined;
+  const users = userCertificatesOf(cluster, declared);
+  const [managed, ...secrets] = await Promise.all([
+    managedOf(reader, cluster),
+    ...names.map((name) => readSecret(reader, cluster, name)),
+    ...users.wanted.map(({ secretName }) => readSecret(reader, cluster, secretName)),
+  ]);
+  return { managed, users, secrets: secrets.filter((one) => one !== undefined) };
+}
+
+async function readSecret(
+  reader: SecretReader,
+  cluster: EtcdCluster,
+  name: string,
+): Promise<ObservedSecret | undefined> {
+  const { namespace } = cluster.metadata;
+  try {
+    const limit = AbortSignal.timeout(SECRET_READ_MS);
+    const secret = await reader.get<V1Secret>(resources.secret, { namespace, name }, limit);
+    if (secret === undefined) return undefined;
+    const data = Object.entries(secret.data ?? {}).map(([key, text]) => [
+      key,
+      Buffer.from(text, 'base64').toString('utf8'),
+    ]);
+    return {
+      name,
+      isOurs: belongsTo(cluster, secret),
+      data: Object.fromEntries(data) as Record<string, string>,
+      annotations: secret.metadata?.annotations ?? {},
+      refusal: undefined,
+    };
+  } catch (error) {
+    // An unreadable Secret does not stop the rest of the pass.
+    return { name, isOurs: false, data: {}, annotations: {}, refusal: refusalOf(error) };
+  }
+}
+
+/** Distinguishes a role that predates TLS support from other failures to read a Secret. */
+function refusalOf(error: unknown): SecretRefusal {
+  if (hasStatus(error, 403)) {
+    const message = 'the operator may not read it; upgrade the chart, which has the role for it';
+    return { reason: 'NotPermitted', message };
+  }
+  return { reason: 'SecretUnreadable', message: `it cannot be read: ${messageOf(error)}` };
+}
+
+/** The cluster's cert-manager Certificates; undefined if cert-manager is not installed. */
+async function managedOf(
+  reader: SecretReader,
+  cluster: EtcdCluster,
+): Promise<readonly KubernetesObject[] | undefined> {
+  const { tls } = cluster.spec;
+  const isManaged = [tls?.peer, tls?.client].some((one) => one?.source.kind === 'cert-manager');
+  if (!isManaged) return undefined;
+  const { namespace } = cluster.metadata;
+  try {
+    const selector = clusterSelectorText(cluster);
+    return (await reader.list(resources.certificate, namespace, selector)).items;
+  } catch (error) {
+    if (hasStatus(error, 404) || hasStatus(error, 403)) return undefined;
+    throw error;
+  }
+}
+
+/**
+ * The operator's TLS credentials for calling members. It uses the members' own certificate, which
+ * covers every member name and exists before any member uses TLS. Like the members, it keeps the
+ * last good copy if the Secret is deleted or unreadable.
+ */
+export class OperatorCertificate {
+  #last: Omit<TlsCredentials, 'serverName'> | undefined;
+
+  take(cluster: EtcdCluster, tls: ObservedTls | undefined): void {
+    const name = serverSecretName(cluster);
+    const data = tls?.secrets.find((one) => one.name === name && one.isOurs)?.data;
+    const caBundle = data?.[tlsFiles.caBundle];
+    const certificate = data?.[tlsFiles.certificate];
+    const key = data?.[tlsFiles.key];
+    if (caBundle === undefined || certificate === undefined || key === undefined) return;
+    this.#last = { caBundle, certificate, key };
+  }
+
+  for(cluster: EtcdCluster, memberName: string): TlsCredentials | undefined {
+    return this.#last && { ...this.#last, serverName: podHost(cluster, memberName) };
+  }
+}

@@ -1,0 +1,59 @@
+import type { V1Secret } from '@kubernetes/client-node';
+import { systemRandom } from '../../../../base/random.ts';
+import { issueCertificate } from '../../../../base/x509/issue-certificate.ts';
+import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
+import { clusterLabels, ownerReference } from '../../../resources/labels.ts';
+import { secretNotes, tlsFiles } from '../names.ts';
+import type { Pair, PairPlan, SecretPlan } from '../secret-plan.ts';
+
+const serialBytes = 16;
+
+/** The Secret of a plan, with a new key where a certificate is to be issued. */
+export function secretOf(cluster: EtcdCluster, plan: SecretPlan): V1Secret {
+  const { certificate, key } = pairFor(plan.pair);
+  const texts = {
+    [tlsFiles.certificate]: certificate,
+    [tlsFiles.key]: key,
+    [tlsFiles.caBundle]: plan.caBundle,
+  };
+  const data = Object.entries(texts)
+    .filter(([, text]) => text !== '')
+    .map(([name, text]) => [name, Buffer.from(text).toString('base64')]);
+  return {
+    apiVersion: 'v1',
+    kind: 'Secret',
+    type: 'Opaque',
+    metadata: {
+      name: plan.name,
+      namespace: cluster.metadata.namespace,
+      labels: clusterLabels(cluster),
+      annotations: {
+        [secretNotes.changed]: String(plan.changedMs),
+        [secretNotes.recipe]: plan.recipe,
+      },
+      ownerReferences: [ownerReference(cluster)],
+    },
+    data: Object.fromEntries(data) as Record<string, string>,
+  };
+}
+
+function pairFor(plan: PairPlan): Pair {
+  if (plan.kind === 'none') return { certificate: '', key: '' };
+  if (plan.kind === 'given') return plan;
+  const { order, issuer, chain } = plan;
+  const { certPem, keyPem } = issueCertificate({
+    subject: {
+      organization: 'etcd-ts',
+      ...(order.commonName !== undefined && { commonName: order.commonName }),
+    },
+    hosts: order.hosts,
+    notBefore: new Date(order.notBeforeMs),
+    notAfter: new Date(order.notAfterMs),
+    serial: Uint8Array.from({ length: serialBytes }, () => systemRandom.below(256)),
+    forClients: true,
+    ...(issuer === undefined
+      ? { isAuthority: true }
+      : { issuer: { certPem: issuer.certificate, keyPem: issuer.key } }),
+  });
+  return { certificate: `${certPem}${chain}`, key: keyPem };
+}

@@ -1,0 +1,163 @@
+import type { X509Certificate } from 'node:crypto';
+import { contentHash } from '../../resources/content-hash.ts';
+import {
+  isKeyFor,
+  isTrusted,
+  pemOf,
+  readCertificates,
+  union,
+  without,
+} from './certificate-text.ts';
+import { secretNotes, tlsFiles } from './names.ts';
+import type { ObservedSecret } from './observed.ts';
+import type { CertificateOrder, Pair, PairPlan, SecretPlan } from './secret-plan.ts';
+
+/** The certificate that a Secret should have now. */
+export type WantedLeaf =
+  | { readonly kind: 'none' }
+  | ({ readonly kind: 'given' } & Pair)
+  | {
+      readonly kind: 'issue';
+      readonly order: CertificateOrder;
+      readonly renewBeforeMs: number;
+      readonly ca: Pair;
+      readonly chain: string;
+    };
+
+export type WantedSecret = {
+  readonly name: string;
+  readonly present: ObservedSecret | undefined;
+  readonly leaf: WantedLeaf;
+};
+
+export type SurfacePlan = {
+  readonly writes: readonly SecretPlan[];
+  /** During the rotation of a CA: the next step and when it is due. */
+  readonly change: { readonly next: string; readonly atMs: number } | undefined;
+};
+
+/**
+ * Moves the Secrets of one surface towards the wanted certificates and CAs. A CA is
+ * rotated in three steps: all parties trust the new one too, then it signs the certificates, then
+ * the old one is removed. Between steps every party has `settleMs` to reload its files. Each step
+ * is derived from the Secrets alone, so an operator crash or a second rotation midway needs no
+ * extra state.
+ */
+export function planSurface(
+  wanted: readonly WantedSecret[],
+  caBundle: readonly X509Certificate[],
+  settleMs: number,
+  nowMs: number,
+): SurfacePlan {
+  const states = wanted.map((one) => stateOf(one, nowMs));
+  const known = union(caBundle, ...states.map(({ bundle }) => bundle));
+  const act = (writes: readonly SecretPlan[]): SurfacePlan => ({ writes, change: undefined });
+
+  // An unusable Secret can be replaced immediately without breaking anything.
+  const useless = states.filter(({ isUseless }) => isUseless);
+  if (useless.length > 0) return act(useless.map((one) => withLeaf(one, known, nowMs)));
+
+  const narrow = states.filter(({ bundle }) => without(caBundle, bundle).length > 0);
+  if (narrow.length > 0) return act(narrow.map((one) => withCaBundle(one, known, nowMs)));
+
+  const atMs = Math.max(...states.map(({ changedMs }) => changedMs)) + settleMs;
+  const due = states.filter((one) => isLeafDue(one, nowMs));
+  const ready = due.filter((one) => nowMs >= atMs || keepsSigner(one, caBundle));
+  if (ready.length > 0) {
+    return act(
+      ready.map((one) => {
+        const changedMs = keepsSigner(one, caBundle) ? one.changedMs : nowMs;
+        return withLeaf(one, one.bundle, changedMs);
+      }),
+    );
+  }
+  if (due.length > 0) {
+    return { writes: [], change: { next: 'certificates are signed by the new authority', atMs } };
+  }
+
+  const wide = states.filter(({ bundle }) => without(bundle, caBundle).length > 0);
+  if (wide.length === 0) return act([]);
+  if (nowMs < atMs) return { writes: [], change: { next: 'the old authority is forgotten', atMs } };
+  return act(wide.map((one) => withCaBundle(one, caBundle, one.changedMs)));
+}
+
+type State = WantedSecret & {
+  readonly pair: Pair;
+  readonly chain: readonly X509Certificate[];
+  readonly bundle: readonly X509Certificate[];
+  readonly changedMs: number;
+  readonly recipe: string;
+  /** Whether the Secret holds nothing that its readers can still use. */
+  readonly isUseless: boolean;
+};
+
+function stateOf(wanted: WantedSecret, nowMs: number): State {
+  const { present, leaf } = wanted;
+  const pair = pairOf(present);
+  const chain = readCertificates(pair.certificate);
+  const bundle = readCertificates(present?.data[tlsFiles.caBundle] ?? '');
+  const [own] = chain;
+  const isExpired = own !== undefined && nowMs >= own.validToDate.getTime();
+  const isPairUseless = own === undefined || isExpired || !isKeyFor(pair);
+  return {
+    ...wanted,
+    pair,
+    chain,
+    bundle,
+    changedMs: Number(present?.annotations[secretNotes.changed] ?? 0),
+    recipe: present?.annotations[secretNotes.recipe] ?? '',
+    isUseless: bundle.length === 0 || (leaf.kind !== 'none' && isPairUseless),
+  };
+}
+
+export function pairOf(secret: ObservedSecret | undefined): Pair {
+  const { data = {} } = secret ?? {};
+  return { certificate: data[tlsFiles.certificate] ?? '', key: data[tlsFiles.key] ?? '' };
+}
+
+function isLeafDue({ leaf, pair, chain, recipe }: State, nowMs: number): boolean {
+  if (leaf.kind === 'none') return pair.certificate !== '';
+  if (leaf.kind === 'given') {
+    return pair.certificate !== leaf.certificate || pair.key !== leaf.key;
+  }
+  const expiresMs = chain[0]?.validToDate.getTime() ?? 0;
+  if (recipe !== recipeOf(leaf) || nowMs >= expiresMs - leaf.renewBeforeMs) return true;
+  return !isTrusted(chain, readCertificates(leaf.ca.certificate).slice(0, 1));
+}
+
+/** Whether every party that trusts the current certificate will also trust the next one. */
+function keepsSigner({ leaf, chain }: State, caBundle: readonly X509Certificate[]): boolean {
+  if (leaf.kind === 'none') return true;
+  const signers =
+    leaf.kind === 'issue'
+      ? readCertificates(leaf.ca.certificate).slice(0, 1)
+      : caBundle.filter((one) => isTrusted(readCertificates(leaf.certificate), [one]));
+  return isTrusted(chain, signers);
+}
+
+function withLeaf(
+  { name, leaf }: State,
+  bundle: readonly X509Certificate[],
+  changedMs: number,
+): SecretPlan {
+  const pair: PairPlan =
+    leaf.kind === 'issue'
+      ? { kind: 'issue', order: leaf.order, issuer: leaf.ca, chain: leaf.chain }
+      : leaf;
+  return { name, pair, caBundle: pemOf(bundle), changedMs, recipe: recipeOf(leaf) };
+}
+
+function withCaBundle(
+  { name, pair, recipe }: State,
+  bundle: readonly X509Certificate[],
+  changedMs: number,
+): SecretPlan {
+  const same: PairPlan = pair.certificate === '' ? { kind: 'none' } : { kind: 'given', ...pair };
+  return { name, pair: same, caBundle: pemOf(bundle), changedMs, recipe };
+}
+
+function recipeOf(leaf: WantedLeaf): string {
+  if (leaf.kind !== 'issue') return '';
+  const { commonName, hosts } = leaf.order;
+  return contentHash({ commonName, hosts });
+}

@@ -1,0 +1,230 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { CertificateWorld } from '../../../../test/support/operator/certificate-world.ts';
+import {
+  addressOf,
+  clusterOf,
+  hashOf,
+  type MemberOptions,
+} from '../../../../test/support/operator/operator-fixtures.ts';
+import {
+  formed,
+  type Row,
+  run,
+  testRows,
+} from '../../../../test/support/operator/reconcile-rows.ts';
+import { type MemberTls, securedUrl } from '../../core/member-plan.ts';
+import type { ObservedTls } from './observed.ts';
+import { secretNames } from './secret-names.ts';
+import type { TlsStage } from './spec.ts';
+
+/** Tests for switching TLS on and off. */
+
+const plain = clusterOf({ size: 3 }, formed);
+const secured = clusterOf({ size: 3, tls: {} }, formed);
+const image = 'registry.example/etcd-ts:v0.1.0';
+
+const made = new CertificateWorld(secured);
+while (made.pass() !== '');
+const tls: ObservedTls = { secrets: [...made.secrets.values()], managed: undefined };
+
+/** Three members at the given stage, with https or http peer URLs. */
+function members(
+  stage: TlsStage,
+  isKnownSecured: boolean,
+  more: Readonly<Record<string, MemberOptions>> = {},
+): Readonly<Record<string, MemberOptions>> {
+  return Object.fromEntries(
+    ['main-0', 'main-1', 'main-2'].map((name) => [
+      name,
+      { ...memberAt(name, stage, isKnownSecured), ...more[name] },
+    ]),
+  );
+}
+
+function memberAt(name: string, stage: TlsStage, isKnownSecured: boolean): MemberOptions {
+  const now: MemberTls | undefined =
+    stage === 'plain' ? undefined : { peer: stage, client: stage, clientCertAuth: false };
+  const templateHash = hashOf(secured, { image, tls: now });
+  const { peerUrl } = addressOf(secured, name);
+  return {
+    listed: { peerUrls: [isKnownSecured ? securedUrl(peerUrl) : peerUrl] },
+    workload: { templateHash, tls: now },
+    instance: { templateHash },
+  };
+}
+
+const starting: MemberOptions = {
+  ...memberAt('main-2', 'both', false),
+  instance: { templateHash: 'old' },
+};
+
+const noQuorum = { isConfirmed: false, leader: 0n } as const;
+const advice =
+  'its data is of a cluster with TLS, and the members know each other by https URLs: write ' +
+  '`tls: { peer: {} }` into the spec; once the cluster runs it can be taken out again';
+
+const ca = { name: 'ca' };
+
+const rows: readonly Row[] = [
+  [
+    'certificates come before anything changes',
+    secured,
+    members('plain', false),
+    'write-secret main-peer-ca, write-secret main-client-ca',
+    { tls: { secrets: [], managed: undefined } },
+  ],
+  [
+    'a new cluster waits for a Secret that is missing, and does not begin in plain',
+    clusterOf({ tls: { peer: { provider: 'secret', secret: { name: 'mine' } } } }),
+    {},
+    'fail: Secret mine: there is no such Secret',
+    { tls: { secrets: [], managed: undefined } },
+  ],
+  [
+    'a new cluster asks cert-manager before it begins',
+    clusterOf({ tls: { peer: { provider: 'cert-manager.io', certManager: { issuerRef: ca } } } }),
+    {},
+    'apply-object Certificate main-peer-tls',
+    { tls: { secrets: [], managed: [] } },
+  ],
+  [
+    'a running cluster is unaffected by a missing Secret',
+    clusterOf({ tls: { peer: { provider: 'secret', secret: { name: 'mine' } } } }, formed),
+    members('plain', false),
+    'nothing',
+    { tls: { secrets: [], managed: undefined } },
+  ],
+  [
+    'members whose workloads were deleted come back with the certificates that there are',
+    clusterOf({ size: 1, tls: { peer: { provider: 'secret', secret: { name: 'mine' } } } }, formed),
+    { 'main-0': { workload: false, instance: false } },
+    'ensure-member main-0',
+    { tls, isConfirmed: false, leader: 0n },
+  ],
+  [
+    'to be secured, members take both kinds of connections first, followers before the leader',
+    secured,
+    members('plain', false),
+    'ensure-member main-2',
+    { tls },
+  ],
+  [
+    'URLs do not change while one member takes plain connections only',
+    secured,
+    members('both', false, { 'main-2': starting }),
+    'wait: new peer URLs wait for main-2: waits for its restart with the new template',
+    { tls },
+  ],
+  [
+    'when all take both, members get new URLs one by one',
+    secured,
+    members('both', false),
+    'update-member main-0',
+    { tls },
+  ],
+  [
+    'when all have new URLs, plain connections end, one member at a time',
+    secured,
+    members('both', true),
+    'ensure-member main-2',
+    { tls },
+  ],
+  [
+    'a change that is nearly through goes on while a member does not tell the URLs',
+    secured,
+    members('both', true, {
+      'main-1': { ...memberAt('main-1', 'both', true), report: { isLoginRefused: true } },
+      'main-2': memberAt('main-2', 'tls', true),
+    }),
+    'ensure-member main-1',
+    { tls },
+  ],
+  [
+    'members that run in plain on data of a secured cluster wait for a manifest with TLS',
+    plain,
+    members('plain', true),
+    `wait: no quorum of members answers; ${advice}`,
+    noQuorum,
+  ],
+  [
+    'cut-off members get their certificates without waiting for a quorum',
+    secured,
+    members('plain', true),
+    'ensure-member main-0',
+    { ...noQuorum, tls },
+  ],
+  [
+    'the last cut-off member is updated too',
+    secured,
+    members('both', true, { 'main-2': memberAt('main-2', 'plain', true) }),
+    'ensure-member main-2',
+    { ...noQuorum, tls },
+  ],
+  ['a secured cluster is left alone', secured, members('tls', true), 'nothing', { tls }],
+  [
+    'a member that joins a secured cluster is known by a secured URL',
+    clusterOf({ size: 4, tls: {} }, formed),
+    members('tls', true),
+    'add-learner main-3',
+    { tls },
+  ],
+  [
+    'to be plain again, members take both first',
+    plain,
+    members('tls', true),
+    'ensure-member main-2',
+    { tls },
+  ],
+  [
+    'peer URLs return to http once all members accept both',
+    plain,
+    members('both', true),
+    'update-member main-0',
+    { tls },
+  ],
+  [
+    'members stop accepting TLS once all peer URLs are http',
+    plain,
+    members('both', false),
+    'ensure-member main-2',
+    { tls },
+  ],
+];
+
+testRows(rows);
+
+test('members of an older release get one that knows TLS, unless the manifest says which', () => {
+  const older = 'registry.example/etcd-ts:v0.0.9';
+  const imageGiven = (spec: object): string | undefined => {
+    const cluster = clusterOf({ size: 3, tls: {}, ...spec }, formed);
+    const seen: Record<string, MemberOptions> = {};
+    for (const [name, options] of Object.entries(members('plain', false))) {
+      seen[name] = { ...options, workload: { ...options.workload, image: older } };
+    }
+    const { actions } = run(cluster, seen, { tls });
+    const [action] = actions;
+    return action?.kind === 'ensure-member' ? action.member.image : undefined;
+  };
+  assert.equal(imageGiven({}), image);
+  assert.equal(imageGiven({ image: older }), older);
+});
+
+const returns = [
+  ['while TLS is switched on', secured, 'both', false],
+  ['before TLS is switched off', plain, 'tls', true],
+  ['while TLS is switched off', plain, 'both', true],
+  ['from a secured cluster', secured, 'tls', true],
+] as const;
+
+for (const [when, cluster, stage, isKnownSecured] of returns) {
+  test(`workloads that are all deleted ${when} return at the stage that they had`, () => {
+    const { status } = run(cluster, members(stage, isKnownSecured), { tls });
+    const deleted = { 'main-0': { workload: false, instance: false, report: false } } as const;
+    const secrets = tls.secrets.filter(({ name }) => secretNames(cluster, true).includes(name));
+    const seen = { ...noQuorum, tls: { ...tls, secrets } };
+    const [action] = run({ ...cluster, status }, deleted, seen).actions;
+    assert.ok(action?.kind === 'ensure-member');
+    assert.deepEqual(action.member.tls, { peer: stage, client: stage, clientCertAuth: false });
+  });
+}

@@ -1,0 +1,69 @@
+import type { Verdict } from '../../api/conditions.ts';
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import type { Advice } from '../../core/step.ts';
+import { describeChange } from './describe-change.ts';
+import { changeId, type ObservedAccess } from './observed.ts';
+import { type Gap, planAccess } from './plan-access.ts';
+import { rootSecret } from './wanted-access.ts';
+
+/**
+ * Whether authentication matches the cluster's manifest; undefined if the manifest does not mention
+ * it. `isRefused` means that the members reject the operator's credentials.
+ */
+export function authVerdict(
+  cluster: EtcdCluster,
+  access: ObservedAccess | undefined,
+  isRefused: boolean,
+  advice?: Advice,
+): AccessVerdict | undefined {
+  const { auth } = cluster.spec;
+  if (isRefused) return refusedVerdict(cluster, access, advice);
+  if (auth === undefined) return undefined;
+  if (access === undefined) {
+    const message = 'the users have not been checked yet';
+    return { status: 'Unknown', reason: 'NotLookedAfter', message };
+  }
+  const verdict = gapVerdict(planAccess(cluster, access, advice).own, access);
+  if (verdict !== undefined) return verdict;
+  return auth.enabled
+    ? { status: 'True', reason: 'Enabled', message: 'etcd requires authentication' }
+    : { status: 'True', reason: 'Disabled', message: 'every client has full access' };
+}
+
+/** Returns why one object differs from its declaration, or undefined if it matches. */
+export function gapVerdict(gap: Gap, access: ObservedAccess): AccessVerdict | undefined {
+  if (gap.problem !== undefined) return { status: 'False', ...gap.problem };
+  if (access.found === undefined) {
+    const message = 'no member has reported its users yet';
+    return { status: 'Unknown', reason: 'NotAsked', message };
+  }
+  const refusals = gap.changes.flatMap((change) => {
+    const words = access.refused.get(changeId(change));
+    return words === undefined ? [] : [`${describeChange(change)}: ${words}`];
+  });
+  if (refusals.length > 0) {
+    return { status: 'False', reason: 'Refused', message: refusals.join('; ') };
+  }
+  if (gap.changes.length === 0) return undefined;
+  const message = gap.changes.slice(0, toldMax).map(describeChange).join('; ');
+  return { status: 'False', reason: 'Changing', message };
+}
+
+const toldMax = 8;
+
+function refusedVerdict(
+  cluster: EtcdCluster,
+  access: ObservedAccess | undefined,
+  advice?: Advice,
+): AccessVerdict {
+  const { name } = rootSecret(cluster);
+  const isAsked = cluster.spec.auth !== undefined && access !== undefined;
+  const problem = isAsked ? planAccess(cluster, access, advice).own.problem : undefined;
+  const message =
+    `etcd's authentication is on and does not let the operator in. Put root's password into Secret ` +
+    `${name} (key password)${cluster.spec.auth?.enabled === true ? '' : ' and set spec.auth.enabled: true'}` +
+    `, or: etcdctl auth disable${problem === undefined ? '' : `. ${problem.message}`}`;
+  return { status: 'False', reason: 'OperatorRefused', message };
+}
+
+export type AccessVerdict = Omit<Verdict, 'type'>;

@@ -1,0 +1,72 @@
+import { conditionIn, stamped } from '../../api/conditions.ts';
+import { type AccessVerdict, gapVerdict } from './auth-ready.ts';
+import type { DeclaredStatus } from './declared-access.ts';
+import { describeChange } from './describe-change.ts';
+import type { EtcdRole } from './etcd-role.ts';
+import type { EtcdUser } from './etcd-user.ts';
+import type { ObservedAccess } from './observed.ts';
+import type { AccessPlan, Gap } from './plan-access.ts';
+
+type Declared = EtcdRole | EtcdUser;
+
+/** The status of an EtcdRole or EtcdUser whose cluster is being managed. */
+export function declaredStatus(
+  declared: Declared,
+  access: ObservedAccess,
+  plan: AccessPlan,
+  now: string,
+): DeclaredStatus {
+  const gap = plan.declared.get(declared.metadata.uid) ?? { changes: [], problem: undefined };
+  const verdict = gapVerdict(gap, access) ?? {
+    status: 'True',
+    reason: 'AsDeclared',
+    message: 'etcd matches the declaration',
+  };
+  const lastDrift = driftOf(declared, gap, now) ?? declared.status?.lastDrift;
+  const login = declared.kind === 'EtcdUser' ? loginOf(declared, access) : undefined;
+  return {
+    ...statusWith(declared, verdict, now),
+    ...(lastDrift && { lastDrift }),
+    ...(login && { login }),
+  };
+}
+
+/** The status of an object whose cluster does not exist, so that its state in etcd is unknown. */
+export function clusterlessStatus(declared: Declared, now: string): DeclaredStatus {
+  const message = `EtcdCluster ${declared.clusterRef} is not there`;
+  return statusWith(declared, { status: 'False', reason: 'ClusterMissing', message }, now);
+}
+
+/** Whether the object is being deleted and nothing of it remains to be removed from etcd. */
+export function isReleased(declared: Declared, access: ObservedAccess, plan: AccessPlan): boolean {
+  if (!declared.metadata.isBeingDeleted) return false;
+  if (declared.reclaimPolicy === 'Retain') return true;
+  const gap = plan.declared.get(declared.metadata.uid);
+  if (gap?.problem !== undefined) return true;
+  return access.found !== undefined && gap?.changes.length === 0;
+}
+
+function statusWith(declared: Declared, verdict: AccessVerdict, now: string): DeclaredStatus {
+  const conditions = [stamped(declared, { type: 'Ready', ...verdict }, now)];
+  return { observedGeneration: declared.metadata.generation, conditions };
+}
+
+/** Drift is a mismatch in an object that matched before and whose spec has not changed since. */
+function driftOf(
+  { metadata, status }: Declared,
+  { changes }: Gap,
+  now: string,
+): DeclaredStatus['lastDrift'] {
+  const before = conditionIn(status, 'Ready');
+  const wasReady = before?.status === 'True' && before.observedGeneration === metadata.generation;
+  if (!wasReady || changes.length === 0 || metadata.isBeingDeleted) return undefined;
+  return { time: now, message: changes.slice(0, 8).map(describeChange).join('; ') };
+}
+
+/** The login method that the user was created with. Changing it recreates the user. */
+function loginOf(user: EtcdUser, { found }: ObservedAccess): DeclaredStatus['login'] {
+  if (found === undefined) return user.status?.login;
+  if (!found.users.has(user.userName)) return undefined;
+  const login = user.passwordSecretRef === undefined ? 'Certificate' : 'Password';
+  return user.status?.login ?? login;
+}

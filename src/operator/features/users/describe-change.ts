@@ -1,0 +1,32 @@
+import type { AccessChange } from './observed.ts';
+import { describePermission } from './permissions.ts';
+
+/** Describes a change for a status or an event. */
+export function describeChange(change: AccessChange): string {
+  switch (change.do) {
+    case 'make-secret':
+      return `make Secret ${change.secret.name} for user ${change.user}`;
+    case 'add-role':
+      return `add role ${change.role}`;
+    case 'delete-role':
+      return `delete role ${change.role}`;
+    case 'grant-permission':
+      return `let role ${change.role} ${describePermission(change.permission)}`;
+    case 'revoke-permission':
+      return `no longer let role ${change.role} ${describePermission(change.permission)}`;
+    case 'add-user':
+      return `add user ${change.user}`;
+    case 'delete-user':
+      return `delete user ${change.user}`;
+    case 'set-password':
+      return `give user ${change.user} the password of Secret ${change.secret.name}`;
+    case 'grant-role':
+      return `give user ${change.user} role ${change.role}`;
+    case 'revoke-role':
+      return `take role ${change.role} from user ${change.user}`;
+    case 'enable':
+      return 'turn authentication on';
+    case 'disable':
+      return 'turn authentication off';
+  }
+}

@@ -1,0 +1,38 @@
+import { describeAction, event } from '../../core/action.ts';
+import { act, type Feature, fail, proceed, step } from '../../core/step.ts';
+import { authVerdict } from './auth-ready.ts';
+import { describeChange } from './describe-change.ts';
+import { planAccess } from './plan-access.ts';
+import { withPublicReports } from './public-reports.ts';
+
+export const users: Feature = {
+  prepare: withPublicReports,
+  review: ({ state }, outcome) => {
+    if (outcome.then !== 'act' || !state.isLoginRefused) return outcome;
+    const refused = outcome.actions.find((action) => 'via' in action);
+    if (refused === undefined) return outcome;
+    const message =
+      `${describeAction(refused)}: etcd's authentication is on and does not let the operator in. ` +
+      'The condition AuthReady says what helps; or turn it off for this change: ' +
+      'etcdctl auth disable';
+    return fail('AuthenticationOn', message);
+  },
+  report: ({ cluster, observed, state: { isLoginRefused }, settings }) => {
+    const verdict = authVerdict(cluster, observed.access, isLoginRefused, settings.advice);
+    const warning =
+      'etcd asks for users and the operator has none: members cannot be added, replaced or ' +
+      'removed, and a dead leader costs an election timeout';
+    return {
+      conditions: [verdict && { type: 'AuthReady', ...verdict }],
+      warnings: isLoginRefused ? [warning] : [],
+    };
+  },
+};
+
+/** Reconciles users, roles and the authentication setting. Its problems block no other step. */
+export const changeUsers = step({ needs: ['quorum'] }, ({ cluster, observed }) => {
+  const change = observed.access && planAccess(cluster, observed.access).change;
+  if (change === undefined) return proceed;
+  const notice = event('Normal', 'AccessChanged', describeChange(change));
+  return act('ChangingAccess', [{ kind: 'change-access', change }, notice]);
+});

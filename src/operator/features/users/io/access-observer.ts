@@ -1,0 +1,197 @@
+import type { V1Secret } from '@kubernetes/client-node';
+import type { Clock } from '../../../../base/clock.ts';
+import { messageOf } from '../../../../base/error-text.ts';
+import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
+import { hasStatus } from '../../../kubernetes-client/kubernetes-client.ts';
+import { resources } from '../../../kubernetes-client/resources.ts';
+import type { MemberCalls } from '../../../member-client/member-client.ts';
+import type { UserCredentials } from '../../../member-client/member-credentials.ts';
+import { UserTokens } from '../../../member-client/user-tokens.ts';
+import { fieldManager } from '../../../resources/names.ts';
+import { SECRET_READ_MS, type SecretReader } from '../../tls/io/read-secrets.ts';
+import type { EtcdRole } from '../etcd-role.ts';
+import type { EtcdUser } from '../etcd-user.ts';
+import {
+  type AccessChange,
+  type ObservedAccess,
+  type PasswordState,
+  passwordId,
+  type SecretSource,
+  secretId,
+} from '../observed.ts';
+import { type PasswordText, passwordText } from '../password-text.ts';
+import { operatorUser, rootUser } from '../spec.ts';
+import { operatorSecret, rootSecret, type WantedUser, wantedAccess } from '../wanted-access.ts';
+import { EtcdAccess } from './etcd-access.ts';
+
+export type PasswordReader = Pick<SecretReader, 'get'>;
+
+export type DeclaredAccess = Pick<ObservedAccess, 'roles' | 'users'>;
+
+/** The maximum age of cached Secrets and etcd state when nothing else has changed. */
+const FRESH_MS = 10_000;
+
+/** A Secret that the operator made. */
+type MadeSecret = {
+  readonly name: string;
+  readonly uid: string;
+  readonly owners: readonly string[];
+};
+
+type Reading = PasswordText | { readonly kind: 'missing' };
+
+/**
+ * Caches the state of one cluster's users between passes. Observations never contain passwords,
+ * only whether they match.
+ */
+export class AccessObserver {
+  readonly tokens: UserTokens;
+  readonly etcd = new EtcdAccess();
+  readonly #reader: PasswordReader;
+  readonly #clock: Clock;
+  readonly #readings = new Map<string, Reading>();
+  readonly #made = new Map<string, MadeSecret>();
+  #own: { readonly operator: SecretSource; readonly root: SecretSource } | undefined;
+  #readMs = -Infinity;
+  #askedMs = -Infinity;
+  #declaration = '';
+  #users: readonly WantedUser[] = [];
+
+  constructor(reader: PasswordReader, clock: Clock) {
+    this.#reader = reader;
+    this.#clock = clock;
+    this.tokens = new UserTokens(clock);
+  }
+
+  /** The user for the operator's calls: its own, or root while its own is refused. */
+  readonly user = (): UserCredentials | undefined => {
+    if (this.#own === undefined) return undefined;
+    const operator = this.#credentials(operatorUser, this.#own.operator);
+    const root = this.#credentials(rootUser, this.#own.root);
+    const isRefused = operator === undefined || this.tokens.isRefused(operator);
+    // If both are refused they take turns, because a restore may have set root's password.
+    const isRootBetter = isRefused && root !== undefined && !this.tokens.isBackingOff(root);
+    return isRootBetter ? root : operator;
+  };
+
+  readonly passwordOf = (secret: SecretSource): string | undefined => {
+    const reading = this.#readings.get(secretId(secret));
+    return reading?.kind === 'text' ? reading.text : undefined;
+  };
+
+  get madeSecrets(): readonly MadeSecret[] {
+    return [...this.#made.values()];
+  }
+
+  /** Reads the cluster's Secrets if the cached ones are stale. */
+  async readSecrets(cluster: EtcdCluster, declared: DeclaredAccess): Promise<void> {
+    const declaration = declarationOf(cluster, declared);
+    const nowMs = this.#clock.monotonicMs();
+    const isNew = declaration !== this.#declaration;
+    if (!isNew && nowMs - this.#readMs < FRESH_MS) return;
+    const own = { operator: operatorSecret(cluster), root: rootSecret(cluster) };
+    const { users } = wantedAccess(cluster, declared.roles, declared.users);
+    const sources = [own.operator, own.root, ...users.map(({ secret }) => secret)];
+    const { namespace } = cluster.metadata;
+    this.#made.clear();
+    const readings = await Promise.all(
+      sources.flatMap((source) => (source === undefined ? [] : [this.#read(namespace, source)])),
+    );
+    this.#readings.clear();
+    for (const [id, reading] of readings) this.#readings.set(id, reading);
+    this.#own = own;
+    this.#users = users;
+    this.#declaration = declaration;
+    this.#readMs = nowMs;
+    if (isNew) this.#askedMs = -Infinity;
+  }
+
+  /** Reads the declared users and roles from etcd if the cached ones are stale. */
+  async ask(
+    cluster: EtcdCluster,
+    { roles, users }: DeclaredAccess,
+    client: MemberCalls | undefined,
+  ): Promise<void> {
+    const nowMs = this.#clock.monotonicMs();
+    if (client !== undefined && nowMs - this.#askedMs < FRESH_MS) return;
+    this.#askedMs = -Infinity;
+    if (client === undefined) return this.etcd.lose();
+    const wanted = wantedAccess(cluster, roles, users);
+    await this.etcd.ask(wanted, client, (user) => user.secret && this.passwordOf(user.secret));
+    this.#askedMs = nowMs;
+  }
+
+  /** Passwords that etcd is not known to have; they must be set before enabling authentication. */
+  unprovenPasswords(): readonly Extract<AccessChange, { do: 'set-password' }>[] {
+    return this.#users.flatMap(({ name: user, secret }) => {
+      const password = secret && this.passwordOf(secret);
+      if (secret === undefined || password === undefined) return [];
+      const isThere = this.etcd.found?.users.has(user) === true;
+      if (!isThere || this.etcd.isProven(user, password)) return [];
+      return [{ do: 'set-password', user, secret }];
+    });
+  }
+
+  /** Invalidates the cache after a change. */
+  stale(): void {
+    this.#readMs = -Infinity;
+    this.#askedMs = -Infinity;
+  }
+
+  observed(cluster: EtcdCluster, declared: DeclaredAccess): ObservedAccess {
+    const { users } = wantedAccess(cluster, declared.roles, declared.users);
+    const passwords = new Map<string, PasswordState>();
+    for (const { name, secret } of users) {
+      if (secret === undefined) continue;
+      const reading = this.#readings.get(secretId(secret)) ?? { kind: 'missing' };
+      const isText = reading.kind === 'text';
+      const state = isText ? this.etcd.stateOf(name, reading.text) : reading;
+      passwords.set(passwordId(name, secret), state);
+    }
+    const refused = this.etcd.refused(this.#clock.monotonicMs());
+    return { ...declared, passwords, found: this.etcd.found, refused };
+  }
+
+  #credentials(name: string, secret: SecretSource): UserCredentials | undefined {
+    const password = this.passwordOf(secret);
+    return password === undefined ? undefined : { name, password };
+  }
+
+  async #read(namespace: string, source: SecretSource): Promise<readonly [string, Reading]> {
+    const id = secretId(source);
+    try {
+      const { name: secretName } = source;
+      const limit = AbortSignal.timeout(SECRET_READ_MS);
+      const found = await this.#reader.get<V1Secret>(
+        resources.secret,
+        { namespace, name: secretName },
+        limit,
+      );
+      if (found === undefined) return [id, { kind: 'missing' }];
+      const { name = '', uid = '', labels, ownerReferences = [] } = found.metadata ?? {};
+      const isMade = labels?.['app.kubernetes.io/managed-by'] === fieldManager;
+      const owners = ownerReferences.map((owner) => owner.uid);
+      if (source.isOurs && isMade) this.#made.set(name, { name, uid, owners });
+      return [id, passwordText(source, found.data)];
+    } catch (error) {
+      if (hasStatus(error, 403)) {
+        const message = `the operator may not read Secret ${source.name}: give its account the role of the chart`;
+        return [id, { kind: 'unusable', reason: 'NotPermitted', message }];
+      }
+      // Keep using the password read earlier, which the members still accept.
+      const known = this.#readings.get(id);
+      if (known?.kind === 'text') return [id, known];
+      const why = messageOf(error);
+      const message = `Secret ${source.name} cannot be read: ${why}`;
+      return [id, { kind: 'unusable', reason: 'SecretUnreadable', message }];
+    }
+  }
+}
+
+function declarationOf({ metadata }: EtcdCluster, { roles, users }: DeclaredAccess): string {
+  const objects: readonly (EtcdRole | EtcdUser)[] = [...roles, ...users];
+  return JSON.stringify([
+    metadata.generation,
+    objects.map((one) => [one.metadata.uid, one.metadata.generation, one.metadata.isBeingDeleted]),
+  ]);
+}

@@ -1,0 +1,60 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { ManualClock } from '../../../../../test/support/manual-clock.ts';
+import { FakeApiServer } from '../../../../../test/support/operator/fake-api-server.ts';
+import { clusterOf } from '../../../../../test/support/operator/operator-fixtures.ts';
+import { silentLog } from '../../../../base/log.ts';
+import { seededRandom } from '../../../../base/random.ts';
+import { EventRecorder } from '../../../kubernetes/event-recorder.ts';
+import { objectPath, resources } from '../../../kubernetes-client/resources.ts';
+import { planAccess } from '../plan-access.ts';
+import { AccessObserver } from './access-observer.ts';
+import { AccessReconciler, type ManagedCluster } from './access-reconciler.ts';
+
+const name = { namespace: 'db', name: 'main-operator-user' };
+const nobody = { roles: [], users: [] };
+
+/** Returns a reconciler with a mutable cluster, and the Secret that it created for the operator. */
+async function withSecret(whenDeleted: 'Retain' | 'Delete') {
+  const [server, clock] = [new FakeApiServer(), new ManualClock()];
+  const reconciler = new AccessReconciler({
+    client: server,
+    clock,
+    events: new EventRecorder(server, 'test', clock, silentLog),
+    assertMayAct: () => {},
+    random: seededRandom(1),
+  });
+  const access = new AccessObserver(server, clock);
+  const managedWith = (policy: 'Retain' | 'Delete') => {
+    const storageSpec = { retentionPolicy: { whenDeleted: policy } };
+    const cluster = clusterOf({ auth: { enabled: true }, storageSpec });
+    return { cluster, access, connections: { views: [] } } as unknown as ManagedCluster;
+  };
+  const managed = managedWith(whenDeleted);
+  await reconciler.identify(managed, nobody);
+  const { change } = planAccess(managed.cluster, access.observed(managed.cluster, nobody));
+  assert.ok(change?.do === 'make-secret');
+  await reconciler.execute(managed, change);
+  const look = async (policy: 'Retain' | 'Delete'): Promise<readonly string[]> => {
+    access.stale();
+    await reconciler.identify(managedWith(policy), nobody);
+    const secret = server.objects.get(objectPath(resources.secret, name));
+    return (secret?.metadata?.ownerReferences ?? []).map(({ uid }) => uid);
+  };
+  return { server, look };
+}
+
+test('password Secrets follow the retention policy of the volumes', async () => {
+  const { look } = await withSecret('Retain');
+  assert.deepEqual(await look('Retain'), []);
+  assert.deepEqual(await look('Delete'), ['uid-main']);
+  assert.deepEqual(await look('Retain'), []);
+});
+
+test("a person's Secret is never given an owner", async () => {
+  const { server, look } = await withSecret('Delete');
+  const data = { password: Buffer.from('mine').toString('base64') };
+  server.remove(resources.secret, name);
+  server.store(resources.secret, { metadata: name, ...{ data } });
+  assert.deepEqual(await look('Delete'), []);
+});

@@ -1,0 +1,250 @@
+import type { Clock } from '../../../../base/clock.ts';
+import { messageOf } from '../../../../base/error-text.ts';
+import { type Random, systemRandom } from '../../../../base/random.ts';
+import { mentions } from '../../../../etcd/errors.ts';
+import { isoSeconds } from '../../../api/conditions.ts';
+import { type EtcdCluster, reconcileAnnotation } from '../../../api/etcd-cluster.ts';
+import type { MemberView } from '../../../core/observed.ts';
+import type { Advice } from '../../../core/step.ts';
+import { type ApiVerbs, hasStatus } from '../../../kubernetes-client/kubernetes-client.ts';
+import { resources } from '../../../kubernetes-client/resources.ts';
+import type { ClientOf, MemberCalls } from '../../../member-client/member-client.ts';
+import { contentHash } from '../../../resources/content-hash.ts';
+import { ownerReference } from '../../../resources/labels.ts';
+import type { Platform } from '../../../runner/platform.ts';
+import { accessFinalizer, type DeclaredStatus } from '../declared-access.ts';
+import { clusterlessStatus, declaredStatus, isReleased } from '../declared-status.ts';
+import type { EtcdRole } from '../etcd-role.ts';
+import type { EtcdUser } from '../etcd-user.ts';
+import type { AccessChange, ObservedAccess } from '../observed.ts';
+import { type AccessPlan, planAccess } from '../plan-access.ts';
+import { operatorUser, rootRole } from '../spec.ts';
+import { changeAccess, type EtcdAccessChange } from './access-actions.ts';
+import type { AccessObserver, DeclaredAccess } from './access-observer.ts';
+import { passwordSecret } from './password-secret.ts';
+import { readAuthStatus } from './read-access.ts';
+
+export type AccessWriter = ApiVerbs<'create' | 'mergePatch'>;
+
+export type AccessReconcilerOptions = {
+  readonly client: AccessWriter;
+  readonly clock: Clock;
+  readonly events: Pick<Platform, 'record'>;
+  readonly assertMayAct: () => void;
+  readonly advice?: Advice;
+  readonly random?: Random;
+};
+
+type Declared = EtcdRole | EtcdUser;
+
+export type ManagedCluster = {
+  readonly cluster: EtcdCluster;
+  readonly access: AccessObserver;
+  readonly connections: { readonly views: readonly MemberView[]; readonly clientOf: ClientOf };
+};
+
+const OWNERS_RETRY_MS = 60_000;
+
+/** Manages the users and roles of clusters, and writes the status of their objects. */
+export class AccessReconciler {
+  readonly #options: AccessReconcilerOptions;
+  /** When to retry a refused change of owner references. */
+  readonly #ownersDueMs = new WeakMap<AccessObserver, number>();
+
+  constructor(options: AccessReconcilerOptions) {
+    this.#options = options;
+  }
+
+  /** Reads the operator's credentials. Reads nothing for a cluster without users. */
+  async identify(managed: ManagedCluster, declared: DeclaredAccess): Promise<void> {
+    const isLoginRefused = managed.connections.views.some(({ kind }) => kind === 'public');
+    if (!isConcerned(managed.cluster, declared) && !isLoginRefused) return;
+    await managed.access.readSecrets(managed.cluster, declared);
+    await this.#keepOwners(managed);
+  }
+
+  /**
+   * Makes password Secrets follow the volumes' retention policy. Users are stored in the volumes,
+   * so a new cluster that adopts them needs the old passwords. A refusal does not stop the pass.
+   */
+  async #keepOwners({ cluster, access }: ManagedCluster): Promise<void> {
+    const { client, clock, events, assertMayAct } = this.#options;
+    const { metadata, spec } = cluster;
+    const { medium, retentionPolicy } = spec.storageSpec;
+    const isOwned = medium === 'Memory' || retentionPolicy.whenDeleted === 'Delete';
+    const isPaused = metadata.annotations[reconcileAnnotation] === 'disabled';
+    if (isPaused || (isOwned && metadata.isBeingDeleted)) return;
+    if (clock.monotonicMs() < (this.#ownersDueMs.get(access) ?? 0)) return;
+    for (const { name, uid, owners } of access.madeSecrets) {
+      if (owners.includes(metadata.uid) === isOwned) continue;
+      assertMayAct();
+      const ownerReferences = isOwned ? [ownerReference(cluster)] : null;
+      const patch = { metadata: { uid, ownerReferences } };
+      try {
+        await client.mergePatch(resources.secret, { namespace: metadata.namespace, name }, patch);
+      } catch (error) {
+        this.#ownersDueMs.set(access, clock.monotonicMs() + OWNERS_RETRY_MS);
+        const message = `the owners of Secret ${name} could not be changed: ${messageOf(error)}`;
+        return await events.record(cluster, { type: 'Warning', reason: 'ActionFailed', message });
+      }
+      access.stale();
+    }
+  }
+
+  /** Returns undefined if nothing is declared. */
+  async observe(
+    managed: ManagedCluster,
+    declared: DeclaredAccess,
+  ): Promise<ObservedAccess | undefined> {
+    const { cluster, access } = managed;
+    if (!isConcerned(cluster, declared)) return undefined;
+    try {
+      await access.ask(cluster, declared, ableMember(managed));
+    } catch {
+      // There is no quorum, or the call was refused; the members' views show which.
+      access.etcd.lose();
+    }
+    return access.observed(cluster, declared);
+  }
+
+  /** Returns false on a refusal, which is recorded for the status and blocks no other step. */
+  async execute(managed: ManagedCluster, change: AccessChange): Promise<boolean> {
+    const { access, cluster } = managed;
+    const { client, clock, random = systemRandom } = this.#options;
+    if (change.do === 'make-secret') {
+      try {
+        await client.create(resources.secret, passwordSecret(cluster, change, random));
+      } catch (error) {
+        if (!hasStatus(error, 409)) {
+          access.etcd.refuse(change, messageOf(error), clock.monotonicMs());
+          return false;
+        }
+      }
+      access.stale();
+      return true;
+    }
+    const member = ableMember(managed);
+    if (member === undefined) throw new Error('no member to ask for a change of users');
+    // These changes are harmless until the last one, so a restarted operator can repeat them.
+    const first = change.do === 'enable' ? access.unprovenPasswords() : [];
+    try {
+      for (const one of [...first, change]) await this.#change(managed, one, member);
+    } catch (error) {
+      const words = messageOf(error);
+      if (!isRefusal(words)) throw error;
+      access.etcd.refuse(change, words, clock.monotonicMs());
+      return false;
+    }
+    return true;
+  }
+
+  async #change(
+    { access }: ManagedCluster,
+    change: EtcdAccessChange,
+    member: MemberCalls,
+  ): Promise<void> {
+    const secret = 'secret' in change ? change.secret : undefined;
+    const password = secret && access.passwordOf(secret);
+    await changeAccess(change, member, password);
+    access.etcd.changed(change, password);
+    access.stale();
+    // Get a token now: a failover needs one, and logging in is impossible without a leader.
+    if (change.do === 'enable') await readAuthStatus(member).catch(() => undefined);
+    if (!('user' in change) || secret === undefined) return;
+    if (change.user === operatorUser) {
+      // All further calls use this user, so it needs its role immediately.
+      const grant = { do: 'grant-role', user: operatorUser, role: rootRole } as const;
+      await changeAccess(grant, member, undefined);
+      access.etcd.changed(grant, undefined);
+    }
+    access.tokens.forget(change.user);
+  }
+
+  /** Writes the finalizers and statuses of everything declared for the cluster. */
+  async tell(managed: ManagedCluster, access: ObservedAccess): Promise<void> {
+    const { cluster } = managed;
+    const plan = planAccess(cluster, access, this.#options.advice);
+    const now = isoSeconds(this.#options.clock.wallMs());
+    for (const declared of [...access.roles, ...access.users]) {
+      await this.#tellOne(declared, access, plan, now);
+    }
+  }
+
+  /** Releases the users and roles of a cluster that is missing or being deleted. */
+  async release({ roles, users }: DeclaredAccess): Promise<void> {
+    const now = isoSeconds(this.#options.clock.wallMs());
+    for (const declared of [...roles, ...users]) {
+      if (declared.metadata.isBeingDeleted) await this.#setFinalizer(declared, false);
+      else await this.#writeStatus(declared, clusterlessStatus(declared, now));
+    }
+  }
+
+  async #tellOne(
+    declared: Declared,
+    access: ObservedAccess,
+    plan: AccessPlan,
+    now: string,
+  ): Promise<void> {
+    if (isReleased(declared, access, plan)) return await this.#setFinalizer(declared, false);
+    if (!declared.metadata.isBeingDeleted) await this.#setFinalizer(declared, true);
+    const status = declaredStatus(declared, access, plan, now);
+    const drift = status.lastDrift;
+    const isNews = drift !== undefined && drift.time !== declared.status?.lastDrift?.time;
+    if (!(await this.#writeStatus(declared, status)) || !isNews) return;
+    const message = `etcd differed from the declaration: ${drift.message}`;
+    await this.#options.events.record(declared, { type: 'Warning', reason: 'Drift', message });
+  }
+
+  async #setFinalizer(declared: Declared, isWanted: boolean): Promise<void> {
+    const { finalizers, resourceVersion, uid } = declared.metadata;
+    if (finalizers.includes(accessFinalizer) === isWanted) return;
+    const others = finalizers.filter((one) => one !== accessFinalizer);
+    const metadata = {
+      uid,
+      resourceVersion,
+      finalizers: isWanted ? [...others, accessFinalizer] : others,
+    };
+    await this.#patch(declared, { metadata });
+  }
+
+  async #writeStatus(declared: Declared, status: DeclaredStatus): Promise<boolean> {
+    if (contentHash(declared.status) === contentHash(status)) return false;
+    const { uid } = declared.metadata;
+    // A merge patch keeps omitted fields, so they are cleared explicitly.
+    const whole = { lastDrift: null, login: null, ...status };
+    return await this.#patch(declared, { metadata: { uid }, status: whole }, 'status');
+  }
+
+  /** False when the object has gone or changed meanwhile; the next pass sees it. */
+  async #patch({ kind, metadata }: Declared, patch: object, subresource = ''): Promise<boolean> {
+    const { client, assertMayAct } = this.#options;
+    const resource = kind === 'EtcdRole' ? resources.etcdRole : resources.etcdUser;
+    assertMayAct();
+    try {
+      await client.mergePatch(resource, metadata, patch, subresource);
+      return true;
+    } catch (error) {
+      if (hasStatus(error, 404) || hasStatus(error, 409) || hasStatus(error, 422)) return false;
+      throw error;
+    }
+  }
+}
+
+function isConcerned({ spec }: EtcdCluster, { roles, users }: DeclaredAccess): boolean {
+  return spec.auth !== undefined || roles.length + users.length > 0;
+}
+
+/** Prefers the leader. Learners and members without a quorum cannot make changes. */
+function ableMember({ connections }: ManagedCluster): MemberCalls | undefined {
+  const able = connections.views.flatMap((view) =>
+    view.kind === 'reported' && view.report.memberList?.isConfirmed === true ? [view] : [],
+  );
+  const best = able.find(({ report }) => report.leader === report.memberId) ?? able[0];
+  return best === undefined ? undefined : connections.clientOf(best.memberName);
+}
+
+/** Whether etcd rejected the change itself, as opposed to a login or member failure. */
+function isRefusal(words: string): boolean {
+  if (mentions(words, 'UserEmpty', 'AuthOldRevision')) return false;
+  return /(FAILED_PRECONDITION|INVALID_ARGUMENT): (etcdserver|auth)/.test(words);
+}

@@ -1,0 +1,34 @@
+import type { V1Secret } from '@kubernetes/client-node';
+import type { Random } from '../../../../base/random.ts';
+import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
+import { clusterLabels } from '../../../resources/labels.ts';
+import type { AccessChange } from '../observed.ts';
+
+const letters = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789';
+/** This length gives 190 bits of entropy. */
+const passwordLength = 32;
+
+/** A Secret with a random password. access-reconciler.ts sets its owner later. */
+export function passwordSecret(
+  cluster: EtcdCluster,
+  { user, secret }: Extract<AccessChange, { do: 'make-secret' }>,
+  random: Random,
+): V1Secret {
+  const drawn = Array.from({ length: passwordLength }, () => letters[random.below(letters.length)]);
+  const data = { username: user, [secret.key]: drawn.join('') };
+  const encoded = Object.entries(data).map(([key, text]) => [
+    key,
+    Buffer.from(text).toString('base64'),
+  ]);
+  return {
+    apiVersion: 'v1',
+    kind: 'Secret',
+    metadata: {
+      namespace: cluster.metadata.namespace,
+      name: secret.name,
+      labels: clusterLabels(cluster),
+    },
+    type: 'kubernetes.io/basic-auth',
+    data: Object.fromEntries(encoded) as Record<string, string>,
+  };
+}

@@ -1,0 +1,53 @@
+import { mentions } from '../../../../etcd/errors.ts';
+import { Permission_Type } from '../../../../etcd/proto/generated/authpb.ts';
+import { methods } from '../../../../etcd/proto/generated/descriptors.ts';
+import type { MemberCalls } from '../../../member-client/member-client.ts';
+import type { Permission } from '../observed.ts';
+
+/** Queries for etcd's users and roles. Each goes through the log, so they are used sparingly. */
+
+export async function readAuthStatus(
+  client: MemberCalls,
+): Promise<{ readonly isEnabled: boolean; readonly revision: number }> {
+  const status = await client.read(methods.Auth.AuthStatus, {});
+  return { isEnabled: status.enabled, revision: Number(status.authRevision) };
+}
+
+/** The user's roles; undefined when there is no such user. */
+export function readUser(
+  client: MemberCalls,
+  name: string,
+): Promise<readonly string[] | undefined> {
+  const answer = client.read(methods.Auth.UserGet, { name });
+  return unlessMissing(answer.then(({ roles }) => roles));
+}
+
+export function readRole(
+  client: MemberCalls,
+  role: string,
+): Promise<readonly Permission[] | undefined> {
+  const answer = client.read(methods.Auth.RoleGet, { role });
+  return unlessMissing(
+    answer.then(({ perm }) =>
+      perm.map(({ key, rangeEnd, permType }) => ({
+        key: Buffer.from(key).toString('latin1'),
+        rangeEnd: Buffer.from(rangeEnd).toString('latin1'),
+        access: accessOf(permType),
+      })),
+    ),
+  );
+}
+
+function accessOf(type: Permission_Type): Permission['access'] {
+  if (type === Permission_Type.READ) return 'Read';
+  return type === Permission_Type.WRITE ? 'Write' : 'ReadWrite';
+}
+
+async function unlessMissing<T>(answer: Promise<T>): Promise<T | undefined> {
+  try {
+    return await answer;
+  } catch (error) {
+    if (mentions(error, 'UserNotFound', 'RoleNotFound')) return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,181 @@
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import { kubectlAdvice } from '../../resources/pod-settings.ts';
+import {
+  type AccessChange,
+  changeId,
+  type FoundAccess,
+  type ObservedAccess,
+  type PasswordState,
+  type Permission,
+  passwordId,
+  type SecretSource,
+} from './observed.ts';
+import { type WantedRole, type WantedUser, wantedAccess } from './wanted-access.ts';
+
+/** The difference between one declared object and its state in etcd. */
+export type Gap = {
+  readonly changes: readonly AccessChange[];
+  /** A problem that needs manual action; etcd is left unchanged. */
+  readonly problem: { readonly reason: string; readonly message: string } | undefined;
+};
+
+export type AccessPlan = {
+  /** The next mutation; undefined when nothing can or need be done. */
+  readonly change: AccessChange | undefined;
+  /** The gap in the cluster's built-in users and in whether authentication is enabled. */
+  readonly own: Gap;
+  /** The gap of each EtcdRole and EtcdUser, by UID. */
+  readonly declared: ReadonlyMap<string, Gap>;
+};
+
+/**
+ * Plans the next change. Authentication is enabled last, once the operator, root and all declared
+ * users can log in, so an operator crash before then locks no client out. It is disabled first for
+ * the same reason.
+ */
+export function planAccess(
+  cluster: EtcdCluster,
+  access: ObservedAccess,
+  advice = kubectlAdvice,
+): AccessPlan {
+  const { found, refused } = access;
+  const wanted = wantedAccess(cluster, access.roles, access.users);
+  const howToCreate = ({ name, key }: SecretSource) => advice.createSecret(cluster, name, key);
+  const gapOf = (user: WantedUser): Gap => gapOfUser(user, access, howToCreate);
+  const own = joined(wanted.users.filter(({ by }) => by === undefined).map(gapOf));
+  const declared = new Map<string, Gap>();
+  for (const [uid, problem] of wanted.idle) declared.set(uid, { changes: [], problem });
+  for (const role of wanted.roles) {
+    declared.set(role.by.metadata.uid, { changes: changesOfRole(role, found), problem: undefined });
+  }
+  for (const user of wanted.users) {
+    if (user.by !== undefined) declared.set(user.by.metadata.uid, gapOf(user));
+  }
+  const toSwitch = switching(cluster, found);
+  const lockout = toSwitch?.do === 'enable' ? lockoutOf(cluster) : undefined;
+  const whole: Gap = {
+    changes: [...own.changes, ...(toSwitch === undefined ? [] : [toSwitch])],
+    problem: own.problem ?? lockout,
+  };
+  const isOpen = (change: AccessChange): boolean => !refused.has(changeId(change));
+  const first = toSwitch?.do === 'disable' ? [toSwitch] : own.changes;
+  const others = [...declared.values()].flatMap(({ changes }) => changes);
+  const next = [...first, ...others].find(isOpen);
+  const mayEnable = own.changes.length === 0 && whole.problem === undefined;
+  const last = toSwitch !== undefined && mayEnable && isOpen(toSwitch) ? toSwitch : undefined;
+  return { change: next ?? last, own: whole, declared };
+}
+
+function switching(
+  { spec }: EtcdCluster,
+  found: FoundAccess | undefined,
+): Extract<AccessChange, { do: 'enable' | 'disable' }> | undefined {
+  if (spec.auth === undefined || found === undefined) return undefined;
+  if (spec.auth.enabled === found.isEnabled) return undefined;
+  return { do: spec.auth.enabled ? 'enable' : 'disable' };
+}
+
+/**
+ * Detects the option with which etcd issues no tokens, so that authentication could never be
+ * disabled again.
+ */
+function lockoutOf({ spec }: EtcdCluster): Gap['problem'] {
+  if (!spec.etcdOptions.includes('--auth-token=')) return undefined;
+  const message = 'spec.etcdOptions has --auth-token= and no user could log in: remove it first';
+  return { reason: 'NoLogins', message };
+}
+
+function changesOfRole(
+  { name, permissions, by }: WantedRole,
+  found: FoundAccess | undefined,
+): readonly AccessChange[] {
+  if (found === undefined) return [];
+  const present = found.roles.get(name);
+  if (by.metadata.isBeingDeleted) {
+    const isLeaving = present !== undefined && by.reclaimPolicy === 'Delete';
+    return isLeaving ? [{ do: 'delete-role', role: name }] : [];
+  }
+  const missing = permissions.filter((one) => !present?.some((other) => isSame(one, other)));
+  // A grant for the same range replaces the one before.
+  const extra = (present ?? []).filter(
+    (one) => !permissions.some((other) => isSameRange(one, other)),
+  );
+  return [
+    ...(present === undefined ? [{ do: 'add-role', role: name } as const] : []),
+    ...missing.map((permission) => ({ do: 'grant-permission', role: name, permission }) as const),
+    ...extra.map((permission) => ({ do: 'revoke-permission', role: name, permission }) as const),
+  ];
+}
+
+function gapOfUser(
+  user: WantedUser,
+  access: ObservedAccess,
+  howToCreate: (secret: SecretSource) => string,
+): Gap {
+  const { name, secret, by } = user;
+  const { found, passwords } = access;
+  const state = secret && (passwords.get(passwordId(name, secret)) ?? { kind: 'missing' });
+  if (by?.metadata.isBeingDeleted === true) {
+    const isLeaving = found?.users.has(name) === true && by.reclaimPolicy === 'Delete';
+    return { changes: isLeaving ? [{ do: 'delete-user', user: name }] : [], problem: undefined };
+  }
+  if (secret?.isOurs === true && state?.kind === 'missing' && mayMake(user, found)) {
+    return { changes: [{ do: 'make-secret', user: name, secret }], problem: undefined };
+  }
+  const problem = secret && state && problemOf(secret, state, howToCreate(secret));
+  return { changes: found === undefined ? [] : changesOfUser(user, state, found), problem };
+}
+
+/**
+ * Whether a password may be generated. While etcd refuses the operator, an administrator must
+ * supply root's password in its Secret, and a generated one would get in the way.
+ */
+function mayMake({ name }: WantedUser, found: FoundAccess | undefined): boolean {
+  return found !== undefined || name !== 'root';
+}
+
+function problemOf(secret: SecretSource, state: PasswordState, advice: string): Gap['problem'] {
+  if (state.kind === 'unusable') return state;
+  if (state.kind !== 'missing') return undefined;
+  return { reason: 'SecretMissing', message: `Secret ${secret.name} is not there: ${advice}` };
+}
+
+function changesOfUser(
+  { name, roles, secret, by }: WantedUser,
+  state: PasswordState | undefined,
+  found: FoundAccess,
+): readonly AccessChange[] {
+  const present = found.users.get(name);
+  const isUsable = state?.kind !== 'missing' && state?.kind !== 'unusable';
+  if (present === undefined) {
+    return isUsable ? [{ do: 'add-user', user: name, secret }] : [];
+  }
+  // etcd cannot switch a user between password and no password, so the user is recreated.
+  const login = secret === undefined ? 'Certificate' : 'Password';
+  const isOtherwise = state?.kind === 'refused' || (by?.status?.login ?? login) !== login;
+  if (isOtherwise && isUsable) return [{ do: 'delete-user', user: name }];
+  const missing = roles.filter((role) => !present.includes(role));
+  const extra = by === undefined ? [] : present.filter((role) => !roles.includes(role));
+  return [
+    ...(secret !== undefined && state?.kind === 'other'
+      ? [{ do: 'set-password', user: name, secret } as const]
+      : []),
+    ...missing.map((role) => ({ do: 'grant-role', user: name, role }) as const),
+    ...extra.map((role) => ({ do: 'revoke-role', user: name, role }) as const),
+  ];
+}
+
+function joined(gaps: readonly Gap[]): Gap {
+  return {
+    changes: gaps.flatMap(({ changes }) => changes),
+    problem: gaps.find(({ problem }) => problem !== undefined)?.problem,
+  };
+}
+
+function isSame(a: Permission, b: Permission): boolean {
+  return isSameRange(a, b) && a.access === b.access;
+}
+
+function isSameRange(a: Permission, b: Permission): boolean {
+  return a.key === b.key && a.rangeEnd === b.rangeEnd;
+}

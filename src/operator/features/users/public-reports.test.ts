@@ -1,0 +1,123 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import {
+  clusterOf,
+  hashOf,
+  inputOf,
+  type MemberOptions,
+  observedOf,
+} from '../../../../test/support/operator/operator-fixtures.ts';
+import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
+import type { MemberView, PublicReport } from '../../core/observed.ts';
+import { type ReconcileResult, reconcile } from '../../core/reconcile.ts';
+import { contentHash } from '../../resources/content-hash.ts';
+import { disruptionBudget } from '../membership/disruption-budget.ts';
+import { clientService, peerService } from '../membership/services.ts';
+
+const names = ['main-0', 'main-1', 'main-2'];
+const all = Object.fromEntries(names.map((name) => [name, {}]));
+
+/** The status recorded before authentication was enabled; main-0 leads. */
+const status: EtcdClusterStatus = (() => {
+  const formed = clusterOf({ size: 3 }, { status: { clusterID: 'c1' } });
+  return reconcile(inputOf(formed, observedOf(formed, all))).status;
+})();
+
+function guarded(name: string, more: Partial<PublicReport> = {}): MemberView {
+  const at = names.indexOf(name);
+  const report = {
+    memberId: BigInt(at + 1),
+    hasQuorum: true,
+    hasLeader: true,
+    isLeader: at === 0,
+    isLearner: false,
+    raftIndex: 200,
+    raftAppliedIndex: 200,
+    revision: 70,
+    version: '3.7.0',
+    dbSize: 1_000,
+    dbSizeInUse: 900,
+    alarms: [],
+    ...more,
+  };
+  return { kind: 'public', memberName: name, report };
+}
+
+function reconciled(
+  spec: object,
+  views: readonly MemberView[] = names.map((name) => guarded(name)),
+  members: Readonly<Record<string, MemberOptions>> = all,
+): ReconcileResult {
+  const cluster = clusterOf({ size: 3, ...spec }, { status });
+  const made = [
+    peerService(cluster),
+    clientService(cluster),
+    disruptionBudget(cluster, cluster.spec.size),
+  ];
+  const objects = made.map((object) => ({
+    kind: object.kind ?? '',
+    name: object.metadata?.name ?? '',
+    uid: 'uid',
+    hash: contentHash(object),
+    content: object,
+    isBeingDeleted: false,
+  }));
+  return reconcile(inputOf(cluster, observedOf(cluster, members, { objects, views })));
+}
+
+test('a serving cluster with authentication on is healthy, and its status says what waits', () => {
+  const { status: after } = reconciled({});
+  assert.deepEqual([after.phase, after.ready, after.leaderID], ['Healthy', '3/3', '1']);
+  assert.equal(after.members[1]?.revision, 70);
+  assert.match(after.warnings.join(), /etcd asks for users and the operator has none/);
+});
+
+test('a cluster with authentication on is unhealthy when its members are', () => {
+  const lonely = { hasQuorum: false, hasLeader: false, isLeader: false };
+  const lost = reconciled(
+    {},
+    names.map((name) => guarded(name, lonely)),
+  );
+  assert.equal(lost.status.phase, 'QuorumLost');
+  const [first, second] = names.map((name) => guarded(name));
+  const silent: MemberView = { kind: 'unreachable', memberName: 'main-2', reason: 'refused' };
+  const degraded = reconciled(
+    {},
+    [first, second, silent].filter((view) => view !== undefined),
+  );
+  assert.deepEqual([degraded.status.phase, degraded.status.ready], ['Degraded', '2/3']);
+});
+
+test('a different member at one of our addresses counts as foreign', () => {
+  const views = names.map((name) => guarded(name, name === 'main-2' ? { memberId: 0xffn } : {}));
+  const { members } = reconciled({}, views).status;
+  assert.match(members[2]?.reason ?? '', /member ff answers at its address/);
+});
+
+test('members are updated one by one, and the leader hands over by itself', () => {
+  const spec = { etcdOptions: ['--snapshot-count=5000'] };
+  const hash = hashOf(clusterOf(spec));
+  const updated = { workload: { templateHash: hash }, instance: { templateHash: hash } };
+  const old = hashOf(clusterOf({}));
+  const outdated = { workload: { templateHash: old }, instance: { templateHash: old } };
+  const next = (...members: readonly MemberOptions[]): unknown => {
+    const byName = Object.fromEntries(names.map((name, at) => [name, members[at] ?? {}]));
+    const [action] = reconciled(spec, undefined, byName).actions;
+    return action?.kind === 'ensure-member' ? action.member.name : action;
+  };
+  assert.equal(next(outdated, outdated, outdated), 'main-2');
+  assert.equal(next(outdated, updated, updated), 'main-0');
+});
+
+test('actions that need root are skipped, and the status says what to do', () => {
+  const { outcome, actions } = reconciled({ size: 5 });
+  assert.equal(outcome.then === 'fail' && outcome.reason, 'AuthenticationOn');
+  assert.match(
+    outcome.then === 'fail' ? outcome.message : '',
+    /adding learner main-3.*auth disable/,
+  );
+  assert.deepEqual(
+    actions.map(({ kind }) => kind),
+    ['emit-event'],
+  );
+});

@@ -1,0 +1,107 @@
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import type { EtcdRole } from './etcd-role.ts';
+import type { EtcdUser } from './etcd-user.ts';
+import type { Permission, SecretSource } from './observed.ts';
+import { permissionOf } from './permissions.ts';
+import { operatorUser, rootRole, rootSecretKey, rootUser } from './spec.ts';
+
+export type WantedRole = {
+  readonly name: string;
+  readonly permissions: readonly Permission[];
+  readonly by: EtcdRole;
+};
+
+export type WantedUser = {
+  readonly name: string;
+  readonly roles: readonly string[];
+  readonly secret: SecretSource | undefined;
+  /** Undefined for a built-in user, for which only the essentials are reconciled. */
+  readonly by: EtcdUser | undefined;
+};
+
+export type WantedAccess = {
+  readonly roles: readonly WantedRole[];
+  /** The built-in users come first, because reconciling the others depends on them. */
+  readonly users: readonly WantedUser[];
+  /** The reason why an object is ignored, by UID. */
+  readonly idle: ReadonlyMap<string, { readonly reason: string; readonly message: string }>;
+};
+
+/** The users and roles that etcd should have. If two objects declare the same, the older wins. */
+export function wantedAccess(
+  cluster: EtcdCluster,
+  roles: readonly EtcdRole[],
+  users: readonly EtcdUser[],
+): WantedAccess {
+  const idle = new Map<string, { readonly reason: string; readonly message: string }>();
+  const reserved = (name: string, by: string) => `${name} belongs to ${by}: choose another name`;
+  const countingRoles = chosen(roles, ({ roleName }) => roleName, idle).filter((role) => {
+    if (role.roleName !== rootRole) return true;
+    idle.set(role.metadata.uid, { reason: 'NameReserved', message: reserved(rootRole, 'etcd') });
+    return false;
+  });
+  const countingUsers = chosen(users, ({ userName }) => userName, idle).filter((user) => {
+    if (user.userName !== rootUser && user.userName !== operatorUser) return true;
+    const message = reserved(user.userName, `EtcdCluster ${cluster.metadata.name}`);
+    idle.set(user.metadata.uid, { reason: 'NameReserved', message });
+    return false;
+  });
+  return {
+    roles: countingRoles.map((by) => ({
+      name: by.roleName,
+      permissions: by.permissions.map(permissionOf),
+      by,
+    })),
+    users: [
+      ...ownUsers(cluster),
+      ...countingUsers.map((by) => ({
+        name: by.userName,
+        roles: by.roles,
+        secret: by.passwordSecretRef && { ...by.passwordSecretRef, isOurs: false },
+        by,
+      })),
+    ],
+    idle,
+  };
+}
+
+/** The operator's own user, and root for administrators. */
+function ownUsers(cluster: EtcdCluster): readonly WantedUser[] {
+  if (cluster.spec.auth?.enabled !== true) return [];
+  const roles = [rootRole];
+  return [
+    { name: operatorUser, roles, secret: operatorSecret(cluster), by: undefined },
+    { name: rootUser, roles, secret: rootSecret(cluster), by: undefined },
+  ];
+}
+
+export function operatorSecret({ metadata }: EtcdCluster): SecretSource {
+  return { name: `${metadata.name}-operator-user`, key: 'password', isOurs: true };
+}
+
+export function rootSecret({ metadata, spec }: EtcdCluster): SecretSource {
+  return rootSecretKey(metadata.name, spec.auth);
+}
+
+type Declared = EtcdRole | EtcdUser;
+
+/** An object that is being deleted gives way to one that stays. */
+function chosen<T extends Declared>(
+  objects: readonly T[],
+  nameOf: (object: T) => string,
+  idle: Map<string, { readonly reason: string; readonly message: string }>,
+): readonly T[] {
+  const rank = ({ metadata }: T): string =>
+    `${Number(metadata.isBeingDeleted)} ${metadata.createdAt} ${metadata.name}`;
+  const sorted = [...objects].sort((a, b) => (rank(a) < rank(b) ? -1 : 1));
+  const first = new Map<string, T>();
+  for (const object of sorted) {
+    const before = first.get(nameOf(object));
+    if (before === undefined) first.set(nameOf(object), object);
+    else {
+      const message = `${before.kind} ${before.metadata.name} declares ${nameOf(object)} already`;
+      idle.set(object.metadata.uid, { reason: 'NameTaken', message });
+    }
+  }
+  return [...first.values()];
+}

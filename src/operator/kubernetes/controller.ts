@@ -1,0 +1,167 @@
+import { once } from 'node:events';
+import type { Clock } from '../../base/clock.ts';
+import type { Log } from '../../base/log.ts';
+import type { EtcdCluster } from '../api/etcd-cluster.ts';
+import { parseEtcdCluster } from '../api/parse.ts';
+import type { ReconcileSettings } from '../core/step.ts';
+import { BackupController } from '../features/backup/io/backup-controller.ts';
+import type { BackupClient } from '../features/backup/io/backup-reconciler.ts';
+import { AccessReconciler } from '../features/users/io/access-reconciler.ts';
+import { resources } from '../kubernetes-client/resources.ts';
+import type { OperatorMetrics } from '../metrics.ts';
+import { CHECK_MS, OBSTACLE_MS, Runner } from '../runner/runner.ts';
+import { ClusterCaches } from './cluster-caches.ts';
+import type { EventRecorder } from './event-recorder.ts';
+import type { ListWatchClient } from './informers.ts';
+import type { ObjectWriter } from './kubernetes-actions.ts';
+import { cachingWrites, type KubernetesParts, KubernetesPlatform } from './kubernetes-platform.ts';
+import { refusedManifest, unreadable } from './obstacles.ts';
+import { queueOptions, WorkQueue } from './work-queue.ts';
+
+export type ControllerOptions = {
+  readonly client: ListWatchClient & ObjectWriter & BackupClient;
+  readonly namespaces: readonly string[];
+  readonly settings: ReconcileSettings;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly metrics: OperatorMetrics;
+  readonly events: EventRecorder;
+  /** Checked before every change; false as soon as the lease may have been lost. */
+  readonly mayAct: () => boolean;
+};
+
+/**
+ * Limits concurrent passes, which mostly wait for responses. A namespace gets only some of the
+ * workers, because all its writes may hang (on an admission webhook that is down, for example).
+ */
+const WORKERS_MAX = { all: 32, perNamespace: 8 };
+/** Watches the EtcdClusters, and gives each a runner that does one pass at a time. */
+export class Controller {
+  readonly #options: ControllerOptions;
+  readonly #caches: ClusterCaches;
+  readonly #backups: BackupController;
+  readonly #parts: KubernetesParts;
+  /** Releases the users and roles of clusters that have no runner. */
+  readonly #orphans: AccessReconciler;
+  readonly #queue: WorkQueue;
+  readonly #runners = new Map<string, Runner>();
+
+  constructor(options: ControllerOptions) {
+    this.#options = options;
+    const { client, namespaces, clock, log, events } = options;
+    const assertMayAct = (): void => {
+      if (!options.mayAct()) throw new Error('this replica does not hold the lease');
+    };
+    const caches = new ClusterCaches({
+      ...{ namespaces, client, clock, log: log.child('operator/informers') },
+      onChange: (key) => {
+        this.#runners.get(key)?.changed();
+        this.#queue.add(key);
+      },
+      onSynced: () => {
+        for (const key of caches.keys()) this.#queue.add(key);
+      },
+    });
+    this.#caches = caches;
+    this.#backups = new BackupController({
+      ...options,
+      log: log.child('operator/backups'),
+      assertMayAct,
+      clusterOf: (key) => caches.parsed(key),
+      imageOf: (cluster) => caches.imageOf(cluster, options.settings.defaultImage),
+      knowsClusters: (namespace) => caches.unknownIn(namespace).length === 0,
+      onCluster: (key) => this.#queue.add(key),
+    });
+    this.#parts = { ...options, caches, backups: this.#backups };
+    this.#orphans = new AccessReconciler({
+      client: cachingWrites(this.#parts),
+      clock,
+      events,
+      assertMayAct,
+    });
+    this.#queue = new WorkQueue(
+      queueOptions(WORKERS_MAX),
+      clock,
+      async (key) => ({ againAfterMs: await this.#pass(key) }),
+      (key, error) => log.warn('the pass failed; trying again', { cluster: key, error }),
+    );
+  }
+
+  get isSynced(): boolean {
+    return this.#caches.isSynced;
+  }
+
+  get queueDepth(): number {
+    return this.#queue.depth;
+  }
+
+  /** The managed clusters, each with the status of its last pass. */
+  get clusters(): readonly EtcdCluster[] {
+    return [...this.#runners.values()].map(({ cluster }) => cluster);
+  }
+
+  phases(): readonly string[] {
+    return this.clusters.map(({ status }) => status?.phase ?? 'Creating');
+  }
+
+  /** Runs until the signal is aborted, then waits for the running passes to finish. */
+  async run(signal: AbortSignal): Promise<void> {
+    this.#caches.start(signal);
+    this.#backups.start(signal);
+    const stopChecking = this.#options.clock.every(CHECK_MS, () => {
+      for (const runner of this.#runners.values()) runner.check();
+    });
+    if (!signal.aborted) await once(signal, 'abort');
+    stopChecking();
+    await Promise.all([this.#queue.close(), this.#backups.close()]);
+    for (const runner of this.#runners.values()) runner.close();
+    this.#runners.clear();
+  }
+
+  /** Resolves to the delay before the next pass, or undefined to wait for a change. */
+  async #pass(key: string): Promise<number | undefined> {
+    const [namespace = ''] = key.split('/');
+    const manifest = this.#caches.cluster(key);
+    const unknown = this.#caches.unknownIn(namespace);
+    const isLeaving = manifest === undefined || manifest.metadata?.deletionTimestamp !== undefined;
+    if (isLeaving && !unknown.some(({ plural }) => plural === resources.etcdCluster.plural)) {
+      await this.#orphans.release(this.#caches.declaredFor(key));
+    }
+    if (manifest === undefined) {
+      this.#runners.get(key)?.close();
+      this.#runners.delete(key);
+      return undefined;
+    }
+    const parsed = parseEtcdCluster(manifest, 'stored');
+    if (parsed.kind === 'refused') return await this.#refuse(key, manifest, parsed.problems);
+    if (unknown.some(({ isRefused }) => !isRefused)) return OBSTACLE_MS.passing;
+    const { cluster } = parsed;
+    const runner = this.#runnerOf(key, cluster);
+    const kinds = unknown.map(({ plural }) => plural);
+    return await (kinds.length > 0
+      ? runner.block(cluster, unreadable(namespace, kinds))
+      : runner.pass(cluster));
+  }
+
+  /** The CRD's rules reject an invalid manifest, but it may predate them. */
+  async #refuse(key: string, manifest: object, problems: readonly string[]): Promise<undefined> {
+    this.#options.log.error('an EtcdCluster is not valid', { cluster: key, problems });
+    const bare = parseEtcdCluster({ ...manifest, spec: { fastFailover: { enabled: false } } });
+    if (bare.kind === 'refused') return;
+    await this.#runnerOf(key, bare.cluster).block(bare.cluster, refusedManifest(problems));
+  }
+
+  #runnerOf(key: string, cluster: EtcdCluster): Runner {
+    const known = this.#runners.get(key);
+    if (known?.cluster.metadata.uid === cluster.metadata.uid) return known;
+    known?.close();
+    const platform = new KubernetesPlatform(key, this.#parts);
+    const runner = new Runner(cluster, {
+      ...this.#options,
+      platform,
+      onChange: () => this.#queue.add(key),
+    });
+    this.#runners.set(key, runner);
+    return runner;
+  }
+}

@@ -1,0 +1,295 @@
+import type {
+  KubernetesObject,
+  V1PersistentVolumeClaim,
+  V1Pod,
+  V1StatefulSet,
+} from '@kubernetes/client-node';
+import { clusterKind, type EtcdCluster } from '../api/etcd-cluster.ts';
+import type { PlatformAction, TrialAction } from '../core/action.ts';
+import type { VolumePlan } from '../core/member-plan.ts';
+import type { ForeignObject } from '../core/observed.ts';
+import { isInMemory } from '../core/state.ts';
+import { memberVolumeClaim } from '../features/storage/claim.ts';
+import { secretOf } from '../features/tls/io/secret-of.ts';
+import { type ApiVerbs, hasStatus, nameOf } from '../kubernetes-client/kubernetes-client.ts';
+import {
+  maybeResourceOf,
+  type ObjectName,
+  type Resource,
+  resources,
+} from '../kubernetes-client/resources.ts';
+import { driftOf } from '../resources/content-drift.ts';
+import {
+  annotationKeys,
+  belongsTo,
+  freshVolumeGate,
+  labelKeys,
+  memberLabels,
+  ownerReference,
+} from '../resources/labels.ts';
+import { memberStatefulSet, settlingPatch } from '../resources/member-stateful-set.ts';
+import { podName } from '../resources/names.ts';
+
+export type ObjectWriter = ApiVerbs<'get' | 'apply' | 'mergePatch' | 'jsonPatch' | 'delete'>;
+
+/** Receives the result of each write, so that the next observation sees it. */
+export interface WriteCache {
+  known(resource: Resource, name: ObjectName): KubernetesObject | undefined;
+  written(resource: Resource, object: KubernetesObject): void;
+  /** `left` is the object if it is still terminating. */
+  deleted(
+    resource: Resource,
+    name: ObjectName,
+    uid: string,
+    left: KubernetesObject | undefined,
+  ): void;
+}
+
+export type ObjectAction = Exclude<PlatformAction, TrialAction>;
+
+/**
+ * Executes the actions that change Kubernetes objects. Every write names a UID, so it cannot hit an
+ * object that was deleted and recreated meanwhile. Every response reaches the cache before the
+ * action counts as done.
+ */
+export class KubernetesActions {
+  readonly #writer: ObjectWriter;
+  readonly #cache: WriteCache;
+  readonly #foreignObjects = new Map<string, ForeignObject>();
+
+  constructor(writer: ObjectWriter, cache: WriteCache) {
+    this.#writer = writer;
+    this.#cache = cache;
+  }
+
+  /** Foreign objects that blocked earlier writes. Most lack our labels, so no cache has them. */
+  get foreignObjects(): readonly ForeignObject[] {
+    return [...this.#foreignObjects.values()];
+  }
+
+  async execute(cluster: EtcdCluster, action: ObjectAction): Promise<unknown> {
+    const { namespace } = cluster.metadata;
+    if ('volumeName' in action)
+      return await this.#changeClaim(cluster, { namespace, name: action.volumeName }, action);
+    if ('workloadName' in action)
+      return await this.#changeWorkload({ namespace, name: action.workloadName }, action);
+    switch (action.kind) {
+      case 'apply-object':
+        return await this.#applyObject(cluster, action.object, action.hash);
+      case 'write-secret':
+        return await this.#apply(cluster, resources.secret, secretOf(cluster, action.secret));
+      case 'ensure-volume':
+        return await this.#ensureVolume(cluster, action.volume);
+      case 'ensure-member':
+        return await this.#apply(
+          cluster,
+          resources.statefulSet,
+          memberStatefulSet(cluster, action.member),
+        );
+      case 'start-instance':
+        return await this.#startInstance(
+          { namespace, name: action.instanceName },
+          action.instanceUid,
+        );
+    }
+  }
+
+  #changeWorkload(
+    name: ObjectName,
+    action: Extract<ObjectAction, { workloadName: string }>,
+  ): Promise<void> {
+    const { statefulSet } = resources;
+    switch (action.kind) {
+      case 'settle-member':
+        return this.#settleMember(name, action.uid);
+      case 'run-member':
+        return this.#patch(statefulSet, name, action.uid, {}, { replicas: 1 });
+      case 'delete-member':
+        return this.#delete(statefulSet, name, action.uid);
+      case 'record-volume':
+        return this.#patch(statefulSet, name, action.uid, {
+          annotations: { [annotationKeys.volumeId]: action.volumeId },
+        });
+    }
+  }
+
+  async #changeClaim(
+    cluster: EtcdCluster,
+    name: ObjectName,
+    action: Extract<ObjectAction, { volumeName: string }>,
+  ): Promise<void> {
+    const { volumeId: uid } = action;
+    const known = this.#cache.known(resources.volumeClaim, name)?.metadata;
+    const patch = (metadata: object, spec?: object) =>
+      this.#patch(resources.volumeClaim, name, uid, metadata, spec);
+    // A retained claim is not used. Unless it expires, it loses its owner and outlives the cluster.
+    const retained = { [labelKeys.retained]: 'true' };
+    switch (action.kind) {
+      case 'grow-volume': {
+        const key = annotationKeys.refusedSize;
+        const spec = { resources: { requests: { storage: action.sizeRequest } } };
+        return await patch(
+          { annotations: { [key]: null, [annotationKeys.grown]: 'true' } },
+          spec,
+        ).catch((error: Error) => {
+          if (!hasStatus(error, 403) && !hasStatus(error, 422)) throw error;
+          // The status reports the refusal from here.
+          const refusal = `${action.sizeRequest} ${error.message}`;
+          return known?.annotations?.[key] === refusal
+            ? undefined
+            : patch({ annotations: { [key]: refusal } });
+        });
+      }
+      case 'adopt-volume': {
+        const origin = known?.labels?.[labelKeys.clusterUid];
+        if (known?.uid !== uid || origin === undefined || origin === cluster.metadata.uid) return;
+        return await patch({
+          labels: memberLabels(cluster, action.memberName),
+          annotations: { [annotationKeys.origin]: origin },
+        });
+      }
+      case 'own-volume': {
+        // A patch replaces the list, so other owners are repeated.
+        const others = (known?.ownerReferences ?? []).filter(({ kind }) => kind !== clusterKind);
+        return await patch({
+          ownerReferences: action.isOwned ? [...others, ownerReference(cluster)] : others,
+        });
+      }
+      case 'retain-volume':
+        if (action.until === undefined)
+          return await patch({ labels: retained, ownerReferences: null });
+        return await patch({
+          labels: retained,
+          annotations: { [annotationKeys.keptUntil]: action.until },
+        });
+      case 'set-volume-aside':
+        return await patch({
+          labels: { ...retained, [labelKeys.replaced]: action.clusterId },
+          ownerReferences: null,
+        });
+      case 'take-volume-back':
+        // applyRetention then sets the owner.
+        return await patch({ labels: { [labelKeys.retained]: null, [labelKeys.replaced]: null } });
+      case 'delete-volume':
+        // A Memory volume is its pod.
+        if (!isInMemory(cluster)) await this.#delete(resources.volumeClaim, name, uid);
+    }
+  }
+
+  async #applyObject(cluster: EtcdCluster, object: KubernetesObject, hash: string): Promise<void> {
+    const resource = maybeResourceOf(object.kind ?? '');
+    if (resource === undefined) throw new Error(`no resource is known for ${object.kind}`);
+    const answer = await this.#apply(cluster, resource, object);
+    if (driftOf(answer, object) === undefined) return;
+    // An admission rule changed the object. Mark it, or every pass would apply it again.
+    const uid = answer.metadata?.uid ?? '';
+    const annotations = { [annotationKeys.overruled]: hash };
+    await this.#patch(resource, nameOf(object), uid, { annotations });
+  }
+
+  async #ensureVolume(cluster: EtcdCluster, plan: VolumePlan): Promise<void> {
+    const claim: V1PersistentVolumeClaim = memberVolumeClaim(cluster, plan);
+    const present = this.#cache.known(resources.volumeClaim, nameOf(claim));
+    const storageClassName = (present as V1PersistentVolumeClaim | undefined)?.spec
+      ?.storageClassName;
+    // A claim's class is immutable, so requesting another would fail the whole write.
+    if (storageClassName !== undefined && claim.spec !== undefined) {
+      claim.spec.storageClassName = storageClassName;
+    }
+    await this.#apply(cluster, resources.volumeClaim, claim);
+  }
+
+  /**
+   * Switches a founder to joining, in two idempotent writes: the template for future pods, with a
+   * strategy that leaves the current pod running, and the annotation that the current pod reads
+   * when its container restarts. Pods of the first release lack that annotation and change only
+   * when they are recreated.
+   */
+  async #settleMember(name: ObjectName, uid: string): Promise<void> {
+    const known = this.#cache.known(resources.statefulSet, name) as V1StatefulSet | undefined;
+    if (known?.metadata?.uid !== uid) return;
+    const patch = settlingPatch(known);
+    if (patch.length > 0) {
+      const written = await this.#writer.jsonPatch(resources.statefulSet, name, patch);
+      this.#cache.written(resources.statefulSet, written);
+    }
+    const podNamed = { ...name, name: podName(name.name) };
+    const pod = this.#cache.known(resources.pod, podNamed)?.metadata;
+    const key = annotationKeys.initialClusterState;
+    if (pod?.uid === undefined || pod.annotations?.[key] !== 'new') return;
+    await this.#patch(resources.pod, podNamed, pod.uid, { annotations: { [key]: 'existing' } });
+  }
+
+  /** Removes our scheduling gate. The patch's `test` operations pin the pod and the gate. */
+  async #startInstance(name: ObjectName, uid: string): Promise<void> {
+    const known = this.#cache.known(resources.pod, name) as V1Pod | undefined;
+    const gates = known?.spec?.schedulingGates ?? [];
+    const at = gates.findIndex((gate) => gate.name === freshVolumeGate);
+    if (known?.metadata?.uid !== uid || at < 0) return;
+    const path = `/spec/schedulingGates/${at}`;
+    try {
+      const written = await this.#writer.jsonPatch<V1Pod>(resources.pod, name, [
+        { op: 'test', path: '/metadata/uid', value: uid },
+        { op: 'test', path: `${path}/name`, value: freshVolumeGate },
+        { op: 'remove', path },
+      ]);
+      this.#cache.written(resources.pod, written);
+    } catch (error) {
+      if (!hasStatus(error, 404)) throw error;
+      this.#cache.deleted(resources.pod, name, uid, undefined);
+    }
+  }
+
+  /**
+   * Applies one of our objects server-side. A foreign object of the same name is refused, because a
+   * forced apply would silently take it over.
+   */
+  async #apply<T extends KubernetesObject>(
+    cluster: EtcdCluster,
+    resource: Resource,
+    object: T,
+  ): Promise<T> {
+    const name = nameOf(object);
+    const present = this.#cache.known(resource, name) ?? (await this.#writer.get(resource, name));
+    const place = `${resource.kind} ${name.name}`;
+    this.#foreignObjects.delete(place);
+    if (present !== undefined && !belongsTo(cluster, present)) {
+      this.#foreignObjects.set(place, { kind: resource.kind, name: name.name });
+      throw new Error(`${place} exists and does not belong to this EtcdCluster`);
+    }
+    const uid = present?.metadata?.uid;
+    // The UID keeps the API server from recreating an object that was deleted meanwhile.
+    const wanted =
+      uid === undefined ? object : { ...object, metadata: { ...object.metadata, uid } };
+    const answer = await this.#writer.apply(resource, wanted);
+    this.#cache.written(resource, answer);
+    return answer;
+  }
+
+  async #delete(resource: Resource, name: ObjectName, uid: string): Promise<void> {
+    const left = await this.#writer.delete(resource, name, { uid });
+    this.#cache.deleted(resource, name, uid, left);
+  }
+
+  /** An object that is gone needs no patch. */
+  async #patch(
+    resource: Resource,
+    name: ObjectName,
+    uid: string,
+    metadata: object,
+    spec?: object,
+  ): Promise<void> {
+    const patch = { metadata: { uid, ...metadata }, ...(spec && { spec }) };
+    try {
+      this.#cache.written(resource, await this.#writer.mergePatch(resource, name, patch));
+    } catch (error) {
+      // UIDs are immutable, so 422 can also mean that another object now has this name.
+      const isInvalid = hasStatus(error, 422);
+      const present = isInvalid ? await this.#writer.get(resource, name) : undefined;
+      const isGone = hasStatus(error, 404) || (isInvalid && present?.metadata?.uid !== uid);
+      if (!isGone) throw error;
+      this.#cache.deleted(resource, name, uid, undefined);
+      if (present !== undefined) this.#cache.written(resource, present);
+    }
+  }
+}

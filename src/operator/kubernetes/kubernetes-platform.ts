@@ -1,0 +1,137 @@
+import type { KubernetesObject } from '@kubernetes/client-node';
+import type { Clock } from '../../base/clock.ts';
+import {
+  type EtcdCluster,
+  type EtcdClusterStatus,
+  reconcileAnnotation,
+} from '../api/etcd-cluster.ts';
+import type { PlatformAction } from '../core/action.ts';
+import { standstillOf } from '../core/state.ts';
+import type { Obstacle } from '../core/status.ts';
+import type { BackupController } from '../features/backup/io/backup-controller.ts';
+import type { DeclaredAccess } from '../features/users/io/access-observer.ts';
+import { resources } from '../kubernetes-client/resources.ts';
+import type {
+  EventNote,
+  EventSubject,
+  MemberTarget,
+  Platform,
+  PlatformObserved,
+  Snapshot,
+} from '../runner/platform.ts';
+import type { ClusterCaches } from './cluster-caches.ts';
+import { KubernetesActions, type ObjectWriter } from './kubernetes-actions.ts';
+import { findMissing } from './live-objects.ts';
+import { memberTargets, observeObjects } from './observe-kubernetes.ts';
+import { leftInTheWay } from './obstacles.ts';
+import { isWorthWriting, writeStatus } from './status-writer.ts';
+
+/** What the platforms of all clusters share. */
+export type KubernetesParts = {
+  readonly client: ObjectWriter & Platform['objects'];
+  readonly caches: ClusterCaches;
+  readonly backups: Pick<BackupController, 'observe' | 'execute'>;
+  readonly events: Pick<Platform, 'record'>;
+  readonly clock: Clock;
+  /** False as soon as the lease may have been lost. */
+  readonly mayAct: () => boolean;
+};
+
+/** One cluster's StatefulSets, claims and pods, read from the caches. */
+export class KubernetesPlatform implements Platform {
+  readonly #key: string;
+  readonly #parts: KubernetesParts;
+  readonly #actions: KubernetesActions;
+  #statusWrittenMs = -Infinity;
+  readonly objects: Platform['objects'];
+
+  constructor(key: string, parts: KubernetesParts) {
+    this.#key = key;
+    this.#parts = parts;
+    this.#actions = new KubernetesActions(parts.client, parts.caches);
+    this.objects = cachingWrites(parts);
+  }
+
+  declared(): DeclaredAccess {
+    return this.#parts.caches.declaredFor(this.#key);
+  }
+
+  snapshot(cluster: EtcdCluster, before: readonly MemberTarget[]): Snapshot {
+    const found = this.#parts.caches.objectsOf(cluster);
+    const { foreignObjects } = this.#actions;
+    return {
+      ...observeObjects(cluster, found),
+      foreignObjects,
+      targets: memberTargets(cluster, found, before),
+    };
+  }
+
+  /** An object that the caches lack is looked up at the API server before it counts as missing. */
+  async observe(cluster: EtcdCluster): Promise<PlatformObserved | Obstacle> {
+    const { client, caches, backups } = this.#parts;
+    if (standstillOf(cluster) === undefined && this.mayAct(cluster)) {
+      const mayAct = (): boolean => this.mayAct(cluster);
+      const onRelabelled = (message: string) =>
+        this.record(cluster, { type: 'Warning', reason: 'LabelsRestored', message });
+      await findMissing(cluster, caches.objectsOf(cluster), {
+        client,
+        cache: caches,
+        mayAct,
+        onRelabelled,
+      });
+      const obstacle = leftInTheWay(cluster, caches.objectsOf(cluster));
+      if (obstacle !== undefined) return obstacle;
+    }
+    // Taken first: a later one could lack objects that have not been looked up.
+    const snapshot = this.snapshot(cluster, []);
+    return { ...snapshot, ...(await backups.observe(cluster)) };
+  }
+
+  mayAct(cluster: EtcdCluster): boolean {
+    const annotations = this.#parts.caches.cluster(this.#key)?.metadata?.annotations;
+    const isNewlyPaused =
+      annotations?.[reconcileAnnotation] === 'disabled' && !standstillOf(cluster);
+    return !isNewlyPaused && this.#parts.mayAct();
+  }
+
+  async writeStatus(cluster: EtcdCluster, status: EtcdClusterStatus): Promise<boolean> {
+    const { client, caches, clock } = this.#parts;
+    const nowMs = clock.monotonicMs();
+    if (!isWorthWriting(cluster.status, status, nowMs - this.#statusWrittenMs)) return true;
+    const known = caches.cluster(this.#key);
+    if (known?.metadata?.uid !== cluster.metadata.uid) return false;
+    const stored = await writeStatus(client, cluster, known, status);
+    this.#statusWrittenMs = nowMs;
+    if (stored !== undefined) caches.written(resources.etcdCluster, stored);
+    return stored !== undefined;
+  }
+
+  execute(cluster: EtcdCluster, action: PlatformAction): Promise<unknown> {
+    const isTrial = action.kind === 'try-restore' || action.kind === 'end-trial';
+    return isTrial
+      ? this.#parts.backups.execute(cluster, action)
+      : this.#actions.execute(cluster, action);
+  }
+
+  record(subject: EventSubject, note: EventNote): Promise<void> {
+    return this.#parts.events.record(subject, note);
+  }
+}
+
+/** A client whose patches reach the caches, so that the next pass sees them. */
+export function cachingWrites({ client, caches }: KubernetesParts): Platform['objects'] {
+  return {
+    ...{
+      get: client.get.bind(client),
+      list: client.list.bind(client),
+      create: client.create.bind(client),
+    },
+    mergePatch: async <T extends KubernetesObject>(
+      ...given: Parameters<typeof client.mergePatch>
+    ) => {
+      const written = await client.mergePatch<T>(...given);
+      caches.written(given[0], written);
+      return written;
+    },
+  };
+}

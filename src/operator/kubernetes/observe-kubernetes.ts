@@ -1,0 +1,194 @@
+import type {
+  KubernetesObject,
+  V1PersistentVolumeClaim,
+  V1Pod,
+  V1StatefulSet,
+} from '@kubernetes/client-node';
+import type { EtcdCluster } from '../api/etcd-cluster.ts';
+import { readObject } from '../core/apply-objects.ts';
+import type { ObservedInstance } from '../core/observed.ts';
+import { isInMemory } from '../core/state.ts';
+import { parseTlsText } from '../features/tls/flags.ts';
+import { annotationKeys, belongsTo, labelKeys } from '../resources/labels.ts';
+import { containerName, maybeOrdinal, ports } from '../resources/names.ts';
+import type { MemberTarget, PlatformObserved } from '../runner/platform.ts';
+import {
+  readInstance,
+  readKeptVolumes,
+  readMemoryVolume,
+  readReplacedVolumes,
+  readVolume,
+  readWorkload,
+} from './read-objects.ts';
+
+/** The objects of one namespace that carry the cluster's label, this cluster's or not. */
+export type ClusterObjects = {
+  readonly statefulSets: readonly V1StatefulSet[];
+  readonly pods: readonly V1Pod[];
+  readonly volumeClaims: readonly V1PersistentVolumeClaim[];
+  /** Services and disruption budgets. */
+  readonly others: readonly KubernetesObject[];
+  /** undefined if nodes may not be read; no node then counts as gone. */
+  readonly nodeNames: ReadonlySet<string> | undefined;
+};
+
+export function observeObjects(
+  cluster: EtcdCluster,
+  found: ClusterObjects,
+): Omit<PlatformObserved, 'foreignObjects'> {
+  const pods = found.pods.filter((pod) => isMember(cluster, pod));
+  const claims = found.volumeClaims.filter(
+    (claim) => isMember(cluster, claim) && !isReplaced(claim),
+  );
+  const isMemory = isInMemory(cluster);
+  return {
+    objects: found.others.filter((one) => belongsTo(cluster, one)).map(readObject),
+    workloads: found.statefulSets.filter((one) => isMember(cluster, one)).map(readWorkload),
+    volumes: [
+      ...claims.map((claim) => readVolume(claim, found.nodeNames)),
+      ...(isMemory ? pods.map(readMemoryVolume) : []),
+    ],
+    instances: instancesOf(cluster, found.pods, found.nodeNames),
+    takenNames: takenNames(cluster, found),
+    replacedVolumes: readReplacedVolumes(found.volumeClaims),
+    keptVolumes: readKeptVolumes(cluster, found.volumeClaims, [
+      ...found.statefulSets,
+      ...found.pods,
+    ]),
+  };
+}
+
+export function instancesOf(
+  cluster: EtcdCluster,
+  pods: readonly V1Pod[],
+  nodeNames: ReadonlySet<string> | undefined,
+): readonly ObservedInstance[] {
+  return pods
+    .filter((pod) => isMember(cluster, pod))
+    .map((pod) => readInstance(pod, isNodeGone(pod, nodeNames)));
+}
+
+/** Leftovers of an earlier cluster of the same name, as `Kind name`. */
+export type Remains = {
+  /** Objects that Kubernetes is deleting, whose names will soon be free. */
+  readonly leaving: readonly string[];
+  /**
+   * Objects left by `--cascade=orphan`. Their members may still serve, and they have the names that
+   * the new cluster needs.
+   */
+  readonly orphaned: readonly string[];
+  /** The UIDs of the orphans' clusters, for selecting them by label. */
+  readonly orphansOf: readonly string[];
+};
+
+/** Ignores volumes without an owner, which were kept deliberately and block nothing. */
+export function remainsOf(cluster: EtcdCluster, found: ClusterObjects): Remains {
+  const isEarlier = (object: KubernetesObject): boolean =>
+    !belongsTo(cluster, object) && hasClusterLabel(cluster, object);
+  const isOrphan = ({ metadata }: KubernetesObject): boolean =>
+    metadata?.deletionTimestamp === undefined && (metadata?.ownerReferences ?? []).length === 0;
+  const orphans = [...found.statefulSets, ...found.others].filter(
+    (object) => isEarlier(object) && isOrphan(object),
+  );
+  const uids = new Set(orphans.map(({ metadata }) => metadata?.uid));
+  const all = [...found.statefulSets, ...found.pods, ...found.volumeClaims, ...found.others];
+  const leaving = all.filter((object) => {
+    if (!isEarlier(object) || isOrphan(object)) return false;
+    // The pod of an orphaned StatefulSet stays with it.
+    return !(object.metadata?.ownerReferences ?? []).some(({ uid }) => uids.has(uid));
+  });
+  return {
+    leaving: leaving.map(titleOf),
+    orphaned: orphans.map(titleOf),
+    orphansOf: [
+      ...new Set(orphans.map(({ metadata }) => metadata?.labels?.[labelKeys.clusterUid] ?? '')),
+    ],
+  };
+}
+
+function titleOf({ kind, metadata }: KubernetesObject): string {
+  return `${kind ?? 'object'} ${metadata?.name ?? ''}`;
+}
+
+/**
+ * Returns the stream target of each member that has a workload. A member keeps its last target
+ * until its next pod has an address, because the broken stream is the evidence for a failover.
+ */
+export function memberTargets(
+  cluster: EtcdCluster,
+  found: ClusterObjects,
+  before: readonly MemberTarget[],
+): readonly MemberTarget[] {
+  const targets = new Map<string, MemberTarget>();
+  for (const { metadata } of found.statefulSets.filter((one) => isMember(cluster, one))) {
+    const memberName = metadata?.labels?.[labelKeys.member] ?? '';
+    const last = before.find((target) => target.memberName === memberName);
+    if (last !== undefined) targets.set(memberName, { ...last, isRunning: false });
+  }
+  const pods = found.pods.filter((pod) => isMember(cluster, pod));
+  // Sort terminating pods first, so that their successors win.
+  pods.sort((a, b) => Number(isLeaving(b)) - Number(isLeaving(a)));
+  for (const pod of pods) {
+    const memberName = pod.metadata?.labels?.[labelKeys.member] ?? '';
+    const endpoint = clientEndpoint(pod);
+    if (endpoint === undefined) continue;
+    const { uid: instanceUid, container } = readInstance(pod, false);
+    targets.set(memberName, {
+      memberName,
+      instanceUid,
+      endpoint,
+      isRunning: container.state === 'running',
+    });
+  }
+  return [...targets.values()];
+}
+
+/**
+ * Uses the pod's IP address. Its DNS name appears later, does not resolve outside the cluster, and
+ * may point to a different pod. The port is the one named `client`, as for the Services.
+ */
+export function clientEndpoint(pod: V1Pod): string | undefined {
+  const address = pod.status?.podIP;
+  if (address === undefined || address === '') return undefined;
+  const tls = parseTlsText(pod.metadata?.annotations?.[annotationKeys.tls]);
+  const scheme = tls?.client === 'tls' ? 'https' : 'http';
+  const container = pod.spec?.containers.find(({ name }) => name === containerName);
+  const port = container?.ports?.find(({ name }) => name === 'client')?.containerPort;
+  return `${scheme}://${address.includes(':') ? `[${address}]` : address}:${port ?? ports.client}`;
+}
+
+function isMember(cluster: EtcdCluster, object: KubernetesObject): boolean {
+  return belongsTo(cluster, object) && object.metadata?.labels?.[labelKeys.member] !== undefined;
+}
+
+/** A replaced claim blocks nothing, because its successor has another name. */
+function isReplaced({ metadata }: KubernetesObject): boolean {
+  return metadata?.labels?.[labelKeys.replaced] !== undefined;
+}
+
+function hasClusterLabel(cluster: EtcdCluster, object: KubernetesObject): boolean {
+  return object.metadata?.labels?.[labelKeys.cluster] === cluster.metadata.name;
+}
+
+function isLeaving(pod: V1Pod): boolean {
+  return pod.metadata?.deletionTimestamp !== undefined;
+}
+
+function isNodeGone(pod: V1Pod, nodeNames: ReadonlySet<string> | undefined): boolean {
+  const nodeName = pod.spec?.nodeName ?? '';
+  return nodeNames !== undefined && nodeName !== '' && !nodeNames.has(nodeName);
+}
+
+/** Member names whose workload or volume name is used by a foreign object. */
+function takenNames(cluster: EtcdCluster, found: ClusterObjects): readonly string[] {
+  const taken = new Set<string>();
+  for (const object of [...found.statefulSets, ...found.volumeClaims]) {
+    if (belongsTo(cluster, object) || isReplaced(object)) continue;
+    const name = object.metadata?.name ?? '';
+    const member = object.metadata?.labels?.[labelKeys.member] ?? '';
+    for (const candidate of [name, member]) {
+      if (maybeOrdinal(cluster, candidate) !== undefined) taken.add(candidate);
+    }
+  }
+  return [...taken].sort();
+}

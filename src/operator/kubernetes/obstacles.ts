@@ -1,0 +1,54 @@
+import type { EtcdCluster } from '../api/etcd-cluster.ts';
+import type { Obstacle } from '../core/status.ts';
+import { belongsTo, labelKeys } from '../resources/labels.ts';
+import { type ClusterObjects, type Remains, remainsOf } from './observe-kubernetes.ts';
+
+/** The most names in one message, which must fit into an event. */
+const NAMED_MAX = 8;
+
+/** The obstacle when some kinds are forbidden in the namespace, so members cannot be observed. */
+export function unreadable(namespace: string, kinds: readonly string[]): Obstacle {
+  const message =
+    `the operator may not list ${kinds.join(', ')} in namespace ${namespace}: ` +
+    'give its account the role of the chart there (watchNamespaces)';
+  return { reason: 'NotPermitted', message, isPassing: false };
+}
+
+/** The obstacle for an invalid manifest that predates the CRD's rules. Members keep running. */
+export function refusedManifest(problems: readonly string[]): Obstacle {
+  const message = `nothing is changed until the manifest is right: ${problems.join('; ')}`;
+  return { reason: 'InvalidManifest', message, isPassing: false };
+}
+
+/** Leftovers of an earlier cluster of this name block this one until it has its own objects. */
+export function leftInTheWay(cluster: EtcdCluster, found: ClusterObjects): Obstacle | undefined {
+  const hasFormed = (cluster.status?.clusterID ?? '') !== '';
+  const hasWorkload = found.statefulSets.some((one) => belongsTo(cluster, one));
+  return hasFormed || hasWorkload ? undefined : inTheWay(cluster, remainsOf(cluster, found));
+}
+
+/** Returns undefined if nothing is in the way. */
+function inTheWay(
+  { metadata: { namespace, name } }: EtcdCluster,
+  { leaving, orphaned, orphansOf }: Remains,
+): Obstacle | undefined {
+  if (orphaned.length > 0) {
+    const [uid = ''] = orphansOf;
+    const selector = `${labelKeys.cluster}=${name},${labelKeys.clusterUid}=${uid}`;
+    const message =
+      `${listed(orphaned)} are left of an earlier EtcdCluster ${name} that was deleted without ` +
+      'them (--cascade=orphan). Its members may still serve, so nothing is made beside them. ' +
+      'To end them and go on here with their volumes: ' +
+      `kubectl delete statefulset,service,poddisruptionbudget -n ${namespace} -l ${selector}`;
+    return { reason: 'NameInUse', message, isPassing: false };
+  }
+  if (leaving.length === 0) return undefined;
+  const message = `waiting until Kubernetes has removed ${listed(leaving)} of an earlier cluster`;
+  return { reason: 'WaitingForCleanup', message, isPassing: true };
+}
+
+function listed(names: readonly string[]): string {
+  const more = names.length - NAMED_MAX;
+  const shown = names.slice(0, NAMED_MAX).join(', ');
+  return more > 0 ? `${shown} and ${more} more` : shown;
+}

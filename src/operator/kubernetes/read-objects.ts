@@ -1,0 +1,274 @@
+import type {
+  KubernetesObject,
+  V1PersistentVolumeClaim,
+  V1Pod,
+  V1StatefulSet,
+} from '@kubernetes/client-node';
+import { clusterKind, type EtcdCluster } from '../api/etcd-cluster.ts';
+import { quantityValue } from '../api/quantity.ts';
+import type { MemberTemplate } from '../core/member-plan.ts';
+import type { ObservedInstance, ObservedWorkload } from '../core/observed.ts';
+import { withClaimLocation } from '../features/backup/backup-place.ts';
+import { restoreContainerName } from '../features/restore/founder-restore.ts';
+import { type ReplacedVolume, readRestored } from '../features/restore/observed.ts';
+import type { KeptVolume, ObservedVolume } from '../features/storage/observed.ts';
+import { parseTlsText } from '../features/tls/flags.ts';
+import { annotationKeys, belongsTo, freshVolumeGate, labelKeys } from '../resources/labels.ts';
+import { commandHash, parseInitialCluster } from '../resources/member-stateful-set.ts';
+import { claimName, containerName, maybeOrdinal } from '../resources/names.ts';
+
+/** Converts Kubernetes objects into the neutral types of observed.ts. */
+
+export function readWorkload(statefulSet: V1StatefulSet): ObservedWorkload {
+  const { metadata } = statefulSet;
+  const annotations = metadata?.annotations ?? {};
+  const state = annotations[annotationKeys.initialClusterState];
+  const [peerUrl, clientUrl] = [
+    annotations[annotationKeys.peerUrl],
+    annotations[annotationKeys.clientUrl],
+  ];
+  return {
+    memberName: metadata?.labels?.[labelKeys.member] ?? metadata?.name ?? '',
+    name: metadata?.name ?? '',
+    ...(peerUrl && clientUrl && { address: { peerUrl, clientUrl } }),
+    ...readTemplate(annotations[annotationKeys.template]),
+    uid: metadata?.uid ?? '',
+    ordinal: Number(annotations[annotationKeys.ordinal] ?? 0),
+    bootstrap: {
+      initialCluster: parseInitialCluster(annotations[annotationKeys.initialCluster] ?? ''),
+      initialClusterState: state === 'new' ? 'new' : 'existing',
+      initialClusterToken: annotations[annotationKeys.initialClusterToken] ?? '',
+    },
+    templateHash: annotations[annotationKeys.templateHash] ?? '',
+    ...readCommand(statefulSet),
+    replicas: statefulSet.spec?.replicas ?? 1,
+    revision: revisionOf(statefulSet),
+    volumeId: annotations[annotationKeys.volumeId] ?? '',
+    volumeBytes: quantityValue(annotations[annotationKeys.volumeBytes] ?? ''),
+    tls: parseTlsText(annotations[annotationKeys.tls]),
+    recovery: annotations[annotationKeys.recovery],
+    restoreHash: annotations[annotationKeys.restoreHash],
+    isBeingDeleted: metadata?.deletionTimestamp !== undefined,
+  };
+}
+
+/** The StatefulSet's target revision, valid only once its controller has seen the last change. */
+function revisionOf({ metadata, spec, status }: V1StatefulSet): string | undefined {
+  if (spec?.updateStrategy?.type === 'OnDelete') return undefined;
+  if (status?.observedGeneration !== metadata?.generation) return '';
+  return status?.updateRevision;
+}
+
+/** The first release did not record a member's command, so its current one counts as unaltered. */
+function readCommand({
+  metadata,
+  spec,
+}: V1StatefulSet): Pick<ObservedWorkload, 'image' | 'isAltered'> {
+  const containers = spec?.template.spec?.containers ?? [];
+  const found = containers.find(({ name }) => name === containerName);
+  const image = metadata?.annotations?.[annotationKeys.image] ?? found?.image ?? '';
+  const hash = metadata?.annotations?.[annotationKeys.commandHash];
+  return { image, isAltered: hash !== undefined && hash !== commandHash(found) };
+}
+
+/** `nodeNames` is undefined if nodes may not be read; no node then counts as gone. */
+export function readVolume(
+  claim: V1PersistentVolumeClaim,
+  nodeNames: ReadonlySet<string> | undefined,
+): ObservedVolume {
+  const node = claim.metadata?.annotations?.['volume.kubernetes.io/selected-node'] ?? '';
+  const labels = claim.metadata?.labels ?? {};
+  const phase = claim.status?.phase;
+  const keptUntilMs = Date.parse(claim.metadata?.annotations?.[annotationKeys.keptUntil] ?? '');
+  const isDeleting = claim.metadata?.deletionTimestamp !== undefined;
+  return {
+    memberName: labels[labelKeys.member] ?? '',
+    name: claim.metadata?.name ?? '',
+    id: claim.metadata?.uid ?? '',
+    state: isDeleting
+      ? 'deleting'
+      : phase === 'Lost'
+        ? 'lost'
+        : phase === 'Bound'
+          ? 'bound'
+          : 'pending',
+    isRetained: labels[labelKeys.retained] === 'true',
+    ...(!Number.isNaN(keptUntilMs) && { keptUntilMs }),
+    lostNode: nodeNames === undefined || nodeNames.has(node) ? '' : node,
+    origin: claim.metadata?.annotations?.[annotationKeys.origin] ?? '',
+    replaces: claim.metadata?.annotations?.[annotationKeys.replaces],
+    isOwned: claim.metadata?.ownerReferences?.some(({ kind }) => kind === clusterKind) === true,
+    sizeRequest: claim.spec?.resources?.requests?.['storage'] ?? '',
+    bytes: bytesThere(claim),
+    resizeProblem: resizeProblemOf(claim),
+    hasGrown: claim.metadata?.annotations?.[annotationKeys.grown] === 'true',
+    refusedSize: readRefusedSize(claim.metadata?.annotations?.[annotationKeys.refusedSize]),
+  };
+}
+
+/** The claim conditions that report a failed expansion. */
+const resizeErrors = ['ControllerResizeError', 'NodeResizeError'];
+
+function resizeProblemOf({ status }: V1PersistentVolumeClaim): string {
+  const found = status?.conditions?.find(({ type }) => resizeErrors.includes(type));
+  if (found !== undefined) return found.message ?? found.reason ?? found.type;
+  const state = status?.allocatedResourceStatuses?.['storage'] ?? '';
+  return state.endsWith('Infeasible') ? `its driver cannot make it larger (${state})` : '';
+}
+
+/** The smaller of request and capacity: a disk may be oversized, or still growing. */
+function bytesThere({ spec, status }: V1PersistentVolumeClaim): number | undefined {
+  const asked = quantityValue(spec?.resources?.requests?.['storage'] ?? '');
+  const given = quantityValue(status?.capacity?.['storage'] ?? '');
+  return asked === undefined || given === undefined ? asked : Math.min(asked, given);
+}
+
+/**
+ * Returns the unowned claims left by an earlier cluster of the same name. Claims of its removed
+ * members are stale and are skipped.
+ */
+export function readKeptVolumes(
+  cluster: EtcdCluster,
+  claims: readonly V1PersistentVolumeClaim[],
+  users: readonly KubernetesObject[],
+): readonly KeptVolume[] {
+  return claims.flatMap((claim): KeptVolume[] => {
+    const { labels = {}, ownerReferences = [], deletionTimestamp } = claim.metadata ?? {};
+    const memberName = labels[labelKeys.member] ?? '';
+    const clusterUid = labels[labelKeys.clusterUid] ?? '';
+    if (belongsTo(cluster, claim) || clusterUid === '') return [];
+    if (maybeOrdinal(cluster, memberName) === undefined) return [];
+    if (claim.metadata?.name?.startsWith(claimName(memberName)) !== true) return [];
+    if (deletionTimestamp !== undefined || labels[labelKeys.retained] === 'true') return [];
+    if (ownerReferences.some(({ kind }) => kind === clusterKind)) return [];
+    const isInUse = users.some(
+      (one) => !belongsTo(cluster, one) && one.metadata?.labels?.[labelKeys.member] === memberName,
+    );
+    const { name = '', uid: id = '' } = claim.metadata ?? {};
+    return [{ memberName, name, id, clusterUid, isInUse }];
+  });
+}
+
+/** Includes the claims of every EtcdCluster of this name, because their names are taken. */
+export function readReplacedVolumes(
+  claims: readonly V1PersistentVolumeClaim[],
+): readonly ReplacedVolume[] {
+  return claims.flatMap(({ metadata, spec }): ReplacedVolume[] => {
+    const { name = '', uid: id = '', namespace = '', labels = {} } = metadata ?? {};
+    const clusterId = labels[labelKeys.replaced];
+    if (clusterId === undefined) return [];
+    const removal = `kubectl delete pvc -n ${namespace} -l ${labelKeys.replaced}=${clusterId}`;
+    const memberName = labels[labelKeys.member] ?? '';
+    const sizeRequest = spec?.resources?.requests?.['storage'];
+    return [{ memberName, name, id, clusterId, sizeRequest, removal }];
+  });
+}
+
+function readRefusedSize(text: string | undefined): ObservedVolume['refusedSize'] {
+  if (text === undefined) return undefined;
+  const [size = '', ...why] = text.split(' ');
+  return { size, why: why.join(' ') };
+}
+
+/** A tmpfs lives exactly as long as its pod, so the pod's UID is the disk's identity. */
+export function readMemoryVolume(pod: V1Pod): ObservedVolume {
+  return {
+    memberName: pod.metadata?.labels?.[labelKeys.member] ?? '',
+    name: pod.metadata?.name ?? '',
+    id: pod.metadata?.uid ?? '',
+    state: pod.metadata?.deletionTimestamp === undefined ? 'bound' : 'deleting',
+    isRetained: false,
+    lostNode: '',
+    origin: '',
+    isOwned: undefined,
+    sizeRequest: '',
+    refusedSize: undefined,
+  };
+}
+
+/** `isNodeGone`: the pod names a node and no Node object of that name exists. */
+export function readInstance(pod: V1Pod, isNodeGone: boolean): ObservedInstance {
+  const own = pod.status?.containerStatuses?.find(({ name }) => name === containerName);
+  const before = pod.status?.initContainerStatuses?.find(
+    ({ name }) => name === restoreContainerName,
+  );
+  const restored = before?.state?.terminated?.exitCode === 0 ? before.state.terminated : undefined;
+  // Until the restore has finished, its init container represents the member.
+  const status = before === undefined || restored !== undefined ? own : before;
+  const ended = status?.state?.terminated ?? status?.lastState?.terminated;
+  return {
+    memberName: pod.metadata?.labels?.[labelKeys.member] ?? '',
+    uid: pod.metadata?.uid ?? '',
+    name: pod.metadata?.name ?? '',
+    templateHash: pod.metadata?.annotations?.[annotationKeys.templateHash] ?? '',
+    revision: pod.metadata?.labels?.['controller-revision-hash'] ?? '',
+    isReady:
+      pod.status?.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True') ===
+      true,
+    container: readContainer(pod, status?.state),
+    message: status?.state?.waiting?.message ?? schedulingOf(pod)?.message ?? '',
+    restartCount: status?.restartCount ?? 0,
+    lastOutput: ended?.message ?? '',
+    lastEnd: ended === undefined ? '' : `${ended.reason} (exit code ${ended.exitCode})`,
+    ...(before && !restored && { restoringSinceMs: toMs(pod.metadata?.creationTimestamp) }),
+    ...(restored && { restored: withClaimLocation(readRestored(restored.message), pod) }),
+    isFounder: pod.metadata?.annotations?.[annotationKeys.initialClusterState] === 'new',
+    isGated: pod.spec?.schedulingGates?.some(({ name }) => name === freshVolumeGate) === true,
+    isBeingDeleted: pod.metadata?.deletionTimestamp !== undefined,
+    endsByMs: endsByMs(pod),
+    nodeName: pod.spec?.nodeName ?? '',
+    isNodeGone,
+  };
+}
+
+type ContainerState = NonNullable<
+  NonNullable<NonNullable<V1Pod['status']>['containerStatuses']>[number]['state']
+>;
+
+function readContainer(
+  pod: V1Pod,
+  state: ContainerState | undefined,
+): ObservedInstance['container'] {
+  if (state?.running !== undefined) {
+    return { state: 'running', startedMs: toMs(state.running.startedAt) };
+  }
+  if (state?.terminated !== undefined) {
+    const { reason, exitCode } = state.terminated;
+    return { state: 'terminated', reason: reason ?? '', exitCode };
+  }
+  const phase = pod.status?.phase;
+  if (phase === 'Failed' || phase === 'Succeeded') {
+    return { state: 'terminated', reason: pod.status?.reason ?? phase, exitCode: -1 };
+  }
+  const unscheduled = schedulingOf(pod);
+  const reason = state?.waiting?.reason ?? unscheduled?.reason ?? phase ?? 'Pending';
+  return { state: 'waiting', reason };
+}
+
+function schedulingOf(pod: V1Pod): { reason?: string; message?: string } | undefined {
+  return pod.status?.conditions?.find(({ type }) => type === 'PodScheduled');
+}
+
+/** Kubernetes sets a deletion's time to when the grace period is over. */
+function endsByMs({ metadata }: V1Pod): number | undefined {
+  const time = metadata?.deletionTimestamp;
+  return time === undefined ? undefined : toMs(time);
+}
+
+/** The client library returns dates, while raw JSON has strings. */
+function toMs(time: Date | string | undefined): number {
+  return time === undefined ? 0 : new Date(time).getTime();
+}
+
+/** An annotation that was edited into something else counts as missing. */
+function readTemplate(text: string | undefined): Pick<ObservedWorkload, 'template'> {
+  try {
+    const template = JSON.parse(text ?? '') as MemberTemplate;
+    const { etcdOptions, podTemplate } = template;
+    return Array.isArray(etcdOptions) && podTemplate.metadata && podTemplate.spec
+      ? { template }
+      : {};
+  } catch {
+    return {};
+  }
+}

@@ -1,0 +1,65 @@
+import type { KubernetesObject } from '@kubernetes/client-node';
+import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
+import { type ApiVerbs, hasStatus } from '../kubernetes-client/kubernetes-client.ts';
+import { replacingPatch } from '../kubernetes-client/replacing-patch.ts';
+import { resources } from '../kubernetes-client/resources.ts';
+import { contentHash } from '../resources/content-hash.ts';
+
+export type StatusClient = ApiVerbs<'mergePatch'>;
+
+/** The minimum interval between status writes that only update revisions, indexes and sizes. */
+export const FIGURES_MS = 10_000;
+
+/**
+ * Whether to write the status: immediately for a meaningful change, occasionally if only figures
+ * changed. Otherwise a busy cluster would write in every pass and wake every watcher.
+ */
+export function isWorthWriting(
+  stored: EtcdClusterStatus | undefined,
+  next: EtcdClusterStatus,
+  sinceLastWriteMs: number,
+): boolean {
+  if (stored === undefined) return true;
+  if (contentHash(stored) === contentHash(next)) return false;
+  return sinceLastWriteMs >= FIGURES_MS || withoutFigures(stored) !== withoutFigures(next);
+}
+
+function withoutFigures(status: EtcdClusterStatus): string {
+  const members = status.members.map((member) => ({
+    ...member,
+    revision: 0,
+    raftIndex: 0,
+    raftAppliedIndex: 0,
+    dbSize: 0,
+    dbSizeInUse: 0,
+  }));
+  return contentHash({ ...status, members });
+}
+
+/**
+ * Replaces the stored status, but only on the object it was computed for: a recreated cluster of
+ * the same name must not inherit it. For status patches of custom resources the API server ignores
+ * the UID, so the resourceVersion is the precondition. `known` is the newest known state of the
+ * cluster with this UID.
+ *
+ * Resolves to the stored object, or undefined if the cluster was deleted or changed meanwhile.
+ */
+export async function writeStatus(
+  client: StatusClient,
+  cluster: EtcdCluster,
+  known: KubernetesObject & { readonly status?: unknown },
+  status: EtcdClusterStatus,
+): Promise<KubernetesObject | undefined> {
+  const { namespace, name, uid } = cluster.metadata;
+  const resourceVersion = known.metadata?.resourceVersion ?? '';
+  const patch = {
+    metadata: { uid, resourceVersion },
+    status: replacingPatch(known.status, status),
+  };
+  try {
+    return await client.mergePatch(resources.etcdCluster, { namespace, name }, patch, 'status');
+  } catch (error) {
+    if (hasStatus(error, 404) || hasStatus(error, 409)) return undefined;
+    throw error;
+  }
+}

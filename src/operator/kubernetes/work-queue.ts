@@ -1,0 +1,181 @@
+import type { Clock } from '../../base/clock.ts';
+import { inPass } from '../runner/pass-log.ts';
+
+export type WorkQueueOptions = {
+  /** Keys worked on at the same time. */
+  readonly workersMax: number;
+  /** The most workers for one group, so that a hanging group does not block the others. */
+  readonly perGroupMax: number;
+  readonly groupOf: (key: string) => string;
+  /** Wait after a first failure; doubles with each further one up to the longest. */
+  readonly retryMs: { readonly first: number; readonly longest: number };
+};
+
+/** `againAfterMs` schedules another run; if undefined, the key runs only when it is added again. */
+export type WorkOutcome = { readonly againAfterMs: number | undefined };
+
+type Entry = {
+  isRunning: boolean;
+  /** Whether the key was added while running, or is waiting for a worker. */
+  isWanted: boolean;
+  failures: number;
+  timer: AbortController | undefined;
+  dueMs: number;
+};
+
+/**
+ * A deduplicating queue of keys. A key never runs twice at once; if it is added while running, it
+ * runs again afterwards. A failing key backs off, but `add` (something has changed) skips the
+ * back-off. Each key has at most one entry, so the set of keys bounds the queue.
+ */
+export class WorkQueue {
+  readonly #options: WorkQueueOptions;
+  readonly #clock: Clock;
+  readonly #work: (key: string) => Promise<WorkOutcome>;
+  readonly #onError: (key: string, error: unknown) => void;
+  readonly #entries = new Map<string, Entry>();
+  readonly #waiting: string[] = [];
+  /** The number of running keys in each non-empty group. */
+  readonly #busy = new Map<string, number>();
+  #running = 0;
+  #closed = false;
+  #onIdle: () => void = () => {};
+
+  constructor(
+    options: WorkQueueOptions,
+    clock: Clock,
+    work: (key: string) => Promise<WorkOutcome>,
+    onError: (key: string, error: unknown) => void,
+  ) {
+    this.#options = options;
+    this.#clock = clock;
+    this.#work = work;
+    this.#onError = onError;
+  }
+
+  /** Keys that wait for a worker now. */
+  get depth(): number {
+    return this.#waiting.length;
+  }
+
+  add(key: string): void {
+    if (this.#closed) return;
+    const entry = this.#entryOf(key);
+    this.#disarm(entry);
+    if (entry.isWanted) return;
+    entry.isWanted = true;
+    if (entry.isRunning) return;
+    this.#waiting.push(key);
+    this.#dispatch();
+  }
+
+  /** Adds the key after `ms`; of several such calls the earliest counts. */
+  addAfter(key: string, ms: number): void {
+    if (this.#closed) return;
+    if (ms <= 0) {
+      this.add(key);
+      return;
+    }
+    const entry = this.#entryOf(key);
+    const dueMs = this.#clock.monotonicMs() + ms;
+    if (entry.isWanted || (entry.timer !== undefined && entry.dueMs <= dueMs)) return;
+    this.#disarm(entry);
+    const timer = new AbortController();
+    entry.timer = timer;
+    entry.dueMs = dueMs;
+    this.#clock.after(ms, timer.signal).then(
+      () => {
+        if (entry.timer === timer) this.add(key);
+      },
+      () => undefined,
+    );
+  }
+
+  /** Stops starting keys, and resolves when the running ones have finished. */
+  async close(): Promise<void> {
+    this.#closed = true;
+    this.#waiting.length = 0;
+    for (const entry of this.#entries.values()) this.#disarm(entry);
+    if (this.#running === 0) return;
+    await new Promise<void>((resolve) => {
+      this.#onIdle = resolve;
+    });
+  }
+
+  #dispatch(): void {
+    while (this.#running < this.#options.workersMax) {
+      const at = this.#waiting.findIndex((one) => this.#busyIn(one) < this.#options.perGroupMax);
+      const [key] = at < 0 ? [] : this.#waiting.splice(at, 1);
+      if (key === undefined) return;
+      this.#running += 1;
+      this.#busy.set(this.#options.groupOf(key), this.#busyIn(key) + 1);
+      const entry = this.#entryOf(key);
+      entry.isRunning = true;
+      entry.isWanted = false;
+      void inPass(() => this.#run(key, entry));
+    }
+  }
+
+  async #run(key: string, entry: Entry): Promise<void> {
+    let againAfterMs: number | undefined;
+    try {
+      ({ againAfterMs } = await this.#work(key));
+      entry.failures = 0;
+    } catch (error) {
+      againAfterMs = this.#retryMs(entry.failures);
+      entry.failures += 1;
+      this.#onError(key, error);
+    }
+    entry.isRunning = false;
+    this.#running -= 1;
+    const busy = this.#busyIn(key) - 1;
+    if (busy > 0) this.#busy.set(this.#options.groupOf(key), busy);
+    else this.#busy.delete(this.#options.groupOf(key));
+    if (this.#closed) {
+      if (this.#running === 0) this.#onIdle();
+      return;
+    }
+    if (entry.isWanted) this.#waiting.push(key);
+    else if (againAfterMs !== undefined) this.addAfter(key, againAfterMs);
+    else if (entry.timer === undefined) this.#entries.delete(key);
+    this.#dispatch();
+  }
+
+  #busyIn(key: string): number {
+    return this.#busy.get(this.#options.groupOf(key)) ?? 0;
+  }
+
+  #retryMs(failures: number): number {
+    const { first, longest } = this.#options.retryMs;
+    return Math.min(first * 2 ** Math.min(failures, 30), longest);
+  }
+
+  #entryOf(key: string): Entry {
+    const known = this.#entries.get(key);
+    if (known !== undefined) return known;
+    const entry: Entry = {
+      isRunning: false,
+      isWanted: false,
+      failures: 0,
+      timer: undefined,
+      dueMs: 0,
+    };
+    this.#entries.set(key, entry);
+    return entry;
+  }
+
+  #disarm(entry: Entry): void {
+    entry.timer?.abort();
+    entry.timer = undefined;
+  }
+}
+
+/** The options of a queue whose keys begin with `NAMESPACE/`. */
+export function queueOptions(workers: {
+  readonly all: number;
+  readonly perNamespace: number;
+}): WorkQueueOptions {
+  const groupOf = (key: string): string => key.split('/', 1)[0] ?? '';
+  const retryMs = { first: 250, longest: 30_000 };
+  return { workersMax: workers.all, perGroupMax: workers.perNamespace, groupOf, retryMs };
+}

@@ -1,0 +1,31 @@
+import type { EtcdCluster } from '../api/etcd-cluster.ts';
+import type { Advice } from '../core/step.ts';
+import { labelKeys } from './labels.ts';
+import { clientServiceName, podHost, ports } from './names.ts';
+
+/** The addresses of members that are pods (reconcile's `MemberAddresses`). */
+export const podAddresses = Object.freeze({
+  of: (cluster: EtcdCluster, member: string): { peerUrl: string; clientUrl: string } => {
+    const host = podHost(cluster, member);
+    return { peerUrl: `http://${host}:${ports.peer}`, clientUrl: `http://${host}:${ports.client}` };
+  },
+  clientEndpoint: (cluster: EtcdCluster): string =>
+    `http://${clientServiceName(cluster)}.${cluster.metadata.namespace}.svc:${ports.client}`,
+});
+
+/**
+ * The domain of the services, from a pod's resolv.conf: kubelet writes `NAMESPACE.svc.DOMAIN
+ * svc.DOMAIN DOMAIN` there. undefined outside a pod.
+ */
+export function clusterDomainOf(resolvConf: string): string | undefined {
+  return /^search\s(?:.*\s)?svc\.(\S+)/m.exec(resolvConf)?.[1];
+}
+
+export const kubectlAdvice: Advice = {
+  annotate: ({ metadata: { namespace, name } }, key, value) =>
+    `kubectl annotate --overwrite etcdcluster -n ${namespace} ${name} ${key}=${value}`,
+  createSecret: ({ metadata: { namespace } }, name, key) =>
+    `kubectl create secret generic -n ${namespace} ${name} --from-literal=${key}=PASSWORD`,
+  retainVolume: ({ metadata: { namespace } }, name) =>
+    `kubectl label pvc -n ${namespace} ${name} ${labelKeys.retained}=true`,
+};

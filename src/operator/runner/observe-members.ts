@@ -1,0 +1,128 @@
+import { status as grpcStatus } from '@grpc/grpc-js';
+import { messageOf } from '../../base/error-text.ts';
+import { loadingMessage } from '../../etcd/errors.ts';
+import type { MemberList, MemberReport, MemberView } from '../core/observed.ts';
+import type { MemberClient } from '../member-client/member-client.ts';
+import { asksForUser, isAuthRefusal } from '../member-client/user-tokens.ts';
+import { knownPeerUrls, maybeLeaderless, publicReportOf } from './public-endpoints.ts';
+
+type AskedMember = {
+  readonly memberName: string;
+  readonly client: MemberClient;
+  /** The probe address, if it cannot be derived from the client's endpoint. */
+  readonly probesUrl?: string;
+};
+
+/** Queries all members in parallel. Unreachable and foreign servers are results, not errors. */
+export function observeMembers(members: readonly AskedMember[]): Promise<readonly MemberView[]> {
+  return Promise.all(members.map(viewOf));
+}
+
+async function viewOf({ memberName, client, probesUrl }: AskedMember): Promise<MemberView> {
+  const probes = probesUrl ?? client.endpoint;
+  try {
+    const told = await withLogEnd(await reportOf(client), client, probes);
+    // With authentication on, the list needs a login, which is impossible without a leader.
+    const isSilent = told.memberList === undefined && !told.isLearner && probesUrl === undefined;
+    const report = isSilent ? { ...told, peerUrls: await knownPeerUrls(client.endpoint) } : told;
+    const peerUrls = report.memberList?.members.flatMap((member) => member.peerUrls);
+    const reason = client.foreignReason({ clusterId: report.clusterId, peerUrls });
+    if (reason !== undefined) return { kind: 'foreign', memberName, reason };
+    return { kind: 'reported', memberName, report };
+  } catch (error) {
+    if (isAuthRefusal(error)) return await publicViewOf(memberName, probes);
+    // A member lets a call wait if its token is from a log entry that the member lacks.
+    const isLate = (error as { readonly code?: unknown }).code === grpcStatus.DEADLINE_EXCEEDED;
+    const mayLackLogin = asksForUser(error) || (isLate && client.hasUser);
+    const leaderless = mayLackLogin ? await maybeLeaderless(probes) : undefined;
+    const view = { ...unreachable(memberName, error), ...(leaderless && { leaderless }) };
+    // A starting member opens its client port only after it has heard from a leader.
+    const isThere = asksForUser(error) || view.reason.includes('ECONNREFUSED');
+    if (!isThere || probesUrl !== undefined) return view;
+    return { ...view, peerUrls: await knownPeerUrls(client.endpoint) };
+  }
+}
+
+/** A client certificate is enough for a report, but the stream with the log's end needs root. */
+async function withLogEnd(
+  report: MemberReport,
+  client: MemberClient,
+  probes: string,
+): Promise<MemberReport> {
+  if (report.leader !== 0n || !client.hasUser) return report;
+  const shown = await maybeLeaderless(probes);
+  return shown === undefined ? report : { ...report, lacksLogin: true, logEnd: shown.logEnd };
+}
+
+async function publicViewOf(memberName: string, endpoint: string): Promise<MemberView> {
+  try {
+    return { kind: 'public', memberName, report: await publicReportOf(endpoint) };
+  } catch (error) {
+    return unreachable(memberName, error);
+  }
+}
+
+function unreachable(
+  memberName: string,
+  error: unknown,
+): Extract<MemberView, { kind: 'unreachable' }> {
+  const reason = messageOf(error);
+  return { kind: 'unreachable', memberName, reason };
+}
+
+async function reportOf(client: MemberClient): Promise<MemberReport> {
+  const status = await client.status();
+  const memberId = status.header?.memberId ?? 0n;
+  const memberList = status.isLearner ? undefined : await memberListOf(client);
+  return {
+    clusterId: status.header?.clusterId ?? 0n,
+    memberId,
+    leader: status.leader,
+    term: status.raftTerm,
+    raftIndex: status.raftIndex,
+    raftAppliedIndex: status.raftAppliedIndex,
+    revision: status.header?.revision ?? 0,
+    version: status.version,
+    dbSize: status.dbSize,
+    dbSizeInUse: status.dbSizeInUse,
+    dbSizeQuota: status.dbSizeQuota,
+    isLearner: status.isLearner,
+    alarms: alarmNames(status.errors, memberId),
+    errors: status.errors,
+    ...(status.errors.includes(loadingMessage) && { isLoading: true }),
+    memberList,
+  };
+}
+
+/** Returns a confirmed list if possible, otherwise the member's local one. */
+async function memberListOf(client: MemberClient): Promise<MemberList | undefined> {
+  try {
+    return { isConfirmed: true, members: (await client.memberList(true)).map(listed) };
+  } catch {
+    // Without a quorum or a timely answer, fall back to the serializable list.
+  }
+  try {
+    return { isConfirmed: false, members: (await client.memberList(false)).map(listed) };
+  } catch {
+    return undefined;
+  }
+}
+
+function listed(member: Awaited<ReturnType<MemberClient['memberList']>>[number]) {
+  return {
+    id: member.ID,
+    name: member.name,
+    peerUrls: member.peerURLs,
+    clientUrls: member.clientURLs,
+    isLearner: member.isLearner,
+  };
+}
+
+/** Status names an alarm as `memberID:<decimal> alarm:<NAME>`, with one or more spaces. */
+function alarmNames(errors: readonly string[], memberId: bigint): readonly string[] {
+  const pattern = /memberID:\s*(\d+)\s+alarm:\s*(\w+)/;
+  return errors.flatMap((error) => {
+    const found = pattern.exec(error);
+    return found?.[1] === String(memberId) && found[2] !== undefined ? [found[2]] : [];
+  });
+}

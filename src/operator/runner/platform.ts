@@ -1,0 +1,52 @@
+import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
+import type { PlatformAction } from '../core/action.ts';
+import type { MemberView, Observed } from '../core/observed.ts';
+import type { Obstacle } from '../core/status.ts';
+import type { StreamTarget } from '../features/failover/io/failover-streams.ts';
+import type { DeclaredAccess } from '../features/users/io/access-observer.ts';
+import type { ApiVerbs } from '../kubernetes-client/kubernetes-client.ts';
+
+/**
+ * Where one cluster's members run: Kubernetes, the processes of `etcd-ts up`, or the tests' world.
+ * Every observation must show the effect of every action that has been executed.
+ */
+export interface Platform {
+  /** Secrets, and the finalizers and statuses of EtcdUsers and EtcdRoles. */
+  readonly objects: ApiVerbs<'get' | 'list' | 'create' | 'mergePatch'>;
+  declared(): DeclaredAccess;
+  /** What is known without waiting, which a failover relies on. `before` are the last targets. */
+  snapshot(cluster: EtcdCluster, before: readonly MemberTarget[]): Snapshot;
+  /** Observes for a pass, after the members have answered. */
+  observe(cluster: EtcdCluster, views: readonly MemberView[]): Promise<PlatformObserved | Obstacle>;
+  /** False once the lease is lost, the cluster was paused during the pass, or the program stops. */
+  mayAct(cluster: EtcdCluster): boolean;
+  /** Resolves to false if the cluster was deleted or changed meanwhile. */
+  writeStatus(cluster: EtcdCluster, status: EtcdClusterStatus): Promise<boolean>;
+  execute(cluster: EtcdCluster, action: PlatformAction): Promise<unknown>;
+  /** Throws if the member could not start, so that it is never added to etcd. */
+  admit?(memberName: string): Promise<void>;
+  record(subject: EventSubject, note: EventNote): Promise<void>;
+}
+
+export type PlatformObserved = Omit<Observed, 'views' | 'streams' | 'failovers' | 'tls' | 'access'>;
+
+export type Snapshot = PlatformObserved & { readonly targets: readonly MemberTarget[] };
+
+export type MemberTarget = StreamTarget & {
+  /** Only running members are queried: the address of a deleted pod would delay every pass. */
+  readonly isRunning: boolean;
+  /** The probe address, if it cannot be derived from the endpoint. */
+  readonly probesUrl?: string;
+};
+
+export type EventNote = {
+  readonly type: 'Normal' | 'Warning';
+  readonly reason: string;
+  readonly message: string;
+};
+
+/** The resource that an event is about; the kind defaults to EtcdCluster. */
+export type EventSubject = {
+  readonly kind?: string;
+  readonly metadata: { readonly namespace: string; readonly name: string; readonly uid: string };
+};

@@ -1,0 +1,80 @@
+import { httpGet } from '../../base/net/http-get.ts';
+import type { PublicReport } from '../core/observed.ts';
+import { ports } from '../resources/names.ts';
+
+/** The same timeout as for gRPC calls; a member that exceeds it is unreachable. */
+const REQUEST_TIMEOUT_MS = 2_000;
+/** Many times the size of a member's extensive metrics. */
+const ANSWER_BYTES_MAX = 16 * 1024 * 1024;
+
+/**
+ * Builds a report from the endpoints that need no login: probes, version and metrics. They do not
+ * show keys, users, or the members' names and addresses.
+ */
+export async function publicReportOf(endpoint: string): Promise<PublicReport> {
+  const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
+  const at = endpoint.startsWith('https:') ? probesOf(endpoint) : endpoint;
+  const ask = (path: string) => httpGet(new URL(path, at), signal, ANSWER_BYTES_MAX);
+  const [version, { text: metrics }] = await Promise.all([ask('/version'), ask('/metrics')]);
+  const gauge = (name: string): number => gaugeOf(metrics, name);
+  const [memberId] = idsOf(metrics, 'etcd_server_id');
+  if (memberId === undefined) throw new Error('its metrics contain no member id');
+  const hasLeader = gauge('etcd_server_has_leader') === 1;
+  // Without a leader these would wait for one.
+  const [ready, health] = hasLeader
+    ? await Promise.all(['/readyz/linearizable_read', '/health'].map(ask))
+    : [];
+  const voterIds = idsOf(metrics, 'etcd_ts_voter');
+  const logEnd = { term: gauge('etcd_ts_log_last_term'), index: gauge('etcd_ts_log_last_index') };
+  return {
+    memberId,
+    ...(voterIds.length > 0 && { voterIds, logEnd }),
+    hasQuorum: ready?.ok === true,
+    hasLeader,
+    isLeader: gauge('etcd_server_is_leader') === 1,
+    isLearner: gauge('etcd_server_is_learner') === 1,
+    raftIndex: gauge('etcd_server_proposals_committed_total'),
+    raftAppliedIndex: gauge('etcd_server_proposals_applied_total'),
+    revision: gauge('etcd_debugging_mvcc_current_revision'),
+    version: /"etcdserver": ?"([^"]+)"/.exec(version.text)?.[1] ?? '',
+    dbSize: gauge('etcd_mvcc_db_total_size_in_bytes'),
+    dbSizeInUse: gauge('etcd_mvcc_db_total_size_in_use_in_bytes'),
+    alarms: /ALARM ([A-Z]+)/.exec(health?.text ?? '')?.slice(1) ?? [],
+  };
+}
+
+/**
+ * Reads a member's peer URLs from its peer port, over plain HTTP. This is the only source when
+ * authentication is on and logins fail for lack of a leader.
+ */
+export async function knownPeerUrls(endpoint: string): Promise<readonly string[] | undefined> {
+  const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
+  const url = `http://${new URL(endpoint).hostname}:${ports.peer}/members`;
+  try {
+    const { text } = await httpGet(url, signal, ANSWER_BYTES_MAX);
+    const members = JSON.parse(text) as readonly { readonly peerURLs?: readonly string[] }[];
+    return members.flatMap(({ peerURLs = [] }) => peerURLs);
+  } catch {
+    return undefined;
+  }
+}
+
+/** The probe address, which stays plain when the client port uses TLS. */
+function probesOf(endpoint: string): string {
+  return `http://${new URL(endpoint).hostname}:${ports.metrics}`;
+}
+
+function gaugeOf(metrics: string, name: string): number {
+  return Number(new RegExp(`^${name} (\\S+)$`, 'm').exec(metrics)?.[1] ?? 0);
+}
+
+function idsOf(metrics: string, name: string): readonly bigint[] {
+  const lines = metrics.matchAll(new RegExp(`^${name}\\{server_id="([0-9a-f]+)"\\} 1$`, 'gm'));
+  return [...lines].map(([, id]) => BigInt(`0x${id}`));
+}
+
+/** The public data of a member without a leader; undefined if it has one or does not answer. */
+export async function maybeLeaderless(endpoint: string): Promise<PublicReport | undefined> {
+  const report = await publicReportOf(endpoint).catch(() => undefined);
+  return report?.hasLeader === false ? report : undefined;
+}

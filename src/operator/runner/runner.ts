@@ -1,0 +1,344 @@
+import type { Clock } from '../../base/clock.ts';
+import { messageOf } from '../../base/error-text.ts';
+import type { Log, LogFields } from '../../base/log.ts';
+import { mentions } from '../../etcd/errors.ts';
+import { conditionIn } from '../api/conditions.ts';
+import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
+import { type Action, describeAction, type EmitEvent } from '../core/action.ts';
+import { readObject } from '../core/apply-objects.ts';
+import type { Observed } from '../core/observed.ts';
+import { type ReconcileResult, reconcile, reconcileFailover } from '../core/reconcile.ts';
+import { standstillOf } from '../core/state.ts';
+import { blockedStatus, type Obstacle } from '../core/status.ts';
+import type { ReconcileSettings } from '../core/step.ts';
+import { Failovers } from '../features/failover/io/failovers.ts';
+import { failoverBounds } from '../features/failover/rate-limit.ts';
+import { identityOf } from '../features/membership/identity.ts';
+import { OperatorCertificate, readTlsObjects } from '../features/tls/io/read-secrets.ts';
+import type { ObservedTls } from '../features/tls/observed.ts';
+import { AccessObserver, type DeclaredAccess } from '../features/users/io/access-observer.ts';
+import { AccessReconciler } from '../features/users/io/access-reconciler.ts';
+import type { ObservedAccess } from '../features/users/observed.ts';
+import { type ExpectedMember, expectedClusterId } from '../member-client/member-identity.ts';
+import type { OperatorMetrics } from '../metrics.ts';
+import { executeMemberAction } from './member-actions.ts';
+import { type ConnectionOptions, MemberConnections, type Members } from './member-connections.ts';
+import { inPass } from './pass-log.ts';
+import type { Platform, PlatformObserved, Snapshot } from './platform.ts';
+
+export type RunnerOptions = {
+  readonly platform: Platform;
+  readonly settings: ReconcileSettings;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly metrics?: Pick<OperatorMetrics, 'pass' | 'action' | 'failover' | 'failoverEnded'>;
+  /** A member's stream has changed, so a pass is due. */
+  readonly onChange: () => void;
+  /** Called when a pass has recorded its status, before its actions. */
+  readonly onResult?: (result: ReconcileResult) => void;
+  readonly connect?: (options: ConnectionOptions) => Members;
+};
+
+/** How often `check` must be called: a silent leader causes no event. */
+export const CHECK_MS = 100;
+/** After actions the caches may need a moment; a plan that never settles must not spin. */
+const AFTER_ACTION_MS = 50;
+/** etcd wants all members to have been connected for five seconds before the next change. */
+const NOT_YET_MS = 500;
+/** Retry intervals for a blocked cluster; watches wake the operator earlier. */
+export const OBSTACLE_MS = { passing: 1_000, lasting: 15_000 };
+/** A Secret that could not be written is left alone this long, so that later steps can run. */
+const SECRET_RETRY_MS = 30_000;
+
+/** An action has failed, and an event has said so. */
+export class ActionError extends Error {}
+
+/**
+ * Runs one cluster on any platform: observe, reconcile, record the status, execute. Failover runs
+ * beside the passes: when a stream breaks, it decides from what is known, because querying the
+ * members or the API server first would prolong the outage.
+ */
+export class Runner {
+  readonly #options: RunnerOptions;
+  readonly #users: AccessReconciler;
+  readonly #failovers: Failovers;
+  readonly #certificate = new OperatorCertificate();
+  readonly #unwritten = new Map<string, { readonly why: string; readonly untilMs: number }>();
+  #snapshot: Snapshot | undefined;
+  #isCheckDue = false;
+  #isClosed = false;
+  readonly access: AccessObserver;
+  readonly connections: Members;
+  /** The manifest of the last pass, with its status. */
+  cluster: EtcdCluster;
+
+  constructor(cluster: EtcdCluster, options: RunnerOptions) {
+    const {
+      platform,
+      settings,
+      clock,
+      metrics,
+      connect = (given) => new MemberConnections(given),
+    } = options;
+    this.cluster = cluster;
+    this.#options = options;
+    this.access = new AccessObserver(platform.objects, clock);
+    this.#users = new AccessReconciler({
+      ...{ client: platform.objects, events: platform, advice: settings.advice, clock },
+      assertMayAct: () => {
+        if (!platform.mayAct(this.cluster)) throw new Error('the operator may no longer act');
+      },
+    });
+    this.#failovers = new Failovers(clock, () => this.connections.streams());
+    this.connections = connect({
+      ...{ clock, tokens: this.access.tokens },
+      expected: (name) => this.#expected(name),
+      credentials: (name) => {
+        const [tls, user] = [this.#certificate.for(this.cluster, name), this.access.user()];
+        return { ...(tls && { tls }), ...(user && { user }) };
+      },
+      onChange: () => {
+        const seconds = this.#failovers.takeElectionSeconds();
+        if (seconds !== undefined) metrics?.failoverEnded(seconds);
+        this.#checkSoon();
+        options.onChange();
+      },
+    });
+  }
+
+  /** Runs one pass and resolves to the delay before the next. */
+  async pass(cluster: EtcdCluster): Promise<number> {
+    const { platform, settings, clock, metrics } = this.#options;
+    const startedMs = clock.monotonicMs();
+    let outcome = 'error';
+    this.cluster = cluster;
+    try {
+      const declared = platform.declared();
+      await this.#users.identify(this, declared);
+      const { workloads } = this.#follow();
+      const isSecured = cluster.status?.tlsStages !== undefined || workloads.some(({ tls }) => tls);
+      const secrets = await readTlsObjects(platform.objects, cluster, isSecured, declared.users);
+      this.#certificate.take(cluster, secrets);
+      await this.connections.refreshViews();
+      const found = await platform.observe(cluster, this.connections.views);
+      if (!platform.mayAct(cluster) || 'reason' in found) {
+        outcome = 'wait';
+        return 'reason' in found ? await this.block(cluster, found) : NOT_YET_MS;
+      }
+      const access = await this.#observeUsers(declared);
+      const observed = { ...this.#withTls(found, secrets), access, ...this.#memory() };
+      const result = reconcile({ cluster, observed, nowMs: clock.wallMs(), settings });
+      outcome = result.outcome.then;
+      return await this.#carryOut(result);
+    } finally {
+      metrics?.pass(outcome, (clock.monotonicMs() - startedMs) / 1_000);
+    }
+  }
+
+  /** Writes the status of a cluster that cannot be reconciled, and resolves to the retry delay. */
+  async block(cluster: EtcdCluster, obstacle: Obstacle): Promise<number> {
+    const { platform, clock } = this.#options;
+    const { reason, message, isPassing } = obstacle;
+    const before = conditionIn(cluster.status, 'Progressing');
+    this.cluster = cluster;
+    const isWritten = await this.#writeStatus(blockedStatus(cluster, obstacle, clock.wallMs()));
+    if (isWritten && !isPassing && (before?.reason !== reason || before.message !== message)) {
+      await platform.record(cluster, { type: 'Warning', reason, message });
+    }
+    return isPassing ? OBSTACLE_MS.passing : OBSTACLE_MS.lasting;
+  }
+
+  /** The platform has seen a change, which may be the leader's death. */
+  changed(): void {
+    this.#guarded(() => this.#follow());
+    this.#checkSoon();
+  }
+
+  /** Looks for a leader that has gone silent. */
+  check(): void {
+    this.connections.whenCaughtUp(() => this.#failovers.isSuspicious && this.#failOver());
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.connections.close();
+  }
+
+  #follow(): Snapshot {
+    this.#snapshot = this.#options.platform.snapshot(this.cluster, this.connections.targets);
+    if (!this.#isClosed) this.connections.setTargets(this.#snapshot.targets);
+    return this.#snapshot;
+  }
+
+  #expected(name: string): ExpectedMember | undefined {
+    const { cluster } = this;
+    const observed = this.#snapshot;
+    const identity =
+      observed && identityOf({ cluster, observed, settings: this.#options.settings }, name);
+    const restored = observed?.instances.find((one) => one.restored !== undefined)?.restored;
+    return (
+      identity && { peerUrl: identity.peerUrl, clusterId: expectedClusterId(cluster, restored) }
+    );
+  }
+
+  #memory(): Pick<Observed, 'views' | 'streams' | 'failovers'> {
+    const { connections } = this;
+    return {
+      views: connections.views,
+      streams: connections.streams(),
+      failovers: this.#failovers.records,
+    };
+  }
+
+  #withTls(found: PlatformObserved, secrets: ObservedTls | undefined) {
+    const nowMs = this.#options.clock.monotonicMs();
+    for (const [name, { untilMs }] of this.#unwritten)
+      if (untilMs <= nowMs) this.#unwritten.delete(name);
+    const unwritten = new Map([...this.#unwritten].map(([name, { why }]) => [name, why]));
+    const objects = [...found.objects, ...(secrets?.managed ?? []).map(readObject)];
+    return { ...found, objects, tls: secrets && { ...secrets, unwritten } };
+  }
+
+  /**
+   * Observes users and roles and writes their finalizers, which must exist before the user does. If
+   * that fails, the pass skips users and continues with everything else.
+   */
+  async #observeUsers(declared: DeclaredAccess): Promise<ObservedAccess | undefined> {
+    const access = await this.#users.observe(this, declared);
+    try {
+      if (access && !standstillOf(this.cluster)) await this.#users.tell(this, access);
+      return access;
+    } catch (error) {
+      this.#options.log.warn('could not update the status of users and roles', {
+        ...this.#named,
+        error,
+      });
+      return undefined;
+    }
+  }
+
+  async #carryOut(result: ReconcileResult): Promise<number> {
+    const { actions, status, requeueAfterMs } = result;
+    const isFailover = actions.some(({ kind }) => kind === 'forget-leader');
+    if (isFailover && this.#failovers.isUnderWay) return failoverBounds.afterwardsMs;
+    // A failover does not wait for the API server; everything else is recorded before it is done.
+    if (isFailover && !(await this.#executeAll(actions))) return NOT_YET_MS;
+    if (!(await this.#writeStatus(status))) return NOT_YET_MS;
+    this.#options.onResult?.(result);
+    if (!isFailover && !(await this.#executeAll(actions))) return NOT_YET_MS;
+    return actions.length > 0 ? Math.max(requeueAfterMs, AFTER_ACTION_MS) : requeueAfterMs;
+  }
+
+  async #writeStatus(status: EtcdClusterStatus): Promise<boolean> {
+    const { platform } = this.#options;
+    const isWritten =
+      platform.mayAct(this.cluster) && (await platform.writeStatus(this.cluster, status));
+    if (isWritten) this.cluster = { ...this.cluster, status };
+    return isWritten;
+  }
+
+  /** Resolves to false if an action is premature, obsolete or no longer allowed. */
+  async #executeAll(actions: readonly Action[]): Promise<boolean> {
+    const { platform } = this.#options;
+    for (const action of actions) {
+      if (!platform.mayAct(this.cluster)) return false;
+      if (action.kind === 'emit-event') await platform.record(this.cluster, action);
+      else if (!(await this.#execute(action))) return false;
+    }
+    return true;
+  }
+
+  async #execute(action: Exclude<Action, EmitEvent>): Promise<boolean> {
+    const { platform, clock, metrics, log } = this.#options;
+    const fields = { ...this.#named, action: action.kind };
+    try {
+      const isDone = await this.#dispatch(action);
+      metrics?.action(action.kind, isDone ? 'done' : 'not-needed');
+      log.debug(isDone ? 'done' : 'not needed', fields);
+      return isDone;
+    } catch (error) {
+      const why = steadyText(error);
+      metrics?.action(action.kind, isTooEarly(why) ? 'too-early' : 'failed');
+      if (isTooEarly(why)) {
+        log.info('etcd refuses for now', { ...fields, why });
+        return false;
+      }
+      if (action.kind === 'write-secret') {
+        this.#unwritten.set(action.secret.name, {
+          why,
+          untilMs: clock.monotonicMs() + SECRET_RETRY_MS,
+        });
+      }
+      const message = `${describeAction(action)} failed: ${why}`;
+      await platform.record(this.cluster, { type: 'Warning', reason: 'ActionFailed', message });
+      throw new ActionError(message);
+    }
+  }
+
+  /** Resolves to false if nothing was done, as when the survivors have already elected a leader. */
+  async #dispatch(action: Exclude<Action, EmitEvent>): Promise<boolean> {
+    const { platform, metrics, log } = this.#options;
+    const { clientOf } = this.connections;
+    if (action.kind === 'change-access') return await this.#users.execute(this, action.change);
+    if (action.kind === 'forget-leader') {
+      const { namespace, name } = this.cluster.metadata;
+      const isDone = await this.#failovers.run(action, clientOf, log);
+      if (isDone) metrics?.failover(namespace, name, action.evidence);
+      return isDone;
+    }
+    if (action.kind === 'add-learner') await platform.admit?.(action.memberName);
+    await ('via' in action
+      ? executeMemberAction(action, clientOf)
+      : platform.execute(this.cluster, action));
+    return true;
+  }
+
+  /** A report that proves the leader alive may be queued behind the event that caused the check. */
+  #checkSoon(): void {
+    if (this.#isCheckDue) return;
+    this.#isCheckDue = true;
+    this.connections.whenCaughtUp(() => {
+      this.#isCheckDue = false;
+      this.#failOver();
+    });
+  }
+
+  #failOver(): void {
+    const { platform, settings, clock, log } = this.#options;
+    const { cluster } = this;
+    if (this.#isClosed || this.#failovers.isUnderWay || !platform.mayAct(cluster)) return;
+    this.#guarded(() => {
+      const observed = { ...(this.#snapshot ?? this.#follow()), ...this.#memory() };
+      const outcome = reconcileFailover({ cluster, observed, nowMs: clock.wallMs(), settings });
+      if (outcome.then !== 'act') return;
+      const failed = (error: unknown): void =>
+        log.warn('failover failed', { ...this.#named, error });
+      void inPass(() => this.#executeAll(outcome.actions).catch(failed));
+    });
+  }
+
+  /** Keeps an error in one cluster from ending the watch or timer that all clusters share. */
+  #guarded(work: () => unknown): void {
+    try {
+      work();
+    } catch (error) {
+      this.#options.log.error('could not check a cluster', { ...this.#named, error });
+    }
+  }
+
+  get #named(): LogFields {
+    const { namespace, name } = this.cluster.metadata;
+    return { cluster: `${namespace}/${name}` };
+  }
+}
+
+/** Whether this is one of the transient refusals that accompany every membership change. */
+function isTooEarly(message: string): boolean {
+  return mentions(message, 'Unhealthy', 'MemberNotEnoughStarted', 'LearnerNotReady');
+}
+
+/** The error's message without its varying parts, so that repeats become one event. */
+function steadyText(error: unknown): string {
+  const text = messageOf(error);
+  return text.replace(/(Deadline exceeded) after .*/, '$1');
+}
