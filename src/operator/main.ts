@@ -189,7 +189,10 @@ class Operator {
       await this.#client.get(resources.lease, lease, signal);
     } catch (error) {
       if (hasStatus(error, 403)) {
-        this.#log.warn('no right to the shared lease: a second installation would act too', lease);
+        this.#log.warn(
+          'no permission for the shared lease: a second installation would act too',
+          lease,
+        );
         return [];
       }
       // The election retries and logs other errors.

@@ -57,7 +57,7 @@ step('a failed restore reports its cause, and a corrected manifest proceeds', as
   await copy.says(/no-such-secret/);
   const unknown = { backupRef: { name: 'nowhere' } };
   await copy.apply({ size: 1, bootstrap: { restore: unknown } });
-  await copy.says(/EtcdBackup nowhere is not there/);
+  await copy.says(/EtcdBackup nowhere does not exist/);
   const wrong = { destination, name: 'no-such-backup' };
   await copy.apply({ size: 1, bootstrap: { restore: wrong } });
   await copy.says(/no-such-backup\.snapshot is not a backup/);

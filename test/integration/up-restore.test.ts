@@ -275,7 +275,9 @@ test('up and status explain a restore, and a running stream follows it', limit, 
     restore('abc', 'latest: true');
     await printed(`is for cluster abc, and this is ${former}`);
     restore(former, 'toTime: "2999-01-01T00:00:00Z"');
-    await printed('"latest: true" takes everything there is; edit spec.restore');
+    await printed(
+      '--latest takes everything there is; edit spec.restore (--latest is "latest: true"',
+    );
     await until('the refusal', () => /^The manifest is NOT .*stopped no member/.test(status()));
     assert.equal(up.outputTail(200).match(/takes everything/g)?.length, 1);
 

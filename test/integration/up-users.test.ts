@@ -54,7 +54,7 @@ test("the manifest's users and roles stay as declared, across a restart too", {
 
   write(role('ReadWrite'), user);
   const said = await type(up);
-  const [, secret = ''] = /^EtcdUser ann: Secret ann-login is not there: (.*)$/m.exec(said) ?? [];
+  const [, secret = ''] = /^EtcdUser ann: Secret ann-login does not exist: (.*)$/m.exec(said) ?? [];
   await type(secret.replace('PASSWORD', "'a b'"));
   await until('ann writes', async () => (await as('ann:a b', 'put /app/x 1')) === 'OK\n');
   assert.match(await as('ann:a b', 'put /other 1'), /permission denied/);

@@ -9,7 +9,7 @@ export type RaisedAlarm = {
 
 /** The manual remedy for a full store. */
 const manualRemedy =
-  'Make room (etcdctl compact REVISION) or raise --quota-backend-bytes in spec.etcdOptions, ' +
+  'Free up space (etcdctl compact REVISION) or raise --quota-backend-bytes in spec.etcdOptions, ' +
   'then: etcdctl alarm disarm';
 
 /**
@@ -53,7 +53,7 @@ export function refusalOf(state: ClusterState, remedy = manualRemedy): Cause | u
   const corrupt = raisedBy('CORRUPT');
   if (corrupt !== '') {
     const message =
-      `everything but reads is refused: alarm CORRUPT, the data of ${corrupt} differs. The stores ` +
+      `all requests except reads are refused: alarm CORRUPT, the data of ${corrupt} differs. The stores ` +
       'are being compared: a member that differs from a quorum is replaced. If none is found, ' +
       'delete the claim and the pod of the one that is wrong, then: etcdctl alarm disarm';
     return { reason: 'AlarmCorrupt', message };

@@ -47,7 +47,7 @@ function causeOf(
   if (content.metadata?.annotations?.[annotationKeys.overruled] === hash) return undefined;
   const drift = driftOf(content, object);
   if (drift === undefined) return undefined;
-  return event('Warning', 'PutBack', `${what} had been changed by hand (${drift}); put back`);
+  return event('Warning', 'PutBack', `${what} was modified manually (${drift}); reverted`);
 }
 
 export function readObject(object: KubernetesObject): ObservedObject {

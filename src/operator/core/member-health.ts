@@ -21,12 +21,12 @@ export type MemberFacts = {
  */
 export function lossOf(facts: MemberFacts, medium: '' | 'Memory'): string | undefined {
   if (isVolumeGone(facts, medium)) return 'its volume is lost';
-  if (endsWith(facts, emptyDiskMessages)) return 'its volume has come back empty';
+  if (endsWith(facts, emptyDiskMessages)) return 'its volume is unexpectedly empty';
   if (endsWith(facts, damageMessages)) return 'its data cannot be read';
-  if (facts.report?.store === 'alone') return 'its data differs from what the others agree on';
+  if (facts.report?.store === 'alone') return 'its hash differs from the majority';
   const { volume, instance } = facts;
   const isOnLostNode = volume !== undefined && volume.lostNode !== '' && isOutOfReach(instance);
-  return isOnLostNode ? `its volume went with node ${volume.lostNode}` : undefined;
+  return isOnLostNode ? `its volume was lost with node ${volume.lostNode}` : undefined;
 }
 
 /** Whether the volume still exists and holds data, however damaged. */
@@ -141,7 +141,7 @@ export function healthOf(
   }
   if (obstacle !== undefined) {
     const claim = facts.volume?.name ?? '';
-    const cure = `if the volume is gone for good, kubectl delete pvc ${claim} has it replaced`;
+    const cure = `if the volume is permanently lost, replace the member: kubectl delete pvc ${claim}`;
     return unhealthy(isHeldByVolume(instance) ? `${obstacle}; ${cure}` : obstacle);
   }
   if (report === undefined) return unhealthy(facts.unreachable);
@@ -157,8 +157,8 @@ function stoppingReason({ endsByMs, nodeName }: ObservedInstance, nowMs: number)
   const isOverdue = endsByMs !== undefined && nowMs > endsByMs + reconcileLimits.nodeSilenceMs;
   if (!isOverdue) return 'its process is stopping';
   return (
-    `node ${nodeName} does not confirm that its process has ended; if the node is gone for good, ` +
-    `kubectl delete node ${nodeName} lets the member go on elsewhere or be replaced`
+    `node ${nodeName} does not confirm that its process has ended; if the node is permanently lost, ` +
+    `kubectl delete node ${nodeName} reschedules or replaces the member`
   );
 }
 

@@ -12,7 +12,7 @@ export function reasonOf({ health, instance, isVolumeLost, report }: MemberState
   if (obstacle !== undefined) return obstacle;
   // A crashing process runs briefly between failures; its last failure is still the reason.
   const isRetrying = report === undefined && !instance.isReady && instance.lastEnd !== '';
-  return isRetrying ? `starts again after: ${whyEnded(instance)}` : health.reason;
+  return isRetrying ? `restarting after: ${whyEnded(instance)}` : health.reason;
 }
 
 /** `name: reason` of the members whose processes do not run. */

@@ -131,7 +131,7 @@ const rows: readonly Row[] = [
     'two cluster ids stop everything',
     clusterOf({ size: 5 }, formed),
     { ...healthy3, 'main-2': { report: { clusterId: 0xc2n } } },
-    'fail: members speak of different clusters: c1, c2',
+    'fail: members report different cluster IDs: c1, c2',
   ],
   // ---- scale out
   [

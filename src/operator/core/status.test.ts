@@ -162,12 +162,12 @@ test('the status gives a reason for each member when there is no quorum', () => 
   assert.equal(status.phase, 'QuorumLost');
   const message = messageOf(status, 'Available');
   assert.match(message, /main-0: waiting: ImagePullBackOff/);
-  assert.match(message, /main-1: starts again after: OOMKilled: .*limits.memory/);
+  assert.match(message, /main-1: restarting after: OOMKilled: .*limits.memory/);
 });
 
 for (const [alarm, expected] of [
   ['NOSPACE', /^writes are refused: .*store of main-1 .*etcdctl compact .*etcdctl alarm disarm$/],
-  ['CORRUPT', /^everything but reads is refused: .*data of main-1 .*etcdctl alarm disarm$/],
+  ['CORRUPT', /^all requests except reads are refused: .*data of main-1 .*etcdctl alarm disarm$/],
 ] as const) {
   test(`while ${alarm} refuses writes a cluster is neither healthy nor available`, () => {
     const errors = [`memberID:2 alarm:${alarm} `];

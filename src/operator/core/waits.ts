@@ -26,7 +26,7 @@ export const awaitQuorum = step({ needs: [], modes: alsoInRecovery }, (input) =>
   if (state.clusterIdConflict !== undefined) {
     return fail(
       'ClusterIdMismatch',
-      `members speak of different clusters: ${state.clusterIdConflict}`,
+      `members report different cluster IDs: ${state.clusterIdConflict}`,
     );
   }
   if (hasQuorum(state)) return proceed;

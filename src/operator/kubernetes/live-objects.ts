@@ -78,7 +78,7 @@ async function find(
   if (!mayAct()) return;
   const uid = live.metadata?.uid;
   cache.written(resource, await client.mergePatch(resource, at, { metadata: { uid, labels } }));
-  await onRelabelled(`put the labels of ${resource.kind} ${name} back`);
+  await onRelabelled(`restored the labels of ${resource.kind} ${name}`);
 }
 
 /** Recognises the cluster's objects by owner and annotations too, since labels may be gone. */

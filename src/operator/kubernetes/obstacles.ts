@@ -10,13 +10,13 @@ const NAMED_MAX = 8;
 export function unreadable(namespace: string, kinds: readonly string[]): Obstacle {
   const message =
     `the operator may not list ${kinds.join(', ')} in namespace ${namespace}: ` +
-    'give its account the role of the chart there (watchNamespaces)';
+    "bind the chart's role to its service account there (watchNamespaces)";
   return { reason: 'NotPermitted', message, isPassing: false };
 }
 
 /** The obstacle for an invalid manifest that predates the CRD's rules. Members keep running. */
 export function refusedManifest(problems: readonly string[]): Obstacle {
-  const message = `nothing is changed until the manifest is right: ${problems.join('; ')}`;
+  const message = `nothing is changed until the manifest is valid: ${problems.join('; ')}`;
   return { reason: 'InvalidManifest', message, isPassing: false };
 }
 
@@ -37,8 +37,8 @@ function inTheWay(
     const selector = `${labelKeys.cluster}=${name},${labelKeys.clusterUid}=${uid}`;
     const message =
       `${listed(orphaned)} are left of an earlier EtcdCluster ${name} that was deleted without ` +
-      'them (--cascade=orphan). Its members may still serve, so nothing is made beside them. ' +
-      'To end them and go on here with their volumes: ' +
+      'them (--cascade=orphan). Its members may still serve, so no new ones are created. ' +
+      'To stop them and adopt their volumes: ' +
       `kubectl delete statefulset,service,poddisruptionbudget -n ${namespace} -l ${selector}`;
     return { reason: 'NameInUse', message, isPassing: false };
   }

@@ -113,7 +113,7 @@ function resizeProblemOf({ status }: V1PersistentVolumeClaim): string {
   const found = status?.conditions?.find(({ type }) => resizeErrors.includes(type));
   if (found !== undefined) return found.message ?? found.reason ?? found.type;
   const state = status?.allocatedResourceStatuses?.['storage'] ?? '';
-  return state.endsWith('Infeasible') ? `its driver cannot make it larger (${state})` : '';
+  return state.endsWith('Infeasible') ? `its driver cannot expand it (${state})` : '';
 }
 
 /** The smaller of request and capacity: a disk may be oversized, or still growing. */

@@ -16,12 +16,12 @@ export function quorumAdvice(quorum: LostQuorum, dir: string, command: readonly 
     ...(folders.length === 0 ? [] : [`move away the data of the others: ${folders.join(' ')}`]),
     `run this until it says "became leader", then stop it:\n     ` +
       [...command, '--force-new-cluster'].map(inShell).join(' '),
-    'start this program again: it adds the other members anew',
+    'start this program again: it adds new members',
   ];
   return [
     `the quorum is lost: ${lost.join(', ')} of ${voterCount} voting members have no data any ` +
       'more, and without a majority nothing can be written.',
-    `If their data cannot be brought back, go on with what ${best} has:`,
+    `If their data cannot be brought back, recover from ${best}:`,
     ...steps.map((step, at) => `  ${at + 1}. ${step}`),
   ].join('\n');
 }

@@ -43,7 +43,7 @@ export async function runInBackground(options: UpOptions, text: string): Promise
   function endText({ isAsked }: Ended): string {
     if (isAsked) return 'stopped before it served';
     return (
-      lastOutput(outputFile, start).trim().replace('etcd-ts up: ', '') || 'it ended in silence'
+      lastOutput(outputFile, start).trim().replace('etcd-ts up: ', '') || 'it exited without output'
     );
   }
 }
@@ -97,6 +97,6 @@ function failingText(
   { cause, isOver }: FirstAnswer & { readonly kind: 'fails' },
   pid: number | undefined,
 ): string {
-  const state = isOver ? 'it is stopped' : `process ${pid} goes on trying`;
+  const state = isOver ? 'it is stopped' : `process ${pid} keeps trying`;
   return `the cluster does not serve, ${state}:\n${cause}`;
 }

@@ -52,7 +52,7 @@ export class FirstAnswerJudge {
     const isOver = failing.length > 0;
     if (!isOver && nowMs - this.#startedMs < WAIT_MS_MAX) return undefined;
     const reasons = failing.map((instance) => {
-      return `${instance.memberName}: ${whyEnded(instance) || 'ends again and again'}`;
+      return `${instance.memberName}: ${whyEnded(instance) || 'keeps crashing'}`;
     });
     const cause = isOver ? reasons.join('\n') : (available?.message ?? 'no answer');
     return { kind: 'fails', cause, isOver };

@@ -337,7 +337,9 @@ export class LocalCluster implements Platform {
     const isGiven = !this.#hasFormed && firstData(this.#cluster) === undefined;
     const aside = this.#volumes.ensure(memberName, isGiven ? 'as-found' : 'empty', replaces);
     if (aside === undefined) return;
-    this.#options.onEvent(`${memberName} begins anew; what its folder held is in ${aside}`);
+    this.#options.onEvent(
+      `${memberName} starts empty; the former contents of its folder are in ${aside}`,
+    );
   }
 
   async #ensureMember(plan: MemberPlan): Promise<void> {

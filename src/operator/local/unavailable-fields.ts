@@ -11,7 +11,7 @@ export function unavailableFields(cluster: EtcdCluster, manifest: unknown): read
   const tls = fieldOf(fieldOf(manifest, 'spec'), 'tls');
   const inStorage =
     cluster.spec.storageSpec.autoGrow?.enabled === true
-      ? ['spec.storageSpec.autoGrow: a folder has no size that could grow; take it out']
+      ? ['spec.storageSpec.autoGrow: a folder has no size that could grow; remove it']
       : [];
   const recovery = fieldOf(fieldOf(manifest, 'spec'), 'recovery');
   if (fieldOf(recovery, 'keepDamagedVolumeFor') !== undefined) {
@@ -25,7 +25,9 @@ export function unavailableFields(cluster: EtcdCluster, manifest: unknown): read
     const at = isShort ? 'spec.tls' : `spec.tls.${surface}`;
     if (source.kind === 'auto') {
       if (source.authoritySecret === undefined) return [];
-      return [`${at}.auto.authoritySecret: there are no Secrets here; take it out, one is made`];
+      return [
+        `${at}.auto.authoritySecret: there are no Secrets here; remove it, and a CA is generated`,
+      ];
     }
     const missing = source.kind === 'secret' ? 'are no Secrets' : 'is no cert-manager';
     return [`${at}.provider: there ${missing} here; write "provider: auto"`];
@@ -36,7 +38,7 @@ export function unavailableFields(cluster: EtcdCluster, manifest: unknown): read
   const { name, key } = rootSecret({ ...cluster, spec: { ...cluster.spec, auth } });
   return [
     ...found,
-    'spec.auth.rootCredentialsSecretRef: there are no Secrets here; take it out: the password is ' +
+    'spec.auth.rootCredentialsSecretRef: there are no Secrets here; remove it: the password is ' +
       `in secrets/${name}/${key} below --dir, and made if there is none`,
   ];
 }
@@ -58,14 +60,14 @@ function unavailableSettings(
   { identity, pod, place }: RestoreSource,
 ): readonly string[] {
   const found = Object.keys(pod ?? {}).map(
-    (name) => `${at}.${name}: there are no pods here; take it out`,
+    (name) => `${at}.${name}: there are no pods here; remove it`,
   );
   if (identity !== undefined && 'name' in identity) {
     found.push(`${at}.identitySecretRef: there are no Secrets here; write "identityFile: FILE"`);
   }
   if ('place' in place && place.place.kind === 's3' && place.place.proxy !== undefined) {
     found.push(
-      `${at}.destination.s3.proxy: take it out, and set HTTPS_PROXY where etcd-ts up starts`,
+      `${at}.destination.s3.proxy: remove it, and set HTTPS_PROXY where etcd-ts up starts`,
     );
   }
   return found;
@@ -86,7 +88,7 @@ function unavailablePlace(at: string, source: RestoreSource): readonly string[] 
   }
   if (place.secretName === undefined) return [];
   return [
-    `${at}.destination.secretRef: there are no Secrets here; take it out, and set ` +
+    `${at}.destination.secretRef: there are no Secrets here; remove it, and set ` +
       'AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY where etcd-ts up starts',
   ];
 }

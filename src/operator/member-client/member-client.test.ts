@@ -97,7 +97,7 @@ const foreignObjects: readonly Row[] = [
     'an etcd of another cluster',
     { clusterId: 0xbadn, peerUrl: url },
     { peerUrl: url, clusterId: 0xc1n },
-    /a stranger's etcd \(cluster bad\) answers at its address; ours is cluster c1/,
+    /a foreign etcd \(cluster bad\) answers at its address; ours is cluster c1/,
   ],
   [
     'an etcd without our peer URL, before our cluster has an id',

@@ -25,7 +25,7 @@ export function foreignReason(
   expected: ExpectedMember,
   { clusterId, peerUrls }: ShownIdentity,
 ): string | undefined {
-  const who = `a stranger's etcd (cluster ${clusterId.toString(16)})`;
+  const who = `a foreign etcd (cluster ${clusterId.toString(16)})`;
   if (expected.clusterId !== undefined && expected.clusterId !== clusterId) {
     return `${who} answers at its address; ours is cluster ${expected.clusterId.toString(16)}`;
   }

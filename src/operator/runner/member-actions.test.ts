@@ -38,7 +38,7 @@ test('the last error is thrown if every member refuses', async () => {
   const { clientOf } = changing({ a: 'first', b: 'second' });
   await assert.rejects(executeMemberAction(add, clientOf), /second/);
   const nobody = changing({});
-  await assert.rejects(executeMemberAction(add, nobody.clientOf), /no member to ask/);
+  await assert.rejects(executeMemberAction(add, nobody.clientOf), /no member is available/);
 });
 
 test('a change that is already in effect counts as success', async () => {

@@ -16,7 +16,7 @@ const alreadyDone: Readonly<Partial<Record<MemberAction['kind'], EtcdErrorName>>
 
 /** Asks the named members in turn until one carries the change out. Throws the last refusal. */
 export async function executeMemberAction(action: MemberAction, clientOf: ClientOf): Promise<void> {
-  let failure: Error = new Error(`no member to ask for ${action.kind}`);
+  let failure: Error = new Error(`no member is available`);
   for (const name of action.via) {
     const client = clientOf(name);
     if (client === undefined) continue;

@@ -238,8 +238,6 @@ export class World {
     }
   }
 
-  // ---- chaos
-
   /** The process dies and its pod comes back. */
   kill(name: string): void {
     const instance = this.instances.get(name);

@@ -116,11 +116,11 @@ test('pending and failed backups report their reason', () => {
     ],
     [
       told(backupOf({}), jobThat(), [ended(1, { failure: refused }), podThat({ running: {} })]),
-      `Running Saving: one try failed, the last with: ${refused.message}`,
+      `Running Saving: one attempt failed, the last with: ${refused.message}`,
     ],
     [
       told(backupOf({}), jobThat(), [ended(1, 'Error: old'), evicted]),
-      'Running TryingAgain: one try failed, the last with: Evicted: disk full',
+      'Running TryingAgain: one attempt failed, the last with: Evicted: disk full',
     ],
     [
       told(backupOf({}), jobThat('Failed'), [ended(1, { failure: refused })]),

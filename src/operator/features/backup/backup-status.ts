@@ -125,7 +125,7 @@ function unfinished(
 
 function again(pods: readonly V1Pod[], { message }: Failure): string {
   const tries = pods.filter((pod) => containerState(pod)?.terminated !== undefined).length;
-  return `${tries === 1 ? 'one try' : `${tries} tries`} failed, the last with: ${message}`;
+  return `${tries === 1 ? 'one attempt' : `${tries} attempts`} failed, the last with: ${message}`;
 }
 
 /** Returns why kubelet or the scheduler cannot start the pod; both keep retrying. */
@@ -185,7 +185,7 @@ function failed(
   }
   const message = end.isGood
     ? 'its Job succeeded, but the pod and its report are gone: list the destination'
-    : `its Job failed, and no pod is left to tell why: ${end.message}`;
+    : `its Job failed, and no pod remains to show the cause: ${end.message}`;
   return { phase, reason: 'ResultLost', message };
 }
 
@@ -217,7 +217,7 @@ function reportOf(pod: V1Pod): Told | undefined {
 /** A pod that was evicted or lost its node may have no container status. */
 function evictionOf({ status }: V1Pod): Told | undefined {
   if (status?.phase !== 'Failed') return undefined;
-  const { reason = 'Failed', message = 'it was taken away' } = status;
+  const { reason = 'Failed', message = 'it was evicted' } = status;
   return { report: { failure: { at: 'container', message: `${reason}: ${message}` } } };
 }
 

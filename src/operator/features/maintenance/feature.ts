@@ -29,9 +29,9 @@ function remedyOf(input: PlanInput): string {
   const { cluster, state } = input;
   const isCompacted = commonRevision(state) === cluster.status?.maintenance?.compactedRevision;
   return isCompacted && dueMembers(input, state).length === 0
-    ? 'Old versions of keys are removed and the data itself is that large: it needs a larger ' +
+    ? 'The store is compacted and still full: it needs a larger ' +
         'volume (spec.storageSpec; or --quota-backend-bytes where etcdOptions have it), or fewer keys'
-    : 'Old versions of keys are being removed to make room';
+    : 'The operator is compacting the store';
 }
 
 /**

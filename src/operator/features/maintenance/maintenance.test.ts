@@ -69,7 +69,7 @@ const rows: readonly Row[] = [
     'watchers first read what was written last',
     remedied({}, 3),
     { 'main-0': withAlarm(full), 'main-1': full },
-    'wait: watchers are given time to read what was written last',
+    'wait: waiting for watchers to catch up before compacting',
   ],
   [
     'the store is compacted to the revision that every member has applied',
@@ -84,7 +84,7 @@ const rows: readonly Row[] = [
     'members get time to finish a compaction',
     remedied({ compactedRevision: 50, compactedTime: ago(4) }),
     { 'main-0': withAlarm(full), 'main-1': full },
-    'wait: removing what was before revision 50',
+    'wait: compacting to revision 50',
   ],
   [
     'the alarm is disarmed when there is room, even with a member down',
@@ -207,7 +207,7 @@ test('the condition says what is done about a full store, and when nothing more 
     statusAfter(cluster, members).status.conditions.find(({ type }) => type === 'Available')
       ?.message ?? '';
   assert.match(said(remedied({}, 9, 'ReportOnly')), /then: etcdctl alarm disarm$/);
-  assert.match(said(remedied()), /are being removed to make room$/);
+  assert.match(said(remedied()), /is compacting the store$/);
   const tried = remedied({ compactedRevision: 50, compactedTime: ago(4_000) });
-  assert.match(said(tried), /the data itself is that large: it needs a larger volume/);
+  assert.match(said(tried), /compacted and still full: it needs a larger volume/);
 });

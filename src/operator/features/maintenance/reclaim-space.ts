@@ -36,23 +36,23 @@ export const reclaimSpace = step({ needs: ['quorum', 'login'] }, (input) => {
         via: able,
       }),
     );
-    const message = `there is room again: disarmed the alarm NOSPACE of ${names}`;
+    const message = `space is available again: disarmed the alarm NOSPACE of ${names}`;
     const actions = [...disarm, event('Normal', 'AlarmDisarmed', message)];
     return act('MakingRoom', actions);
   }
   const available = conditionIn(cluster.status, 'Available');
   const isRecorded = available?.reason === 'AlarmNoSpace';
   if (!isRecorded || since(available.lastTransitionTime) < reconcileLimits.watchersMs) {
-    return waitFor('MakingRoom', 'watchers are given time to read what was written last');
+    return waitFor('MakingRoom', 'waiting for watchers to catch up before compacting');
   }
   if (since(compactedTime) < reconcileLimits.compactionMs) {
-    return waitFor('MakingRoom', `removing what was before revision ${compactedRevision}`);
+    return waitFor('MakingRoom', `compacting to revision ${compactedRevision}`);
   }
   const revision = commonRevision(state);
   const isTooSoon = since(compactedTime) < reconcileLimits.reclaimPauseMs;
   // A lower revision does not count as compacted: the cluster was restored from a backup.
   if (revision === compactedRevision || isTooSoon) return proceed;
-  const message = `the store is full: removed old versions of keys before revision ${revision}`;
+  const message = `the store is full: compacted to revision ${revision}`;
   return act('MakingRoom', [
     { kind: 'compact', revision, via: able },
     event('Warning', 'Compacted', message),

@@ -93,7 +93,7 @@ function lateRestore({ cluster, observed, nowMs }: PlanInput): string | undefine
   if (late === undefined) return undefined;
   const mayGoBack = (observed.replacedVolumes ?? []).length > 0 && cluster.status?.restoring;
   const back = mayGoBack ? '; without spec.restore the former cluster resumes' : '';
-  return `${late.memberName} has not restored the backup within the timeout of ${seconds} s, and goes on trying${back}`;
+  return `${late.memberName} has not restored the backup within the timeout of ${seconds} s, and keeps trying${back}`;
 }
 
 /**
@@ -105,7 +105,7 @@ function begunOtherwise({ cluster, observed }: PlanInput): StepOutcome | undefin
   const isWanted = firstData(cluster) !== undefined;
   if (founder === undefined || (founder.restoreHash !== undefined) === isWanted) return undefined;
   const message =
-    `${founder.memberName} has begun ${isWanted ? 'without' : 'with'} a backup: to begin ` +
+    `${founder.memberName} was started ${isWanted ? 'without' : 'with'} a backup: to start ` +
     `${isWanted ? 'with' : 'without'} one, delete this EtcdCluster and its volumes, and apply it again`;
   return fail('Bootstrapping', message);
 }
@@ -124,7 +124,7 @@ function mayBeForming({ cluster }: PlanInput, member: MemberState | undefined): 
 }
 
 function announce({ cluster }: PlanInput, founders: readonly string[]): Action {
-  const from = firstData(cluster) === undefined ? '' : ', which begins with a backup';
+  const from = firstData(cluster) === undefined ? '' : ', from a backup';
   return event(
     'Normal',
     'BootstrapStarted',

@@ -84,6 +84,6 @@ export const promoteLearner = step({ needs: ['quorum'] }, (input) => {
   }
   return act('PromotingMember', [
     { kind: 'promote-member', memberName: name, memberId: listed.id, via: via(state) },
-    event('Normal', 'MemberPromoted', `${name} has caught up and votes now`),
+    event('Normal', 'MemberPromoted', `${name} has caught up and is now a voter`),
   ]);
 });

@@ -53,7 +53,7 @@ function createFirst(input: PlanInput, members: readonly MemberState[]): StepOut
   if (member === undefined) return proceed;
   const { name, instance, volume } = member;
   if (instance?.isBeingDeleted === true) {
-    return waitFor('AddingMember', `the old process of ${name} is still there`);
+    return waitFor('AddingMember', `the old process of ${name} still exists`);
   }
   const hasClaim = !isInMemory(cluster);
   if (hasClaim && volume === undefined) {
@@ -62,7 +62,7 @@ function createFirst(input: PlanInput, members: readonly MemberState[]): StepOut
     return act('AddingMember', [{ kind: 'ensure-volume', volume: plan }]);
   }
   if (hasClaim && volume?.state === 'deleting') {
-    return waitFor('AddingMember', `the old volume of ${name} is still there`);
+    return waitFor('AddingMember', `the old volume of ${name} still exists`);
   }
   const volumeId = hasClaim ? (volume?.id ?? '') : '';
   const plan = memberPlan(input, name, { bootstrap: joiningBootstrap(input, name), volumeId });
@@ -79,7 +79,7 @@ function createFirst(input: PlanInput, members: readonly MemberState[]): StepOut
 export const resetReplicas = step({ needs: [], modes: alsoInRecovery }, ({ state }) => {
   const actions = state.members.filter(isMeantToRun).flatMap(({ workload }): Action[] => {
     if (workload === undefined || workload.replicas === 1 || workload.isBeingDeleted) return [];
-    const message = `StatefulSet ${workload.name} had been scaled to ${workload.replicas} by hand; it has 1 replica again`;
+    const message = `StatefulSet ${workload.name} was manually scaled to ${workload.replicas}; reverted to 1 replica`;
     return [
       { kind: 'run-member', ...workloadNamed(workload) },
       event('Warning', 'PutBack', message),
@@ -123,7 +123,11 @@ function release({ spec }: EtcdCluster, volume: ObservedVolume): StepOutcome {
   return act('RemovingMember', [
     { kind: isKept ? 'retain-volume' : 'delete-volume', ...volumeNamed(volume) },
     isKept
-      ? event('Normal', 'VolumeRetained', `kept the volume of ${name}; its name is not used again`)
+      ? event(
+          'Normal',
+          'VolumeRetained',
+          `retained the volume of ${name}; its name is not used again`,
+        )
       : event('Normal', 'VolumeDeleted', `deleted the volume of ${name}`),
   ]);
 }

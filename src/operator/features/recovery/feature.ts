@@ -48,8 +48,8 @@ function silenceAdvice({ cluster, state, settings }: PlanInput): string | undefi
   const [silent] = silentMembers(state, cluster);
   if (silent?.volume === undefined) return undefined;
   return (
-    `the quorum is lost for good, and ${silent.name} may have the latest data but does not answer: ` +
-    `${reasonOf(silent)}. If it never will, this sets its volume aside: ` +
+    `the quorum is permanently lost, and ${silent.name} may have the latest data but does not answer: ` +
+    `${reasonOf(silent)}. To recover without it, retain its volume: ` +
     settings.advice.retainVolume(cluster, silent.volume.name)
   );
 }
@@ -83,9 +83,9 @@ function recoveredJustNow({ cluster, state }: PlanInput, now: string): DataLossS
 /** Names the lost members and the command that recovers the cluster. */
 function lossAdvice({ cluster, state, settings }: PlanInput, loss: QuorumLossStatus): string {
   const { survivor, lostMembers, revision, phase, confirmation } = loss;
-  const what = `the quorum is lost for good: the data of ${lostMembers.join(', ')} is gone`;
-  const rest = `what ${survivor} has (revision ${revision})`;
-  if (phase === 'Recovering') return `${what}; the cluster goes on with ${rest}`;
+  const what = `the quorum is permanently lost: the data of ${lostMembers.join(', ')} is gone`;
+  const rest = `the data of ${survivor} (revision ${revision})`;
+  if (phase === 'Recovering') return `${what}; recovering from ${rest}`;
   if (!mayRestart(cluster, state, survivor)) {
     return (
       `${what}, and ${survivor} loses its own when its pod ends. Save ${rest}: etcdctl snapshot ` +
@@ -98,17 +98,17 @@ function lossAdvice({ cluster, state, settings }: PlanInput, loss: QuorumLossSta
   const stale =
     cluster.metadata.annotations[recoverAnnotation] === undefined
       ? ''
-      : ` The code in the annotation is not that of ${survivor}'s present log.`;
+      : ` The code in the annotation does not match ${survivor}'s current log.`;
   const command = settings.advice.annotate(cluster, recoverAnnotation, confirmation);
-  return `${what}.${stale} To go on with ${rest}: ${command}`;
+  return `${what}.${stale} To recover from ${rest}: ${command}`;
 }
 
 function costOf({ cluster, settings }: PlanInput, loss: DataLossStatus): string {
   const { survivor, lostMembers, revision, recoveredAt, confirmation, keptVolumes } = loss;
-  const kept = keptVolumes.length === 0 ? '' : `; kept as they were: ${keptVolumes.join(', ')}`;
+  const kept = keptVolumes.length === 0 ? '' : `; retained volumes: ${keptVolumes.join(', ')}`;
   const what =
-    `at ${recoveredAt} the cluster went on with what ${survivor} had, everything up to revision ` +
+    `at ${recoveredAt} the cluster was recovered from ${survivor} at revision ` +
     `${revision}; a later write that only ${lostMembers.join(', ')} had is missing${kept}`;
   if (loss.isAccepted) return what;
-  return `${what}. When that is dealt with: ${settings.advice.annotate(cluster, acceptLossAnnotation, confirmation)}`;
+  return `${what}. To acknowledge this: ${settings.advice.annotate(cluster, acceptLossAnnotation, confirmation)}`;
 }

@@ -18,11 +18,12 @@ export const recoverQuorum = step({ needs: [], modes: ['Recovering'] }, (input) 
   const others = members.filter((one) => one.name !== name && one.intent !== 'ignore');
   const stopping = stopAll(others.map(({ workload }) => workload));
   if (stopping.length > 0) {
-    const message = `the quorum is lost for good; the cluster goes on with what ${name} has`;
+    const message = `the quorum is permanently lost; recovering from the data of ${name}`;
     return act('RecoveringQuorum', [...stopping, event('Warning', 'RecoveringQuorum', message)]);
   }
   const running = others.find(({ workload, instance }) => workload ?? instance);
-  if (running) return waitFor('RecoveringQuorum', `waiting for the end of ${withReason(running)}`);
+  if (running)
+    return waitFor('RecoveringQuorum', `waiting for a member to stop: ${withReason(running)}`);
   const kept = others.flatMap(retentionOf);
   if (kept.length > 0) return act('RecoveringQuorum', kept);
   const survivor = members.find((one) => one.name === name);
@@ -39,7 +40,7 @@ export const recoverQuorum = step({ needs: [], modes: ['Recovering'] }, (input) 
 
 function retentionOf({ name, volume }: MemberState): readonly Action[] {
   if (volume === undefined || volume.state === 'deleting') return [];
-  const message = `kept the volume of ${name} as it is; its name is not used again`;
+  const message = `retained the volume of ${name}; its name is not used again`;
   return [
     { kind: 'retain-volume', ...volumeNamed(volume) },
     event('Normal', 'VolumeRetained', message),

@@ -90,7 +90,7 @@ test('a confirmed recovery stops the others, keeps their volumes and restarts th
   const rest = { 'main-0': stopped, 'main-1': isolated, 'main-2': stopped, 'main-3': stopped };
   const ending: MemberOptions = { workload: false, report: false };
   const waiting = pass({ ...rest, 'main-4': ending }, { before: stopping, annotations });
-  assert.match(doing(waiting), /^wait: waiting for the end of main-4/);
+  assert.match(doing(waiting), /^wait: waiting for a member to stop: main-4/);
   const keeping = pass(
     { ...rest, 'main-4': { ...ending, instance: false } },
     { before: waiting, annotations },
@@ -138,7 +138,7 @@ test('an old confirmation does not apply to a later loss', () => {
   const annotations = { [recoverAnnotation]: wordOf(pass(two)) };
   const later = pass(two, { annotations, lastIndex: 701 });
   assert.match(doing(later), /^wait: no quorum/);
-  assert.match(messageOf(later, 'QuorumLost'), /The code in the annotation is not that of main-1/);
+  assert.match(messageOf(later, 'QuorumLost'), /The code in the annotation does not match main-1/);
   assert.ok(messageOf(later, 'QuorumLost').endsWith(`=${wordOf(later)}`));
   assert.doesNotMatch(messageOf(pass(two), 'QuorumLost'), /code in the annotation/);
 });

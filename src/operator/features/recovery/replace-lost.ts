@@ -15,12 +15,7 @@ export const replaceLost = step({ needs: ['quorum'] }, (input) => {
   const lost = ownMembers(state).find(({ intent }) => intent === 'replace');
   if (lost === undefined) return proceed;
   const why = lost.loss ?? `it keeps crashing (${endOf(lost)})`;
-  const removal = planRemoval(
-    state,
-    lost,
-    'ReplacingMember',
-    `${why}; a new member takes its place`,
-  );
+  const removal = planRemoval(state, lost, 'ReplacingMember', `${why}; a new member replaces it`);
   if (removal.then !== 'act' || lost.isLeader) return removal;
   return { ...removal, actions: [...keepDamagedVolume(input, lost, why), ...removal.actions] };
 });

@@ -67,12 +67,12 @@ function sourceFrom(
       : 'does not know the name of its file: give destination and name instead';
     return { place: { ...place, why }, name: undefined };
   }
-  const [{ message } = { message: 'it was not begun' }] = conditions;
+  const [{ message } = { message: 'it has not started' }] = conditions;
   const why =
     backups === undefined
       ? 'cannot be seen: the operator may not list EtcdBackups here'
       : backup === undefined
-        ? 'is not there'
+        ? 'does not exist'
         : phase === 'Failed'
           ? `has failed, name another one: ${message}`
           : `is not finished: ${message}`;

@@ -25,7 +25,7 @@ export function readTrial(job: V1Job, pods: readonly V1Pod[], nowMs: number): Ob
     const isLate = status?.conditions?.some(({ reason }) => reason === 'DeadlineExceeded') === true;
     const late = `not done within spec.restore.timeout (${job.spec?.activeDeadlineSeconds} s)`;
     const causes = [...(isLate ? [late] : []), ...(cause === undefined ? [] : [cause])];
-    const why = causes.join(': ') || 'its Job has failed, and no pod is left to tell why';
+    const why = causes.join(': ') || 'its Job has failed, and no pod remains to show the cause';
     const again = `to try again: kubectl delete job -n ${namespace} ${name}`;
     return { ...facts, state: 'failed', message: `${why}; ${again}` };
   }
@@ -47,7 +47,7 @@ export function readTrial(job: V1Job, pods: readonly V1Pod[], nowMs: number): Ob
 function causeOf(pod: V1Pod): string | undefined {
   const ended = containerState(pod)?.terminated;
   if (ended === undefined) {
-    const { phase, reason = 'Failed', message = 'its pod was taken away' } = pod.status ?? {};
+    const { phase, reason = 'Failed', message = 'its pod was evicted' } = pod.status ?? {};
     return phase === 'Failed' ? `${reason}: ${message}` : undefined;
   }
   const { exitCode, reason = 'Error', message = '' } = ended;

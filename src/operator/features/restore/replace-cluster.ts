@@ -31,7 +31,7 @@ export function planReplacement(input: PlanInput): StepOutcome {
   const restore = openRestore(cluster);
   if (restore === undefined) return takeBack(input);
   if (restoringOf(input) === undefined) {
-    return waitFor('Restoring', 'another backup is asked for, which is to be tried first');
+    return waitFor('Restoring', 'the backup has changed, and needs a trial restore first');
   }
   const old = observed.workloads.filter(({ bootstrap }) => !isSuccessors(cluster, bootstrap));
   const stopping = stop(input, old, [
@@ -83,8 +83,8 @@ function takeBack(input: PlanInput): StepOutcome {
   if (recorded === '' || (successors.length === 0 && own.length === 0)) return proceed;
   if (own.length === 0 || observed.instances.some(mayHaveServed)) {
     const message =
-      `a backup takes the place of cluster ${recorded}, and that cannot be taken back any more: put ` +
-      'spec.restore back until status.clusterID is another one';
+      `cluster ${recorded} is being replaced by a backup, which can no longer be reverted: put ` +
+      'spec.restore back until status.clusterID has changed';
     return fail('Restoring', message);
   }
   const stopping = stop(input, successors, []);
@@ -93,7 +93,7 @@ function takeBack(input: PlanInput): StepOutcome {
   return act('Restoring', [
     ...setAside(made, `${recorded}-unused`),
     ...own.map((one): Action => ({ kind: 'take-volume-back', ...volumeNamed(one) })),
-    event('Normal', 'RestoreTakenBack', `cluster ${recorded} goes on with its own data`),
+    event('Normal', 'RestoreTakenBack', `cluster ${recorded} resumes with its own data`),
   ]);
 }
 

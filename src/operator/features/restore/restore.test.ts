@@ -44,7 +44,7 @@ test('a backup is tried before any member stops, and the cluster is looked after
   assert.equal(doing(pass({ restore }, {})), 'try-restore b');
   const trial = trialOf(restore, 'running');
   const running = pass({ restore }, { trial });
-  assert.match(doing(running), /^wait: backup b is restored for a trial/);
+  assert.match(doing(running), /^wait: backup b is being restored as a trial/);
   assert.match(doing(pass({ restore, size: 4 }, { trial })), /add-learner|ensure/);
   assert.equal(running.status.restoring, undefined);
 });
@@ -82,7 +82,7 @@ test('a passed trial is recorded, then removed, and then the members stop', () =
 
   const other = { ...restore, name: 'c' };
   const changed = pass({ restore: other }, {}, { restoring });
-  assert.match(doing(changed), /^wait: another backup is asked for/);
+  assert.match(doing(changed), /^wait: the backup has changed/);
   assert.equal(changed.status.restoring, undefined, 'the next pass tries the other one');
 });
 
@@ -102,7 +102,7 @@ test('an EtcdBackup says where the backup is, once it is completed', () => {
   };
   const rows = [
     [undefined, /^wait: .*EtcdBackup nightly cannot be seen/],
-    [[], /^wait: .*stopped no member: EtcdBackup nightly is not there/],
+    [[], /^wait: .*stopped no member: EtcdBackup nightly does not exist/],
     [[backup('Running')], /^wait: .*is not finished: the words of its condition/],
     [[backup('Failed')], /^wait: .*has failed, name another one: the words/],
     [[backup('Completed')], /^try-restore b$/],
@@ -194,7 +194,7 @@ test('a new cluster waits for the EtcdBackup that it refers to', () => {
   const cluster = clusterOf({ bootstrap: { restore: { backupRef: { name: 'nightly' } } } });
   const objects = settled(cluster, 3);
   const result = reconcile(inputOf(cluster, observedOf(cluster, {}, { objects, restorable: [] })));
-  assert.equal(doing(result), 'wait: EtcdBackup nightly is not there');
+  assert.equal(doing(result), 'wait: EtcdBackup nightly does not exist');
 });
 
 test('a trial proves one restore point, and the status records that point', () => {

@@ -50,6 +50,6 @@ function trialProgress(input: PlanInput): StepOutcome {
   if (obstacle !== undefined && trialOf(input)?.state === 'failed') {
     return fail('Restoring', obstacle);
   }
-  const message = `${describeSource(restore)} is restored for a trial; the members stop when it is good`;
+  const message = `${describeSource(restore)} is being restored as a trial; the members stop once that succeeds`;
   return waitFor('Restoring', obstacle ?? message);
 }

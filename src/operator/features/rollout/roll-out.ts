@@ -72,7 +72,7 @@ function update(input: PlanInput, { name, workload }: MemberState): StepOutcome 
   const isSame = hasTemplate(cluster, state, workload) && !isBorrowing(workload.templateHash);
   const what = isSame ? 'the quota that fits its larger volume' : `template ${state.templateHash}`;
   const notice = workload.isAltered
-    ? event('Warning', 'PutBack', `StatefulSet ${workload.name} had been changed by hand; put back`)
+    ? event('Warning', 'PutBack', `StatefulSet ${workload.name} was modified manually; reverted`)
     : event('Normal', 'RollOutMember', `${name} gets ${what}`);
   return act('RollingOut', [
     { kind: 'ensure-member', member: memberPlan(input, name, workload) },

@@ -27,7 +27,7 @@ export const adoptVolumes = step({ needs: ['disks'] }, (input) => {
     return waitFor('AdoptingVolumes', message);
   }
   const names = kept.map(({ name }) => name).join(', ');
-  const message = `the cluster goes on with the data in ${names}, which an earlier one left`;
+  const message = `adopted ${names}, which an earlier cluster left`;
   const actions = kept.map((one): Action => ({ kind: 'adopt-volume', ...volumeNamed(one) }));
   return act('AdoptingVolumes', [...actions, event('Normal', 'VolumesAdopted', message)]);
 });
@@ -45,7 +45,7 @@ function askWhich(
   const selector = `pvc -n ${namespace} -l etcd-ts.dev/cluster-uid=UID`;
   return fail(
     'AdoptingVolumes',
-    `earlier clusters of this name left volumes: ${groups.join('; ')}. The cluster goes on ` +
+    `earlier clusters of this name left volumes: ${groups.join('; ')}. The cluster starts ` +
       `with the data of one of them when the others are deleted (kubectl delete ${selector}) or set ` +
       `aside (kubectl label ${selector} etcd-ts.dev/retained=true)`,
   );

@@ -40,7 +40,7 @@ test('a pending expansion is reported even without a reason', () => {
     const observed = observedOf(cluster, { 'main-0': { volume } });
     return growingVolumes(stateOf(inputOf(cluster, observed)));
   };
-  assert.deepEqual(told(8 * gib), ['data-main-0-0 is to have 9Gi and has 8192Mi so far']);
+  assert.deepEqual(told(8 * gib), ['data-main-0-0 is being expanded to 9Gi and has 8192Mi so far']);
   assert.deepEqual(told(9 * gib), []);
 });
 

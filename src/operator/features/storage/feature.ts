@@ -40,7 +40,7 @@ export function storageHealthy(input: PlanInput): Verdict {
     warnings.filter((warning) => !isMeant(warning)).map((warning) => ({ memberName, ...warning })),
   );
   if (found.length === 0) {
-    const message = 'no member finds a fault with its storage';
+    const message = 'no member reports a storage problem';
     return { type, status: 'True', reason: 'NoWarnings', message };
   }
   const names = new Set(found.map(({ name }) => name));
@@ -76,7 +76,9 @@ export function growingVolumes(state: ClusterState): readonly string[] {
   return ownMembers(state).flatMap(({ volume }) => {
     const { name = '', sizeRequest = '', bytes } = volume ?? {};
     if (bytes === undefined || !(bytes < bytesOf(sizeRequest))) return [];
-    return [`${name} is to have ${sizeRequest} and has ${Math.floor(bytes / 1_024 ** 2)}Mi so far`];
+    return [
+      `${name} is being expanded to ${sizeRequest} and has ${Math.floor(bytes / 1_024 ** 2)}Mi so far`,
+    ];
   });
 }
 

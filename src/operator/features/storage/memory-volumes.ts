@@ -39,19 +39,19 @@ export const restartBootstrap = step({ needs: ['unformed', 'memory'] }, (input) 
   // A restart that has begun is always finished, even after an operator crash.
   if (observed.workloads.some(({ isBeingDeleted }) => isBeingDeleted)) {
     const rest = stopAll(observed.workloads);
-    if (rest.length === 0) return waitFor('Bootstrapping', 'the first founders are stopping');
+    if (rest.length === 0) return waitFor('Bootstrapping', 'the initial members are stopping');
     return act('Bootstrapping', rest);
   }
   const stopping = observed.instances.some(
     ({ memberName }) => !observed.workloads.some((one) => one.memberName === memberName),
   );
-  if (stopping) return waitFor('Bootstrapping', 'the first founders are stopping');
+  if (stopping) return waitFor('Bootstrapping', 'the initial members are stopping');
   const [first] = observed.workloads;
   if (first === undefined) return proceed;
   const founders = first.bootstrap.initialCluster.length;
   const lost = state.members.filter(({ isVolumeLost }) => isVolumeLost).length;
   if (founders - lost >= quorumOf(founders)) return proceed;
-  const why = `${lost} of ${founders} founders lost their memory before the cluster had formed`;
+  const why = `${lost} of ${founders} initial members lost their in-memory data before the cluster had formed`;
   return act('Bootstrapping', [
     ...stopAll(observed.workloads),
     event('Warning', 'BootstrapStarted', `${why}; starting over`),

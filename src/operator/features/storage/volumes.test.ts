@@ -149,7 +149,7 @@ const rows: readonly Row[] = [
     clusterOf({ size: 1 }),
     {},
     'fail: earlier clusters of this name left volumes: data-main-0-0 (uid-old); data-main-1-0 ' +
-      '(uid-older). The cluster goes on with the data of one of them when the others are deleted ' +
+      '(uid-older). The cluster starts with the data of one of them when the others are deleted ' +
       '(kubectl delete pvc -n db -l etcd-ts.dev/cluster-uid=UID) or set aside (kubectl label pvc ' +
       '-n db -l etcd-ts.dev/cluster-uid=UID etcd-ts.dev/retained=true)',
     { keptVolumes: [kept('main-0'), { ...kept('main-1'), clusterUid: 'uid-older' }] },
@@ -245,13 +245,13 @@ const rows: readonly Row[] = [
       'main-1': { instance: { isBeingDeleted: true, endsByMs: startMs - 61_000 }, report: false },
     },
     'wait: main-1: node node-a does not confirm that its process has ended; if the node is gone for ' +
-      'good, kubectl delete node node-a lets the member go on elsewhere or be replaced',
+      'good, kubectl delete node node-a reschedules or replaces the member',
   ],
   [
     'a lost quorum comes with the reason of each member',
     three,
     { 'main-0': {}, 'main-1': emptied(2), 'main-2': { ...gone, listed: false, report: false } },
-    'wait: no quorum of members answers; main-1: its volume has come back empty',
+    'wait: no quorum of members answers; main-1: its volume is unexpectedly empty',
     { isConfirmed: false, leader: 0n },
   ],
   [

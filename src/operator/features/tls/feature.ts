@@ -36,18 +36,18 @@ function tlsReady(input: PlanInput): Verdict | undefined {
       .map(({ surface, now, wanted }) =>
         now === wanted
           ? `${surface}: ${stageNames[now]}`
-          : `${surface}: ${stageNames[now]}, on the way to ${stageNames[wanted]}`,
+          : `${surface}: ${stageNames[now]}, changing to ${stageNames[wanted]}`,
       )
       .join('; ');
     if (state.isLoginRefused) {
-      const why = 'this waits: etcd asks for users and the operator has none';
+      const why = 'blocked: etcd requires authentication and rejects the operator';
       return { type, status: 'False', reason: 'Changing', message: `${message}; ${why}` };
     }
     return { type, status: 'False', reason: 'Changing', message };
   }
   const [change] = certificates?.changes ?? [];
   if (change !== undefined) {
-    const message = `a new authority is being introduced; from ${minutes(change.atMs)} on ${change.next}`;
+    const message = `the CA is being rotated; at ${minutes(change.atMs)} ${change.next}`;
     return { type, status: 'True', reason: 'AuthorityChanging', message };
   }
   const message = surfaces.map(({ surface, now }) => `${surface}: ${stageNames[now]}`).join('; ');

@@ -43,8 +43,8 @@ export function tlsStateOf(
 }
 
 const cutOffAdvice =
-  'its data is of a cluster with TLS, and the members know each other by https URLs: write ' +
-  '`tls: { peer: {} }` into the spec; once the cluster runs it can be taken out again';
+  'its data lists https peer URLs, but the members have no certificates: write ' +
+  '`tls: { peer: {} }` into the spec; it can be removed once the cluster runs';
 
 type Goal = 'plain' | 'tls';
 

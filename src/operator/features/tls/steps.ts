@@ -58,7 +58,7 @@ export const ensureCertificates = step({ needs: [], modes: alsoInRecovery }, (in
     const names = writes.map(({ name }) => name).join(', ');
     return act('IssuingCertificates', [
       ...writes.map((secret): Action => ({ kind: 'write-secret', secret })),
-      event('Normal', 'CertificatesWritten', `wrote certificates or authorities in ${names}`),
+      event('Normal', 'CertificatesWritten', `wrote certificates to ${names}`),
     ]);
   }
   const requested = planObjects(input, requests, 'CertificatesWritten');

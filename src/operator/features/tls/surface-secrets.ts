@@ -72,12 +72,12 @@ export function planSurface(
     );
   }
   if (due.length > 0) {
-    return { writes: [], change: { next: 'certificates are signed by the new authority', atMs } };
+    return { writes: [], change: { next: 'certificates are signed by the new CA', atMs } };
   }
 
   const wide = states.filter(({ bundle }) => without(bundle, caBundle).length > 0);
   if (wide.length === 0) return act([]);
-  if (nowMs < atMs) return { writes: [], change: { next: 'the old authority is forgotten', atMs } };
+  if (nowMs < atMs) return { writes: [], change: { next: 'the old CA is removed', atMs } };
   return act(wide.map((one) => withCaBundle(one, caBundle, one.changedMs)));
 }
 

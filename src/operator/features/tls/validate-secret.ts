@@ -35,7 +35,7 @@ export function leafProblem(
   const verdict = (demands = {}) => verdictOn(chain, caBundle, demands);
   const untrusted = verdict({ nowMs });
   if (untrusted !== undefined) {
-    const what = `no authority in ${tlsFiles.caBundle} vouches for it (${untrusted})`;
+    const what = `it is not signed by a CA in ${tlsFiles.caBundle} (${untrusted})`;
     return tell('UnknownAuthority', what);
   }
   const lacking = needs.usages.filter((usage) => verdict({ usage }) !== undefined);
@@ -47,7 +47,7 @@ export function leafProblem(
   }
   const missing = needs.hosts.filter(([host]) => verdict({ host }) !== undefined);
   if (missing.length === 0) return undefined;
-  return tell('NamesMissing', `it is not for ${missing.map(([, text]) => text).join(', ')}`);
+  return tell('NamesMissing', `it is not valid for ${missing.map(([, text]) => text).join(', ')}`);
 }
 
 /** Checks that a CA can sign: it must be a CA certificate and its key must be present. */
@@ -60,17 +60,17 @@ export function caProblem(
   if (secret !== undefined && secret.refusal === undefined) {
     const { certificate, key } = pairOf(secret);
     if (certificate !== '' && key === '') {
-      return tell('NoAuthority', `an authority without ${tlsFiles.key} cannot sign`);
+      return tell('NoAuthority', `a CA without ${tlsFiles.key} cannot sign`);
     }
   }
   const problem = pairProblem(name, secret, nowMs);
   if (problem !== undefined) return problem;
   const [own] = readCertificates(pairOf(secret).certificate);
-  if (own?.ca !== true) return tell('NoAuthority', 'its certificate is not an authority');
+  if (own?.ca !== true) return tell('NoAuthority', 'its certificate is not a CA');
   if (isSelfSigned(own)) return undefined;
   const above = readCertificates(secret?.data[tlsFiles.caBundle] ?? '');
   if (isTrusted(readCertificates(pairOf(secret).certificate), above)) return undefined;
-  return tell('NoAuthority', `${tlsFiles.caBundle} lacks the authority above this one`);
+  return tell('NoAuthority', `${tlsFiles.caBundle} lacks the issuer of this CA`);
 }
 
 function pairProblem(

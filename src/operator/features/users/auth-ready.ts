@@ -60,7 +60,7 @@ function refusedVerdict(
   const isAsked = cluster.spec.auth !== undefined && access !== undefined;
   const problem = isAsked ? planAccess(cluster, access, advice).own.problem : undefined;
   const message =
-    `etcd's authentication is on and does not let the operator in. Put root's password into Secret ` +
+    `etcd requires authentication and rejects the operator. Put root's password into Secret ` +
     `${name} (key password)${cluster.spec.auth?.enabled === true ? '' : ' and set spec.auth.enabled: true'}` +
     `, or: etcdctl auth disable${problem === undefined ? '' : `. ${problem.message}`}`;
   return { status: 'False', reason: 'OperatorRefused', message };

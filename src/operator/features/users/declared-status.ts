@@ -33,7 +33,7 @@ export function declaredStatus(
 
 /** The status of an object whose cluster does not exist, so that its state in etcd is unknown. */
 export function clusterlessStatus(declared: Declared, now: string): DeclaredStatus {
-  const message = `EtcdCluster ${declared.clusterRef} is not there`;
+  const message = `EtcdCluster ${declared.clusterRef} does not exist`;
   return statusWith(declared, { status: 'False', reason: 'ClusterMissing', message }, now);
 }
 

@@ -12,15 +12,15 @@ export const users: Feature = {
     const refused = outcome.actions.find((action) => 'via' in action);
     if (refused === undefined) return outcome;
     const message =
-      `${describeAction(refused)}: etcd's authentication is on and does not let the operator in. ` +
-      'The condition AuthReady says what helps; or turn it off for this change: ' +
+      `${describeAction(refused)}: etcd requires authentication and rejects the operator. ` +
+      'Follow the AuthReady condition, or disable it for this change: ' +
       'etcdctl auth disable';
     return fail('AuthenticationOn', message);
   },
   report: ({ cluster, observed, state: { isLoginRefused }, settings }) => {
     const verdict = authVerdict(cluster, observed.access, isLoginRefused, settings.advice);
     const warning =
-      'etcd asks for users and the operator has none: members cannot be added, replaced or ' +
+      'etcd requires authentication and rejects the operator: members cannot be added, replaced or ' +
       'removed, and a dead leader costs an election timeout';
     return {
       conditions: [verdict && { type: 'AuthReady', ...verdict }],

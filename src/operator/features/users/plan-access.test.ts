@@ -124,7 +124,7 @@ const rows: readonly [string, typeof on, ObservedAccess, next: string][] = [
     'turn authentication on',
   ],
   [
-    'a Secret that is not there holds it up',
+    'a Secret that does not exist holds it up',
     named,
     accessOf({ passwords: { [operatorId]: current }, found: { users: both } }),
     'nothing',
@@ -362,7 +362,7 @@ const verdicts: readonly [string, typeof on, ObservedAccess, isRefused: boolean,
     named,
     accessOf({ passwords: { [operatorId]: current }, found: { users: both } }),
     false,
-    /^False SecretMissing Secret mine is not there: kubectl create secret generic -n db mine /,
+    /^False SecretMissing Secret mine does not exist: kubectl create secret generic -n db mine /,
   ],
   ['no member reports', on, accessOf({ found: false }), false, /^Unknown NotAsked/],
   [

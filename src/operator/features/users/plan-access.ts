@@ -137,7 +137,7 @@ function mayMake({ name }: WantedUser, found: FoundAccess | undefined): boolean 
 function problemOf(secret: SecretSource, state: PasswordState, advice: string): Gap['problem'] {
   if (state.kind === 'unusable') return state;
   if (state.kind !== 'missing') return undefined;
-  return { reason: 'SecretMissing', message: `Secret ${secret.name} is not there: ${advice}` };
+  return { reason: 'SecretMissing', message: `Secret ${secret.name} does not exist: ${advice}` };
 }
 
 function changesOfUser(

@@ -69,7 +69,7 @@ test('a serving cluster with authentication on is healthy, and its status says w
   const { status: after } = reconciled({});
   assert.deepEqual([after.phase, after.ready, after.leaderID], ['Healthy', '3/3', '1']);
   assert.equal(after.members[1]?.revision, 70);
-  assert.match(after.warnings.join(), /etcd asks for users and the operator has none/);
+  assert.match(after.warnings.join(), /etcd requires authentication and rejects the operator/);
 });
 
 test('a cluster with authentication on is unhealthy when its members are', () => {

@@ -208,7 +208,10 @@ test('a backup waits for its cluster, and not for ever', async () => {
   await bench.pass(60);
   const { phase, conditions } = bench.backup('early') ?? {};
   assert.equal(phase, 'Failed');
-  assert.match(conditions?.[0]?.message ?? '', /^not begun in 60 s: EtcdCluster main is still/);
+  assert.match(
+    conditions?.[0]?.message ?? '',
+    /^not started within 60 s: EtcdCluster main is still/,
+  );
   bench.cluster = formed;
   await bench.pass(3);
   bench.kill();

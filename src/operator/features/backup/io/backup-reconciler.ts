@@ -136,7 +136,7 @@ export class BackupReconciler {
     const { reason, message } = isLate
       ? {
           reason: 'DeadlineExceeded',
-          message: `not begun in ${timeoutSeconds} s: ${verdict.message}`,
+          message: `not started within ${timeoutSeconds} s: ${verdict.message}`,
         }
       : verdict;
     const phase = isLate ? 'Failed' : verdict.phase;
@@ -184,7 +184,7 @@ export function sourceOf(
 ): BackupSource | { readonly reason: string; readonly message: string } {
   const cluster = clusterOf(`${metadata.namespace}/${clusterRef}`);
   if (cluster === undefined) {
-    return { reason: 'ClusterMissing', message: `EtcdCluster ${clusterRef} is not there` };
+    return { reason: 'ClusterMissing', message: `EtcdCluster ${clusterRef} does not exist` };
   }
   const { clusterID = '', endpoints } = cluster.status ?? {};
   if (clusterID === '' || (endpoints?.client ?? '') === '') {

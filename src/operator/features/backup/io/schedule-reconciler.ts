@@ -97,7 +97,7 @@ export class ScheduleReconciler {
     if ('reason' in source) return no(source.reason, source.message);
     const wanted = backupCronJob(schedule, source);
     const verdict = schedule.isSuspended
-      ? { status: 'True', reason: 'Suspended', message: 'no backup is begun' }
+      ? { status: 'True', reason: 'Suspended', message: 'no backups are started' }
       : { status: 'True', reason: 'Scheduled', message: 'a CronJob starts the backups' };
     const hash = annotationKeys.hash;
     if (present?.metadata?.annotations?.[hash] === wanted.metadata?.annotations?.[hash]) {

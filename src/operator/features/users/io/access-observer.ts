@@ -175,7 +175,7 @@ export class AccessObserver {
       return [id, passwordText(source, found.data)];
     } catch (error) {
       if (hasStatus(error, 403)) {
-        const message = `the operator may not read Secret ${source.name}: give its account the role of the chart`;
+        const message = `the operator may not read Secret ${source.name}: bind the chart's role to its service account`;
         return [id, { kind: 'unusable', reason: 'NotPermitted', message }];
       }
       // Keep using the password read earlier, which the members still accept.
