@@ -67,7 +67,9 @@ export class LocalTrial {
       this.#child = undefined;
       removeProcessRecord(this.#recordFile);
       this.#removeFolder();
-      const message = `${why}; edit spec.restore (--latest is "latest: true" there), or restart etcd-ts up to retry it unchanged`;
+      const message =
+        `${why}; edit spec.restore (--latest is "latest: true" there), or restart etcd-ts up ` +
+        'to retry it unchanged';
       this.#observed = isGood
         ? { ...about, state: 'passed', message: '' }
         : { ...about, state: 'failed', message };
