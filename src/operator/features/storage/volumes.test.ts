@@ -234,8 +234,8 @@ const rows: readonly Row[] = [
       ),
     },
     'wait: main-1: waiting: Unschedulable: 0/2 nodes are available: 1 Insufficient cpu, 1 node(s) ' +
-      "didn't match PersistentVolume's node affinity. no new claims; if the volume is permanently lost, ' +
- 'replace the member: kubectl delete pvc data-main-1-0',
+      "didn't match PersistentVolume's node affinity. no new claims; if the volume is permanently " +
+      'lost, replace the member: kubectl delete pvc data-main-1-0',
   ],
   [
     'a node that does not answer is named with what helps',
@@ -245,7 +245,7 @@ const rows: readonly Row[] = [
       'main-1': { instance: { isBeingDeleted: true, endsByMs: startMs - 61_000 }, report: false },
     },
     'wait: main-1: node node-a does not confirm that its process has ended; if the node is ' +
- 'permanently lost, kubectl delete node node-a reschedules or replaces the member',
+      'permanently lost, kubectl delete node node-a reschedules or replaces the member',
   ],
   [
     'a lost quorum comes with the reason of each member',
