@@ -1,4 +1,5 @@
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
+import { clusterPhases } from './api/etcd-cluster.ts';
 import type { BackupSample } from './features/backup/backup-samples.ts';
 
 /** The values that gauges read when they are scraped. */
@@ -9,16 +10,6 @@ export type MetricsSource = {
   /** One sample for each cluster that has backups configured. */
   readonly backups?: () => readonly BackupSample[];
 };
-
-const phases = [
-  'Creating',
-  'Healthy',
-  'Progressing',
-  'Degraded',
-  'QuorumLost',
-  'Paused',
-  'Deleting',
-];
 
 /** The operator's own metrics. Members export theirs separately. */
 export class OperatorMetrics {
@@ -106,7 +97,7 @@ export class OperatorMetrics {
       registers,
       collect() {
         const present = source.phases();
-        for (const phase of phases) {
+        for (const phase of clusterPhases) {
           this.set({ phase }, present.filter((one) => one === phase).length);
         }
       },

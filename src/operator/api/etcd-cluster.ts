@@ -60,12 +60,14 @@ const common = commonStatus([
   ...(['QuorumLost', 'DataLossPossible', 'BackupReady'] as const),
 ]);
 
+export const clusterPhases = [
+  ...(['Creating', 'Restoring', 'Healthy', 'Progressing', 'Degraded', 'QuorumLost'] as const),
+  ...(['Paused', 'Deleting'] as const),
+];
+
 export const clusterStatus = reported('The observed state of the cluster.', {
   observedGeneration: common.observedGeneration,
-  phase: word('A summary of the conditions.', [
-    ...(['Creating', 'Restoring', 'Healthy', 'Progressing', 'Degraded', 'QuorumLost'] as const),
-    ...(['Paused', 'Deleting'] as const),
-  ]).default('Creating'),
+  phase: word('A summary of the conditions.', clusterPhases).default('Creating'),
   conditions: common.conditions.default([]),
   warnings: texts('What is ignored or unwise in the spec.').default([]),
   ...fieldsOf('status'),
