@@ -47,12 +47,31 @@ test('a cluster with TLS and users comes back from each loss', { skip, timeout: 
         await asRoot(up, (client) => client.put('b', name));
         t.diagnostic(`healed: ${name}`);
       }
+      await fenceAndHibernate(up);
       await loseMajority(up);
       await loseEverything(up);
     },
     spec,
   ),
 );
+
+async function fenceAndHibernate(up: UpCluster): Promise<void> {
+  const { members } = statusOf(up);
+  const leader = members.find(({ isLeader }) => isLeader)?.name;
+  up.writeManifest(3, [...spec, `fencedMembers: [${leader}]`]);
+  await until('the leader is fenced', () => up.status().members.length === 2);
+  await asRoot(up, (client) => client.put('b', 'fenced'));
+  up.writeManifest(3, [...spec, 'hibernate: true']);
+  await until('the cluster is hibernated', () => up.status().phase === 'Hibernated');
+  assert.deepEqual(up.status().members, []);
+  await afterStop(up, () => up.writeManifest(3, spec));
+  await healed(up, 3, members);
+  assert.deepEqual(
+    statusOf(up).members.map(({ id }) => id),
+    members.map(({ id }) => id),
+  );
+  assert.equal(await asRoot(up, (client) => client.get('b')), 'fenced');
+}
 
 async function loseMajority(up: UpCluster): Promise<void> {
   const { members } = await afterStop(up, ([, ...others]) => {

@@ -219,7 +219,7 @@ export const longSuites: readonly Suite[] = [
   { name: 'schema', files: ['test/integration/schema/*.test.ts'], tools: ['peers', 'lab'] },
   // On a Kubernetes that stays, the files that need it untouched must come first.
   e2e('e2e-install', ['upgrade', 'manifests', 'releases', 'readme']),
-  e2e('e2e-operator', ['operator', 'storage']),
+  e2e('e2e-operator', ['operator', 'storage', 'hibernation']),
   e2e('e2e-security', ['secured', 'tls', 'auth', 'own-certificate']),
   e2e('e2e-cert-manager', ['cert-manager'], 'cert-manager'),
   e2e('e2e-backup', ['backup', 'restore'], 'peers', 's3'),

@@ -2047,9 +2047,26 @@ spec:
                           message: a schedule or freeSpaceAbove is needed
                         - rule: "!has(self.freeSpaceAbove) || isQuantity(self.freeSpaceAbove)"
                           message: freeSpaceAbove is not a Kubernetes quantity, such as 200Mi
+                hibernate:
+                  type: boolean
+                  description: Stops all members, the leader last. Volumes and membership stay, and false starts them
+                    again.
+                fencedMembers:
+                  type: array
+                  description: Members that stay stopped with their volumes, for inspection. A fence that would cost
+                    the quorum is refused.
+                  items:
+                    type: string
+                    minLength: 1
+                    maxLength: 63
+                  maxItems: 9
+                  x-kubernetes-list-type: atomic
               x-kubernetes-validations:
                 - rule: "!has(self.image) || (!has(self.version) && !has(self.imageRegistry))"
                   message: image excludes version and imageRegistry
+                - rule: self.storageSpec.medium != 'Memory' || (!(has(self.hibernate) && self.hibernate) &&
+                    (!has(self.fencedMembers) || size(self.fencedMembers) == 0))
+                  message: "hibernate and fencedMembers need volumes: a stopped member would lose its in-memory data"
             status:
               type: object
               description: The observed state of the cluster.
@@ -2061,7 +2078,7 @@ spec:
                 phase:
                   type: string
                   description: A summary of the conditions. One of Creating, Restoring, Healthy, Progressing,
-                    Degraded, QuorumLost, Paused, Deleting.
+                    Degraded, QuorumLost, Paused, Hibernated, Deleting.
                 conditions:
                   type: array
                   description: The latest observations of the state.
@@ -2071,7 +2088,8 @@ spec:
                       type:
                         type: string
                         description: What the condition is about. One of Available, Progressing, Degraded, StorageHealthy,
-                          TLSReady, AuthReady, QuorumLost, DataLossPossible, BackupReady.
+                          TLSReady, AuthReady, QuorumLost, DataLossPossible, BackupReady,
+                          Hibernated, Fenced.
                       status:
                         type: string
                         description: Whether the condition holds.
@@ -2478,6 +2496,11 @@ spec:
                       type: string
                       description: When the next scheduled defragmentation is due.
                       format: date-time
+                fencedMembers:
+                  type: array
+                  description: The members whose fence is in effect.
+                  items:
+                    type: string
           x-kubernetes-validations:
             - rule: self.metadata.name.size() <= 40 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
               message: "the name must have at most 40 characters: small letters, digits and hyphens, beginning

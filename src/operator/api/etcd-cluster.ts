@@ -5,6 +5,7 @@
 import type * as z from 'zod';
 import { backupFields } from '../features/backup/spec.ts';
 import { failoverFields } from '../features/failover/spec.ts';
+import { hibernationFields, needsDisks } from '../features/hibernation/spec.ts';
 import { maintenanceFields } from '../features/maintenance/spec.ts';
 import { membershipFields } from '../features/membership/spec.ts';
 import { recoveryFields } from '../features/recovery/spec.ts';
@@ -28,6 +29,7 @@ const features = [
   restoreFields,
   recoveryFields,
   maintenanceFields,
+  hibernationFields,
 ] as const;
 
 type Part = 'spec' | 'status';
@@ -52,17 +54,17 @@ export const reconcileAnnotation = 'etcd-ts.dev/reconcile';
 
 export const clusterSpec = checked(
   object('The desired state of the cluster.', { ...fieldsOf('spec') }),
-  imageChecks,
+  { ...imageChecks, rules: [...(imageChecks.rules ?? []), needsDisks] },
 ).transform(withoutEtcdVersion);
 
 const common = commonStatus([
   ...(['Available', 'Progressing', 'Degraded', 'StorageHealthy', 'TLSReady', 'AuthReady'] as const),
-  ...(['QuorumLost', 'DataLossPossible', 'BackupReady'] as const),
+  ...(['QuorumLost', 'DataLossPossible', 'BackupReady', 'Hibernated', 'Fenced'] as const),
 ]);
 
 export const clusterPhases = [
   ...(['Creating', 'Restoring', 'Healthy', 'Progressing', 'Degraded', 'QuorumLost'] as const),
-  ...(['Paused', 'Deleting'] as const),
+  ...(['Paused', 'Hibernated', 'Deleting'] as const),
 ];
 
 export const clusterStatus = reported('The observed state of the cluster.', {

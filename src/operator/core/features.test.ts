@@ -23,9 +23,14 @@ for (const folder of folders) {
       /\btype(?: = |: (?='\w+', (?:status|\.\.\.)))'([A-Z]\w+)'/g,
     );
     const names = [...Object.keys(spec), ...[...types].map(([, type]) => type)];
-    const own = names.filter(
-      (name) => !['Available', 'Progressing', 'Degraded'].includes(name ?? ''),
-    );
+    // A feature may correct the conditions of the core and of earlier features.
+    const others = [
+      'Available',
+      'Progressing',
+      'Degraded',
+      ...(folder === 'tls' ? [] : ['TLSReady']),
+    ];
+    const own = names.filter((name) => !others.includes(name ?? ''));
     assert.ok(row, 'it has no row');
     assert.deepEqual(
       own.filter((name) => !row.includes(`\`${name}\``)),

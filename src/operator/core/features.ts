@@ -1,5 +1,8 @@
 import { backup } from '../features/backup/feature.ts';
 import { failover, forgetDeadLeader } from '../features/failover/feature.ts';
+import { hibernation } from '../features/hibernation/feature.ts';
+import { fence } from '../features/hibernation/fence.ts';
+import { hibernate } from '../features/hibernation/hibernate.ts';
 import { defragment } from '../features/maintenance/defragmentation.ts';
 import { maintenance } from '../features/maintenance/feature.ts';
 import { reclaimSpace } from '../features/maintenance/reclaim-space.ts';
@@ -42,13 +45,14 @@ import { awaitHealth, awaitQuorum, standStill } from './waits.ts';
 /** Where two features give a mode, an intent or a condition, the later one wins. */
 export const features: readonly Feature[] = [
   ...[membership, rollout, failover, storage, tls, users],
-  ...[backup, recovery, restore, maintenance],
+  ...[backup, recovery, restore, maintenance, hibernation],
 ];
 
 /** The steps by urgency. Each declares its own needs; the first that has work decides the pass. */
 export const steps: readonly Step[] = [
   applyRetention,
   standStill,
+  hibernate,
   tryRestore,
   replaceCluster,
   forgetDeadLeader,
@@ -70,6 +74,7 @@ export const steps: readonly Step[] = [
   awaitTrialWithoutQuorum,
   awaitQuorum,
   // What clients wait for, and unfinished work.
+  fence,
   rollOutFounder,
   changeUsers,
   reclaimSpace,

@@ -18,7 +18,8 @@ export type Mode =
   /** A restore stops the old cluster, or a withdrawn one brings it back. */
   | 'Replacing'
   /** The cluster goes on from one survivor after it has lost its quorum for good. */
-  | 'Recovering';
+  | 'Recovering'
+  | 'Hibernating';
 
 /** What is to become of one member. */
 export type Intent =
@@ -31,6 +32,8 @@ export type Intent =
   | 'replace'
   /** etcd no longer lists it, and its workload and volume go. */
   | 'remove'
+  /** It stays a member and keeps its volume, but does not run. */
+  | 'stop'
   /** It was added by hand and is never touched. */
   | 'ignore';
 

@@ -39,6 +39,8 @@ export class FirstAnswerJudge {
     nowMs: number,
   ): FirstAnswer | undefined {
     const available = conditionIn(status, 'Available');
+    if (status.phase === 'Hibernated')
+      return { kind: 'serves', clients: 'none', ready: status.ready };
     if (available?.status === 'True') {
       this.#servesSinceMs ??= nowMs;
       const isComplete = status.phase === 'Healthy' || nowMs - this.#servesSinceMs >= COMPLETE_MS;

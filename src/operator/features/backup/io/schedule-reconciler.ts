@@ -44,7 +44,10 @@ export class ScheduleReconciler {
     const { caches, clock } = this.#edge;
     const object = caches.schedules.cache.get(namespace, name);
     if (object === undefined) return undefined;
-    const schedule = readEtcdBackupSchedule(object);
+    const written = readEtcdBackupSchedule(object);
+    // Backups of a hibernated cluster could only fail.
+    const isAsleep = this.#edge.clusterOf(`${namespace}/${written.clusterRef}`)?.spec.hibernate;
+    const schedule = isAsleep ? { ...written, isSuspended: true } : written;
     if (schedule.metadata.isBeingDeleted) return undefined;
     const kept = await this.#keepCronJob(schedule);
     if (kept.cronJob !== undefined) await this.#record(schedule, kept.cronJob);

@@ -1,0 +1,105 @@
+import { type Cause, conditionIn, type Verdict, withMessage } from '../../api/conditions.ts';
+import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
+import { event } from '../../core/action.ts';
+import { reconcileLimits } from '../../core/limits.ts';
+import { hasQuorum, standstillOf } from '../../core/state.ts';
+import { type Feature, type PlanInput, proceed, type Report } from '../../core/step.ts';
+import { fencesOf } from './fence.ts';
+import { isHibernating, isRunning } from './hibernate.ts';
+
+export const hibernation: Feature = {
+  mode: (input) => (isHibernating(input) ? 'Hibernating' : undefined),
+  intent: (input, { name }) => (fencesOf(input).granted.includes(name) ? 'stop' : undefined),
+  // No pass needs to wait for a member that is meant to be down.
+  review: ({ state }, outcome) => {
+    if (outcome.then !== 'wait' || outcome.reason !== 'WaitingForHealth') return outcome;
+    const isAwaited = state.members.some(
+      (one) => !one.health.isHealthy && (one.intent !== 'stop' || isRunning(one)),
+    );
+    return isAwaited ? outcome : proceed;
+  },
+  report: (input, _, soFar) => {
+    const fenced = fenceReport(input, soFar);
+    const asleep = hibernationReport(input, { ...soFar, ...fenced.status });
+    const conditions = [...(fenced.conditions ?? []), ...(asleep.conditions ?? [])];
+    return { ...fenced, status: { ...fenced.status, ...asleep.status }, conditions };
+  },
+};
+
+function fenceReport(input: PlanInput, soFar: EtcdClusterStatus): Report {
+  const { granted, refusals } = fencesOf(input);
+  if (granted.length + refusals.length === 0) return {};
+  const reason = 'is fenced: remove it from spec.fencedMembers to start it';
+  const members = soFar.members.map((one) =>
+    granted.includes(one.name) && !one.isHealthy ? { ...one, reason } : one,
+  );
+  const ill = members
+    .flatMap((one) => (one.isHealthy ? [] : [`${one.name}: ${one.reason}`]))
+    .join('; ');
+  const isDown = members.some((one) => one.reason === reason);
+  const message = [...granted.map((name) => `${name} is fenced`), ...refusals].join('; ');
+  const isNews =
+    refusals.length > 0 && conditionIn(input.cluster.status, 'Fenced')?.message !== message;
+  const isWell = soFar.phase === 'Healthy' || soFar.phase === 'Progressing';
+  const verdict =
+    refusals.length > 0
+      ? ({ status: 'False', reason: 'FenceRefused' } as const)
+      : ({ status: 'True', reason: 'Fenced' } as const);
+  return {
+    status: { members, fencedMembers: granted, phase: isDown && isWell ? 'Degraded' : soFar.phase },
+    conditions: [
+      { type: 'Fenced', ...verdict, message },
+      ...(isDown ? withMessage(soFar, 'MembersUnhealthy', ill) : []),
+      // Ending a fence loses nothing, so that advice comes before any about a recovery.
+      ...(isDown && !soFar.recovery?.quorumLoss
+        ? withMessage(soFar, 'QuorumLost', `no quorum of members answers; ${ill}`)
+        : []),
+    ],
+    events: isNews ? [event('Warning', 'FenceRefused', refusals.join('; '))] : [],
+  };
+}
+
+function hibernationReport({ cluster, state, nowMs }: PlanInput, soFar: EtcdClusterStatus): Report {
+  const before = conditionIn(cluster.status, 'Hibernated');
+  const type = 'Hibernated';
+  // The outage is meant, so the conditions give its cause and not its symptoms.
+  const outage = (cause: Cause, degraded: Verdict['status']): readonly Verdict[] => [
+    ...(hasQuorum(state) ? [] : [{ type: 'Available', status: 'False', ...cause } as const]),
+    { type: 'Degraded', status: degraded, ...cause },
+    ...(conditionIn(soFar, 'TLSReady')?.reason === 'Changing'
+      ? [{ type: 'TLSReady', status: 'Unknown', ...cause } as const]
+      : []),
+  ];
+  if (state.mode === 'Hibernating') {
+    const isDone = !state.members.some(isRunning);
+    const cause = isDone
+      ? {
+          reason: 'Hibernated',
+          message: 'all members are stopped; set spec.hibernate to false to start them',
+        }
+      : { reason: 'Hibernating', message: 'the members are stopping' };
+    const members = soFar.members.map((one) =>
+      one.isHealthy ? one : { ...one, reason: 'is hibernated' },
+    );
+    return {
+      status: { members, phase: isDone ? 'Hibernated' : 'Progressing' },
+      conditions: [
+        { type, status: isDone ? 'True' : 'False', ...cause },
+        ...outage(cause, 'False'),
+      ],
+    };
+  }
+  if (standstillOf(cluster) !== undefined) return { conditions: [before] };
+  if (cluster.spec.hibernate === true) {
+    const message = 'the members stop when the bootstrap, restore, recovery or replacement is done';
+    return { conditions: [{ type, status: 'False', reason: 'Waiting', message }] };
+  }
+  if (before === undefined || (soFar.phase !== 'QuorumLost' && !state.isElecting)) return {};
+  const sinceMs = before.status === 'True' ? nowMs : Date.parse(before.lastTransitionTime);
+  if (nowMs - sinceMs >= reconcileLimits.startingMs) return {};
+  const cause = { reason: 'Waking', message: 'the members are starting after a hibernation' };
+  return {
+    status: { phase: 'Progressing' },
+    conditions: [{ type, status: 'False', ...cause }, ...outage(cause, 'True')],
+  };
+}

@@ -1,0 +1,38 @@
+import { event, stopAll } from '../../core/action.ts';
+import { isOnLeavingVolume } from '../../core/member-health.ts';
+import { firstBy, type MemberState } from '../../core/state.ts';
+import { act, type PlanInput, proceed, step, waitFor } from '../../core/step.ts';
+import { formedId } from '../restore/open-restore.ts';
+
+/** Whether the members are to stop now. Work that a stop would spoil is finished first. */
+export function isHibernating({ cluster, observed, state }: PlanInput): boolean {
+  const { spec, status } = cluster;
+  if (spec.hibernate !== true || status?.restoring !== undefined) return false;
+  if (status?.recovery?.quorumLoss?.phase === 'Recovering') return false;
+  // A deleted claim lasts only as long as its pod.
+  if (state.members.some(isOnLeavingVolume)) return false;
+  return formedId(cluster) !== '' || observed.workloads.length + observed.volumes.length === 0;
+}
+
+/**
+ * Stops one member after the other and the leader last, so no election disturbs the last writes.
+ * Only workloads are deleted. Waking needs no step: members with a volume get a workload.
+ */
+export const hibernate = step({ needs: [], modes: ['Hibernating'] }, ({ cluster, state }) => {
+  const running = state.members.filter(isRunning);
+  const stopping = running.find(({ workload }) => workload?.isBeingDeleted !== false);
+  if (stopping !== undefined) return waitFor('Hibernating', `${stopping.name} is stopping`);
+  // The leader steps down when it loses its quorum; its log is then the longest.
+  const leader =
+    state.leader?.name ?? cluster.status?.members.find(({ isLeader }) => isLeader)?.name;
+  const next = firstBy(running, ({ name, logEnd }) =>
+    name === leader ? -Infinity : -(logEnd?.index ?? 0),
+  );
+  if (next === undefined) return proceed;
+  const notice = event('Normal', 'Hibernating', `stopped ${next.name}; its volume stays`);
+  return act('Hibernating', [...stopAll([next.workload]), notice]);
+});
+
+export function isRunning({ workload, instance }: MemberState): boolean {
+  return (workload ?? instance) !== undefined;
+}
