@@ -1213,6 +1213,21 @@ spec:
                     maxLength: 63
                   maxItems: 9
                   x-kubernetes-list-type: atomic
+                placement:
+                  type: object
+                  description: Where members run, and what happens when their nodes fail.
+                  properties:
+                    replaceAfter:
+                      type: string
+                      description: "How long a member may be on a silent node, or have a volume that no node can reach,
+                        before it is replaced: 10m by default, or Never. Its claim is kept for
+                        recovery.keepDamagedVolumeFor."
+                      maxLength: 32
+                      pattern: ^Never$|^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$
+                    rebalance:
+                      type: boolean
+                      description: "Whether a member is moved when one node or zone holds a majority without need.
+                        Default: true."
               x-kubernetes-validations:
                 - rule: "!has(self.image) || (!has(self.version) && !has(self.imageRegistry))"
                   message: image excludes version and imageRegistry
@@ -1241,7 +1256,7 @@ spec:
                         type: string
                         description: What the condition is about. One of Available, Progressing, Degraded, StorageHealthy,
                           TLSReady, AuthReady, QuorumLost, DataLossPossible, BackupReady,
-                          Hibernated, Fenced.
+                          Hibernated, Fenced, FaultTolerant.
                       status:
                         type: string
                         description: Whether the condition holds.
@@ -1653,6 +1668,21 @@ spec:
                   description: The members whose fence is in effect.
                   items:
                     type: string
+                placement:
+                  type: object
+                  description: The moves that were made since the members were last spread well.
+                  properties:
+                    moves:
+                      type: integer
+                      description: How many; each makes the pause before the next longer.
+                      format: int64
+                    lastMoveTime:
+                      type: string
+                      description: When the last one began.
+                      format: date-time
+                    moving:
+                      type: string
+                      description: The ID of the member that leaves once its successor has caught up.
           x-kubernetes-validations:
             - rule: self.metadata.name.size() <= 40 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
               message: "the name must have at most 40 characters: small letters, digits and hyphens, beginning

@@ -42,8 +42,8 @@ serviceAccount:
 
 rbac:
   create: true
-  # Reads Node objects, which are cluster-wide: a leader whose node was deleted counts as dead at
-  # once. Without it such a leader is noticed by its silence.
+  # Reads Nodes and PersistentVolumes, which are cluster-wide. Without it no member of a dead node is
+  # replaced, none is moved, and the leadership does not leave a cordoned node.
   readNodes: true
 
 metrics:

@@ -23,6 +23,7 @@ import { BackupReconciler } from './features/backup/io/backup-reconciler.ts';
 import { ScheduleReconciler } from './features/backup/io/schedule-reconciler.ts';
 import { disruptionBudget } from './features/membership/disruption-budget.ts';
 import { clientService } from './features/membership/services.ts';
+import { VolumeAffinities } from './features/placement/io/volume-affinities.ts';
 import { memberVolumePlan } from './features/storage/claim.ts';
 import { readTlsObjects } from './features/tls/io/read-secrets.ts';
 import { planCertificates } from './features/tls/plan-certificates.ts';
@@ -91,7 +92,8 @@ async function rightsUsed(t: TestContext): Promise<Rights> {
   });
   backups.start(abort.signal);
   const watched = Object.values(resources).filter(
-    ({ plural }) => !/^(events|leases|secrets|certificates|deployments)$/.test(plural),
+    ({ plural }) =>
+      !/^(events|leases|secrets|certificates|deployments|persistentvolumes)$/.test(plural),
   );
   await until('a watch of everything', () =>
     watched.every(({ plural }) => [...used].some((right) => right.endsWith(`/${plural} watch`))),
@@ -100,8 +102,12 @@ async function rightsUsed(t: TestContext): Promise<Rights> {
   const pod = {
     metadata: { namespace: 'db', name: 'main-0-0', uid: 'pod', resourceVersion: '1' },
     spec: { schedulingGates: [{ name: freshVolumeGate }] },
+    status: { conditions: [{ type: 'Ready', status: 'True' }] },
   };
   caches.written(resources.pod, pod);
+  await actions.execute(cluster, objectActions()['mark-unready']);
+  caches.written(resources.pod, { ...pod, metadata: { ...pod.metadata, resourceVersion: '9' } });
+  await new VolumeAffinities(client, clock).read([{ spec: { volumeName: 'pv' } }]);
   for (const action of Object.values(objectActions())) await actions.execute(cluster, action);
   const budget = disruptionBudget(cluster, 3) as KubernetesObject;
   await actions.execute(cluster, { kind: 'apply-object', object: budget, hash: '' });
@@ -166,6 +172,7 @@ async function rightsUsed(t: TestContext): Promise<Rights> {
         volumeId: 'x',
       },
       'start-instance': { kind: 'start-instance', memberName, ...instance },
+      'mark-unready': { kind: 'mark-unready', memberName, ...instance },
       'retain-volume': { kind: 'retain-volume', ...of },
       'set-volume-aside': { kind: 'set-volume-aside', ...of, clusterId: 'c1' },
       'take-volume-back': { kind: 'take-volume-back', ...of },

@@ -7,7 +7,7 @@ import { story } from './story.ts';
 import { TestedCluster } from './tested-cluster.ts';
 
 const cluster = new TestedCluster('e2e-hibernation');
-const writer = new ContinuousWriter(cluster);
+const writer = new ContinuousWriter(cluster, (pod, timeoutMs) => cluster.client(pod, timeoutMs));
 const step = story(writer);
 const claims = () => kubectl('get', 'pvc', '-n', cluster.namespace, '-o=jsonpath={..uid}');
 let ids: readonly string[] = [];

@@ -57,7 +57,7 @@ step('a member whose node is gone is replaced, but not while the node may return
   await killPods(namespace, [victim.name]);
   const member = async () => (await cluster.status())?.members.find(({ id }) => id === victim.id);
   await until('the status names the volume', async () =>
-    /node affinity/.test((await member())?.reason ?? ''),
+    /no ready node can reach its volume/.test((await member())?.reason ?? ''),
   );
   const metadata = { namespace, name: `${victim.name}-0` };
   const target = { kind: 'Node', name: node };

@@ -1,34 +1,71 @@
 /**
- * Machines fail under a cluster with a member on each of three nodes, and volumes that belong to
- * their nodes. A writer outside loses nothing.
+ * Machines fail and are replaced under two clusters with TLS and users, one on local volumes and
+ * one on network volumes. A writer through each Service loses nothing.
  */
 import assert from 'node:assert/strict';
 import { after } from 'node:test';
+import type { V1Pod } from '@kubernetes/client-node';
+import { EtcdClient } from '../support/etcd-client.ts';
 import { ContinuousWriter } from './continuous-writer.ts';
 import { installOperator, kubectl, makeNamespace, until } from './kubernetes.ts';
-import { loseVolumes } from './lose-data.ts';
-import { ClusterNode, missingWorkers } from './nodes.ts';
+import { ClusterNode, missingWorkers, workers } from './nodes.ts';
 import { story } from './story.ts';
-import { TestedCluster } from './tested-cluster.ts';
+import { longPatienceMs, TestedCluster } from './tested-cluster.ts';
 
-const cluster = new TestedCluster('e2e-nodes');
-const writer = new ContinuousWriter(cluster);
-const step = story(writer);
+const namespace = 'e2e-nodes';
+const local = new TestedCluster(namespace, 'local');
+const clusters = [local, new TestedCluster(namespace, 'network')];
+const writers = clusters.map((cluster) => new ContinuousWriter(cluster, throughService(cluster)));
+const step = story(writers[0]);
 const skip = await missingWorkers();
 
-after(() => writer.stop());
+after(() => Promise.all(writers.map((writer) => writer.stop())));
+
+/** A client that goes through kube-proxy, with a login of its own. */
+function throughService(cluster: TestedCluster) {
+  let known: Promise<readonly [string, string]> | undefined;
+  const service = ['svc', '-n', namespace, cluster.name, '-o=jsonpath={.spec.clusterIP}'];
+  return async (pod: V1Pod, timeoutMs: number): Promise<EtcdClient> => {
+    known ??= Promise.all([
+      kubectl('get', ...service),
+      cluster.secret(`${cluster.name}-root`, 'password'),
+    ]);
+    const [address, password] = await known;
+    const client = new EtcdClient(`${address}:2379`, timeoutMs, await cluster.security(pod));
+    await client.login('root', password).catch((error: unknown) => {
+      client.close();
+      throw error;
+    });
+    return client;
+  };
+}
+
+const settled = () => Promise.all(clusters.map((cluster) => cluster.settled(3)));
+const ids = async () => (await settled()).map(({ members }) => members.map(({ id }) => id));
+
+async function writesGoOn(): Promise<void> {
+  for (const { ledger } of writers) {
+    const { acknowledgedCount } = ledger;
+    await until('more writes', () => ledger.acknowledgedCount > acknowledgedCount + 50);
+  }
+}
 
 step(
-  'three members run on three nodes, under load',
+  'two clusters run on three nodes each, under load',
   async () => {
     await installOperator();
-    await makeNamespace(cluster.namespace);
+    await makeNamespace(namespace);
     const binding = '{.items[?(@.volumeBindingMode=="WaitForFirstConsumer")].metadata.name}';
     const [storageClassName] = (await kubectl('get', 'sc', `-o=jsonpath=${binding}`)).split(' ');
-    await cluster.apply({ size: 3, storageSpec: { storageClassName } });
-    await cluster.settled(3);
-    assert.equal(new Set((await cluster.pods()).map(({ spec }) => spec?.nodeName)).size, 3);
-    await writer.start();
+    for (const cluster of clusters) {
+      await cluster.apply({
+        ...{ size: 3, tls: {}, auth: { enabled: true }, placement: { replaceAfter: 'Never' } },
+        storageSpec: cluster === local ? { storageClassName } : {},
+      });
+    }
+    await settled();
+    for (const cluster of clusters) await cluster.says(/no node and no zone holds a majority/);
+    for (const writer of writers) await writer.start();
   },
   skip,
 );
@@ -38,38 +75,104 @@ for (const [fault, begin, end] of [
   ['is cut off', 'cutOff', 'reconnect'],
 ] as const) {
   step(
-    `writes go on while the leader's node ${fault}, and its member comes back with its data`,
-    async () => {
-      const { status, member, pod } = await cluster.leader();
+    `writes go on while a leader's node ${fault}, and its members come back with their data`,
+    async (t) => {
+      const before = await ids();
+      const { pod } = await local.leader(local.rootClient);
       const node = new ClusterNode(pod.spec?.nodeName ?? '');
       await node[begin]();
+      const beganMs = performance.now();
       try {
-        const { acknowledgedCount } = writer.ledger;
-        await until('more writes', () => writer.ledger.acknowledgedCount > acknowledgedCount + 100);
-        await cluster.statusWith(
-          'another leader and two ready members',
-          ({ leaderID, ready }) => ![member.id, ''].includes(leaderID) && ready === '2/3',
-        );
+        const ready = ['pod', '-n', namespace, pod.metadata?.name ?? '', '--timeout=2m'];
+        await kubectl('wait', ...ready, '--for=condition=Ready=false');
+        t.diagnostic(`out of the Service after ${Math.round(performance.now() - beganMs)} ms`);
+        await writesGoOn();
+        await local.says(new RegExp(`node ${node.name} has not responded`));
       } finally {
         await node[end]();
       }
-      const ids = ({ members }: typeof status) => new Set(members.map(({ id }) => id));
-      assert.deepEqual(ids(await cluster.settled(3)), ids(status));
+      assert.deepEqual(await ids(), before);
     },
     skip,
   );
 }
 
 step(
-  'the member of a replaced node is replaced once its claim is deleted',
-  async () => {
-    const { status, member, pod } = await cluster.leader();
-    await new ClusterNode(pod.spec?.nodeName ?? '').replace();
-    await loseVolumes(cluster.namespace, [member.name]);
-    await cluster.without(member.id);
-    assert.equal((await cluster.settled(3)).clusterID, status.clusterID);
+  'every node is drained and replaced in turn',
+  async (t) => {
+    for (const node of await workers()) {
+      const [before] = await settled();
+      const refusals = writers.map((writer) => writer.refusals());
+      await kubectl(
+        'drain',
+        node.name,
+        '--ignore-daemonsets',
+        '--delete-emptydir-data',
+        '--timeout=5m',
+      );
+      const since = writers.map((one) => one.refusals());
+      t.diagnostic(`${node.name}: refused before ${refusals.join('|')}; after ${since.join('|')}`);
+      await node.destroy();
+      await kubectl('delete', 'node', node.name);
+      const lost = before?.members.find((member) => member.node === node.name);
+      if (lost !== undefined) await local.without(lost.id);
+      await node.start();
+      await until('the node is back', () => kubectl('get', 'node', node.name));
+      await writesGoOn();
+    }
   },
   skip,
 );
 
-step('every acknowledged write is there', (t) => cluster.assertKept(t, writer), skip);
+step(
+  'the members are spread again',
+  async () => {
+    for (const cluster of clusters) {
+      const isSpread = async () => (await cluster.condition('FaultTolerant'))?.status === 'True';
+      await until(`${cluster.name} is spread`, isSpread, 2 * longPatienceMs);
+    }
+    await settled();
+  },
+  skip,
+);
+
+step(
+  'the member of a node that never returns is replaced, and its claim is kept',
+  async () => {
+    for (const cluster of clusters)
+      await cluster.patch({ placement: { replaceAfter: '20s', rebalance: false } });
+    const { status, member } = await local.leader(local.rootClient);
+    await new ClusterNode(member.node).destroy();
+    for (const cluster of clusters) {
+      await cluster.statusWith(
+        'three healthy voters on other nodes',
+        ({ members, phase }) => {
+          const healthy = members.filter(
+            ({ isHealthy, node }) => isHealthy && node !== member.node,
+          );
+          return phase === 'Healthy' && healthy.length === 3;
+        },
+        longPatienceMs,
+      );
+    }
+    assert.equal((await local.status())?.clusterID, status.clusterID);
+    assert.match(
+      await kubectl('get', 'pvc', '-n', namespace, '-l', 'etcd-ts.dev/retained=true'),
+      new RegExp(member.volume),
+    );
+    // Only the end of its Node ends the pods of a dead node.
+    await kubectl('delete', 'node', member.node);
+    await settled();
+  },
+  skip,
+);
+
+step(
+  'every acknowledged write is there',
+  async (t) => {
+    for (const [at, cluster] of clusters.entries()) {
+      await cluster.assertKept(t, writers[at] ?? assert.fail(), cluster.rootClient);
+    }
+  },
+  skip,
+);

@@ -15,12 +15,16 @@ const ctr = words(process.env['E2E_CTR'] ?? 'ctr -n k8s.io');
 export const missingNodeShell =
   script === '' && nodeShell.length === 0 && 'E2E_NODE_SHELL does not say how to reach the node';
 
-/** For a step's `skip`: false if there are three workers on which faults can be made. */
+/** For a step's `skip`: false if there are four workers on which faults can be made. */
 export async function missingWorkers(): Promise<string | false> {
   if (script === '') return 'only the nodes of the lab and of kind can be made to fail';
-  const workers = ['nodes', '-l', '!node-role.kubernetes.io/control-plane', '-o=name'];
-  const count = (await kubectl('get', ...workers)).trim().split('\n').length;
-  return count < 3 && 'needs three workers: K8S_NODES=3';
+  return (await workers()).length < 4 && 'needs four workers: K8S_NODES=4';
+}
+
+export async function workers(): Promise<readonly ClusterNode[]> {
+  const selector = ['-l', '!node-role.kubernetes.io/control-plane'];
+  const names = await kubectl('get', 'nodes', ...selector, '-o=jsonpath={.items[*].metadata.name}');
+  return words(names).map((name) => new ClusterNode(name));
 }
 
 export class ClusterNode {
@@ -48,11 +52,9 @@ export class ClusterNode {
     await command(script, this.name, 'heal');
   }
 
-  /** The machine and its Node are gone, and a new one joins under its name, with an empty disk. */
-  async replace(): Promise<void> {
+  /** The machine is gone with its disk; `start` then makes a new one under its name. */
+  async destroy(): Promise<void> {
     await command(script, this.name, 'destroy');
-    await kubectl('delete', 'node', this.name);
-    await this.start();
   }
 }
 

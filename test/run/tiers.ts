@@ -225,7 +225,10 @@ export const longSuites: readonly Suite[] = [
   e2e('e2e-backup', ['backup', 'restore'], 'peers', 's3'),
   e2e('e2e-losses', ['losses', 'losses-by-hand']),
   e2e('e2e-way-back', ['way-back']),
-  { ...e2e('e2e-nodes', ['nodes']), env: { K8S_NODES: '3' } },
+  {
+    ...e2e('e2e-nodes', ['nodes']),
+    env: { K8S_NODES: '4', K8S_NODE_GRACE: '20', K8S_TOLERATION: '20' },
+  },
   { name: 'lab', commands: ['test/e2e/lab/check.sh'], tools: ['lab'], missing: missingLab },
   {
     name: 'apiserver',

@@ -145,6 +145,10 @@ only, but the right to create workloads allows mounting any: docs/security.md.
 - apiGroups: [""]
   resources: [pods]
   verbs: [get, list, watch, patch]
+# Marks the pod of a silent member as not ready, which the kubelet of a dead node cannot do.
+- apiGroups: [""]
+  resources: [pods/status]
+  verbs: [patch]
 # For clusters with spec.tls, and for passwords of etcd's users. Secrets are asked for by their names and never listed.
 - apiGroups: [""]
   resources: [secrets]

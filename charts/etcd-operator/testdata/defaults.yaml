@@ -98,6 +98,10 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, watch, patch]
+  # Marks the pod of a silent member as not ready, which the kubelet of a dead node cannot do.
+  - apiGroups: [""]
+    resources: [pods/status]
+    verbs: [patch]
   # For clusters with spec.tls, and for passwords of etcd's users. Secrets are asked for by their names and never listed.
   - apiGroups: [""]
     resources: [secrets]
@@ -125,6 +129,9 @@ rules:
   - apiGroups: [""]
     resources: [nodes]
     verbs: [list, watch]
+  - apiGroups: [""]
+    resources: [persistentvolumes]
+    verbs: [get]
 
 ---
 # Source: etcd-operator/templates/rbac.yaml

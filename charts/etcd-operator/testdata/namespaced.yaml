@@ -79,6 +79,10 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, watch, patch]
+  # Marks the pod of a silent member as not ready, which the kubelet of a dead node cannot do.
+  - apiGroups: [""]
+    resources: [pods/status]
+    verbs: [patch]
   # For clusters with spec.tls, and for passwords of etcd's users. Secrets are asked for by their names and never listed.
   - apiGroups: [""]
     resources: [secrets]
@@ -157,6 +161,10 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, watch, patch]
+  # Marks the pod of a silent member as not ready, which the kubelet of a dead node cannot do.
+  - apiGroups: [""]
+    resources: [pods/status]
+    verbs: [patch]
   # For clusters with spec.tls, and for passwords of etcd's users. Secrets are asked for by their names and never listed.
   - apiGroups: [""]
     resources: [secrets]

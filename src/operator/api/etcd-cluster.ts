@@ -8,6 +8,7 @@ import { failoverFields } from '../features/failover/spec.ts';
 import { hibernationFields, needsDisks } from '../features/hibernation/spec.ts';
 import { maintenanceFields } from '../features/maintenance/spec.ts';
 import { membershipFields } from '../features/membership/spec.ts';
+import { placementFields } from '../features/placement/spec.ts';
 import { recoveryFields } from '../features/recovery/spec.ts';
 import { restoreFields } from '../features/restore/spec.ts';
 import { imageChecks, rolloutFields, withoutEtcdVersion } from '../features/rollout/spec.ts';
@@ -30,6 +31,7 @@ const features = [
   recoveryFields,
   maintenanceFields,
   hibernationFields,
+  placementFields,
 ] as const;
 
 type Part = 'spec' | 'status';
@@ -60,6 +62,7 @@ export const clusterSpec = checked(
 const common = commonStatus([
   ...(['Available', 'Progressing', 'Degraded', 'StorageHealthy', 'TLSReady', 'AuthReady'] as const),
   ...(['QuorumLost', 'DataLossPossible', 'BackupReady', 'Hibernated', 'Fenced'] as const),
+  'FaultTolerant',
 ]);
 
 export const clusterPhases = [

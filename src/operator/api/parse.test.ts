@@ -31,6 +31,7 @@ test('an empty spec is three members on claims of 8Gi, with fast failover', () =
     etcdOptions: [],
     podTemplate: { metadata: { labels: {}, annotations: {} }, spec: {} },
     fastFailover: { enabled: true },
+    placement: { rebalance: true, replaceAfterMs: 600_000 },
   });
 });
 

@@ -53,13 +53,10 @@ export type PlatformAction =
   | ({ readonly kind: 'delete-member' } & WorkloadNamed)
   /** Merges the volume's identity into the workload's annotations; restarts nothing. */
   | ({ readonly kind: 'record-volume'; readonly volumeId: string } & WorkloadNamed)
-  /** Lets a gated instance run (removes the pod's scheduling gate), precondition UID. */
-  | {
-      readonly kind: 'start-instance';
-      readonly memberName: string;
-      readonly instanceName: string;
-      readonly instanceUid: string;
-    }
+  /** Lets a gated instance run: removes the pod's scheduling gate. */
+  | ({ readonly kind: 'start-instance' } & InstanceNamed)
+  /** Takes a silent instance out of the client Service until its kubelet says otherwise. */
+  | ({ readonly kind: 'mark-unready' } & InstanceNamed)
   | TrialAction;
 
 /** A call to etcd. `via` names the members to ask, best first. */
@@ -121,6 +118,7 @@ export type EmitEvent = {
 type MemberNamed = { readonly memberName: string; readonly memberId: bigint };
 
 /** The name locates the object; the id guards against a recreated one. */
+type InstanceNamed = Readonly<Record<'memberName' | 'instanceName' | 'instanceUid', string>>;
 type VolumeNamed = ReturnType<typeof volumeNamed>;
 type WorkloadNamed = ReturnType<typeof workloadNamed>;
 
@@ -162,6 +160,7 @@ const descriptions: Readonly<Record<Exclude<Action['kind'], 'emit-event'>, strin
   'delete-member': 'stopping',
   'record-volume': 'recording the volume of',
   'start-instance': 'starting',
+  'mark-unready': 'taking out of the Service',
   'try-restore': 'starting the trial restore',
   'end-trial': 'removing the trial restore',
   'add-learner': 'adding learner',

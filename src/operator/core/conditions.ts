@@ -3,10 +3,11 @@ import { describeAction } from './action.ts';
 import { refusalOf } from './alarms.ts';
 import { obstaclesOf, reasonOf } from './member-reason.ts';
 import { type ClusterState, hasQuorum, type MemberState, voters } from './state.ts';
-import type { StepOutcome } from './step.ts';
+import type { PlanInput, StepOutcome } from './step.ts';
 
 /** Available, Progressing and Degraded. Every other condition belongs to a feature. */
-export function conditionsOf(state: ClusterState, outcome: StepOutcome): readonly Verdict[] {
+export function conditionsOf(input: PlanInput, outcome: StepOutcome): readonly Verdict[] {
+  const { state } = input;
   const outage = outageOf(state);
   const message = `${state.leader?.name} leads ${voters(state).length} voters`;
   return [
@@ -16,7 +17,7 @@ export function conditionsOf(state: ClusterState, outcome: StepOutcome): readonl
       ...(outage ?? { reason: 'ClusterAvailable', message }),
     },
     { type: 'Progressing', ...progressing(outcome) },
-    { type: 'Degraded', ...degraded(state, outcome, outage) },
+    { type: 'Degraded', ...degraded(input, outcome, outage) },
   ];
 }
 
@@ -60,7 +61,7 @@ function progressing(outcome: StepOutcome): Omit<Verdict, 'type'> {
 }
 
 function degraded(
-  state: ClusterState,
+  { cluster, state }: PlanInput,
   outcome: StepOutcome,
   outage: Cause | undefined,
 ): Omit<Verdict, 'type'> {
@@ -70,5 +71,11 @@ function degraded(
   const ill = unhealthyOf(voters(state));
   if (ill.length > 0)
     return { status: 'True', reason: 'MembersUnhealthy', message: ill.join('; ') };
+  const { length } = voters(state);
+  if (length < cluster.spec.size) {
+    const joining = unhealthyOf(state.members.filter(({ isLearner }) => isLearner));
+    const message = [`${length} of ${cluster.spec.size} members vote`, ...joining].join('; ');
+    return { status: 'True', reason: 'MembersMissing', message };
+  }
   return { status: 'False', reason: 'ClusterHealthy', message: 'all voters are healthy' };
 }

@@ -1,5 +1,6 @@
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { identityOf } from '../features/membership/identity.ts';
+import { lossWithNode, nodeTroubleOf } from '../features/placement/dead-nodes.ts';
 import { formedId, openRestore } from '../features/restore/open-restore.ts';
 import { isUpdated, templateHash, wantedTemplate } from '../features/rollout/template.ts';
 import { tlsStateOf } from '../features/tls/stages.ts';
@@ -41,8 +42,10 @@ export function stateOf(input: StepInput): ClusterState {
     const instance = newestInstance(observed.instances.filter(isIts), workload);
     const facts = { listed, workload, volume, instance, report };
     const identity = identityOf(input, name);
-    const loss = identity && lossOf(facts, cluster.spec.storageSpec.medium);
-    const unreachable = whyNoReport(view);
+    const loss =
+      identity && (lossOf(facts, cluster.spec.storageSpec.medium) ?? lossWithNode(input, facts));
+    const nodeTrouble = nodeTroubleOf(input, facts)?.why;
+    const unreachable = whyNoReport(view, observed.nodes && instance?.nodeName);
     return {
       ...{ name, identity, intent: 'keep', unreachable, loss },
       ...facts,
@@ -51,7 +54,7 @@ export function stateOf(input: StepInput): ClusterState {
       isLearner: listed?.isLearner ?? report?.isLearner ?? false,
       isUpdated: workload !== undefined && isUpdated(cluster, wanted, workload, volume),
       isVolumeLost: loss !== undefined,
-      health: healthOf({ ...facts, ...around, loss, unreachable }),
+      health: healthOf({ ...facts, ...around, loss, unreachable, nodeTrouble }),
     };
   });
   members.sort(byOrdinal);
@@ -74,9 +77,10 @@ function logEndOf({ streams }: Observed, instance: ObservedInstance | undefined)
   return last && { term: last.lastTerm, index: last.lastIndex };
 }
 
-function whyNoReport(view: MemberView | undefined): string {
+function whyNoReport(view: MemberView | undefined, node: string | undefined): string {
   if (view?.kind === 'foreign') return view.reason;
-  return `does not answer: ${view?.kind === 'unreachable' ? view.reason : 'not asked yet'}`;
+  const why = view?.kind === 'unreachable' ? view.reason : 'not asked yet';
+  return `does not answer${node ? ` on node ${node}` : ''}: ${why}`;
 }
 
 function hasFormedBefore({ cluster, observed }: StepInput): boolean {

@@ -16,6 +16,7 @@ import {
   removeLeftovers,
   resetReplicas,
 } from '../features/membership/workloads.ts';
+import { leaveCordonedNode, placement } from '../features/placement/feature.ts';
 import { disarmAlarms } from '../features/recovery/disarm-alarms.ts';
 import { recovery } from '../features/recovery/feature.ts';
 import { recoverQuorum } from '../features/recovery/recover-quorum.ts';
@@ -44,7 +45,7 @@ import { awaitHealth, awaitQuorum, standStill } from './waits.ts';
 
 /** Where two features give a mode, an intent or a condition, the later one wins. */
 export const features: readonly Feature[] = [
-  ...[membership, rollout, failover, storage, tls, users],
+  ...[membership, rollout, failover, placement, storage, tls, users],
   ...[backup, recovery, restore, maintenance, hibernation],
 ];
 
@@ -75,6 +76,7 @@ export const steps: readonly Step[] = [
   awaitQuorum,
   // What clients wait for, and unfinished work.
   fence,
+  leaveCordonedNode,
   rollOutFounder,
   changeUsers,
   reclaimSpace,

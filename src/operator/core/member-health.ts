@@ -23,16 +23,13 @@ export function lossOf(facts: MemberFacts, medium: '' | 'Memory'): string | unde
   if (isVolumeGone(facts, medium)) return 'its volume is lost';
   if (endsWith(facts, emptyDiskMessages)) return 'its volume is unexpectedly empty';
   if (endsWith(facts, damageMessages)) return 'its data cannot be read';
-  if (facts.report?.store === 'alone') return 'its hash differs from the majority';
-  const { volume, instance } = facts;
-  const isOnLostNode = volume !== undefined && volume.lostNode !== '' && isOutOfReach(instance);
-  return isOnLostNode ? `its volume was lost with node ${volume.lostNode}` : undefined;
+  return facts.report?.store === 'alone' ? 'its hash differs from the majority' : undefined;
 }
 
 /** Whether the volume still exists and holds data, however damaged. */
 export function hasData(facts: MemberFacts): boolean {
   if (facts.volume?.state !== 'bound' || isVolumeGone(facts, '')) return false;
-  return !endsWith(facts, emptyDiskMessages) && !isOutOfReach(facts.instance);
+  return !endsWith(facts, emptyDiskMessages);
 }
 
 function isVolumeGone(facts: MemberFacts, medium: '' | 'Memory'): boolean {
@@ -55,27 +52,6 @@ function isVolumeGone(facts: MemberFacts, medium: '' | 'Memory'): boolean {
 export function isOnLeavingVolume({ instance, report, volume, workload }: MemberFacts): boolean {
   if (volume?.state !== 'deleting' || report === undefined) return false;
   return instance?.isBeingDeleted === false && volume.id === workload?.volumeId;
-}
-
-/**
- * Whether no eligible node can reach the pod's volume. A node that is merely full or cordoned might
- * be able to, so in that case a user must declare the volume lost.
- */
-function isOutOfReach(instance: ObservedInstance | undefined): boolean {
-  if (!isHeldByVolume(instance)) return false;
-  const [, reasons = ''] = /available: (.*?)(\. |\.?$)/s.exec(instance?.message ?? '') ?? [];
-  return reasons
-    .split(/, (?=\d+ )/)
-    .every((reason) => volumeMessage.test(reason) || reason.includes('control-plane'));
-}
-
-const volumeMessage = /volume\S* node affinity/i;
-
-/** Whether the scheduler names the volume as a reason why the pod cannot run. */
-function isHeldByVolume(instance: ObservedInstance | undefined): boolean {
-  if (instance?.container.state !== 'waiting') return false;
-  const { reason } = instance.container;
-  return reason === 'Unschedulable' && volumeMessage.test(instance.message);
 }
 
 /**
@@ -118,6 +94,8 @@ export function healthOf(
     /** A quorum has confirmed a member list. */
     readonly hasList: boolean;
     readonly unreachable: string;
+    /** What is wrong with its node, or with the nodes that could reach its volume. */
+    readonly nodeTrouble: string | undefined;
     readonly term: number;
     readonly leaderId: bigint;
     readonly leaderIndex: number;
@@ -125,11 +103,13 @@ export function healthOf(
   },
 ): Health {
   const { listed, instance, report, workload } = facts;
-  if (facts.loss !== undefined) return unhealthy(facts.loss);
+  const cause = facts.loss ?? facts.nodeTrouble;
+  if (cause !== undefined) return unhealthy(cause);
   const obstacle = instance?.isBeingDeleted === false ? obstacleOf(instance) : undefined;
   // Without a quorum no member is listed, so the member's own problem is the better reason.
   if (listed === undefined) {
-    return unhealthy(obstacle ?? (facts.hasList ? 'not in the member list' : 'has no quorum'));
+    const own = obstacle ?? (instance && !report && !facts.hasList ? facts.unreachable : undefined);
+    return unhealthy(own ?? (facts.hasList ? 'not in the member list' : 'has no quorum'));
   }
   if (workload === undefined) return foreignHealth(facts);
   if (workload.isBeingDeleted) return unhealthy('its workload is being deleted');
@@ -139,11 +119,7 @@ export function healthOf(
   if (instance.templateHash !== workload.templateHash || !isOfRevision) {
     return unhealthy('waits for its restart with the new template');
   }
-  if (obstacle !== undefined) {
-    const claim = facts.volume?.name ?? '';
-    const cure = `if the volume is permanently lost, replace the member: kubectl delete pvc ${claim}`;
-    return unhealthy(isHeldByVolume(instance) ? `${obstacle}; ${cure}` : obstacle);
-  }
+  if (obstacle !== undefined) return unhealthy(obstacle);
   if (report === undefined) return unhealthy(facts.unreachable);
   if (report.isLoading === true) return unhealthy('is loading a snapshot');
   if (!listed.isLearner && !instance.isReady && !isWronglyAlarmed(report)) {
@@ -154,8 +130,8 @@ export function healthOf(
 
 /** Explains a terminating pod. Only its node can confirm the end, and a dead node never does. */
 function stoppingReason({ endsByMs, nodeName }: ObservedInstance, nowMs: number): string {
-  const isOverdue = endsByMs !== undefined && nowMs > endsByMs + reconcileLimits.nodeSilenceMs;
-  if (!isOverdue) return 'its process is stopping';
+  const isLate = endsByMs !== undefined && nowMs > endsByMs + reconcileLimits.nodeSilenceMs;
+  if (!isLate) return 'its process is stopping';
   return (
     `node ${nodeName} does not confirm that its process has ended; if the node is permanently lost, ` +
     `kubectl delete node ${nodeName} reschedules or replaces the member`
@@ -315,4 +291,9 @@ function isWronglyAlarmed({ alarms, store }: MemberReport): boolean {
 
 function unhealthy(reason: string): Health {
   return { isHealthy: false, reason };
+}
+
+/** Whether a process that is being deleted should have ended by now. */
+export function isOverdue({ endsByMs = Infinity }: ObservedInstance, nowMs: number): boolean {
+  return nowMs > endsByMs;
 }

@@ -47,6 +47,8 @@ export type MemberTemplate = {
   readonly memorySize?: string | undefined;
   /** If undefined, no port uses TLS. */
   readonly tls?: MemberTls | undefined;
+  /** False if the members must not replace a dead leader early by themselves. */
+  readonly fastFailover?: false | undefined;
 };
 
 /** One member, complete: enough to render its StatefulSet, or to start its process. */
@@ -72,8 +74,8 @@ export type MemberPlan = MemberTemplate &
   };
 
 export function templateIn(plan: MemberTemplate): MemberTemplate {
-  const { image, etcdOptions, podTemplate, memorySize, tls } = plan;
-  return { image, etcdOptions, podTemplate, memorySize, tls };
+  const { image, etcdOptions, podTemplate, memorySize, tls, fastFailover } = plan;
+  return { image, etcdOptions, podTemplate, memorySize, tls, fastFailover };
 }
 
 type PodTemplate = EtcdCluster['spec']['podTemplate'];

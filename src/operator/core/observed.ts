@@ -3,6 +3,7 @@ import type { RestoredStatus } from '../api/etcd-cluster.ts';
 import type { EtcdBackup } from '../features/backup/etcd-backup.ts';
 import type { ObservedBackups } from '../features/backup/observed.ts';
 import type { FailoverRecord, ObservedStream } from '../features/failover/observed.ts';
+import type { ObservedPlacement } from '../features/placement/observed.ts';
 import type { ObservedTrial, ReplacedVolume } from '../features/restore/observed.ts';
 import type { KeptVolume, ObservedVolume } from '../features/storage/observed.ts';
 import type { ObservedTls } from '../features/tls/observed.ts';
@@ -22,7 +23,7 @@ import type { MemberAddress, MemberBootstrap, MemberTemplate, MemberTls } from '
  * - Unknown is a value. A member that does not answer is `unreachable`, never an exception.
  * - Workloads, volumes and objects of this cluster's UID only, but `takenNames` of everything.
  */
-export type Observed = {
+export type Observed = ObservedPlacement & {
   readonly objects: readonly ObservedObject[];
   readonly workloads: readonly ObservedWorkload[];
   /** Includes Memory volumes, one for each pod (`readMemoryVolume`). */

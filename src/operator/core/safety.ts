@@ -42,7 +42,7 @@ export function transferee(state: ClusterState, from: MemberState): MemberState 
   )[0];
 }
 
-function healthyCount(members: readonly MemberState[]): number {
+export function healthyCount(members: readonly MemberState[]): number {
   return members.filter(({ health }) => health.isHealthy).length;
 }
 

@@ -36,7 +36,7 @@ export function reportOn(input: PlanInput, outcome: StepOutcome, features: reado
     events.push(...(report.events ?? []));
   };
   add({
-    conditions: conditionsOf(input.state, outcome),
+    conditions: conditionsOf(input, outcome),
     warnings: warningsOf(input),
     events: notices(input, outcome),
   });
@@ -97,7 +97,10 @@ function phaseOf(input: PlanInput, outcome: StepOutcome): ClusterPhase {
   if (outcome.then === 'continue') return 'Healthy';
   const isIll = voters(state).some((one) => !one.health.isHealthy && !isStarting(input, one));
   const isMeant = outcome.reason === 'RollingOut' || outcome.reason === 'ChangingTls';
-  return isIll && !isMeant ? 'Degraded' : 'Progressing';
+  const isShort =
+    voters(state).length < cluster.spec.size &&
+    state.members.some(({ isLearner, instance }) => isLearner && instance && isStuck(instance));
+  return (isIll && !isMeant) || isShort ? 'Degraded' : 'Progressing';
 }
 
 /**

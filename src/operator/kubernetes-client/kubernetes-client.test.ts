@@ -197,24 +197,23 @@ for (const [what, answer] of [
   });
 }
 
-test('only the names of nodes are fetched and kept', async () => {
+test('only what placement reads of a node is kept', async () => {
   const metadata = { name: 'a', uid: 'u', resourceVersion: '3', labels: { zone: 'x' } };
+  const conditions = [{ type: 'Ready', status: 'True' }];
   const answer: Answer = ({ line }, response) => {
-    const item = { metadata, status: { images: ['large'] } };
+    const item = {
+      metadata: { ...metadata, annotations: {} },
+      status: { images: ['large'], conditions },
+    };
     const text = line.includes('watch=true') ? { type: 'ADDED', object: item } : { items: [item] };
     response.end(`${JSON.stringify(text)}\n`);
   };
-  await withServer(answer, async (client, seen) => {
-    const kept = { name: 'a', namespace: undefined, uid: 'u', resourceVersion: '3' };
-    const node = { apiVersion: 'v1', kind: 'Node', metadata: kept };
-    assert.deepEqual((await client.list(resources.node, '', '')).items, [node]);
+  await withServer(answer, async (client) => {
+    const node = { apiVersion: 'v1', kind: 'Node', metadata, spec: {}, status: { conditions } };
+    const found: object[] = [...(await client.list(resources.node, '', '')).items];
     const signal = new AbortController().signal;
-    for await (const { object } of client.watch(resources.node, '', '', '3', signal)) {
-      assert.deepEqual(object, node);
-    }
-    assert.deepEqual(
-      seen.map(({ accept }) => /as=\w+/.exec(accept ?? '')?.[0]),
-      ['as=PartialObjectMetadataList', 'as=PartialObjectMetadata'],
-    );
+    for await (const { object } of client.watch(resources.node, '', '', '3', signal))
+      found.push(object);
+    assert.deepEqual(JSON.parse(JSON.stringify(found)), [node, node]);
   });
 });

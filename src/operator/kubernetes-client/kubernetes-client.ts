@@ -41,7 +41,6 @@ type Call = {
   readonly query?: Readonly<Record<string, string>>;
   readonly body?: unknown;
   readonly contentType?: string;
-  readonly accept?: string;
   readonly signal?: AbortSignal | undefined;
 };
 
@@ -112,11 +111,10 @@ export class KubernetesClient {
         method: 'GET',
         path: collectionPath(resource, namespace),
         query: {
-          limit: String(PAGE_OBJECTS),
+          limit: String(resource.trim ? PAGE_OBJECTS / 5 : PAGE_OBJECTS),
           ...(labelSelector !== '' && { labelSelector }),
           ...(next !== '' && { continue: next }),
         },
-        accept: acceptOf(resource, 'PartialObjectMetadataList'),
         signal,
       });
       for (const item of page.items ?? []) items.push(keptOf(resource, item));
@@ -150,7 +148,6 @@ export class KubernetesClient {
         resourceVersion,
         ...(labelSelector !== '' && { labelSelector }),
       },
-      accept: acceptOf(resource, 'PartialObjectMetadata'),
       signal: whole,
     };
     const response = await this.#send(call, callMs);
@@ -159,7 +156,7 @@ export class KubernetesClient {
     });
     for await (const line of linesOf(response)) {
       const event = JSON.parse(line) as WatchEvent<T>;
-      if (event.type === 'ERROR' || !resource.isNameOnly) yield event;
+      if (event.type === 'ERROR' || resource.trim === undefined) yield event;
       else yield { ...event, object: keptOf(resource, event.object) };
     }
   }
@@ -189,8 +186,9 @@ export class KubernetesClient {
     resource: Resource,
     name: ObjectName,
     patch: readonly object[],
+    subresource = '',
   ): Promise<T> {
-    return this.#patch<T>(resource, name, patch, 'application/json-patch+json', '');
+    return this.#patch<T>(resource, name, patch, 'application/json-patch+json', subresource);
   }
 
   create<T extends KubernetesObject>(
@@ -285,7 +283,7 @@ export class KubernetesClient {
     if (cluster.proxyUrl === undefined && url.protocol === 'https:') options.agent = this.#agent;
     options.headers = {
       ...(options.headers as Record<string, string> | undefined),
-      accept: call.accept ?? 'application/json',
+      accept: 'application/json',
       ...(body !== undefined && {
         'content-type': call.contentType ?? 'application/json',
         'content-length': Buffer.byteLength(body),
@@ -314,19 +312,6 @@ function inTime<T>(work: Promise<T>, ms: number): Promise<T> {
     limit.addEventListener('abort', late, { once: true });
     work.then(resolve, reject).finally(() => limit.removeEventListener('abort', late));
   });
-}
-
-/** Requests only metadata for name-only kinds: a node is 20 kB, and there can be thousands. */
-function acceptOf({ isNameOnly }: Resource, as: string): string {
-  return isNameOnly ? `application/json;as=${as};g=meta.k8s.io;v=v1` : 'application/json';
-}
-
-/** Adds the kind, which list items lack, and reduces name-only kinds to their name. */
-function keptOf<T extends KubernetesObject>(resource: Resource, object: T): T {
-  const { apiVersion, kind, isNameOnly } = resource;
-  if (!isNameOnly) return { ...object, apiVersion, kind };
-  const { name, namespace, uid, resourceVersion } = object.metadata ?? {};
-  return { apiVersion, kind, metadata: { name, namespace, uid, resourceVersion } } as T;
 }
 
 function errorOf(status: number, body: string): KubernetesError {
@@ -360,3 +345,8 @@ export function nameOf(object: KubernetesObject): ObjectName {
 
 /** Some of the client's verbs; a test or `etcd-ts up` may have its own implementation. */
 export type ApiVerbs<Verb extends keyof KubernetesClient> = Pick<KubernetesClient, Verb>;
+
+/** Adds the kind, which list items lack. */
+function keptOf<T extends KubernetesObject>({ apiVersion, kind, trim }: Resource, object: T): T {
+  return { ...((trim?.(object) as T | undefined) ?? object), apiVersion, kind };
+}

@@ -1,3 +1,4 @@
+import type { KubernetesObject, V1Node } from '@kubernetes/client-node';
 import { apiVersion, clusterKind, clusterPlural } from '../api/etcd-cluster.ts';
 import { backupKind, backupPlural } from '../features/backup/etcd-backup.ts';
 import { scheduleKind, schedulePlural } from '../features/backup/etcd-backup-schedule.ts';
@@ -10,11 +11,8 @@ export type Resource = {
   readonly kind: string;
   readonly plural: string;
   readonly isNamespaced: boolean;
-  /**
-   * Only names are fetched and cached, because a kind that the operator does not own can have
-   * thousands of large objects.
-   */
-  readonly isNameOnly?: true;
+  /** Keeps only what is read, for a kind that can have thousands of large objects. */
+  readonly trim?: (object: KubernetesObject) => KubernetesObject;
 };
 
 export type ObjectName = { readonly namespace: string; readonly name: string };
@@ -37,7 +35,8 @@ export const resources = Object.freeze({
   certificate: namespaced('cert-manager.io/v1', 'Certificate', 'certificates'),
   event: namespaced('events.k8s.io/v1', 'Event', 'events'),
   lease: namespaced('coordination.k8s.io/v1', 'Lease', 'leases'),
-  node: { ...namespaced('v1', 'Node', 'nodes'), isNamespaced: false, isNameOnly: true },
+  node: { ...namespaced('v1', 'Node', 'nodes'), isNamespaced: false, trim: trimNode },
+  volume: { ...namespaced('v1', 'PersistentVolume', 'persistentvolumes'), isNamespaced: false },
 } satisfies Record<string, Resource>);
 
 /** The resource of an object that reconcile renders, or undefined for an unknown kind. */
@@ -63,4 +62,23 @@ function namespaced(apiVersion: string, kind: string, plural: string): Resource 
 /** A Kubernetes MicroTime, which requires exactly six decimal places. */
 export function microTime(ms: number): string {
   return new Date(ms).toISOString().replace('Z', '000Z');
+}
+
+/** A node is 20 kB, most of it images and annotations. */
+function trimNode({ metadata, spec, status }: V1Node): KubernetesObject {
+  const { name, uid, resourceVersion, labels, creationTimestamp } = metadata ?? {};
+  const conditions = status?.conditions
+    ?.filter(({ type }) => type === 'Ready')
+    .map(({ type, status: value, lastTransitionTime }) => ({
+      type,
+      status: value,
+      lastTransitionTime,
+    }));
+  const kept = { taints: spec?.taints, unschedulable: spec?.unschedulable };
+  const trimmed = {
+    metadata: { name, uid, resourceVersion, labels, creationTimestamp },
+    spec: kept,
+    status: { conditions },
+  };
+  return trimmed as KubernetesObject;
 }

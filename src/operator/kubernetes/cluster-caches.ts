@@ -8,11 +8,13 @@ import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { parseEtcdCluster } from '../api/parse.ts';
+import { type ObservedNode, readNode } from '../features/placement/observed.ts';
 import { memberImage, presentImage } from '../features/rollout/image.ts';
 import { readEtcdRole } from '../features/users/etcd-role.ts';
 import { readEtcdUser } from '../features/users/etcd-user.ts';
 import type { DeclaredAccess } from '../features/users/io/access-observer.ts';
 import { type ObjectName, type Resource, resources } from '../kubernetes-client/resources.ts';
+import { contentHash } from '../resources/content-hash.ts';
 import { labelKeys } from '../resources/labels.ts';
 import { Informer, type ListWatchClient } from './informers.ts';
 import type { WriteCache } from './kubernetes-actions.ts';
@@ -48,7 +50,7 @@ export class ClusterCaches implements WriteCache {
   readonly #users: Informer<KubernetesObject>;
   readonly #nodes: Informer<KubernetesObject>;
   readonly #byPlural: ReadonlyMap<string, Informer<KubernetesObject>>;
-  #nodeNames: ReadonlySet<string> | undefined;
+  #observedNodes: ReadonlyMap<string, ObservedNode> | undefined;
 
   constructor(options: ClusterCachesOptions) {
     this.#onChange = options.onChange;
@@ -158,7 +160,7 @@ export class ClusterCaches implements WriteCache {
       pods: labelled(this.#pods),
       volumeClaims: labelled(this.#volumeClaims),
       others: [...labelled(this.#services), ...labelled(this.#budgets)],
-      nodeNames: this.#knownNodeNames(),
+      nodes: this.#knownNodes(),
     };
   }
 
@@ -180,10 +182,12 @@ export class ClusterCaches implements WriteCache {
     else this.written(resource, left);
   }
 
-  #knownNodeNames(): ReadonlySet<string> | undefined {
+  #knownNodes(): ReadonlyMap<string, ObservedNode> | undefined {
     if (!this.#nodes.isAllowed) return undefined;
-    this.#nodeNames ??= new Set([...this.#nodes.cache.values()].map(nameOf));
-    return this.#nodeNames;
+    this.#observedNodes ??= new Map(
+      [...this.#nodes.cache.values()].map((one) => [nameOf(one), readNode(one)]),
+    );
+    return this.#observedNodes;
   }
 
   #childChanged({ before, after }: ObjectChange<KubernetesObject>): void {
@@ -199,10 +203,10 @@ export class ClusterCaches implements WriteCache {
     this.#onChange(`${object.metadata?.namespace ?? ''}/${readEtcdUser(object).clusterRef}`);
   }
 
-  /** Wakes the clusters on a node when it is added or deleted. Heartbeat updates are ignored. */
+  /** Wakes the clusters on a node when it changes, but not for a heartbeat. */
   #nodeChanged({ before, after }: ObjectChange<KubernetesObject>): void {
-    if (before !== undefined && after !== undefined) return;
-    this.#nodeNames = undefined;
+    if (before && after && contentHash(readNode(before)) === contentHash(readNode(after))) return;
+    this.#observedNodes = undefined;
     const name = nameOf((after ?? before) as KubernetesObject);
     for (const pod of this.#pods.cache.values()) {
       if (pod.spec?.nodeName === name) this.#childChanged({ before: pod, after: pod });

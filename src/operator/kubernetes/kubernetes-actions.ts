@@ -86,6 +86,11 @@ export class KubernetesActions {
           resources.statefulSet,
           memberStatefulSet(cluster, action.member),
         );
+      case 'mark-unready':
+        return await this.#markUnready(
+          { namespace, name: action.instanceName },
+          action.instanceUid,
+        );
       case 'start-instance':
         return await this.#startInstance(
           { namespace, name: action.instanceName },
@@ -218,6 +223,24 @@ export class KubernetesActions {
     const key = annotationKeys.initialClusterState;
     if (pod?.uid === undefined || pod.annotations?.[key] !== 'new') return;
     await this.#patch(resources.pod, podNamed, pod.uid, { annotations: { [key]: 'existing' } });
+  }
+
+  /** Sets the pod's Ready condition to False, as the node controller does much later. */
+  async #markUnready(name: ObjectName, uid: string): Promise<void> {
+    const known = this.#cache.known(resources.pod, name) as V1Pod | undefined;
+    const at = known?.status?.conditions?.findIndex(({ type }) => type === 'Ready') ?? -1;
+    if (known?.metadata?.uid !== uid || at < 0) return;
+    const path = `/status/conditions/${at}`;
+    const patch = [
+      { op: 'test', path: '/metadata/uid', value: uid },
+      { op: 'test', path: `${path}/type`, value: 'Ready' },
+      { op: 'replace', path: `${path}/status`, value: 'False' },
+      { op: 'add', path: `${path}/reason`, value: 'MemberSilent' },
+    ];
+    this.#cache.written(
+      resources.pod,
+      await this.#writer.jsonPatch(resources.pod, name, patch, 'status'),
+    );
   }
 
   /** Removes our scheduling gate. The patch's `test` operations pin the pod and the gate. */

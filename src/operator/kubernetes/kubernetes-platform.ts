@@ -9,6 +9,7 @@ import type { PlatformAction } from '../core/action.ts';
 import { standstillOf } from '../core/state.ts';
 import type { Obstacle } from '../core/status.ts';
 import type { BackupController } from '../features/backup/io/backup-controller.ts';
+import { VolumeAffinities } from '../features/placement/io/volume-affinities.ts';
 import type { DeclaredAccess } from '../features/users/io/access-observer.ts';
 import { resources } from '../kubernetes-client/resources.ts';
 import type {
@@ -42,6 +43,7 @@ export class KubernetesPlatform implements Platform {
   readonly #key: string;
   readonly #parts: KubernetesParts;
   readonly #actions: KubernetesActions;
+  readonly #affinities: VolumeAffinities;
   #statusWrittenMs = -Infinity;
   readonly objects: Platform['objects'];
 
@@ -49,6 +51,7 @@ export class KubernetesPlatform implements Platform {
     this.#key = key;
     this.#parts = parts;
     this.#actions = new KubernetesActions(parts.client, parts.caches);
+    this.#affinities = new VolumeAffinities(parts.client, parts.clock);
     this.objects = cachingWrites(parts);
   }
 
@@ -69,6 +72,7 @@ export class KubernetesPlatform implements Platform {
   /** An object that the caches lack is looked up at the API server before it counts as missing. */
   async observe(cluster: EtcdCluster): Promise<PlatformObserved | Obstacle> {
     const { client, caches, backups } = this.#parts;
+    const volumeAffinities = await this.#affinities.read(caches.objectsOf(cluster).volumeClaims);
     if (standstillOf(cluster) === undefined && this.mayAct(cluster)) {
       const mayAct = (): boolean => this.mayAct(cluster);
       const onRelabelled = (message: string) =>
@@ -84,7 +88,7 @@ export class KubernetesPlatform implements Platform {
     }
     // Taken first: a later one could lack objects that have not been looked up.
     const snapshot = this.snapshot(cluster, []);
-    return { ...snapshot, ...(await backups.observe(cluster)) };
+    return { ...snapshot, volumeAffinities, ...(await backups.observe(cluster)) };
   }
 
   mayAct(cluster: EtcdCluster): boolean {

@@ -9,6 +9,7 @@ import type {
 import { clusterOf, planOf } from '../../../test/support/operator/operator-fixtures.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { clientService } from '../features/membership/services.ts';
+import { readNode } from '../features/placement/observed.ts';
 import { memberVolumeClaim, memberVolumePlan } from '../features/storage/claim.ts';
 import { annotationKeys, labelKeys, memberLabels } from '../resources/labels.ts';
 import { memberPodTemplate } from '../resources/member-pod.ts';
@@ -44,9 +45,13 @@ function pod(owner: EtcdCluster, name: string, status: V1Pod['status'] = {}): V1
   return { metadata, spec: { containers: [], ...template.spec, nodeName: 'node-a' }, status };
 }
 
+function nodesOf(name: string) {
+  return new Map([[name, readNode({ metadata: { name } })]]);
+}
+
 function objects(found: Partial<ClusterObjects>): ClusterObjects {
   const none = { statefulSets: [], pods: [], volumeClaims: [], others: [] };
-  return { ...none, nodeNames: new Set(['node-a']), ...found };
+  return { ...none, nodes: nodesOf('node-a'), ...found };
 }
 
 test('what the operator applied is observed as it was planned', () => {
@@ -130,14 +135,14 @@ test("a memory member's volume is its pod", () => {
   );
 });
 
-for (const [nodeNames, expected, why] of [
-  [new Set(['node-a']), false, 'there'],
-  [new Set(['node-b']), true, 'gone'],
+for (const [nodes, expected, why] of [
+  [nodesOf('node-a'), false, 'there'],
+  [nodesOf('node-b'), true, 'gone'],
   [undefined, false, 'not known, because nodes may not be read'],
 ] as const) {
   test(`a pod's node is ${why}`, () => {
     const pods = [pod(cluster, 'main-0')];
-    const [instance] = observeObjects(cluster, objects({ pods, nodeNames })).instances;
+    const [instance] = observeObjects(cluster, objects({ pods, nodes })).instances;
     assert.equal(instance?.isNodeGone, expected);
   });
 }

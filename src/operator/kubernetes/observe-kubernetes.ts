@@ -6,7 +6,7 @@ import type {
 } from '@kubernetes/client-node';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { readObject } from '../core/apply-objects.ts';
-import type { ObservedInstance } from '../core/observed.ts';
+import type { Observed, ObservedInstance } from '../core/observed.ts';
 import { isInMemory } from '../core/state.ts';
 import { parseTlsText } from '../features/tls/flags.ts';
 import { annotationKeys, belongsTo, labelKeys } from '../resources/labels.ts';
@@ -29,7 +29,7 @@ export type ClusterObjects = {
   /** Services and disruption budgets. */
   readonly others: readonly KubernetesObject[];
   /** undefined if nodes may not be read; no node then counts as gone. */
-  readonly nodeNames: ReadonlySet<string> | undefined;
+  readonly nodes: Observed['nodes'];
 };
 
 export function observeObjects(
@@ -44,11 +44,9 @@ export function observeObjects(
   return {
     objects: found.others.filter((one) => belongsTo(cluster, one)).map(readObject),
     workloads: found.statefulSets.filter((one) => isMember(cluster, one)).map(readWorkload),
-    volumes: [
-      ...claims.map((claim) => readVolume(claim, found.nodeNames)),
-      ...(isMemory ? pods.map(readMemoryVolume) : []),
-    ],
-    instances: instancesOf(cluster, found.pods, found.nodeNames),
+    volumes: [...claims.map(readVolume), ...(isMemory ? pods.map(readMemoryVolume) : [])],
+    instances: instancesOf(cluster, found.pods, found.nodes),
+    nodes: found.nodes,
     takenNames: takenNames(cluster, found),
     replacedVolumes: readReplacedVolumes(found.volumeClaims),
     keptVolumes: readKeptVolumes(cluster, found.volumeClaims, [
@@ -61,11 +59,11 @@ export function observeObjects(
 export function instancesOf(
   cluster: EtcdCluster,
   pods: readonly V1Pod[],
-  nodeNames: ReadonlySet<string> | undefined,
+  nodes: Observed['nodes'],
 ): readonly ObservedInstance[] {
   return pods
     .filter((pod) => isMember(cluster, pod))
-    .map((pod) => readInstance(pod, isNodeGone(pod, nodeNames)));
+    .map((pod) => readInstance(pod, isNodeGone(pod, nodes)));
 }
 
 /** Leftovers of an earlier cluster of the same name, as `Kind name`. */
@@ -174,9 +172,9 @@ function isLeaving(pod: V1Pod): boolean {
   return pod.metadata?.deletionTimestamp !== undefined;
 }
 
-function isNodeGone(pod: V1Pod, nodeNames: ReadonlySet<string> | undefined): boolean {
+function isNodeGone(pod: V1Pod, nodes: Observed['nodes']): boolean {
   const nodeName = pod.spec?.nodeName ?? '';
-  return nodeNames !== undefined && nodeName !== '' && !nodeNames.has(nodeName);
+  return nodes !== undefined && nodeName !== '' && !nodes.has(nodeName);
 }
 
 /** Member names whose workload or volume name is used by a foreign object. */

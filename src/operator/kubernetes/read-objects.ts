@@ -71,12 +71,7 @@ function readCommand({
   return { image, isAltered: hash !== undefined && hash !== commandHash(found) };
 }
 
-/** `nodeNames` is undefined if nodes may not be read; no node then counts as gone. */
-export function readVolume(
-  claim: V1PersistentVolumeClaim,
-  nodeNames: ReadonlySet<string> | undefined,
-): ObservedVolume {
-  const node = claim.metadata?.annotations?.['volume.kubernetes.io/selected-node'] ?? '';
+export function readVolume(claim: V1PersistentVolumeClaim): ObservedVolume {
   const labels = claim.metadata?.labels ?? {};
   const phase = claim.status?.phase;
   const keptUntilMs = Date.parse(claim.metadata?.annotations?.[annotationKeys.keptUntil] ?? '');
@@ -94,7 +89,7 @@ export function readVolume(
           : 'pending',
     isRetained: labels[labelKeys.retained] === 'true',
     ...(!Number.isNaN(keptUntilMs) && { keptUntilMs }),
-    lostNode: nodeNames === undefined || nodeNames.has(node) ? '' : node,
+    selectedNode: claim.metadata?.annotations?.['volume.kubernetes.io/selected-node'],
     origin: claim.metadata?.annotations?.[annotationKeys.origin] ?? '',
     replaces: claim.metadata?.annotations?.[annotationKeys.replaces],
     isOwned: claim.metadata?.ownerReferences?.some(({ kind }) => kind === clusterKind) === true,
@@ -178,7 +173,6 @@ export function readMemoryVolume(pod: V1Pod): ObservedVolume {
     id: pod.metadata?.uid ?? '',
     state: pod.metadata?.deletionTimestamp === undefined ? 'bound' : 'deleting',
     isRetained: false,
-    lostNode: '',
     origin: '',
     isOwned: undefined,
     sizeRequest: '',

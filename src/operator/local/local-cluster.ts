@@ -52,6 +52,8 @@ export type LocalClusterOptions = {
   readonly cluster: () => EtcdCluster;
   /** Program and leading arguments that start `etcd-ts`. */
   readonly program: readonly string[];
+  /** False for `--no-failover`. */
+  readonly fastFailover?: boolean;
   readonly clock: Clock;
   /** Called on any change that could affect a failover or the next pass. */
   readonly onChange: () => void;
@@ -64,7 +66,7 @@ export type LocalClusterOptions = {
 /** Hidden events: those about Kubernetes objects, and those that are printed in another form. */
 const hiddenEvents: ReadonlySet<string> = new Set([
   ...['ServiceApplied', 'DisruptionBudgetApplied', 'PassedOver'],
-  ...['Refused', 'EvenSize', 'RestoreNotStarted'],
+  ...['Refused', 'EvenSize', 'RestoreNotStarted', 'MemberSilent'],
 ]);
 
 /**
@@ -270,6 +272,7 @@ export class LocalCluster implements Platform {
       case 'adopt-volume':
       case 'run-member':
       case 'start-instance':
+      case 'mark-unready':
         return; // A directory has no size and no owner, and nothing else changes a process.
       case 'write-secret':
         return this.#secrets.write(secretOf(cluster, action.secret));
@@ -419,6 +422,11 @@ export class LocalCluster implements Platform {
       command,
       args: [...leading, 'server', ...flags, ...tls],
       first: first && [...leading, ...first],
+      env: {
+        ETCDTS_FAST_FAILOVER: String(
+          cluster.spec.fastFailover.enabled && this.#options.fastFailover !== false,
+        ),
+      },
       logFile: join(this.#options.dir, `${plan.name}.log`),
       recordFile: this.#recordFile(plan.name),
     };

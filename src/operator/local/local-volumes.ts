@@ -60,7 +60,6 @@ export class LocalVolumes {
           id,
           state: 'bound' as const,
           isRetained,
-          lostNode: '',
           origin: '',
           replaces,
           isOwned: undefined,

@@ -23,6 +23,8 @@ export type ProcessPlan = {
   readonly args: readonly string[];
   /** The arguments of an optional init step, which must succeed once before the member starts. */
   readonly first?: readonly string[] | undefined;
+  /** Set unless the user's environment has them. */
+  readonly env?: Readonly<Record<string, string>>;
   readonly logFile: string;
   /** Records the running process, for the successor of a killed supervisor. */
   readonly recordFile: string;
@@ -172,7 +174,7 @@ export class Supervisor {
       // The pipe is never written to: the member stops when we die and the kernel closes our end.
       stdio: ['pipe', log, log],
       // Only `etcd-ts up` notifies the service manager; single members must not.
-      env: { ...process.env, ETCDTS_STOP_WITH_STDIN: '1', NOTIFY_SOCKET: '' },
+      env: { ...this.#plan.env, ...process.env, ETCDTS_STOP_WITH_STDIN: '1', NOTIFY_SOCKET: '' },
       // A group of its own: Ctrl-C in the terminal reaches us, and we stop the members in order.
       detached: true,
     });

@@ -15,7 +15,7 @@ The same reconcile and failover code as in Kubernetes keeps it at its wanted sta
   --name NAME     which EtcdCluster, when the file has several
   --dir DIR       where data, logs and status.json go (default: .etcd-ts)
   --port PORT     client port of the first member (default: 2379); the next members use PORT+10, …
-  --no-failover   never call ForgetLeader: a dead leader costs an election timeout
+  --no-failover   no fast failover: a dead leader costs an election timeout
 
 A manifest for three members:
 

@@ -121,6 +121,7 @@ class Up {
       clusterName: cluster.metadata.name,
       basePort: options.basePort,
       cluster: () => this.#cluster,
+      fastFailover: options.failover,
       program: [process.execPath, process.argv[1] ?? ''],
       clock: systemClock,
       onChange: () => {

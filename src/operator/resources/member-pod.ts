@@ -115,6 +115,7 @@ function container(cluster: EtcdCluster, plan: MemberPlan): V1Container {
   const env = [
     ...(flags.includes(founding) ? [initialClusterState] : []),
     ...clientEnvironment(plan.tls),
+    ...serverEnvironment(plan),
   ];
   const more = [...quotaFlags(plan.quotaBytes), ...tlsFlags(cluster, plan.tls)];
   const args = [...flags, ...more].map((flag) =>
@@ -208,10 +209,10 @@ const startupProbe: V1Probe = {
 
 const readinessProbe: V1Probe = {
   httpGet: { path: '/readyz', port: 'metrics' },
-  periodSeconds: 2,
-  // Longer than an election: a read that waits for a new leader should be answered, not counted.
-  timeoutSeconds: 5,
-  failureThreshold: 3,
+  // Two failures take a member that is cut off out within 3 s, and outlast an ordinary election.
+  periodSeconds: 1,
+  timeoutSeconds: 2,
+  failureThreshold: 2,
   successThreshold: 1,
 };
 
@@ -221,3 +222,13 @@ const livenessProbe: V1Probe = {
   timeoutSeconds: 10,
   failureThreshold: 6,
 };
+
+/** These are variables and not flags, because the images of 0.2.0 and earlier ignore them. */
+function serverEnvironment({ fastFailover }: MemberPlan): readonly V1EnvVar[] {
+  return [
+    { name: 'ETCDTS_FAST_FAILOVER', value: String(fastFailover ?? true) },
+    // The port stays open until every kube-proxy has dropped the endpoint.
+    { name: 'ETCDTS_SHUTDOWN_DELAY', value: '3s' },
+    { name: 'ETCDTS_READYZ_TIMEOUT', value: '900ms' },
+  ];
+}

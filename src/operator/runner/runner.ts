@@ -4,15 +4,16 @@ import type { Log, LogFields } from '../../base/log.ts';
 import { mentions } from '../../etcd/errors.ts';
 import { conditionIn } from '../api/conditions.ts';
 import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
-import { type Action, describeAction, type EmitEvent } from '../core/action.ts';
+import { type Action, describeAction, type EmitEvent, event } from '../core/action.ts';
 import { readObject } from '../core/apply-objects.ts';
 import type { Observed } from '../core/observed.ts';
 import { type ReconcileResult, reconcile, reconcileFailover } from '../core/reconcile.ts';
 import { standstillOf } from '../core/state.ts';
 import { blockedStatus, type Obstacle } from '../core/status.ts';
-import type { ReconcileSettings } from '../core/step.ts';
+import type { ReconcileSettings, StepInput } from '../core/step.ts';
 import { Failovers } from '../features/failover/io/failovers.ts';
 import { failoverBounds } from '../features/failover/rate-limit.ts';
+import { planUnready } from '../features/failover/unready.ts';
 import { identityOf } from '../features/membership/identity.ts';
 import { OperatorCertificate, readTlsObjects } from '../features/tls/io/read-secrets.ts';
 import type { ObservedTls } from '../features/tls/observed.ts';
@@ -50,6 +51,8 @@ export const OBSTACLE_MS = { passing: 1_000, lasting: 15_000 };
 /** A Secret that could not be written is left alone this long, so that later steps can run. */
 const SECRET_RETRY_MS = 30_000;
 
+const MARK_PAUSE_MS = 10_000;
+
 /** An action has failed, and an event has said so. */
 export class ActionError extends Error {}
 
@@ -65,6 +68,7 @@ export class Runner {
   readonly #certificate = new OperatorCertificate();
   readonly #unwritten = new Map<string, { readonly why: string; readonly untilMs: number }>();
   #snapshot: Snapshot | undefined;
+  #markedMs = -Infinity;
   #isCheckDue = false;
   #isClosed = false;
   readonly access: AccessObserver;
@@ -310,11 +314,26 @@ export class Runner {
     this.#guarded(() => {
       const observed = { ...(this.#snapshot ?? this.#follow()), ...this.#memory() };
       const outcome = reconcileFailover({ cluster, observed, nowMs: clock.wallMs(), settings });
-      if (outcome.then !== 'act') return;
+      const actions =
+        outcome.then === 'act'
+          ? outcome.actions
+          : this.#unready({ cluster, observed, nowMs: clock.wallMs(), settings });
+      if (actions.length === 0) return;
       const failed = (error: unknown): void =>
         log.warn('failover failed', { ...this.#named, error });
-      void inPass(() => this.#executeAll(outcome.actions).catch(failed));
+      void inPass(() => this.#executeAll(actions).catch(failed));
     });
+  }
+
+  /** A kubelet that still reaches the member undoes a mark, so marks are spaced. */
+  #unready(input: StepInput): readonly Action[] {
+    if (standstillOf(input.cluster) || input.nowMs - this.#markedMs < MARK_PAUSE_MS) return [];
+    const marks = planUnready(input);
+    if (marks.length > 0) this.#markedMs = input.nowMs;
+    return marks.flatMap((mark) => [
+      mark,
+      event('Warning', 'MemberSilent', `${mark.memberName} is silent, and gets no new connections`),
+    ]);
   }
 
   /** Keeps an error in one cluster from ending the watch or timer that all clusters share. */

@@ -189,7 +189,6 @@ export function volumeOf(cluster: EtcdCluster, name: string): ObservedVolume {
     id: `disk-${name}`,
     state: 'bound',
     isRetained: false,
-    lostNode: '',
     origin: '',
     isOwned: cluster.spec.storageSpec.retentionPolicy.whenDeleted === 'Delete',
     sizeRequest: cluster.spec.storageSpec.volumeSizeRequest,

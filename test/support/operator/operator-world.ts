@@ -150,6 +150,7 @@ export class World {
         });
       case 'own-volume':
       case 'run-member':
+      case 'mark-unready':
       case 'write-secret':
         return true;
       case 'adopt-volume':
@@ -327,8 +328,6 @@ export class World {
   voters(): readonly Listed[] {
     return this.members.filter(({ isLearner }) => !isLearner);
   }
-
-  // ---- the model
 
   #runWorkloads(): void {
     for (const [name, workload] of this.workloads) {
@@ -732,7 +731,6 @@ export class World {
         id,
         state: deleting ? 'deleting' : 'bound',
         isRetained: retained,
-        lostNode: '',
         origin,
         replaces,
         isOwned: undefined,

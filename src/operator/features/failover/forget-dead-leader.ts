@@ -137,7 +137,7 @@ function lastKnownList(input: StepInput): readonly ListedMember[] | undefined {
   return best?.members;
 }
 
-function heartbeatOf(options: readonly string[]): number {
+export function heartbeatOf(options: readonly string[]): number {
   const value = Number(optionValue(options, 'heartbeat-interval'));
   return Number.isInteger(value) && value > 0 ? value : heartbeatMsDefault;
 }

@@ -11,10 +11,11 @@ export const hibernation: Feature = {
   mode: (input) => (isHibernating(input) ? 'Hibernating' : undefined),
   intent: (input, { name }) => (fencesOf(input).granted.includes(name) ? 'stop' : undefined),
   // No pass needs to wait for a member that is meant to be down.
-  review: ({ state }, outcome) => {
+  review: ({ state, nowMs }, outcome) => {
     if (outcome.then !== 'wait' || outcome.reason !== 'WaitingForHealth') return outcome;
     const isAwaited = state.members.some(
-      (one) => !one.health.isHealthy && (one.intent !== 'stop' || isRunning(one)),
+      (one) =>
+        one.listed && !one.health.isHealthy && (one.intent !== 'stop' || isRunning(one, nowMs)),
     );
     return isAwaited ? outcome : proceed;
   },
@@ -71,7 +72,7 @@ function hibernationReport({ cluster, state, nowMs }: PlanInput, soFar: EtcdClus
       : []),
   ];
   if (state.mode === 'Hibernating') {
-    const isDone = !state.members.some(isRunning);
+    const isDone = !state.members.some((one) => isRunning(one, nowMs));
     const cause = isDone
       ? {
           reason: 'Hibernated',

@@ -8,7 +8,6 @@ import {
   voters,
 } from '../../core/state.ts';
 import { act, type PlanInput, proceed, step } from '../../core/step.ts';
-import { isRunning } from './hibernate.ts';
 
 export type Fences = {
   /** The members that are stopped or may be stopped now. */
@@ -50,7 +49,7 @@ function refusalOf(
     ? [voters(state), voters(state).filter(({ health }) => health.isHealthy)]
     : [
         state.members,
-        state.members.filter((one) => !isRunning(member) && one.volume && !one.isVolumeLost),
+        state.members.filter((one) => !member.workload && one.volume && !one.isVolumeLost),
       ];
   return able.filter(isOther).length >= quorumOf(all.length)
     ? undefined

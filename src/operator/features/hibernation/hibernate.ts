@@ -1,5 +1,5 @@
 import { event, stopAll } from '../../core/action.ts';
-import { isOnLeavingVolume } from '../../core/member-health.ts';
+import { isOnLeavingVolume, isOverdue } from '../../core/member-health.ts';
 import { firstBy, type MemberState } from '../../core/state.ts';
 import { act, type PlanInput, proceed, step, waitFor } from '../../core/step.ts';
 import { formedId } from '../restore/open-restore.ts';
@@ -18,21 +18,25 @@ export function isHibernating({ cluster, observed, state }: PlanInput): boolean 
  * Stops one member after the other and the leader last, so no election disturbs the last writes.
  * Only workloads are deleted. Waking needs no step: members with a volume get a workload.
  */
-export const hibernate = step({ needs: [], modes: ['Hibernating'] }, ({ cluster, state }) => {
-  const running = state.members.filter(isRunning);
-  const stopping = running.find(({ workload }) => workload?.isBeingDeleted !== false);
-  if (stopping !== undefined) return waitFor('Hibernating', `${stopping.name} is stopping`);
-  // The leader steps down when it loses its quorum; its log is then the longest.
-  const leader =
-    state.leader?.name ?? cluster.status?.members.find(({ isLeader }) => isLeader)?.name;
-  const next = firstBy(running, ({ name, logEnd }) =>
-    name === leader ? -Infinity : -(logEnd?.index ?? 0),
-  );
-  if (next === undefined) return proceed;
-  const notice = event('Normal', 'Hibernating', `stopped ${next.name}; its volume stays`);
-  return act('Hibernating', [...stopAll([next.workload]), notice]);
-});
+export const hibernate = step(
+  { needs: [], modes: ['Hibernating'] },
+  ({ cluster, state, nowMs }) => {
+    const running = state.members.filter((one) => isRunning(one, nowMs));
+    const stopping = running.find(({ workload }) => workload?.isBeingDeleted !== false);
+    if (stopping !== undefined) return waitFor('Hibernating', `${stopping.name} is stopping`);
+    // The leader steps down when it loses its quorum; its log is then the longest.
+    const leader =
+      state.leader?.name ?? cluster.status?.members.find(({ isLeader }) => isLeader)?.name;
+    const next = firstBy(running, ({ name, logEnd }) =>
+      name === leader ? -Infinity : -(logEnd?.index ?? 0),
+    );
+    if (next === undefined) return proceed;
+    const notice = event('Normal', 'Hibernating', `stopped ${next.name}; its volume stays`);
+    return act('Hibernating', [...stopAll([next.workload]), notice]);
+  },
+);
 
-export function isRunning({ workload, instance }: MemberState): boolean {
-  return (workload ?? instance) !== undefined;
+/** A pod on a dead node never ends; after its grace period it is not waited for. */
+export function isRunning({ workload, instance }: MemberState, nowMs: number): boolean {
+  return workload !== undefined || (instance !== undefined && !isOverdue(instance, nowMs));
 }

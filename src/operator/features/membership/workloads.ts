@@ -1,5 +1,6 @@
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { type Action, event, stopAll, volumeNamed, workloadNamed } from '../../core/action.ts';
+import { isOverdue } from '../../core/member-health.ts';
 import {
   joiningBootstrap,
   memberPlan,
@@ -93,7 +94,7 @@ export const resetReplicas = step({ needs: [], modes: alsoInRecovery }, ({ state
  * It relies only on the confirmed list, so it also finishes an interrupted removal and cleans up
  * after `etcdctl member remove`.
  */
-export const removeLeftovers = step({ needs: ['quorum'] }, ({ cluster, state }) => {
+export const removeLeftovers = step({ needs: ['quorum'] }, ({ cluster, state, nowMs }) => {
   const removed = state.members.filter(({ intent }) => intent === 'remove');
   const running = removed.find(({ workload }) => workload?.isBeingDeleted === false);
   if (running !== undefined) {
@@ -109,8 +110,9 @@ export const removeLeftovers = step({ needs: ['quorum'] }, ({ cluster, state }) 
     // `whenScaled` even if the cluster is deleted while the pod is still stopping.
     if (isLeft && volume.isOwned !== undefined) return release(cluster, volume);
     if (workload !== undefined) return waitFor('RemovingMember', `${name} is being deleted`);
-    // Memory: the volume is the pod itself and goes with it.
-    if (volume && instance) return waitFor('RemovingMember', `the process of ${name} is stopping`);
+    // Memory: the volume is the pod itself and goes with it. A dead node never confirms the end.
+    if (volume && instance && !isOverdue(instance, nowMs))
+      return waitFor('RemovingMember', `the process of ${name} is stopping`);
     if (isLeft) return release(cluster, volume);
   }
   return proceed;

@@ -1,8 +1,9 @@
 import { type Action, event, volumeNamed } from '../../core/action.ts';
 import { endsAgainAndAgain, hasData, whyEnded } from '../../core/member-health.ts';
-import { planRemoval } from '../../core/safety.ts';
+import { healthyCount, planRemoval } from '../../core/safety.ts';
 import { type ClusterState, type MemberState, ownMembers, voters } from '../../core/state.ts';
 import { act, type PlanInput, proceed, step } from '../../core/step.ts';
+import { lossWithNode, nodeTroubleOf } from '../placement/dead-nodes.ts';
 import { recoveryByDefault } from './spec.ts';
 
 /**
@@ -14,7 +15,7 @@ export const replaceLost = step({ needs: ['quorum'] }, (input) => {
   const { state } = input;
   const lost = ownMembers(state).find(({ intent }) => intent === 'replace');
   if (lost === undefined) return proceed;
-  const why = lost.loss ?? `it keeps crashing (${endOf(lost)})`;
+  const why = lost.loss ?? nodeTroubleOf(input, lost)?.why ?? `it keeps crashing (${endOf(lost)})`;
   const removal = planRemoval(state, lost, 'ReplacingMember', `${why}; a new member replaces it`);
   if (removal.then !== 'act' || lost.isLeader) return removal;
   return { ...removal, actions: [...keepDamagedVolume(input, lost, why), ...removal.actions] };
@@ -28,17 +29,16 @@ const LATEST_MS = Date.UTC(9999, 11, 31);
  * member looks like one that was scaled away. A member with a retained volume counts as lost, so
  * an operator that is killed in between still removes it.
  */
-function keepDamagedVolume(
-  { cluster, nowMs }: PlanInput,
-  member: MemberState,
-  why: string,
-): readonly Action[] {
+function keepDamagedVolume(input: PlanInput, member: MemberState, why: string): readonly Action[] {
+  const { cluster, nowMs } = input;
   const { name: memberName, volume } = member;
   const { recovery = recoveryByDefault, storageSpec } = cluster.spec;
   const isClaim = volume?.isOwned !== undefined;
   if (!isClaim || !hasData(member) || recovery.keepDamagedVolumeMs === 0) return [];
   if (storageSpec.retentionPolicy.whenScaled === 'Retain') return [];
-  const until = new Date(Math.min(nowMs + recovery.keepDamagedVolumeMs, LATEST_MS)).toISOString();
+  // A claim whose node was deleted can be mounted nowhere. It stays until the cluster is whole.
+  const keptMs = lossWithNode(input, member) === undefined ? recovery.keepDamagedVolumeMs : 0;
+  const until = new Date(Math.min(nowMs + keptMs, LATEST_MS)).toISOString();
   return [
     { kind: 'retain-volume', ...volumeNamed(volume), until },
     event('Normal', 'VolumeRetained', `the volume of ${memberName} is kept until ${until}: ${why}`),
@@ -46,19 +46,23 @@ function keepDamagedVolume(
 }
 
 /** Deletes a kept claim that has expired. It waits until every member is healthy. */
-export const deleteExpiredVolume = step({ needs: ['quorum'] }, ({ observed, state, nowMs }) => {
-  if (state.members.some(({ health }) => !health.isHealthy)) return proceed;
-  const expired = observed.volumes.find(
-    ({ isRetained, keptUntilMs = Infinity, state }) =>
-      isRetained && keptUntilMs <= nowMs && state !== 'deleting',
-  );
-  if (expired === undefined) return proceed;
-  const actions: Action[] = [
-    { kind: 'delete-volume', ...volumeNamed(expired) },
-    event('Normal', 'VolumeDeleted', `deleted the expired volume of ${expired.memberName}`),
-  ];
-  return act('TrackingVolumes', actions);
-});
+export const deleteExpiredVolume = step(
+  { needs: ['quorum'] },
+  ({ cluster, observed, state, nowMs }) => {
+    if (healthyCount(voters(state)) < Math.max(cluster.spec.size, voters(state).length))
+      return proceed;
+    const expired = observed.volumes.find(
+      ({ isRetained, keptUntilMs = Infinity, state }) =>
+        isRetained && keptUntilMs <= nowMs && state !== 'deleting',
+    );
+    if (expired === undefined) return proceed;
+    const actions: Action[] = [
+      { kind: 'delete-volume', ...volumeNamed(expired) },
+      event('Normal', 'VolumeDeleted', `deleted the expired volume of ${expired.memberName}`),
+    ];
+    return act('TrackingVolumes', actions);
+  },
+);
 
 /**
  * Whether a voter keeps crashing while all others are healthy on the same template. The cause is

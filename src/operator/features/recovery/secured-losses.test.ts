@@ -43,8 +43,7 @@ const losses: Readonly<Record<string, Loss>> = {
   'a node is gone with its volume': {
     staying: 2,
     cause: (loop) => {
-      const message = '0/2 nodes are available: 2 node(s) had volume node affinity conflict.';
-      loop.stop('main-1', { container: waiting('Unschedulable'), message }, 'node-b');
+      loop.stop('main-1', { container: waiting('Unschedulable') }, 'node-b');
     },
   },
   'a member crashes at every start': {
@@ -153,12 +152,16 @@ class Loop {
   /** The member's process does not run again in this pod. */
   stop(name: string, symptoms: Partial<ObservedInstance>, lostNode = ''): void {
     const instance = this.world.instances.get(name) ?? assert.fail('it has no pod');
-    const volumeId = this.world.volumes.get(name)?.id;
+    const volumeId = this.world.volumes.get(name)?.id ?? '';
+    const matchFields = [{ key: 'metadata.name', operator: 'In', values: [lostNode] }];
     Object.assign(instance, { exited: true, memberId: 0n });
-    this.#show = ({ instances, volumes, ...rest }) => ({
+    this.#show = ({ instances, ...rest }) => ({
       ...rest,
       instances: instances.map((one) => (one.uid === instance.uid ? { ...one, ...symptoms } : one)),
-      volumes: volumes.map((one) => (one.id === volumeId ? { ...one, lostNode } : one)),
+      ...(lostNode && {
+        nodes: new Map(),
+        volumeAffinities: new Map([[volumeId, [{ matchFields }]]]),
+      }),
     });
   }
 

@@ -7,7 +7,9 @@ import { contentHash } from '../../resources/content-hash.ts';
  * no template, and must never change. A field that they did not know makes the hash differ.
  */
 export function releasedHash(cluster: EtcdCluster, template: MemberTemplate): string {
-  const { image, etcdOptions, podTemplate, memorySize: sizeLimit, tls, ...newer } = template;
+  // Their members never fail over by themselves, so `fastFailover` outdates none.
+  const { fastFailover: _, ...rest } = template;
+  const { image, etcdOptions, podTemplate, memorySize: sizeLimit, tls, ...newer } = rest;
   const { name, uid } = cluster.metadata;
   const { metadata } = podTemplate;
   const { imagePullPolicy, resources, ...spec } = podTemplate.spec;

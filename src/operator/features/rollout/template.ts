@@ -27,6 +27,7 @@ export function wantedTemplate(
   return {
     ...{ image: memberImage(cluster, settings.defaultImage, present), etcdOptions, podTemplate },
     ...(isInMemory(cluster) && { memorySize: storageSpec.volumeSizeRequest }),
+    ...(!(cluster.spec.fastFailover.enabled && settings.fastFailover) && { fastFailover: false }),
     ...(tls.stages && { tls: tls.stages }),
   };
 }

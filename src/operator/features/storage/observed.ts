@@ -11,10 +11,8 @@ export type ObservedVolume = {
   readonly keptUntilMs?: number;
   /** Whether the volume is deleted with the cluster; undefined unless it is a claim. */
   readonly isOwned: boolean | undefined;
-  /**
-   * The node that the volume was provisioned for, if that node is known to be gone; otherwise ''.
-   */
-  readonly lostNode: string;
+  /** The node that the volume was provisioned for, which is never updated. */
+  readonly selectedNode?: string | undefined;
   /** The UID of the earlier cluster whose data it has; '' for a volume that began empty. */
   readonly origin: string;
   /** For a volume created by a restore, the id of the cluster being replaced. */

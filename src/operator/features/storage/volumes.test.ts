@@ -73,14 +73,6 @@ const kept = (memberName: string): KeptVolume => ({
   clusterUid: 'uid-old',
   isInUse: false,
 });
-const unscheduled = (lostNode: string, why: string): MemberOptions => ({
-  report: false,
-  volume: { lostNode },
-  instance: {
-    container: { state: 'waiting', reason: 'Unschedulable' },
-    message: `0/2 nodes are available: ${why}. no new claims`,
-  },
-});
 const paused = { 'etcd-ts.dev/reconcile': 'disabled' };
 
 const rows: readonly Row[] = [
@@ -214,29 +206,6 @@ const rows: readonly Row[] = [
     },
   ],
   // ---- lost nodes
-  [
-    'a member whose volume went with its node is replaced',
-    three,
-    {
-      ...healthy3,
-      'main-1': unscheduled('node-b', "2 node(s) didn't match PersistentVolume's node affinity"),
-    },
-    'remove-member main-1',
-  ],
-  [
-    'a person decides when a node that is full could have the volume',
-    three,
-    {
-      ...healthy3,
-      'main-1': unscheduled(
-        'node-b',
-        "1 Insufficient cpu, 1 node(s) didn't match PersistentVolume's node affinity",
-      ),
-    },
-    'wait: main-1: waiting: Unschedulable: 0/2 nodes are available: 1 Insufficient cpu, 1 node(s) ' +
-      "didn't match PersistentVolume's node affinity. no new claims; if the volume is permanently " +
-      'lost, replace the member: kubectl delete pvc data-main-1-0',
-  ],
   [
     'a node that does not answer is named with what helps',
     three,

@@ -38,7 +38,7 @@ metadata:
     etcd-ts.dev/cluster-uid: uid-main
     etcd-ts.dev/member: main-0
   annotations:
-    etcd-ts.dev/template-hash: ea40acb40739ae78
+    etcd-ts.dev/template-hash: 8ede38c91558ffb6
     etcd-ts.dev/template: '{"image":"registry.example/other:v0.2.0","etcdOptions":["--heartbeat-interval=50","--election-timeout=500"],"podTemplate":{"metadata":{"labels":{"team":"infra"},"annotations":{"note":"x"}},"spec":{"affinity":{"podAntiAffinity":{}},"nodeSelector":{"disk":"nvme"},"tolerations":[{"key":"dedicated","operator":"Exists"}],"topologySpreadConstraints":[],"resources":{"limits":{"memory":"1Gi"}},"priorityClassName":"system-cluster-critical","schedulerName":"other","imagePullSecrets":[{"name":"pull"}],"imagePullPolicy":"Never","securityContext":{"runAsUser":1000,"fsGroup":1000}}}}'
     etcd-ts.dev/peer-url: http://main-0-0.main-peer.db.svc:2380
     etcd-ts.dev/client-url: http://main-0-0.main-peer.db.svc:2379
@@ -79,7 +79,7 @@ spec:
         etcd-ts.dev/member: main-0
       annotations:
         note: x
-        etcd-ts.dev/template-hash: ea40acb40739ae78
+        etcd-ts.dev/template-hash: 8ede38c91558ffb6
         etcd-ts.dev/initial-cluster-state: new
     spec:
       affinity:
@@ -130,6 +130,12 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.annotations['etcd-ts.dev/initial-cluster-state']
+            - name: ETCDTS_FAST_FAILOVER
+              value: "true"
+            - name: ETCDTS_SHUTDOWN_DELAY
+              value: 3s
+            - name: ETCDTS_READYZ_TIMEOUT
+              value: 900ms
           ports:
             - name: client
               containerPort: 2379
@@ -154,9 +160,9 @@ spec:
             httpGet:
               path: /readyz
               port: metrics
-            periodSeconds: 2
-            timeoutSeconds: 5
-            failureThreshold: 3
+            periodSeconds: 1
+            timeoutSeconds: 2
+            failureThreshold: 2
             successThreshold: 1
           livenessProbe:
             httpGet:

@@ -11,7 +11,7 @@ metadata:
     etcd-ts.dev/cluster-uid: uid-main
     etcd-ts.dev/member: main-0
   annotations:
-    etcd-ts.dev/template-hash: 071ac7f7d5dcc513
+    etcd-ts.dev/template-hash: e19671cc9aaf1e99
     etcd-ts.dev/template: '{"image":"registry.example/etcd-ts:v0.1.0","etcdOptions":[],"podTemplate":{"metadata":{"labels":{},"annotations":{}},"spec":{}},"memorySize":"8Gi"}'
     etcd-ts.dev/peer-url: http://main-0-0.main-peer.db.svc:2380
     etcd-ts.dev/client-url: http://main-0-0.main-peer.db.svc:2379
@@ -50,7 +50,7 @@ spec:
         etcd-ts.dev/cluster-uid: uid-main
         etcd-ts.dev/member: main-0
       annotations:
-        etcd-ts.dev/template-hash: 071ac7f7d5dcc513
+        etcd-ts.dev/template-hash: e19671cc9aaf1e99
         etcd-ts.dev/initial-cluster-state: new
     spec:
       topologySpreadConstraints:
@@ -101,6 +101,12 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.annotations['etcd-ts.dev/initial-cluster-state']
+            - name: ETCDTS_FAST_FAILOVER
+              value: "true"
+            - name: ETCDTS_SHUTDOWN_DELAY
+              value: 3s
+            - name: ETCDTS_READYZ_TIMEOUT
+              value: 900ms
           ports:
             - name: client
               containerPort: 2379
@@ -122,9 +128,9 @@ spec:
             httpGet:
               path: /readyz
               port: metrics
-            periodSeconds: 2
-            timeoutSeconds: 5
-            failureThreshold: 3
+            periodSeconds: 1
+            timeoutSeconds: 2
+            failureThreshold: 2
             successThreshold: 1
           livenessProbe:
             httpGet:

@@ -11,7 +11,7 @@ metadata:
     etcd-ts.dev/cluster-uid: uid-main
     etcd-ts.dev/member: main-0
   annotations:
-    etcd-ts.dev/template-hash: 73bc47bda7769861
+    etcd-ts.dev/template-hash: b466ccc8b9330513
     etcd-ts.dev/template: '{"image":"registry.example/etcd-ts:v0.1.0","etcdOptions":[],"podTemplate":{"metadata":{"labels":{},"annotations":{}},"spec":{}},"tls":{"peer":"both","client":"both","clientCertAuth":true}}'
     etcd-ts.dev/peer-url: http://main-0-0.main-peer.db.svc:2380
     etcd-ts.dev/client-url: http://main-0-0.main-peer.db.svc:2379
@@ -51,7 +51,7 @@ spec:
         etcd-ts.dev/cluster-uid: uid-main
         etcd-ts.dev/member: main-0
       annotations:
-        etcd-ts.dev/template-hash: 73bc47bda7769861
+        etcd-ts.dev/template-hash: b466ccc8b9330513
         etcd-ts.dev/initial-cluster-state: new
         etcd-ts.dev/tls: peer=both,client=both,certificates
     spec:
@@ -111,6 +111,12 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.annotations['etcd-ts.dev/initial-cluster-state']
+            - name: ETCDTS_FAST_FAILOVER
+              value: "true"
+            - name: ETCDTS_SHUTDOWN_DELAY
+              value: 3s
+            - name: ETCDTS_READYZ_TIMEOUT
+              value: 900ms
           ports:
             - name: client
               containerPort: 2379
@@ -132,9 +138,9 @@ spec:
             httpGet:
               path: /readyz
               port: metrics
-            periodSeconds: 2
-            timeoutSeconds: 5
-            failureThreshold: 3
+            periodSeconds: 1
+            timeoutSeconds: 2
+            failureThreshold: 2
             successThreshold: 1
           livenessProbe:
             httpGet:
@@ -185,7 +191,7 @@ metadata:
     etcd-ts.dev/cluster-uid: uid-main
     etcd-ts.dev/member: main-0
   annotations:
-    etcd-ts.dev/template-hash: 73bc47bda7769861
+    etcd-ts.dev/template-hash: b466ccc8b9330513
     etcd-ts.dev/template: '{"image":"registry.example/etcd-ts:v0.1.0","etcdOptions":[],"podTemplate":{"metadata":{"labels":{},"annotations":{}},"spec":{}},"tls":{"peer":"tls","client":"tls","clientCertAuth":true}}'
     etcd-ts.dev/peer-url: http://main-0-0.main-peer.db.svc:2380
     etcd-ts.dev/client-url: http://main-0-0.main-peer.db.svc:2379
@@ -225,7 +231,7 @@ spec:
         etcd-ts.dev/cluster-uid: uid-main
         etcd-ts.dev/member: main-0
       annotations:
-        etcd-ts.dev/template-hash: 73bc47bda7769861
+        etcd-ts.dev/template-hash: b466ccc8b9330513
         etcd-ts.dev/initial-cluster-state: new
         etcd-ts.dev/tls: peer=tls,client=tls,certificates
     spec:
@@ -293,6 +299,12 @@ spec:
               value: /etc/etcd-ts/tls/client/tls.crt
             - name: ETCDCTL_KEY
               value: /etc/etcd-ts/tls/client/tls.key
+            - name: ETCDTS_FAST_FAILOVER
+              value: "true"
+            - name: ETCDTS_SHUTDOWN_DELAY
+              value: 3s
+            - name: ETCDTS_READYZ_TIMEOUT
+              value: 900ms
           ports:
             - name: client
               containerPort: 2379
@@ -314,9 +326,9 @@ spec:
             httpGet:
               path: /readyz
               port: metrics
-            periodSeconds: 2
-            timeoutSeconds: 5
-            failureThreshold: 3
+            periodSeconds: 1
+            timeoutSeconds: 2
+            failureThreshold: 2
             successThreshold: 1
           livenessProbe:
             httpGet:

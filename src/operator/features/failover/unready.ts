@@ -1,0 +1,32 @@
+import type { Action } from '../../core/action.ts';
+import { quorumOf } from '../../core/state.ts';
+import type { StepInput } from '../../core/step.ts';
+import { heartbeatOf } from './forget-dead-leader.ts';
+
+/** A member reports once per heartbeat; this much silence takes it out of the Service. */
+const silence = { msMin: 1_500, heartbeats: 5 };
+
+/**
+ * Marks the pods of silent members as not ready, which a dead node's kubelet cannot do; Kubernetes
+ * would send clients there for most of a minute. The operator must hear most of the members, or its
+ * own link may be the broken one. A kubelet that is alive corrects a wrong mark by itself.
+ */
+export function planUnready({ cluster, observed, nowMs }: StepInput): readonly UnreadyAction[] {
+  const limitMs = Math.max(
+    silence.msMin,
+    silence.heartbeats * heartbeatOf(cluster.spec.etcdOptions),
+  );
+  const open = observed.streams.filter(({ state, last }) => state.kind === 'connected' && last);
+  const silent = open.filter(({ last }) => nowMs - (last?.receivedMs ?? nowMs) > limitMs);
+  if (open.length - silent.length < quorumOf(observed.streams.length)) return [];
+  return observed.instances
+    .filter(({ uid, isReady }) => isReady && silent.some(({ instanceUid }) => instanceUid === uid))
+    .map(({ memberName, name, uid }) => ({
+      kind: 'mark-unready',
+      memberName,
+      instanceName: name,
+      instanceUid: uid,
+    }));
+}
+
+type UnreadyAction = Extract<Action, { readonly instanceUid: string }>;

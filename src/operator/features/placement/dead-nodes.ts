@@ -1,0 +1,108 @@
+import { isoSeconds } from '../../api/conditions.ts';
+import type { MemberFacts } from '../../core/member-health.ts';
+import type { Observed } from '../../core/observed.ts';
+import { canRemove } from '../../core/safety.ts';
+import { isInMemory, type MemberState } from '../../core/state.ts';
+import type { PlanInput, StepInput } from '../../core/step.ts';
+import type { ObservedNode } from './observed.ts';
+import { matches } from './scheduling.ts';
+
+/** Concludes from nodes and volume affinities what a node's failure means for a member. */
+
+type Placed = Pick<MemberFacts, 'instance' | 'volume' | 'report'>;
+
+/** Nodes that fall silent within this time of each other do so at once. */
+const togetherMs = 300_000;
+
+/** Says so if the volume is a disk of one node, and that Node was deleted. A zone's disk never is. */
+export function lossWithNode(
+  { observed }: StepInput,
+  { volume, report }: Placed,
+): string | undefined {
+  const terms = observed.volumeAffinities?.get(volume?.id ?? '') ?? [];
+  if (report !== undefined || observed.nodes === undefined || terms.length === 0) return undefined;
+  // A storage driver may have its own label for a node, with the node's name as its value.
+  const pins = terms.map(({ matchExpressions = [], matchFields = [] }) =>
+    [...matchExpressions, ...matchFields].find(
+      ({ key, operator, values = [] }) =>
+        operator === 'In' &&
+        values.length === 1 &&
+        (key === 'kubernetes.io/hostname' ||
+          key === 'metadata.name' ||
+          values[0] === volume?.selectedNode),
+    ),
+  );
+  if (pins.includes(undefined) || someNode(observed, (node) => matches(node, terms)))
+    return undefined;
+  return `its volume was lost with node ${pins[0]?.values?.[0]}`;
+}
+
+export type NodeTrouble = {
+  readonly why: string;
+  /** The silent node, if that is the cause. */
+  readonly node?: ObservedNode;
+};
+
+/** Why a member's node or volume keeps it from serving, until a node returns. */
+export function nodeTroubleOf(
+  { observed }: StepInput,
+  { instance, volume }: Placed,
+): NodeTrouble | undefined {
+  const node = observed.nodes?.get(instance?.nodeName ?? '');
+  if (node?.silentSinceMs !== undefined) {
+    return {
+      node,
+      why: `node ${node.name} has not responded since ${isoSeconds(node.silentSinceMs)}`,
+    };
+  }
+  if (observed.nodes === undefined || volume === undefined || instance?.nodeName !== '')
+    return undefined;
+  const terms = observed.volumeAffinities?.get(volume.id);
+  // Without the right to read the volume, only the node that it was made for is known.
+  const reaches = (one: ObservedNode): boolean =>
+    terms === undefined ? (volume.selectedNode ?? one.name) === one.name : matches(one, terms);
+  const isWaiting =
+    instance.container.state === 'waiting' && instance.container.reason === 'Unschedulable';
+  if (!isWaiting || someNode(observed, (one) => one.silentSinceMs === undefined && reaches(one)))
+    return undefined;
+  return { why: `no ready node can reach its volume ${volume.name}` };
+}
+
+function someNode({ nodes }: Observed, holds: (node: ObservedNode) => boolean): boolean {
+  return [...(nodes?.values() ?? [])].some(holds);
+}
+
+/** What becomes of a member with such a trouble; undefined if it has none. */
+export function fateOf(
+  input: PlanInput,
+  member: MemberState,
+): { readonly isDue: boolean; readonly text: string } | undefined {
+  const { cluster, observed, state, nowMs } = input;
+  const trouble = member.loss === undefined ? nodeTroubleOf(input, member) : undefined;
+  if (trouble === undefined || member.listed === undefined || member.identity === undefined)
+    return undefined;
+  const held = (why: string) => {
+    const command = `kubectl delete pvc -n ${cluster.metadata.namespace} ${member.volume?.name}`;
+    const advice = isInMemory(cluster) ? '' : `; to replace it anyway: ${command}`;
+    return { isDue: false, text: `it is not replaced, because ${why}${advice}` };
+  };
+  const { replaceAfterMs } = cluster.spec.placement;
+  if (replaceAfterMs === Infinity) return held('spec.placement.replaceAfter is Never');
+  if (!canRemove(state, member))
+    return { isDue: false, text: 'the others are no quorum without it' };
+  // The status says since when it has been unhealthy, so a node's wrong clock shortens no wait.
+  const before = cluster.status?.members.find(({ name }) => name === member.name);
+  const illMs = before?.isHealthy === false ? Date.parse(before.lastTransitionTime) : nowMs;
+  const sinceMs = Math.max(illMs, trouble.node?.silentSinceMs ?? 0);
+  const all = [...(observed.nodes?.values() ?? [])];
+  const atMs = trouble.node?.silentSinceMs ?? sinceMs;
+  const silent = all.filter(
+    ({ silentSinceMs = Infinity }) => Math.abs(silentSinceMs - atMs) <= togetherMs,
+  );
+  // Many silent nodes point to the network or the control plane, which a replacement cannot mend.
+  if (silent.length > 1 && 3 * silent.length >= all.length) {
+    return held(`${silent.length} of ${all.length} nodes fell silent at once`);
+  }
+  const dueMs = Math.min(sinceMs + replaceAfterMs, Date.UTC(9999, 0));
+  return { isDue: nowMs >= dueMs, text: `it is replaced at ${isoSeconds(dueMs)}` };
+}

@@ -1,0 +1,115 @@
+import { isoSeconds, type Verdict } from '../../api/conditions.ts';
+import { event } from '../../core/action.ts';
+import { planHandOver } from '../../core/safety.ts';
+import { hasQuorum, type MemberState, voters, withReason } from '../../core/state.ts';
+import { type Feature, type PlanInput, proceed, step } from '../../core/step.ts';
+import { fateOf } from './dead-nodes.ts';
+import { isLeaving } from './scheduling.ts';
+import { movingMember, risksOf } from './spread.ts';
+
+export const placement: Feature = {
+  intent: (input, member) => {
+    if (fateOf(input, member)?.isDue === true) return 'replace';
+    return movingMember(input) === member ? 'exchange' : undefined;
+  },
+  report: (input, _, soFar) => {
+    const { cluster, state } = input;
+    const verdict = faultTolerant(input);
+    const before = cluster.status?.placement;
+    const member = movingMember(input);
+    const moving = member?.listed?.id.toString(16);
+    const isNew = moving !== undefined && before?.moving === undefined;
+    const { moving: __, ...past } = before ?? { moves: 0, lastMoveTime: '' };
+    const moves = isNew ? { moves: past.moves + 1, lastMoveTime: isoSeconds(input.nowMs) } : past;
+    // Without a quorum no member is listed, and a move is only interrupted.
+    const isOver =
+      moves.moves === 0 ||
+      (moving === undefined &&
+        soFar.phase === 'Healthy' &&
+        verdict?.reason !== 'NeedlessMajority' &&
+        verdict?.status !== 'Unknown');
+    const record = isOver ? undefined : { ...moves, ...(moving && { moving }) };
+    const fates = state.members.flatMap((one) => {
+      const fate = one.intent === 'stop' ? undefined : fateOf(input, one);
+      return fate === undefined || one.health.isHealthy ? [] : [`${withReason(one)}; ${fate.text}`];
+    });
+    const isRisky =
+      verdict?.reason === 'NeedlessMajority' ||
+      (verdict?.reason === 'TooFewNodes' && (input.observed.nodes?.size ?? 0) > 1);
+    return {
+      status: { placement: hasQuorum(state) ? record : before },
+      conditions: [verdict],
+      warnings: [...fates, ...(isRisky ? [verdict.message] : [])],
+      events: isNew
+        ? [
+            event(
+              'Normal',
+              'MovingMember',
+              `a new member replaces ${member?.name}: ${verdict?.message}`,
+            ),
+          ]
+        : [],
+    };
+  },
+};
+
+/** Says which single failure would stop the cluster. Undefined on a platform without nodes. */
+function faultTolerant(input: PlanInput): Verdict | undefined {
+  const { observed, state } = input;
+  if (observed.volumeAffinities === undefined) return undefined;
+  const type = 'FaultTolerant';
+  const all = voters(state);
+  if (!hasQuorum(state) || all.some(({ instance }) => !instance?.nodeName)) {
+    return {
+      type,
+      status: 'Unknown',
+      reason: 'NotPlaced',
+      message: 'not every voter runs on a node',
+    };
+  }
+  if (all.length < 3) {
+    return {
+      type,
+      status: 'False',
+      reason: 'TooFewMembers',
+      message: 'the failure of any member would stop the cluster',
+    };
+  }
+  const risks = risksOf(input);
+  const risk = risks.find(({ isAvoidable }) => isAvoidable) ?? risks[0];
+  if (risk === undefined) {
+    return {
+      type,
+      status: 'True',
+      reason: 'Spread',
+      message: 'no node and no zone holds a majority',
+    };
+  }
+  const names = risk.members.map(({ name }) => name).join(', ');
+  const what = `the failure of ${risk.kind} ${risk.name} would stop the cluster: it has ${names}`;
+  if (risk.isAvoidable) return { type, status: 'False', reason: 'NeedlessMajority', message: what };
+  const reason = risk.kind === 'node' ? 'TooFewNodes' : 'TooFewZones';
+  return {
+    type,
+    status: 'False',
+    reason,
+    message: `${what}, and too few other ${risk.kind}s take members`,
+  };
+}
+
+/** Moves the leadership off a node that is about to be drained, before its pod is evicted. */
+export const leaveCordonedNode = step(
+  { needs: ['quorum', 'login'] },
+  ({ cluster, observed, state }) => {
+    const isGoing = ({ instance }: MemberState): boolean => {
+      const node = observed.nodes?.get(instance?.nodeName ?? '');
+      return node !== undefined && isLeaving(cluster, node);
+    };
+    const { leader } = state;
+    if (leader === undefined || !isGoing(leader)) return proceed;
+    // A member that is about to be disturbed would only hand the leadership back.
+    const members = state.members.filter((one) => one.intent === 'keep' && !isGoing(one));
+    const handOver = planHandOver({ ...state, members }, leader, 'LeavingNode');
+    return handOver.then === 'act' ? handOver : proceed;
+  },
+);

@@ -1,0 +1,48 @@
+import type {
+  V1NodeSelectorTerm,
+  V1PersistentVolume,
+  V1PersistentVolumeClaim,
+} from '@kubernetes/client-node';
+import type { Clock } from '../../../../base/clock.ts';
+import type { ApiVerbs } from '../../../kubernetes-client/kubernetes-client.ts';
+import { resources } from '../../../kubernetes-client/resources.ts';
+import { labelKeys } from '../../../resources/labels.ts';
+
+/** An affinity is set once, but possibly after the volume was bound. */
+const FRESH_MS = 10_000;
+
+/** Reads the PersistentVolumes of one cluster by name; there may be too many to watch. */
+export class VolumeAffinities {
+  readonly #client: ApiVerbs<'get'>;
+  readonly #clock: Clock;
+  #known: ReadonlyMap<string, readonly V1NodeSelectorTerm[]> = new Map();
+  #readMs = -Infinity;
+
+  constructor(client: ApiVerbs<'get'>, clock: Clock) {
+    this.#client = client;
+    this.#clock = clock;
+  }
+
+  /** A volume that may not be read is unknown, and one that cannot be read keeps its last terms. */
+  async read(
+    claims: readonly V1PersistentVolumeClaim[],
+  ): Promise<ReadonlyMap<string, readonly V1NodeSelectorTerm[]>> {
+    if (this.#clock.monotonicMs() - this.#readMs < FRESH_MS) return this.#known;
+    this.#readMs = this.#clock.monotonicMs();
+    const readOne = async ({ metadata, spec }: V1PersistentVolumeClaim) => {
+      const [uid, name] = [metadata?.uid ?? '', spec?.volumeName];
+      if (!name || metadata?.labels?.[labelKeys.retained] === 'true') return [];
+      const terms = await this.#client
+        .get<V1PersistentVolume>(
+          resources.volume,
+          { namespace: '', name },
+          AbortSignal.timeout(FRESH_MS / 2),
+        )
+        .then((volume) => volume && (volume.spec?.nodeAffinity?.required?.nodeSelectorTerms ?? []))
+        .catch(() => this.#known.get(uid));
+      return terms === undefined ? [] : [[uid, terms] as const];
+    };
+    this.#known = new Map((await Promise.all(claims.map(readOne))).flat());
+    return this.#known;
+  }
+}

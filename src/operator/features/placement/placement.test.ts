@@ -1,0 +1,300 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import {
+  clusterOf,
+  type MemberOptions,
+  startMs,
+  streamOf,
+} from '../../../../test/support/operator/operator-fixtures.ts';
+import { doing, run, testRows } from '../../../../test/support/operator/reconcile-rows.ts';
+import { conditionIn, isoSeconds } from '../../api/conditions.ts';
+import type { MemberStatus } from '../../api/etcd-cluster.ts';
+import type { ObservedNode } from './observed.ts';
+
+const minute = 60_000;
+const zoneLabel = 'topology.kubernetes.io/zone';
+const names = ['main-0', 'main-1', 'main-2'];
+
+/** `a1` is node 1 of zone a. */
+function nodes(all: string, changes: Readonly<Record<string, Partial<ObservedNode>>> = {}) {
+  const nodeOf = (name: string): ObservedNode => {
+    const labels = { 'kubernetes.io/hostname': name, [zoneLabel]: name[0] ?? '' };
+    return { name, labels, taints: [], silentSinceMs: undefined, ...changes[name] };
+  };
+  return {
+    nodes: new Map(all.split(' ').map((name) => [name, nodeOf(name)])),
+    volumeAffinities: new Map(),
+  };
+}
+
+function on(all: string, more: Readonly<Record<string, MemberOptions>> = {}) {
+  const placed = all.split(' ').map((nodeName, at) => {
+    const options = more[`main-${at}`] ?? {};
+    const instance = { nodeName, ...options.instance };
+    return [`main-${at}`, { ...options, instance }];
+  });
+  return Object.fromEntries(placed) as Record<string, MemberOptions>;
+}
+
+/** A cluster whose members have been as they are for an hour. */
+function cluster(spec: object = {}, ill: readonly string[] = [], status: object = {}) {
+  const lastTransitionTime = isoSeconds(startMs - 60 * minute);
+  const members = names.map(
+    (name) =>
+      ({ name, id: '', isHealthy: !ill.includes(name), lastTransitionTime }) as MemberStatus,
+  );
+  return clusterOf(spec, { status: { clusterID: 'c1', members, ...status } });
+}
+
+const pinned = (key: string, value: string) => ({
+  volumeAffinities: new Map([
+    ['disk-main-1', [{ matchExpressions: [{ key, operator: 'In', values: [value] }] }]],
+  ]),
+});
+const silent = (minutes: number) => ({ silentSinceMs: startMs - minutes * minute });
+const cordoned = { taints: [{ key: 'node.kubernetes.io/unschedulable', effect: 'NoSchedule' }] };
+const tainted = {
+  taints: [{ key: 'ToBeDeletedByClusterAutoscaler', value: '1', effect: 'NoSchedule' }],
+};
+const unschedulable = {
+  nodeName: '',
+  isReady: false,
+  container: { state: 'waiting', reason: 'Unschedulable' },
+} as const;
+const claim = { isOwned: false, selectedNode: 'b1' };
+const dead = on('a1 b1 c1', { 'main-1': { report: false, volume: claim } });
+const pending = on('a1 b1 c1', {
+  'main-1': { report: false, volume: claim, instance: unschedulable },
+});
+const ill = cluster({}, ['main-1']);
+const replaced = 'retain-volume main-1, remove-member main-1';
+const named = (minutes: number) =>
+  `wait: main-1: node b1 has not responded since ${isoSeconds(startMs - minutes * minute)}`;
+const unreachable = 'wait: main-1: no ready node can reach its volume data-main-1-0';
+const tolerant = { podTemplate: { spec: { tolerations: [{ operator: 'Exists' }] } } };
+
+testRows([
+  [
+    'a silent node is named and waited for',
+    ill,
+    dead,
+    named(9),
+    nodes('a1 b1 c1', { b1: silent(9) }),
+  ],
+  [
+    'after the stated time its member is replaced, and the volume kept',
+    ill,
+    dead,
+    replaced,
+    nodes('a1 b1 c1', { b1: silent(10) }),
+  ],
+  [
+    'a node’s wrong clock shortens no wait',
+    cluster(),
+    dead,
+    named(90),
+    nodes('a1 b1 c1', { b1: silent(90) }),
+  ],
+  [
+    'that can be turned off',
+    cluster({ placement: { replaceAfter: 'Never' } }, ['main-1']),
+    dead,
+    named(50),
+    nodes('a1 b1 c1', { b1: silent(50) }),
+  ],
+  [
+    'never while many nodes are silent at once',
+    ill,
+    dead,
+    named(50),
+    nodes('a1 b1 b2 c1 c2', { b1: silent(50), b2: silent(49) }),
+  ],
+  [
+    'a node that died long ago does not count',
+    ill,
+    dead,
+    replaced,
+    nodes('a1 b1 b2 c1 c2', { b1: silent(50), b2: silent(5_000) }),
+  ],
+  [
+    'never below the quorum',
+    ill,
+    { ...dead, 'main-2': { instance: { nodeName: 'c1', isReady: false } } },
+    named(50),
+    nodes('a1 b1 c1', { b1: silent(50) }),
+  ],
+  [
+    'a local volume is lost with its Node, whatever taints there are',
+    cluster(),
+    pending,
+    replaced,
+    { ...nodes('a1 c1 d1', { d1: tainted }), ...pinned('kubernetes.io/hostname', 'b1') },
+  ],
+  [
+    'also by a storage driver’s own label',
+    cluster(),
+    pending,
+    replaced,
+    { ...nodes('a1 c1'), ...pinned('topology.topolvm.io/node', 'b1') },
+  ],
+  [
+    'but not while its member answers',
+    cluster(),
+    on('a1 b1 c1'),
+    'nothing',
+    { ...nodes('a1 c1'), ...pinned('kubernetes.io/hostname', 'b1') },
+  ],
+  [
+    'a zone’s disk outlives its node',
+    cluster(),
+    pending,
+    unreachable,
+    { ...nodes('a1 c1'), ...pinned(zoneLabel, 'b') },
+  ],
+  ['so does one whose affinity may not be read', cluster(), pending, unreachable, nodes('a1 c1')],
+  [
+    'the wait for such a zone has a bound',
+    ill,
+    pending,
+    replaced,
+    { ...nodes('a1 c1'), ...pinned(zoneLabel, 'b') },
+  ],
+  [
+    'a full node is no dead one',
+    ill,
+    pending,
+    'wait: main-1: waiting: Unschedulable',
+    { ...nodes('a1 b2 c1'), ...pinned(zoneLabel, 'b') },
+  ],
+  [
+    'the pod of a removed member on a dead node is not waited for',
+    cluster(),
+    on('a1 b1 c1', {
+      'main-1': {
+        listed: false,
+        workload: false,
+        report: false,
+        volume: { state: 'deleting' },
+        instance: { isBeingDeleted: true, endsByMs: startMs - 1 },
+      },
+    }),
+    'add-learner main-3',
+  ],
+  [
+    'the leadership leaves a cordoned node',
+    cluster(),
+    on('a1 b1 c1'),
+    'move-leader main-0 to main-2',
+    nodes('a1 b1 c1', { a1: cordoned, b1: tainted }),
+  ],
+  [
+    'but not for another one',
+    cluster(),
+    on('a1 b1 c1'),
+    'nothing',
+    nodes('a1 b1 c1', { a1: cordoned, b1: cordoned, c1: tainted }),
+  ],
+  [
+    'a taint that members tolerate is no drain',
+    cluster(tolerant),
+    on('a1 b1 c1'),
+    'nothing',
+    nodes('a1 b1 c1', { a1: tainted }),
+  ],
+  [
+    'a majority on one node is ended by an exchange',
+    cluster(),
+    on('a1 a1 c1'),
+    'add-learner main-3',
+    nodes('a1 b1 c1'),
+  ],
+  ['so is one in a zone', cluster(), on('a1 a2 c1'), 'add-learner main-3', nodes('a1 a2 b1 c1')],
+  [
+    'not while the free node is cordoned',
+    cluster(),
+    on('a1 a1 c1'),
+    'nothing',
+    nodes('a1 b1 c1', { b1: cordoned }),
+  ],
+  [
+    'nor to a node that the spec excludes',
+    cluster({ podTemplate: { spec: { nodeSelector: { [zoneLabel]: 'a' } } } }),
+    on('a1 a1 a2'),
+    'nothing',
+    nodes('a1 a2 b1 c1'),
+  ],
+  [
+    'nor when that is turned off',
+    cluster({ placement: { rebalance: false } }),
+    on('a1 a1 c1'),
+    'nothing',
+    nodes('a1 b1 c1'),
+  ],
+  [
+    'nor soon after a move that did not help',
+    cluster({}, [], { placement: { moves: 2, lastMoveTime: isoSeconds(startMs - 15 * minute) } }),
+    on('a1 a1 c1'),
+    'nothing',
+    nodes('a1 b1 c1'),
+  ],
+]);
+
+test('the moved member leaves when its successor votes, and a successor without a node is given up', () => {
+  const { status } = run(cluster(), on('a1 a1 c1'), nodes('a1 b1 c1'));
+  const moving = (minutes: number) =>
+    cluster({}, [], {
+      placement: { ...status.placement, lastMoveTime: isoSeconds(startMs - minutes * minute) },
+    });
+  assert.equal(doing(run(moving(1), on('a1 a1 c1 b1'), nodes('a1 b1 c1'))), 'remove-member main-1');
+  const stuck = on('a1 a1 c1 b1', {
+    'main-3': { listed: { isLearner: true }, report: false, instance: unschedulable },
+  });
+  assert.match(doing(run(moving(1), stuck, nodes('a1 b1 c1'))), /^wait: learner main-3/);
+  assert.equal(doing(run(moving(6), stuck, nodes('a1 b1 c1'))), 'remove-member main-3');
+});
+
+for (const [placed, all, expected] of [
+  ['a1 b1 c1', 'a1 b1 c1', 'True Spread: no node and no zone holds a majority'],
+  [
+    'a1 a1 c1',
+    'a1 b1 c1',
+    'False NeedlessMajority: the failure of node a1 would stop the cluster: it has main-0, main-1',
+  ],
+  ['a1 a1 a1', 'a1', 'False TooFewNodes: the failure of node a1'],
+  ['a1 a2 b1', 'a1 a2 b1', 'False TooFewZones: the failure of zone a'],
+] as const) {
+  test(`members on ${placed} of ${all}: ${expected}`, () => {
+    const { status, reason, message } =
+      conditionIn(run(cluster(), on(placed), nodes(all)).status, 'FaultTolerant') ?? {};
+    assert.equal(`${status} ${reason}: ${message}`.slice(0, expected.length), expected);
+  });
+}
+
+test('zones that wait for nodes are no lost quorum', () => {
+  const waiting = { report: false, instance: unschedulable, volume: claim } as const;
+  const streams = [streamOf('main-2', 3n, 0n)];
+  const more = {
+    ...nodes('c1'),
+    ...pinned(zoneLabel, 'b'),
+    isConfirmed: false,
+    leader: 0n,
+    streams,
+  };
+  const { status } = run(
+    cluster({}, names),
+    on('a1 b1 c1', { 'main-0': waiting, 'main-1': waiting }),
+    more,
+  );
+  assert.equal(conditionIn(status, 'QuorumLost'), undefined);
+  assert.doesNotMatch(conditionIn(status, 'Available')?.message ?? '', /permanently/);
+});
+
+test('the status says when a member is replaced, and fewer voters than the size are Degraded', () => {
+  const { warnings } = run(ill, dead, nodes('a1 b1 c1', { b1: silent(9) })).status;
+  assert.match(
+    warnings.join(),
+    new RegExp(`node b1 .*; it is replaced at ${isoSeconds(startMs + minute)}`),
+  );
+  const { status, reason } = conditionIn(run(cluster(), on('a1 c1')).status, 'Degraded') ?? {};
+  assert.deepEqual([status, reason], ['True', 'MembersMissing']);
+});

@@ -1,0 +1,59 @@
+import type {
+  V1Affinity,
+  V1NodeSelectorRequirement,
+  V1NodeSelectorTerm,
+  V1Toleration,
+} from '@kubernetes/client-node';
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import type { ObservedNode } from './observed.ts';
+
+/** The scheduler's hard rules, as far as they follow from a node's labels and taints. */
+
+/** Whether a member's pod may be scheduled there. Capacity and pod affinities are not known. */
+export function isEligible(cluster: EtcdCluster, node: ObservedNode): boolean {
+  const { nodeSelector = {}, affinity } = cluster.spec.podTemplate.spec;
+  const required = (affinity as V1Affinity | undefined)?.nodeAffinity
+    ?.requiredDuringSchedulingIgnoredDuringExecution;
+  return (
+    node.silentSinceMs === undefined &&
+    !isLeaving(cluster, node) &&
+    Object.entries(nodeSelector).every(([key, value]) => node.labels[key] === value) &&
+    matches(node, required?.nodeSelectorTerms ?? [])
+  );
+}
+
+/** Whether the node is cordoned, or has another taint that members do not tolerate, as autoscalers set. */
+export function isLeaving({ spec }: EtcdCluster, { taints }: ObservedNode): boolean {
+  const tolerations: readonly V1Toleration[] = spec.podTemplate.spec.tolerations ?? [];
+  return taints.some(
+    (taint) =>
+      taint.key === 'node.kubernetes.io/unschedulable' ||
+      !tolerations.some(
+        ({ key, operator, value = '', effect }) =>
+          (!effect || effect === taint.effect) &&
+          (!key || key === taint.key) &&
+          (operator === 'Exists' || value === (taint.value ?? '')),
+      ),
+  );
+}
+
+/** Terms are alternatives; without any, every node matches. */
+export function matches(node: ObservedNode, terms: readonly V1NodeSelectorTerm[]): boolean {
+  const fits = ({ matchExpressions = [], matchFields = [] }: V1NodeSelectorTerm): boolean =>
+    matchExpressions.length + matchFields.length > 0 &&
+    matchExpressions.every((one) => holds(one, node.labels[one.key])) &&
+    matchFields.every((one) => holds(one, node.name));
+  return terms.length === 0 || terms.some(fits);
+}
+
+function holds(
+  { operator, values = [] }: V1NodeSelectorRequirement,
+  value: string | undefined,
+): boolean {
+  const isIn = value !== undefined && values.includes(value);
+  const verdicts: Readonly<Record<string, boolean>> = {
+    ...{ In: isIn, NotIn: !isIn, Exists: value !== undefined, DoesNotExist: value === undefined },
+    ...{ Gt: Number(value) > Number(values[0]), Lt: Number(value) < Number(values[0]) },
+  };
+  return verdicts[operator] ?? false;
+}
