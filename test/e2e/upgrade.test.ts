@@ -15,15 +15,18 @@ import {
   installOperator,
   kubectl,
   loadArchive,
+  makeClaim,
   makeNamespace,
   missingLoader,
   operatorNamespace,
   until,
 } from './kubernetes.ts';
+import { applicationOf, declareWriter, security } from './secured-cluster.ts';
 import { story } from './story.ts';
 import { TestedCluster } from './tested-cluster.ts';
 
 const skip = missingRelease() || missingLoader;
+const volume = { pvc: { claimName: 'backups' }, prefix: 'main' };
 
 after(() =>
   command('helm', 'uninstall', 'etcd-operator', '-n', operatorNamespace, '--ignore-not-found'),
@@ -32,19 +35,27 @@ after(() =>
 for (const { version, commit } of releases) {
   const cluster = new TestedCluster(`e2e-from-${commit}`, 'quickstart');
   const { namespace } = cluster;
-  const writer = new ContinuousWriter(cluster);
+  // The first release has no TLS, users or backups.
+  const isSecured = version !== '0.1.0';
+  const application = isSecured ? applicationOf(cluster) : undefined;
+  const writer = new ContinuousWriter(cluster, application);
   const step = story(writer);
   let pods: ReadonlySet<string> = new Set();
+  let secrets = '';
   after(() => writer.stop());
 
   step(
-    `the operator of ${version} runs its own quickstart`,
+    `the operator of ${version} runs a cluster with all that it offers`,
     async () => {
       const released = await buildRelease(commit);
       await makeNamespace(namespace);
       await installOperator(released.image, `${released.tree}/charts/etcd-operator`);
-      await kubectl('apply', '-n', namespace, '-f', `${released.tree}/examples/quickstart.yaml`);
+      if (isSecured) await applySecured(cluster);
+      else
+        await kubectl('apply', '-n', namespace, '-f', `${released.tree}/examples/quickstart.yaml`);
       await cluster.settled(3);
+      if (isSecured) await backUp(cluster, 'before');
+      secrets = await secretsOf(cluster);
       pods = await cluster.podUids();
       for (const { spec } of await cluster.pods()) {
         assert.equal(spec?.containers[0]?.image, released.image);
@@ -65,12 +76,14 @@ for (const { version, commit } of releases) {
       });
       // A new generation that changes no pod: its status shows that a new operator has made a pass.
       await cluster.patch({ storageSpec: { retentionPolicy: { whenDeleted: 'Retain' } } });
-      await until('every member has been tended', async () => {
+      await until('every member is managed', async () => {
         const strategy = '-o=jsonpath={.items[*].spec.updateStrategy.type}';
         const found = await kubectl('get', 'sts', '-n', namespace, strategy);
         return found.trim() === 'OnDelete OnDelete OnDelete';
       });
       await cluster.settled(3);
+      if (isSecured) await backupsGoOn(cluster);
+      assert.equal(await secretsOf(cluster), secrets);
       assert.deepEqual(await cluster.podUids(), pods);
       await cluster.assertNoRestarts();
     },
@@ -83,12 +96,47 @@ for (const { version, commit } of releases) {
       await cluster.patch({ image });
       await cluster.settled(3);
       for (const { spec } of await cluster.pods()) assert.equal(spec?.containers[0]?.image, image);
-      await cluster.assertKept(t, writer);
+      await cluster.assertKept(t, writer, application);
       // The next release's operator is older than this one, and must not meet this cluster.
       await kubectl('delete', 'namespace', namespace);
     },
     skip,
   );
+}
+
+async function applySecured(cluster: TestedCluster): Promise<void> {
+  await makeClaim(cluster.namespace, 'backups');
+  await declareWriter(cluster);
+  await cluster.declare('EtcdUser', 'guest');
+  await cluster.apply({ size: 3, ...security });
+  await cluster.declare('EtcdBackupSchedule', 'always', {
+    schedule: '0 0 29 2 *',
+    continuous: { maxLagSeconds: 1 },
+    template: { destination: { ...volume, prefix: 'continuous' } },
+  });
+}
+
+async function backUp(cluster: TestedCluster, name: string): Promise<void> {
+  await cluster.declare('EtcdBackup', name, { destination: volume });
+  const isDone = ['--for=jsonpath={.status.phase}=Completed', '--timeout=5m'];
+  await kubectl('wait', `etcdbackup/${name}`, '-n', cluster.namespace, ...isDone);
+}
+
+/** A new backup joins the old one, and the continuous backup reaches today's revision. */
+async function backupsGoOn(cluster: TestedCluster): Promise<void> {
+  await backUp(cluster, 'after');
+  const get = (...what: readonly string[]) => kubectl('get', '-n', cluster.namespace, ...what);
+  const revision = Number(await get('etcdbackup/after', '-o=jsonpath={.status.revision}'));
+  const covered = '-o=jsonpath={.status.continuous.restorable[-1:].toRevision}';
+  await until(
+    'the continuous backup has caught up',
+    async () => Number(await get('etcdbackupschedule/always', covered)) > revision,
+  );
+}
+
+/** The certificates, keys and passwords. */
+function secretsOf({ namespace }: TestedCluster): Promise<string> {
+  return kubectl('get', 'secrets', '-n', namespace, '-o=jsonpath={.items[*].data}');
 }
 
 /** Builds the release's image once, by its own recipe, and gives it to the nodes. */
