@@ -352,7 +352,7 @@ spec:
                     properties:
                       type:
                         type: string
-                        description: What the condition is about. One of Complete, Pruned.
+                        description: What the condition is about. One of Complete, Pruned, Ready, Reconciling, Stalled.
                       status:
                         type: string
                         description: Whether the condition holds.
@@ -380,6 +380,8 @@ spec:
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type
+              default:
+                observedGeneration: -1
           x-kubernetes-validations:
             - rule: self.metadata.name.size() <= 63
               message: the name can have 63 characters, because a Job is named after it

@@ -424,7 +424,7 @@ spec:
                     properties:
                       type:
                         type: string
-                        description: What the condition is about. One of Ready, Streaming.
+                        description: What the condition is about. One of Ready, Reconciling, Stalled, Streaming.
                       status:
                         type: string
                         description: Whether the condition holds.
@@ -452,6 +452,8 @@ spec:
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type
+              default:
+                observedGeneration: -1
           x-kubernetes-validations:
             - rule: self.metadata.name.size() <= 52
               message: the name can have 52 characters, because a Job is named after it

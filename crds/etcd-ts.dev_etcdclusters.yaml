@@ -316,7 +316,8 @@ spec:
                         - ReadWriteOncePod
                     storageClassName:
                       type: string
-                      description: "Default: the cluster's default class. '' asks for volumes without a class."
+                      description: "Default: the cluster's default class. '' asks for volumes without a class. A change
+                        counts for new volumes only."
                       maxLength: 253
                     volumeSizeRequest:
                       type: string
@@ -378,10 +379,6 @@ spec:
                       message: medium cannot change
                     - rule: self.accessModes == oldSelf.accessModes
                       message: accessModes cannot change
-                    - rule: "has(self.storageClassName) ? has(oldSelf.storageClassName) && self.storageClassName ==
-                        oldSelf.storageClassName : !has(oldSelf.storageClassName) ||
-                        oldSelf.storageClassName == ''"
-                      message: storageClassName cannot change
                     - rule: "isQuantity(self.volumeSizeRequest) &&
                         quantity(self.volumeSizeRequest).compareTo(quantity(self.medium == 'Memory'
                         ? '0' : '1')) >= 0"
@@ -1256,7 +1253,7 @@ spec:
                         type: string
                         description: What the condition is about. One of Available, Progressing, Degraded, StorageHealthy,
                           TLSReady, AuthReady, QuorumLost, DataLossPossible, BackupReady,
-                          Hibernated, Fenced, FaultTolerant.
+                          Hibernated, Fenced, FaultTolerant, Ready, Reconciling, Stalled.
                       status:
                         type: string
                         description: Whether the condition holds.
@@ -1683,6 +1680,8 @@ spec:
                     moving:
                       type: string
                       description: The ID of the member that leaves once its successor has caught up.
+              default:
+                observedGeneration: -1
           x-kubernetes-validations:
             - rule: self.metadata.name.size() <= 40 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
               message: "the name must have at most 40 characters: small letters, digits and hyphens, beginning

@@ -128,7 +128,7 @@ spec:
                     properties:
                       type:
                         type: string
-                        description: What the condition is about. One of Ready.
+                        description: What the condition is about. One of Ready, Reconciling, Stalled.
                       status:
                         type: string
                         description: Whether the condition holds.
@@ -170,3 +170,5 @@ spec:
                 login:
                   type: string
                   description: How the user logs in; absent for roles. One of Password, Certificate.
+              default:
+                observedGeneration: -1

@@ -124,7 +124,7 @@ spec:
                     properties:
                       type:
                         type: string
-                        description: What the condition is about. One of Ready.
+                        description: What the condition is about. One of Ready, Reconciling, Stalled.
                       status:
                         type: string
                         description: Whether the condition holds.
@@ -166,3 +166,5 @@ spec:
                 login:
                   type: string
                   description: How the user logs in; absent for roles. One of Password, Certificate.
+              default:
+                observedGeneration: -1

@@ -2,6 +2,7 @@
  * Checks that the chart grants exactly the rights that the operator uses. Every kind of call is
  * made to a recording server and compared with the chart's rendered rules.
  */
+
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -18,6 +19,7 @@ import { until } from '../../test/support/until.ts';
 import { systemClock } from '../base/clock.ts';
 import { silentLog } from '../base/log.ts';
 import type { EtcdClusterStatus, MemberStatus } from './api/etcd-cluster.ts';
+import { podRefusalOf } from './features/admission/io/read-refusals.ts';
 import { BackupCaches } from './features/backup/io/backup-caches.ts';
 import { BackupReconciler } from './features/backup/io/backup-reconciler.ts';
 import { ScheduleReconciler } from './features/backup/io/schedule-reconciler.ts';
@@ -135,6 +137,7 @@ async function rightsUsed(t: TestContext): Promise<Rights> {
   const events = new EventRecorder(client, 'test', clock, silentLog);
   const note = { type: 'Normal', reason: 'Test', message: 'twice' } as const;
   for (let count = 0; count < 2; count += 1) await events.record(cluster, note);
+  await podRefusalOf(client, {});
   await keepUsers(client, events);
   await keepBackups(client, backups, events);
   await lead(client, abort.signal);

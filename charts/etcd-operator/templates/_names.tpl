@@ -156,7 +156,8 @@ only, but the right to create workloads allows mounting any: docs/security.md.
 - apiGroups: [cert-manager.io]
   resources: [certificates]
   verbs: [get, list, create, patch]
+# List: only events say why a pod or a volume is refused.
 - apiGroups: [events.k8s.io]
   resources: [events]
-  verbs: [create, patch]
+  verbs: [list, create, patch]
 {{- end }}

@@ -354,7 +354,7 @@ spec:
                     properties:
                       type:
                         type: string
-                        description: What the condition is about. One of Complete, Pruned.
+                        description: What the condition is about. One of Complete, Pruned, Ready, Reconciling, Stalled.
                       status:
                         type: string
                         description: Whether the condition holds.
@@ -382,6 +382,8 @@ spec:
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type
+              default:
+                observedGeneration: -1
           x-kubernetes-validations:
             - rule: self.metadata.name.size() <= 63
               message: the name can have 63 characters, because a Job is named after it
@@ -813,7 +815,7 @@ spec:
                     properties:
                       type:
                         type: string
-                        description: What the condition is about. One of Ready, Streaming.
+                        description: What the condition is about. One of Ready, Reconciling, Stalled, Streaming.
                       status:
                         type: string
                         description: Whether the condition holds.
@@ -841,6 +843,8 @@ spec:
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type
+              default:
+                observedGeneration: -1
           x-kubernetes-validations:
             - rule: self.metadata.name.size() <= 52
               message: the name can have 52 characters, because a Job is named after it
@@ -1164,7 +1168,8 @@ spec:
                         - ReadWriteOncePod
                     storageClassName:
                       type: string
-                      description: "Default: the cluster's default class. '' asks for volumes without a class."
+                      description: "Default: the cluster's default class. '' asks for volumes without a class. A change
+                        counts for new volumes only."
                       maxLength: 253
                     volumeSizeRequest:
                       type: string
@@ -1226,10 +1231,6 @@ spec:
                       message: medium cannot change
                     - rule: self.accessModes == oldSelf.accessModes
                       message: accessModes cannot change
-                    - rule: "has(self.storageClassName) ? has(oldSelf.storageClassName) && self.storageClassName ==
-                        oldSelf.storageClassName : !has(oldSelf.storageClassName) ||
-                        oldSelf.storageClassName == ''"
-                      message: storageClassName cannot change
                     - rule: "isQuantity(self.volumeSizeRequest) &&
                         quantity(self.volumeSizeRequest).compareTo(quantity(self.medium == 'Memory'
                         ? '0' : '1')) >= 0"
@@ -2104,7 +2105,7 @@ spec:
                         type: string
                         description: What the condition is about. One of Available, Progressing, Degraded, StorageHealthy,
                           TLSReady, AuthReady, QuorumLost, DataLossPossible, BackupReady,
-                          Hibernated, Fenced, FaultTolerant.
+                          Hibernated, Fenced, FaultTolerant, Ready, Reconciling, Stalled.
                       status:
                         type: string
                         description: Whether the condition holds.
@@ -2531,6 +2532,8 @@ spec:
                     moving:
                       type: string
                       description: The ID of the member that leaves once its successor has caught up.
+              default:
+                observedGeneration: -1
           x-kubernetes-validations:
             - rule: self.metadata.name.size() <= 40 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
               message: "the name must have at most 40 characters: small letters, digits and hyphens, beginning
@@ -2668,7 +2671,7 @@ spec:
                     properties:
                       type:
                         type: string
-                        description: What the condition is about. One of Ready.
+                        description: What the condition is about. One of Ready, Reconciling, Stalled.
                       status:
                         type: string
                         description: Whether the condition holds.
@@ -2710,6 +2713,8 @@ spec:
                 login:
                   type: string
                   description: How the user logs in; absent for roles. One of Password, Certificate.
+              default:
+                observedGeneration: -1
 ---
 {{- end }}
 {{- if include "etcd-operator.ownsCrdOf" (list . "etcdusers") }}
@@ -2838,7 +2843,7 @@ spec:
                     properties:
                       type:
                         type: string
-                        description: What the condition is about. One of Ready.
+                        description: What the condition is about. One of Ready, Reconciling, Stalled.
                       status:
                         type: string
                         description: Whether the condition holds.
@@ -2880,6 +2885,8 @@ spec:
                 login:
                   type: string
                   description: How the user logs in; absent for roles. One of Password, Certificate.
+              default:
+                observedGeneration: -1
 ---
 {{- end }}
 {{- end }}

@@ -109,9 +109,10 @@ rules:
   - apiGroups: [cert-manager.io]
     resources: [certificates]
     verbs: [get, list, create, patch]
+  # List: only events say why a pod or a volume is refused.
   - apiGroups: [events.k8s.io]
     resources: [events]
-    verbs: [create, patch]
+    verbs: [list, create, patch]
 
 ---
 # Source: etcd-operator/templates/rbac.yaml

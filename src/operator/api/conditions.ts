@@ -1,4 +1,5 @@
 import type { Condition, EtcdClusterStatus } from './etcd-cluster.ts';
+import { standings } from './resource.ts';
 
 /** The conditions of all five resources. */
 
@@ -48,4 +49,21 @@ export function withMessage(
   return status.conditions
     .filter((one) => one.reason === reason)
     .map((one) => ({ ...one, message }));
+}
+
+export type Standing = (typeof standings)[number];
+
+/**
+ * Ready, Reconciling and Stalled with one cause. Only `standing` is true; none if it is undefined.
+ */
+export function standingVerdicts(
+  standing: Standing | undefined,
+  { reason, message }: Cause,
+): readonly Verdict<Standing>[] {
+  return standings.map((type) => ({
+    type,
+    status: type === standing ? 'True' : 'False',
+    reason,
+    message: type === standing || type === 'Ready' ? message : '',
+  }));
 }

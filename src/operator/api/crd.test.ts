@@ -23,12 +23,13 @@ for (const resource of resources) {
     );
   });
 
-  test(`the API server fills nothing into the status of an ${resource.kind}`, () => {
+  test(`the API server fills only an unobserved generation into the status of an ${resource.kind}`, () => {
     const defaulted = pathsWhere((field) => 'default' in field);
     assert.deepEqual(
       defaulted.filter((path) => path.startsWith('.status')),
-      [],
+      ['.status'],
     );
+    assert.deepEqual(new Map(fields).get('.status')?.['default'], { observedGeneration: -1 });
   });
 
   test(`the CRD of ${resource.kind} takes at most half of what kubectl apply can store`, () => {

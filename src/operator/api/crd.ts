@@ -66,7 +66,8 @@ function rootSchema({ description, spec, status, nameRule }: Resource): OpenApiS
       // The API server allows no description here.
       metadata: { type: 'object' },
       spec: convert(spec),
-      status: convert(status, true),
+      // kstatus takes an object without a status for ready, and one with an old generation not.
+      status: { ...convert(status, true), default: { observedGeneration: -1 } },
     },
     ...(nameRule && { 'x-kubernetes-validations': [nameRule] }),
   };

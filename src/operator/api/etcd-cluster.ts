@@ -15,7 +15,13 @@ import { imageChecks, rolloutFields, withoutEtcdVersion } from '../features/roll
 import { storageFields } from '../features/storage/spec.ts';
 import { tlsFields } from '../features/tls/spec.ts';
 import { usersFields } from '../features/users/spec.ts';
-import { ageColumn, commonStatus, type ObjectMetadata, type Resource } from './resource.ts';
+import {
+  ageColumn,
+  commonStatus,
+  type ObjectMetadata,
+  type Resource,
+  standings,
+} from './resource.ts';
 import { celText, checked, object, type Parsed, reported, texts, word } from './schema.ts';
 
 /** Each adds fields to `spec` and to `status`. */
@@ -63,6 +69,7 @@ const common = commonStatus([
   ...(['Available', 'Progressing', 'Degraded', 'StorageHealthy', 'TLSReady', 'AuthReady'] as const),
   ...(['QuorumLost', 'DataLossPossible', 'BackupReady', 'Hibernated', 'Fenced'] as const),
   'FaultTolerant',
+  ...standings,
 ]);
 
 export const clusterPhases = [

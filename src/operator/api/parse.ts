@@ -10,6 +10,7 @@ import {
   isClusterName,
 } from './etcd-cluster.ts';
 import { textMap } from './pod-fields.ts';
+import { isObserved } from './resource.ts';
 import { blankable } from './schema.ts';
 import { isMap, unknownFields } from './unknown-fields.ts';
 import { textsOf, validate } from './validate.ts';
@@ -106,7 +107,7 @@ function prunedFields(annotations: Readonly<Record<string, string>>): readonly s
 
 /** Only the operator writes the status, so it is trusted. One of another shape counts as absent. */
 function parseStatus(status: unknown): EtcdClusterStatus | undefined {
-  if (!isMap(status) || typeof status['observedGeneration'] !== 'number') return undefined;
+  if (!isMap(status) || !isObserved(status)) return undefined;
   const known = Object.keys(clusterStatus.shape).filter((field) => status[field] != null);
   return { ...emptyStatus, ...Object.fromEntries(known.map((field) => [field, status[field]])) };
 }

@@ -39,6 +39,9 @@ export function jobNameRule(lengthMax: number): Rule<never> {
   };
 }
 
+/** The conditions that Helm, Flux and other users of kstatus read. */
+export const standings = ['Ready', 'Reconciling', 'Stalled'] as const;
+
 /** The fields that every status has. */
 export function commonStatus<const T extends string>(conditionTypes: readonly T[]) {
   const observedGeneration = integer('The metadata.generation that this was computed from.');
@@ -71,4 +74,9 @@ export function metadataOf({ metadata }: KubernetesObject) {
     annotations: (metadata?.annotations ?? {}) as Readonly<Record<string, string>>,
     isBeingDeleted: metadata?.deletionTimestamp !== undefined,
   } as const;
+}
+
+/** Whether the operator has written this status; the API server's default has the generation -1. */
+export function isObserved(status: { readonly observedGeneration?: unknown } | undefined): boolean {
+  return typeof status?.observedGeneration === 'number' && status.observedGeneration >= 0;
 }

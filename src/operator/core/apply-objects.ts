@@ -1,21 +1,23 @@
 import type { KubernetesObject } from '@kubernetes/client-node';
+import { recentRefusals } from '../features/admission/observed.ts';
 import { driftOf } from '../resources/content-drift.ts';
 import { contentHash } from '../resources/content-hash.ts';
 import { annotationKeys } from '../resources/labels.ts';
-import { type Action, type EmitEvent, event } from './action.ts';
+import { type Action, describeAction, type EmitEvent, event } from './action.ts';
 import type { ObservedObject } from './observed.ts';
-import { act, type StepInput, type StepOutcome } from './step.ts';
+import { act, type PlanInput, type StepOutcome } from './step.ts';
 
 /**
  * Applies those objects that are missing, were rendered differently, or were changed by others.
  * They disturb no member, so all go in one pass. One that is being deleted is left alone until it
- * is gone.
+ * is gone. So is one that was just refused, once there are members to look after.
  */
 export function planObjects(
-  { observed }: StepInput,
+  { observed, nowMs, state }: PlanInput,
   objects: readonly KubernetesObject[],
   reason: string,
 ): StepOutcome {
+  const resting = state.hasFormed ? recentRefusals(observed.refusedWrites, nowMs) : [];
   const actions = objects.flatMap((object): Action[] => {
     const hash = contentHash(object);
     const kind = object.kind ?? '';
@@ -26,7 +28,8 @@ export function planObjects(
     if (why === undefined) return [];
     const annotations = { ...object.metadata?.annotations, [annotationKeys.hash]: hash };
     const metadata = Object.assign({}, object.metadata, { annotations });
-    return [{ kind: 'apply-object', object: { ...object, metadata }, hash }, why];
+    const apply = { kind: 'apply-object', object: { ...object, metadata }, hash } as const;
+    return resting.some(({ what }) => what === describeAction(apply)) ? [] : [apply, why];
   });
   return act('ApplyingServices', actions);
 }

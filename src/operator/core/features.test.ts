@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 
@@ -18,7 +18,10 @@ for (const folder of folders) {
     const row = read('ARCHITECTURE.md')
       .split('\n')
       .find((line) => line.startsWith(`| \`${folder}\``));
-    const { spec } = (await import(`../features/${folder}/spec.ts`))[`${folder}Fields`];
+    const hasFields = existsSync(join(root, 'src/operator/features', folder, 'spec.ts'));
+    const { spec } = hasFields
+      ? (await import(`../features/${folder}/spec.ts`))[`${folder}Fields`]
+      : { spec: {} };
     const types = sourceOf(`features/${folder}`).matchAll(
       /\btype(?: = |: (?='\w+', (?:status|\.\.\.)))'([A-Z]\w+)'/g,
     );

@@ -1,3 +1,5 @@
+import { admission } from '../features/admission/feature.ts';
+import { replaceUnprovisioned } from '../features/admission/unprovisioned-volumes.ts';
 import { backup } from '../features/backup/feature.ts';
 import { failover, forgetDeadLeader } from '../features/failover/feature.ts';
 import { hibernation } from '../features/hibernation/feature.ts';
@@ -38,6 +40,7 @@ import { applyRetention } from '../features/storage/retention.ts';
 import { tls } from '../features/tls/feature.ts';
 import { changePeerUrls, ensureCertificates } from '../features/tls/steps.ts';
 import { changeUsers, users } from '../features/users/feature.ts';
+import { readiness } from './readiness.ts';
 import type { Feature, Step } from './step.ts';
 import { awaitHealth, awaitQuorum, standStill } from './waits.ts';
 
@@ -47,6 +50,8 @@ import { awaitHealth, awaitQuorum, standStill } from './waits.ts';
 export const features: readonly Feature[] = [
   ...[membership, rollout, failover, placement, storage, tls, users],
   ...[backup, recovery, restore, maintenance, hibernation],
+  // These two judge what the others have decided.
+  ...[admission, readiness],
 ];
 
 /** The steps by urgency. Each declares its own needs; the first that has work decides the pass. */
@@ -63,6 +68,7 @@ export const steps: readonly Step[] = [
   ensureDisruptionBudget,
   adoptVolumes,
   resetReplicas,
+  replaceUnprovisioned,
   // Forming a cluster, and getting a quorum back.
   restartBootstrap,
   trackVolumes,

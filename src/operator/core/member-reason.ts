@@ -5,8 +5,11 @@ import type { ClusterState, MemberState } from './state.ts';
  * Why a member is unhealthy; '' if it is healthy. A process that cannot run takes precedence,
  * because without a quorum the only other reason would be that the member is not listed.
  */
-export function reasonOf({ health, instance, isVolumeLost, report }: MemberState): string {
+export function reasonOf(member: MemberState): string {
+  const { health, instance, isVolumeLost, report, volume, workload } = member;
   if (health.isHealthy) return '';
+  const refusal = workload?.refusal ?? volume?.refusal;
+  if (refusal !== undefined && !isVolumeLost) return refusal;
   if (instance === undefined || instance.isBeingDeleted || isVolumeLost) return health.reason;
   const obstacle = obstacleOf(instance);
   if (obstacle !== undefined) return obstacle;
@@ -19,6 +22,7 @@ export function reasonOf({ health, instance, isVolumeLost, report }: MemberState
 export function obstaclesOf(state: ClusterState): readonly string[] {
   return state.members.flatMap((member) => {
     const { name, instance, workload, report } = member;
+    if (workload?.refusal !== undefined) return [`${name}: ${reasonOf(member)}`];
     if (workload === undefined || instance === undefined || report !== undefined) return [];
     const isHeldUp = obstacleOf(instance) !== undefined || instance.lastEnd !== '';
     return isHeldUp ? [`${name}: ${reasonOf(member)}`] : [];

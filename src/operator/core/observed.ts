@@ -1,5 +1,6 @@
 import type { KubernetesObject } from '@kubernetes/client-node';
 import type { RestoredStatus } from '../api/etcd-cluster.ts';
+import type { RefusedWrite } from '../features/admission/observed.ts';
 import type { EtcdBackup } from '../features/backup/etcd-backup.ts';
 import type { ObservedBackups } from '../features/backup/observed.ts';
 import type { FailoverRecord, ObservedStream } from '../features/failover/observed.ts';
@@ -40,6 +41,7 @@ export type Observed = ObservedPlacement & {
   readonly replacedVolumes?: readonly ReplacedVolume[];
   /** Foreign objects that have names we need, found when a write was refused. */
   readonly foreignObjects: readonly ForeignObject[];
+  readonly refusedWrites?: readonly RefusedWrite[] | undefined;
   /** Each member's own report, including listed members without a workload. */
   readonly views: readonly MemberView[];
   readonly streams: readonly ObservedStream[];
@@ -87,6 +89,8 @@ export type ObservedWorkload = {
   readonly image: string;
   /** Whether the image or command line differs from what the operator set. */
   readonly isAltered: boolean;
+  /** Why the API server refuses its pod; undefined if it has one, or no refusal is known. */
+  readonly refusal?: string | undefined;
   /** The requested number of processes; the operator always sets 1. */
   readonly replicas: number;
   /**

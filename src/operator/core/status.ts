@@ -1,4 +1,10 @@
-import { conditionIn, isoSeconds, stamped, type Verdict } from '../api/conditions.ts';
+import {
+  conditionIn,
+  isoSeconds,
+  stamped,
+  standingVerdicts,
+  type Verdict,
+} from '../api/conditions.ts';
 import {
   type ClusterPhase,
   type Condition,
@@ -83,6 +89,9 @@ export function blockedStatus(
       ...(conditionIn(status, 'TLSReady') ? [condition('TLSReady', 'Unknown')] : []),
       // Existing backups are unaffected.
       ...(status?.conditions ?? []).filter(({ type }) => type === 'BackupReady'),
+      ...standingVerdicts(obstacle.isPassing ? 'Reconciling' : 'Stalled', obstacle).map((one) =>
+        stamped(cluster, one, isoSeconds(nowMs)),
+      ),
     ],
   };
 }

@@ -93,11 +93,11 @@ export class KubernetesClient {
     }
   }
 
-  /** Lists all pages. The returned version includes every write acknowledged before the call. */
+  /** Lists all pages, by labels or by fields. The returned version includes every write acknowledged before the call. */
   async list<T extends KubernetesObject>(
     resource: Resource,
     namespace: string,
-    labelSelector: string,
+    selector: string | { readonly fields: string },
     signal?: AbortSignal,
   ): Promise<ObjectList<T>> {
     const items: T[] = [];
@@ -112,7 +112,9 @@ export class KubernetesClient {
         path: collectionPath(resource, namespace),
         query: {
           limit: String(resource.trim ? PAGE_OBJECTS / 5 : PAGE_OBJECTS),
-          ...(labelSelector !== '' && { labelSelector }),
+          ...(typeof selector === 'string'
+            ? selector !== '' && { labelSelector: selector }
+            : { fieldSelector: selector.fields }),
           ...(next !== '' && { continue: next }),
         },
         signal,
@@ -199,7 +201,7 @@ export class KubernetesClient {
     return this.#json<T>({
       method: 'POST',
       path: collectionPath(resource, nameOf(object).namespace),
-      query: { fieldManager },
+      query: { fieldManager, fieldValidation: 'Strict' },
       body: object,
       signal,
     });

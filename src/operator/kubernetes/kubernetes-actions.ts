@@ -6,7 +6,7 @@ import type {
 } from '@kubernetes/client-node';
 import { clusterKind, type EtcdCluster } from '../api/etcd-cluster.ts';
 import type { PlatformAction, TrialAction } from '../core/action.ts';
-import type { VolumePlan } from '../core/member-plan.ts';
+import type { MemberPlan, VolumePlan } from '../core/member-plan.ts';
 import type { ForeignObject } from '../core/observed.ts';
 import { isInMemory } from '../core/state.ts';
 import { memberVolumeClaim } from '../features/storage/claim.ts';
@@ -27,8 +27,8 @@ import {
   memberLabels,
   ownerReference,
 } from '../resources/labels.ts';
-import { memberStatefulSet, settlingPatch } from '../resources/member-stateful-set.ts';
-import { podName } from '../resources/names.ts';
+import { commandHash, memberStatefulSet, settlingPatch } from '../resources/member-stateful-set.ts';
+import { containerName, podName } from '../resources/names.ts';
 
 export type ObjectWriter = ApiVerbs<'get' | 'apply' | 'mergePatch' | 'jsonPatch' | 'delete'>;
 
@@ -81,11 +81,7 @@ export class KubernetesActions {
       case 'ensure-volume':
         return await this.#ensureVolume(cluster, action.volume);
       case 'ensure-member':
-        return await this.#apply(
-          cluster,
-          resources.statefulSet,
-          memberStatefulSet(cluster, action.member),
-        );
+        return await this.#ensureMember(cluster, action.member);
       case 'mark-unready':
         return await this.#markUnready(
           { namespace, name: action.instanceName },
@@ -190,6 +186,19 @@ export class KubernetesActions {
     const uid = answer.metadata?.uid ?? '';
     const annotations = { [annotationKeys.overruled]: hash };
     await this.#patch(resource, nameOf(object), uid, { annotations });
+  }
+
+  /** What admission makes of the image or command line is recorded, so that it is not reverted. */
+  async #ensureMember(cluster: EtcdCluster, plan: MemberPlan): Promise<void> {
+    const { statefulSet } = resources;
+    const stored = await this.#apply(cluster, statefulSet, memberStatefulSet(cluster, plan));
+    const containers = stored.spec?.template.spec?.containers ?? [];
+    const hash = commandHash(containers.find(({ name }) => name === containerName));
+    const { uid = '', annotations } = stored.metadata ?? {};
+    if (annotations?.[annotationKeys.commandHash] === hash) return;
+    await this.#patch(statefulSet, nameOf(stored), uid, {
+      annotations: { [annotationKeys.commandHash]: hash },
+    });
   }
 
   async #ensureVolume(cluster: EtcdCluster, plan: VolumePlan): Promise<void> {

@@ -8,6 +8,8 @@ import {
 import type { PlatformAction } from '../core/action.ts';
 import { standstillOf } from '../core/state.ts';
 import type { Obstacle } from '../core/status.ts';
+import { withRefusals } from '../features/admission/io/read-refusals.ts';
+import { RefusedWrites } from '../features/admission/io/refused-writes.ts';
 import type { BackupController } from '../features/backup/io/backup-controller.ts';
 import { VolumeAffinities } from '../features/placement/io/volume-affinities.ts';
 import type { DeclaredAccess } from '../features/users/io/access-observer.ts';
@@ -44,6 +46,7 @@ export class KubernetesPlatform implements Platform {
   readonly #parts: KubernetesParts;
   readonly #actions: KubernetesActions;
   readonly #affinities: VolumeAffinities;
+  readonly #refusals: RefusedWrites;
   #statusWrittenMs = -Infinity;
   readonly objects: Platform['objects'];
 
@@ -52,6 +55,7 @@ export class KubernetesPlatform implements Platform {
     this.#parts = parts;
     this.#actions = new KubernetesActions(parts.client, parts.caches);
     this.#affinities = new VolumeAffinities(parts.client, parts.clock);
+    this.#refusals = new RefusedWrites(parts.clock);
     this.objects = cachingWrites(parts);
   }
 
@@ -88,7 +92,15 @@ export class KubernetesPlatform implements Platform {
     }
     // Taken first: a later one could lack objects that have not been looked up.
     const snapshot = this.snapshot(cluster, []);
-    return { ...snapshot, volumeAffinities, ...(await backups.observe(cluster)) };
+    const explained = await withRefusals(client, cluster.metadata.namespace, snapshot);
+    const refusedWrites = this.#refusals.of(cluster);
+    return {
+      ...snapshot,
+      ...explained,
+      volumeAffinities,
+      refusedWrites,
+      ...(await backups.observe(cluster)),
+    };
   }
 
   mayAct(cluster: EtcdCluster): boolean {
@@ -114,7 +126,7 @@ export class KubernetesPlatform implements Platform {
     const isTrial = action.kind === 'try-restore' || action.kind === 'end-trial';
     return isTrial
       ? this.#parts.backups.execute(cluster, action)
-      : this.#actions.execute(cluster, action);
+      : this.#refusals.watch(cluster, action, this.#actions.execute(cluster, action));
   }
 
   record(subject: EventSubject, note: EventNote): Promise<void> {

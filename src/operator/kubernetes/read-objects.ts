@@ -96,9 +96,19 @@ export function readVolume(claim: V1PersistentVolumeClaim): ObservedVolume {
     sizeRequest: claim.spec?.resources?.requests?.['storage'] ?? '',
     bytes: bytesThere(claim),
     resizeProblem: resizeProblemOf(claim),
+    ...awaitedOf(claim),
     hasGrown: claim.metadata?.annotations?.[annotationKeys.grown] === 'true',
     refusedSize: readRefusedSize(claim.metadata?.annotations?.[annotationKeys.refusedSize]),
   };
+}
+
+/** A claim with a data source, or one taken over, may be about to get data and never counts. */
+function awaitedOf({ metadata, spec, status }: V1PersistentVolumeClaim) {
+  const { [annotationKeys.origin]: origin, [annotationKeys.defaultClass]: isDefault } =
+    metadata?.annotations ?? {};
+  const source = spec?.volumeName || spec?.dataSource || spec?.dataSourceRef || origin;
+  if (status?.phase !== 'Pending' || source) return {};
+  return { awaits: { className: isDefault ? undefined : spec?.storageClassName } };
 }
 
 /** The claim conditions that report a failed expansion. */

@@ -43,6 +43,8 @@ export const annotationKeys = Object.freeze({
   recovery: 'etcd-ts.dev/recovery',
   /** On a StatefulSet: the volume size from which the member's quota was computed. */
   volumeBytes: 'etcd-ts.dev/volume-bytes',
+  /** `true` on a claim for which the manifest named no storage class. */
+  defaultClass: 'etcd-ts.dev/default-class',
   /** `true` on a claim that the operator has made larger. */
   grown: 'etcd-ts.dev/grown',
   /** On the retained claim of a damaged member: when the operator deletes it. */

@@ -37,7 +37,7 @@ async function viewOf({ memberName, client, probesUrl }: AskedMember): Promise<M
     const leaderless = mayLackLogin ? await maybeLeaderless(probes) : undefined;
     const view = { ...unreachable(memberName, error), ...(leaderless && { leaderless }) };
     // A starting member opens its client port only after it has heard from a leader.
-    const isThere = asksForUser(error) || view.reason.includes('ECONNREFUSED');
+    const isThere = asksForUser(error) || messageOf(error).includes('ECONNREFUSED');
     if (!isThere || probesUrl !== undefined) return view;
     return { ...view, peerUrls: await knownPeerUrls(client.endpoint) };
   }
@@ -66,8 +66,20 @@ function unreachable(
   memberName: string,
   error: unknown,
 ): Extract<MemberView, { kind: 'unreachable' }> {
-  const reason = messageOf(error);
-  return { kind: 'unreachable', memberName, reason };
+  return { kind: 'unreachable', memberName, reason: steadyReason(error) };
+}
+
+/** gRPC's texts have times and durations, which would rewrite the status in every pass. */
+export function steadyReason(error: unknown): string {
+  const text = messageOf(error);
+  const { code } = error as { readonly code?: unknown };
+  if (code === grpcStatus.DEADLINE_EXCEEDED) return 'does not answer in time';
+  if (code !== grpcStatus.UNAVAILABLE) return text;
+  if (text.includes('ECONNREFUSED')) return 'refuses connections';
+  const cause = text
+    .replace(/^14 UNAVAILABLE: (No connection established\.?( Last error: (Error: )?)?)?/, '')
+    .replace(/\.? ?Resolution note:.*| \(\d{4}-\d\d-\d\dT[^)]*\)/gs, '');
+  return cause === '' || cause === 'null' ? 'cannot be reached' : `cannot be reached: ${cause}`;
 }
 
 async function reportOf(client: MemberClient): Promise<MemberReport> {

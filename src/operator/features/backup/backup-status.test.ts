@@ -52,11 +52,27 @@ function ended(exitCode: number, report: BackupReport | string, reason = 'Error'
 
 function told(backup = backupOf({}), job = jobThat(), pods: readonly V1Pod[] = []) {
   const status = backupStatus(backup, job, pods, now);
-  const [complete, ...others] = status.conditions;
+  const [complete, ...rest] = status.conditions;
+  const others = rest.filter(({ type }) => type === 'Pruned');
   return { status, others, text: `${status.phase} ${complete?.reason}: ${complete?.message}` };
 }
 
 const refused = { at: 'destination', message: 'b: the key is not known (403)' } as const;
+
+test('a backup is Ready when complete, and Stalled when failed or refused its pod', () => {
+  const standing = (job: ReturnType<typeof jobThat>, pods: V1Pod[], refusal?: string) =>
+    backupStatus(backupOf({}), job, pods, now, refusal)
+      .conditions.filter(({ type, status }) => type !== 'Complete' && status === 'True')
+      .map(({ type, reason }) => `${type} ${reason}`);
+  assert.deepEqual(standing(jobThat('Complete'), [ended(0, { backup: verified })]), [
+    'Ready Verified',
+  ]);
+  assert.deepEqual(standing(jobThat(), []), ['Reconciling Starting']);
+  assert.deepEqual(standing(jobThat(), [], 'exceeded quota'), ['Stalled PodRefused']);
+  assert.deepEqual(standing(jobThat('Failed'), [ended(1, { failure: refused })]), [
+    'Stalled DestinationFailed',
+  ]);
+});
 
 test('a good backup reports its location and content', () => {
   const { status, others, text } = told(backupOf({}), jobThat('Complete'), [

@@ -6,7 +6,7 @@ import {
   type ReportedBackup,
 } from '../../../base/backup-report.ts';
 import { humanBytes } from '../../../base/human-bytes.ts';
-import { conditionIn, stamped, type Verdict } from '../../api/conditions.ts';
+import { conditionIn, stamped, standingVerdicts, type Verdict } from '../../api/conditions.ts';
 import type { BackupDestination } from './backup-destination.ts';
 import { backupContainer } from './backup-pod.ts';
 import type {
@@ -37,16 +37,20 @@ export function joblessStatus(
     ...(isFailed && { completionTime: now }),
     observedGeneration: backup.metadata.generation,
     phase: verdict.phase,
-    conditions: [conditionOf(backup, { type: 'Complete', status: 'False', ...verdict }, now)],
+    conditions: [
+      conditionOf(backup, { type: 'Complete', status: 'False', ...verdict }, now),
+      ...readinessOf(backup, verdict, now),
+    ],
   };
 }
 
-/** Derives the status from the Job and its pods, which are sorted oldest first. */
+/** Derives the status from the Job and its pods, oldest first. `refusal` is why it gets no pod. */
 export function backupStatus(
   backup: EtcdBackup,
   job: V1Job,
   pods: readonly V1Pod[],
   now: string,
+  refusal?: string,
 ): EtcdBackupStatus {
   const reports = pods.flatMap((pod) => reportOf(pod) ?? []);
   const saved = reports.findLast(({ report }) => report.backup !== undefined)?.report.backup;
@@ -55,7 +59,7 @@ export function backupStatus(
   const isProved = saved !== undefined && (!backup.run.verify || saved.verifiedAt !== undefined);
   const verdict =
     end === undefined
-      ? unfinished(backup, pods, failure)
+      ? unfinished(backup, pods, failure, refusal)
       : isProved
         ? completed(saved)
         : end.isGood && saved === undefined
@@ -76,8 +80,18 @@ export function backupStatus(
       ...(isDone && backup.run.retention
         ? [conditionOf(backup, pruned(end?.isGood ? undefined : failure), now)]
         : []),
+      ...readinessOf(backup, verdict, now),
     ],
   };
+}
+
+/** The reasons for which a pending backup needs a person. */
+const blockingReasons = ['PodRefused', 'JobRefused', 'NameTaken'];
+
+function readinessOf(backup: EtcdBackup, verdict: BackupVerdict, now: string) {
+  const isStalled = verdict.phase === 'Failed' || blockingReasons.includes(verdict.reason);
+  const standing = verdict.phase === 'Completed' ? 'Ready' : isStalled ? 'Stalled' : 'Reconciling';
+  return standingVerdicts(standing, verdict).map((one) => conditionOf(backup, one, now));
 }
 
 type Failure = NonNullable<BackupReport['failure']> | { readonly at: 'container'; message: string };
@@ -102,7 +116,9 @@ function unfinished(
   backup: EtcdBackup,
   pods: readonly V1Pod[],
   failure: Failure | undefined,
+  refusal: string | undefined,
 ): BackupVerdict {
+  if (refusal !== undefined) return { phase: 'Pending', reason: 'PodRefused', message: refusal };
   const last = pods.at(-1);
   const state = containerState(last);
   if (state?.running !== undefined) {

@@ -9,6 +9,7 @@ import {
   jobNameRule,
   metadataOf,
   type Resource,
+  standings,
 } from '../../api/resource.ts';
 import {
   checked,
@@ -100,7 +101,7 @@ const scheduleStatus = reported('The last backups, and what can be restored.', {
       .array(reported('', { ...range, reason: text('Why changes are missing.') }))
       .describe('Stretches between those ranges.'),
   }).exactOptional(),
-  ...commonStatus(['Ready', 'Streaming']),
+  ...commonStatus([...standings, 'Streaming']),
 });
 
 export function readEtcdBackupSchedule(stored: KubernetesObject) {

@@ -8,6 +8,7 @@ import {
   jobNameRule,
   metadataOf,
   type Resource,
+  standings,
 } from '../../api/resource.ts';
 import {
   checked,
@@ -70,7 +71,7 @@ const backupStatus = reported('The progress and the result. Fields are absent wh
   startTime: time('When the Job was created.').exactOptional(),
   completionTime: time('When the Job ended.').exactOptional(),
   ...figures,
-  ...commonStatus(['Complete', 'Pruned']),
+  ...commonStatus(['Complete', 'Pruned', ...standings]),
 });
 
 export function readEtcdBackup(stored: KubernetesObject) {

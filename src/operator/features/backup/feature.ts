@@ -1,12 +1,8 @@
 import { conditionIn, type Verdict } from '../../api/conditions.ts';
-import type {
-  ClusterBackups,
-  Condition,
-  EtcdCluster,
-  SavedBackup,
-} from '../../api/etcd-cluster.ts';
+import type { ClusterBackups, EtcdCluster, SavedBackup } from '../../api/etcd-cluster.ts';
 import type { Feature } from '../../core/step.ts';
 import type { EtcdBackup } from './etcd-backup.ts';
+import type { ScheduleCondition } from './etcd-backup-schedule.ts';
 import type { ObservedBackups } from './observed.ts';
 
 export const backup: Feature = {
@@ -88,8 +84,8 @@ export function backupReady(
   return { type, status: 'True', reason: 'BackedUp', message: good };
 }
 
-function isFault({ status, reason }: Pick<Condition, 'status' | 'reason'>): boolean {
-  return status === 'False' && reason !== 'Suspended';
+function isFault({ type, status, reason }: ScheduleCondition): boolean {
+  return (type === 'Ready' || type === 'Streaming') && status === 'False' && reason !== 'Suspended';
 }
 
 function endMs({ status }: EtcdBackup): number {

@@ -5,7 +5,7 @@ import type {
   V1Pod,
 } from '@kubernetes/client-node';
 import type { Coverage, StreamReport } from '../../../base/stream-report.ts';
-import { conditionIn, stamped, type Verdict } from '../../api/conditions.ts';
+import { conditionIn, stamped, standingVerdicts, type Verdict } from '../../api/conditions.ts';
 import { streamStatusPort } from './backup-job.ts';
 import { backupContainer } from './backup-pod.ts';
 import { lastLines, obstacleOf } from './backup-status.ts';
@@ -45,6 +45,7 @@ export function scheduleStatus(
   const { metadata, status } = schedule;
   const conditionOf = (type: ScheduleCondition['type'], found: ReadyVerdict) =>
     stamped(schedule, { type, ...found }, now);
+  const streaming = stream && lasting(schedule, stream.verdict, now);
   const continuous = stream && (stream.coverage ?? status?.continuous);
   const last = backups.findLast((one) => one.status?.phase === 'Completed' && one.status.savedTime);
   const time = last?.status?.savedTime;
@@ -59,9 +60,20 @@ export function scheduleStatus(
     ...(continuous && { continuous }),
     conditions: [
       conditionOf('Ready', verdict),
-      ...(stream ? [conditionOf('Streaming', lasting(schedule, stream.verdict, now))] : []),
+      ...(streaming ? [conditionOf('Streaming', streaming)] : []),
+      ...progressOf(verdict, streaming).map((one) => conditionOf(one.type, one)),
     ],
   };
+}
+
+/** Reconciling and Stalled cover the stream too, whereas Ready is about the CronJob alone. */
+function progressOf(ready: ReadyVerdict, streaming: ReadyVerdict | undefined) {
+  const behind = [ready, streaming].find(
+    (one) => one !== undefined && one.status !== 'True' && one.reason !== 'Suspended',
+  );
+  const isStalled = behind?.status === 'False' && !waitingReasons.includes(behind.reason);
+  const standing = behind && (isStalled ? 'Stalled' : 'Reconciling');
+  return standingVerdicts(standing, behind ?? ready).filter(({ type }) => type !== 'Ready');
 }
 
 /** The reasons for which a stream stands still although nothing has failed. */

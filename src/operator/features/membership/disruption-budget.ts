@@ -8,13 +8,15 @@ import { disruptionBudgetName } from '../../resources/names.ts';
  * learners are never ready, so the selector may be the whole cluster.
  */
 export function disruptionBudget(cluster: EtcdCluster, voters: number): V1PodDisruptionBudget {
+  const minAvailable = readyMin(cluster, voters);
   return {
     apiVersion: 'policy/v1',
     kind: 'PodDisruptionBudget',
     metadata: childMetadata(cluster, disruptionBudgetName(cluster)),
     spec: {
-      minAvailable: readyMin(cluster, voters),
-      unhealthyPodEvictionPolicy: 'IfHealthyBudget',
+      minAvailable,
+      // Kubernetes never calls a budget of zero healthy, and would keep an unready pod for ever.
+      unhealthyPodEvictionPolicy: minAvailable === 0 ? 'AlwaysAllow' : 'IfHealthyBudget',
       selector: { matchLabels: { ...clusterSelector(cluster) } },
     },
   };

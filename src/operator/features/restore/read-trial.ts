@@ -4,11 +4,16 @@ import { annotationKeys } from '../../resources/labels.ts';
 import { containerState, obstacleOf } from '../backup/backup-status.ts';
 import type { ObservedTrial } from './observed.ts';
 
-/** A Job without a pod after this time is refused one. Only its events have the reason. */
+/** A Job without a pod after this time is refused one, even if no event says so. */
 const PODLESS_MS = 20_000;
 
 /** Derives a trial's state from its Job and pods, which are sorted oldest first. */
-export function readTrial(job: V1Job, pods: readonly V1Pod[], nowMs: number): ObservedTrial {
+export function readTrial(
+  job: V1Job,
+  pods: readonly V1Pod[],
+  nowMs: number,
+  refusal?: string,
+): ObservedTrial {
   const { metadata, status } = job;
   const { uid = '', annotations, namespace, name } = metadata ?? {};
   const isTrue = (wanted: string): boolean =>
@@ -30,10 +35,12 @@ export function readTrial(job: V1Job, pods: readonly V1Pod[], nowMs: number): Ob
     return { ...facts, state: 'failed', message: `${why}; ${again}` };
   }
   const ageMs = nowMs - new Date(metadata?.creationTimestamp ?? nowMs).getTime();
-  if (pods.length === 0 && !status?.active && !status?.failed && ageMs >= PODLESS_MS) {
-    const message =
-      `its Job gets no pod, and "kubectl describe job -n ${namespace} ${name}" says why; ` +
-      'spec.restore takes serviceAccountName, resources and podMetadata';
+  const isPodless = pods.length === 0 && !status?.active && !status?.failed;
+  if (refusal !== undefined || (isPodless && ageMs >= PODLESS_MS)) {
+    const why = refusal
+      ? `: ${refusal}`
+      : `, and "kubectl describe job -n ${namespace} ${name}" says why`;
+    const message = `its Job gets no pod${why}; spec.restore takes serviceAccountName, resources and podMetadata`;
     const mayLackRequests = annotations?.[annotationKeys.withoutRequests] === 'true';
     return { ...facts, state: 'running', message, mayLackRequests };
   }

@@ -48,16 +48,19 @@ export const rollOutFounder = step({ needs: ['quorum'] }, (input) => {
 });
 
 /**
- * Updates members that are stuck (image pull, scheduling, crashes) or cut off for lack of
- * certificates, even without a quorum. They lose nothing by a restart, and the new template may be
- * the fix. A member between two pods is not stuck.
+ * Updates members that are stuck (a refused pod, image pull, scheduling, crashes) or cut off for
+ * lack of certificates, even without a quorum. They lose nothing by a restart, and the new template
+ * may be the fix. A member between two pods is not stuck.
  */
 export const rollOutStopped = step({ needs: ['formed'], modes: alsoInRecovery }, (input) => {
   const { members, tls } = input.state;
   const stopped = members
     .filter(isOutdated)
     .find(
-      ({ instance }) => tls.isCutOff || (instance?.isBeingDeleted === false && isStuck(instance)),
+      ({ instance, workload }) =>
+        tls.isCutOff ||
+        workload?.refusal !== undefined ||
+        (instance?.isBeingDeleted === false && isStuck(instance)),
     );
   return stopped === undefined ? proceed : update(input, stopped);
 });

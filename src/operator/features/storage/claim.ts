@@ -37,9 +37,10 @@ export function memberVolumeClaim(cluster: EtcdCluster, plan: VolumePlan): V1Per
       name: plan.name,
       namespace: cluster.metadata.namespace,
       labels: memberLabels(cluster, plan.memberName),
-      ...(plan.replaces !== undefined && {
-        annotations: { [annotationKeys.replaces]: plan.replaces },
-      }),
+      annotations: {
+        ...(plan.replaces !== undefined && { [annotationKeys.replaces]: plan.replaces }),
+        ...(plan.storageClassName === undefined && { [annotationKeys.defaultClass]: 'true' }),
+      },
       ...(plan.isOwned && { ownerReferences: [ownerReference(cluster)] }),
     },
     spec: {

@@ -33,8 +33,8 @@ export const expandVolumes = step({ needs: ['quorum', 'disks'] }, (input) => {
       : 'set autoGrow.enabled to false';
   return fail(
     'ExpandingVolumes',
-    `volumes cannot grow to ${wanted} (${first.text}); ${cure}, or use a storage class that ` +
-      'allows expansion',
+    `volumes cannot grow to ${wanted} (${first.text}); ${cure}, or set ` +
+      'allowVolumeExpansion on their storage class',
     refused.map(({ action }) => action),
   );
 });

@@ -8,7 +8,10 @@ import { volumeGrowth } from './volume-growth.ts';
 
 export const storage: Feature = {
   intent: ({ cluster }, member) => {
-    const isOutdated = member.workload !== undefined && !member.isUpdated;
+    const { workload, isUpdated } = member;
+    // A member whose first pod was refused has no data to lose.
+    const isEmpty = workload?.refusal !== undefined && workload.volumeId === '';
+    const isOutdated = workload !== undefined && !isUpdated && !isEmpty;
     return isOnLeavingVolume(member) || (isOutdated && isInMemory(cluster))
       ? 'exchange'
       : undefined;
@@ -47,7 +50,7 @@ export function storageHealthy(input: PlanInput): Verdict {
   const [first = ''] = names;
   const reason = names.size === 1 ? camelCase(first) : 'SeveralWarnings';
   const message = found
-    .map(({ memberName, message: text }) => `${memberName}: ${text.slice(0, warningCharsMax)}`)
+    .map(({ memberName, message: text }) => `${memberName}: ${withOwnAdvice(text)}`)
     .sort()
     .join('; ');
   return { type, status: 'False', reason, message };
@@ -83,6 +86,11 @@ export function growingVolumes(state: ClusterState): readonly string[] {
 }
 
 const warningCharsMax = 500;
+
+/** The server advises `--wal-dir`, which a manifest cannot set. */
+function withOwnAdvice(warning: string): string {
+  return warning.replace(/Give [^.]*--wal-dir.*/, 'Use faster storage').slice(0, warningCharsMax);
+}
 
 /** Kubernetes' form of a reason: `slow-disk` is `SlowDisk`. */
 function camelCase(name: string): string {

@@ -25,6 +25,10 @@ export type ObservedVolume = {
   readonly hasGrown?: boolean | undefined;
   /** Why the driver fails to expand the volume; '' if nothing is wrong. */
   readonly resizeProblem?: string | undefined;
+  /** Set while the claim has never had a volume: the storage class that the manifest named. */
+  readonly awaits?: { readonly className: string | undefined } | undefined;
+  /** Why a pending claim gets no volume, in the provisioner's words. */
+  readonly refusal?: string | undefined;
   /** The last refused size request, and the reason. */
   readonly refusedSize: { readonly size: string; readonly why: string } | undefined;
 };

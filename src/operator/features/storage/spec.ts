@@ -59,7 +59,8 @@ const storageSpec = checked(
       'ReadWriteOncePod',
     ]).default('ReadWriteOnce'),
     storageClassName: text(
-      "Default: the cluster's default class. '' asks for volumes without a class.",
+      "Default: the cluster's default class. '' asks for volumes without a class. " +
+        'A change counts for new volumes only.',
       { maxLength: 253 },
     ).optional(),
     volumeSizeRequest: unquoted(
@@ -76,14 +77,6 @@ const storageSpec = checked(
     rules: [
       { rule: 'self.medium == oldSelf.medium', message: 'medium cannot change' },
       { rule: 'self.accessModes == oldSelf.accessModes', message: 'accessModes cannot change' },
-      {
-        // '' may be removed: the first release treated it like an absent name.
-        rule:
-          'has(self.storageClassName) ? has(oldSelf.storageClassName) && ' +
-          'self.storageClassName == oldSelf.storageClassName : ' +
-          "!has(oldSelf.storageClassName) || oldSelf.storageClassName == ''",
-        message: 'storageClassName cannot change',
-      },
       {
         rule:
           'isQuantity(self.volumeSizeRequest) && quantity(self.volumeSizeRequest)' +

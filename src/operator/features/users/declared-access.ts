@@ -1,6 +1,13 @@
 /** Shared by EtcdUser and EtcdRole, each of which represents one entity in one cluster. */
 import type { KubernetesObject } from '@kubernetes/client-node';
-import { ageColumn, clusterRef, commonStatus, conditionColumn } from '../../api/resource.ts';
+import {
+  ageColumn,
+  clusterRef,
+  commonStatus,
+  conditionColumn,
+  isObserved,
+  standings,
+} from '../../api/resource.ts';
 import { choice, type Parsed, type Rule, reported, text, time, word } from '../../api/schema.ts';
 
 /** Delays an object's deletion until its user or role has been removed from etcd. */
@@ -39,7 +46,7 @@ export function identityRules(field: string): readonly Rule<unknown>[] {
 }
 
 export const declaredStatus = reported('Whether etcd matches the spec.', {
-  ...commonStatus(['Ready']),
+  ...commonStatus(standings),
   lastDrift: reported('The last time that etcd differed from the spec.', {
     time: time('When the difference was found.'),
     message: text('What was corrected.'),
@@ -58,6 +65,6 @@ export const declaredColumns = [
 
 export function statusOfDeclared(stored: KubernetesObject): DeclaredStatus | undefined {
   const { status } = stored as { readonly status?: DeclaredStatus };
-  if (typeof status?.observedGeneration !== 'number') return undefined;
+  if (status === undefined || !isObserved(status)) return undefined;
   return { ...status, conditions: status.conditions ?? [] };
 }

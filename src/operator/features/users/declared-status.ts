@@ -1,4 +1,4 @@
-import { conditionIn, stamped } from '../../api/conditions.ts';
+import { conditionIn, stamped, standingVerdicts } from '../../api/conditions.ts';
 import { type AccessVerdict, gapVerdict } from './auth-ready.ts';
 import type { DeclaredStatus } from './declared-access.ts';
 import { describeChange } from './describe-change.ts';
@@ -46,8 +46,18 @@ export function isReleased(declared: Declared, access: ObservedAccess, plan: Acc
   return access.found !== undefined && gap?.changes.length === 0;
 }
 
+/** These need a person. A missing cluster or Secret may be part of the same release. */
+const blockingReasons = [
+  ...['SecretInvalid', 'NotPermitted', 'OperatorRefused', 'NoLogins'],
+  ...['NameTaken', 'NameReserved', 'Refused'],
+];
+
 function statusWith(declared: Declared, verdict: AccessVerdict, now: string): DeclaredStatus {
-  const conditions = [stamped(declared, { type: 'Ready', ...verdict }, now)];
+  const isStalled = verdict.status === 'False' && blockingReasons.includes(verdict.reason);
+  const standing = verdict.status === 'True' ? 'Ready' : isStalled ? 'Stalled' : 'Reconciling';
+  const conditions = standingVerdicts(standing, verdict).map((one) =>
+    stamped(declared, one.type === 'Ready' ? { ...one, ...verdict } : one, now),
+  );
   return { observedGeneration: declared.metadata.generation, conditions };
 }
 

@@ -10,6 +10,7 @@ metadata:
     etcd-ts.dev/cluster: main
     etcd-ts.dev/cluster-uid: uid-main
     etcd-ts.dev/member: main-0
+  annotations: {}
   ownerReferences:
     - apiVersion: etcd-ts.dev/v1alpha1
       kind: EtcdCluster

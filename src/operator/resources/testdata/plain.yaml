@@ -102,6 +102,8 @@ metadata:
     etcd-ts.dev/cluster: main
     etcd-ts.dev/cluster-uid: uid-main
     etcd-ts.dev/member: main-1
+  annotations:
+    etcd-ts.dev/default-class: "true"
 spec:
   accessModes:
     - ReadWriteOnce

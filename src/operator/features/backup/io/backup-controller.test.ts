@@ -405,8 +405,8 @@ for (const moment of ['before', 'after']) {
       bench.editSchedule('nightly', { continuous: undefined });
       await runTwice();
       assert.deepEqual(
-        [bench.stream, bench.schedule('nightly')?.conditions.length],
-        [undefined, 1],
+        [bench.stream, bench.schedule('nightly')?.conditions.map(({ type }) => type)],
+        [undefined, ['Ready', 'Reconciling', 'Stalled']],
       );
     }
   });

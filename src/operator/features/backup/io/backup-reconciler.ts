@@ -12,6 +12,7 @@ import {
 import { replacingPatch } from '../../../kubernetes-client/replacing-patch.ts';
 import { type Resource, resources } from '../../../kubernetes-client/resources.ts';
 import { contentHash } from '../../../resources/content-hash.ts';
+import { podRefusalOf } from '../../admission/io/read-refusals.ts';
 import { rootSecret } from '../../users/wanted-access.ts';
 import { type BackupSource, backupJob } from '../backup-job.ts';
 import { type BackupVerdict, backupStatus, joblessStatus } from '../backup-status.ts';
@@ -80,7 +81,8 @@ export class BackupReconciler {
     const selector = `batch.kubernetes.io/job-name=${name}`;
     const { items } = await client.list<V1Pod>(resources.pod, namespace, selector);
     const pods = items.toSorted((a, b) => createdMs(a) - createdMs(b));
-    const status = backupStatus(backup, job, pods, isoSeconds(clock.wallMs()));
+    const refusal = await podRefusalOf(client, job);
+    const status = backupStatus(backup, job, pods, isoSeconds(clock.wallMs()), refusal);
     if (!(await this.#write(backup, status))) return WAIT_MS;
     if (status.phase !== 'Completed' && status.phase !== 'Failed') return LOOK_MS;
     const [{ message } = { message: '' }] = status.conditions;

@@ -3,6 +3,7 @@ import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
 import type { TrialAction } from '../../../core/action.ts';
 import { hasStatus } from '../../../kubernetes-client/kubernetes-client.ts';
 import { resources } from '../../../kubernetes-client/resources.ts';
+import { podRefusalOf } from '../../admission/io/read-refusals.ts';
 import { type BackupEdge, createdMs, refusalOf } from '../../backup/io/backup-reconciler.ts';
 import type { ObservedTrial } from '../observed.ts';
 import { openRestore, wantedRestore } from '../open-restore.ts';
@@ -52,6 +53,7 @@ export class RestoreTrials {
         job,
         items.toSorted((a, b) => createdMs(a) - createdMs(b)),
         clock.wallMs(),
+        await podRefusalOf(client, job),
       );
     } catch (error) {
       return this.#refuse(cluster, error);

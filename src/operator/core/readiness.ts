@@ -1,0 +1,47 @@
+import { type Cause, conditionIn, type Standing, standingVerdicts } from '../api/conditions.ts';
+import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
+import type { Feature, PlanInput, StepOutcome } from './step.ts';
+
+/** Sums the other conditions up as Ready, Reconciling and Stalled. */
+export const readiness: Feature = {
+  report: (input, outcome, soFar) => ({
+    conditions: standingVerdicts(...standingOf(input, outcome, soFar)),
+  }),
+};
+
+/** Work that leaves a ready cluster ready, unless its manifest has changed. */
+const routine = [
+  ...['Defragmenting', 'TrackingVolumes', 'ExpandingVolumes', 'ApplyingServices'],
+  ...['IssuingCertificates', 'ChangingAccess', 'Paused'],
+];
+
+/** These warn of certificates that are still valid. */
+const warnings = ['Expiring', 'RenewalFailed'];
+
+function standingOf(
+  { cluster, state }: PlanInput,
+  outcome: StepOutcome,
+  status: EtcdClusterStatus,
+): [Standing | undefined, Cause] {
+  if (outcome.then === 'fail') return ['Stalled', outcome];
+  const asleep = conditionIn(status, 'Hibernated');
+  if (asleep?.status === 'True' && cluster.spec.hibernate === true) return ['Ready', asleep];
+  const lost = conditionIn(status, 'QuorumLost');
+  if (lost?.status === 'True') return ['Stalled', lost];
+  const before = conditionIn(cluster.status, 'Ready');
+  const wasReady =
+    before?.status === 'True' && before.observedGeneration === cluster.metadata.generation;
+  const isSettled = outcome.then === 'continue' || (wasReady && routine.includes(outcome.reason));
+  const unless = (type: 'Available' | 'Degraded' | 'TLSReady' | 'AuthReady', good: string) => {
+    const found = conditionIn(status, type);
+    return found?.status === good || warnings.includes(found?.reason ?? '') ? undefined : found;
+  };
+  const cause =
+    unless('Available', 'True') ??
+    (isSettled ? undefined : conditionIn(status, 'Progressing')) ??
+    unless('Degraded', 'False') ??
+    unless('TLSReady', 'True') ??
+    unless('AuthReady', 'True');
+  if (cause !== undefined) return [state.mode === 'Paused' ? undefined : 'Reconciling', cause];
+  return ['Ready', { reason: 'ClusterReady', message: 'the cluster serves as specified' }];
+}

@@ -1,0 +1,15 @@
+/** A write of the operator that the API server has refused, for the current manifest. */
+export type RefusedWrite = {
+  /** The write, as `describeAction` names it. */
+  readonly what: string;
+  /** The API server's words. */
+  readonly why: string;
+  readonly atMs: number;
+};
+
+/** How long a refused object is left alone, so that it does not hold up the members. */
+const refusalRestMs = 15_000;
+
+export function recentRefusals(refused: readonly RefusedWrite[] = [], nowMs: number) {
+  return refused.filter(({ atMs }) => nowMs - atMs < refusalRestMs);
+}

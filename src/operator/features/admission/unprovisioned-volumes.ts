@@ -1,0 +1,25 @@
+import { event, stopAll, volumeNamed } from '../../core/action.ts';
+import { act, proceed, step, waitFor } from '../../core/step.ts';
+
+/**
+ * Replaces a claim that never got a volume once the manifest names another storage class. A claim's
+ * class cannot change, and this one holds no data. Its workload goes first, because it records the
+ * claim's identity.
+ */
+export const replaceUnprovisioned = step({ needs: ['disks'] }, ({ cluster, state }) => {
+  const { storageClassName } = cluster.spec.storageSpec;
+  const member = state.members.find(
+    ({ volume }) => volume?.awaits !== undefined && volume.awaits.className !== storageClassName,
+  );
+  if (member?.volume === undefined) return proceed;
+  const { name, volume, workload, instance } = member;
+  if (workload?.isBeingDeleted === false) return act('ReplacingMember', stopAll([workload]));
+  if ((workload ?? instance) !== undefined || volume.state === 'deleting') {
+    return waitFor('ReplacingMember', `the unused claim of ${name} is being deleted`);
+  }
+  const message = `deleted ${volume.name}: it got no volume, and the storage class has changed`;
+  return act('ReplacingMember', [
+    { kind: 'delete-volume', ...volumeNamed(volume) },
+    event('Normal', 'VolumeDeleted', message),
+  ]);
+});
