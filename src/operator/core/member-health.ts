@@ -297,3 +297,9 @@ function unhealthy(reason: string): Health {
 export function isOverdue({ endsByMs = Infinity }: ObservedInstance, nowMs: number): boolean {
   return nowMs > endsByMs;
 }
+
+/** A pod on a dead node never ends. Once it is overdue and silent, it is not waited for. */
+export function isRunning({ workload, instance, report }: MemberFacts, nowMs: number): boolean {
+  if (workload !== undefined) return true;
+  return instance !== undefined && (report !== undefined || !isOverdue(instance, nowMs));
+}

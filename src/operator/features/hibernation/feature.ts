@@ -2,10 +2,11 @@ import { type Cause, conditionIn, type Verdict, withMessage } from '../../api/co
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import { event } from '../../core/action.ts';
 import { reconcileLimits } from '../../core/limits.ts';
+import { isRunning } from '../../core/member-health.ts';
 import { hasQuorum, standstillOf } from '../../core/state.ts';
 import { type Feature, type PlanInput, proceed, type Report } from '../../core/step.ts';
 import { fencesOf } from './fence.ts';
-import { isHibernating, isRunning } from './hibernate.ts';
+import { isHibernating } from './hibernate.ts';
 
 export const hibernation: Feature = {
   mode: (input) => (isHibernating(input) ? 'Hibernating' : undefined),

@@ -1,6 +1,6 @@
 import { event, stopAll } from '../../core/action.ts';
-import { isOnLeavingVolume, isOverdue } from '../../core/member-health.ts';
-import { firstBy, type MemberState } from '../../core/state.ts';
+import { isOnLeavingVolume, isRunning } from '../../core/member-health.ts';
+import { firstBy } from '../../core/state.ts';
 import { act, type PlanInput, proceed, step, waitFor } from '../../core/step.ts';
 import { formedId } from '../restore/open-restore.ts';
 
@@ -35,8 +35,3 @@ export const hibernate = step(
     return act('Hibernating', [...stopAll([next.workload]), notice]);
   },
 );
-
-/** A pod on a dead node never ends; after its grace period it is not waited for. */
-export function isRunning({ workload, instance }: MemberState, nowMs: number): boolean {
-  return workload !== undefined || (instance !== undefined && !isOverdue(instance, nowMs));
-}

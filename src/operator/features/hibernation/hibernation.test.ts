@@ -48,6 +48,12 @@ testRows([
     none,
     'ensure-member main-0',
   ],
+  [
+    'a pod on a dead node does not keep the cluster from waking',
+    clusterOf({}, formed),
+    { ...none, 'main-0': { ...stopped, instance: { isBeingDeleted: true, endsByMs: 0 } } },
+    'ensure-member main-0',
+  ],
   ['a fenced follower stops', fencing('main-1'), three, 'delete-member main-1'],
   ['a fenced leader hands over first', fencing('main-0'), three, 'move-leader main-0 to main-1'],
   ['a fenced member stays stopped', fenced(), { ...three, 'main-1': stopped }, 'nothing'],

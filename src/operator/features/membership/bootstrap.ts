@@ -1,6 +1,6 @@
 import { type Action, event, workloadNamed } from '../../core/action.ts';
 import { reconcileLimits } from '../../core/limits.ts';
-import { isStuck, troublesOf } from '../../core/member-health.ts';
+import { isOverdue, isStuck, troublesOf } from '../../core/member-health.ts';
 import type { MemberBootstrap } from '../../core/member-plan.ts';
 import { freeNames, joiningIdentity, memberPlan, volumePlan } from '../../core/member-plans.ts';
 import type { ObservedWorkload } from '../../core/observed.ts';
@@ -137,13 +137,15 @@ function isFounding({ bootstrap }: ObservedWorkload): boolean {
 }
 
 function foundersOf(input: PlanInput): readonly string[] {
-  const { cluster, observed } = input;
+  const { cluster, observed, nowMs } = input;
   const frozen = observed.workloads.find(isFounding)?.bootstrap.initialCluster;
   if (frozen !== undefined)
     return frozen.flatMap(({ name }) => (identityOf(input, name) ? [name] : []));
   // Volumes from an interrupted attempt are still empty and can be reused.
   const isOurs = (name: string): boolean =>
     !observed.takenNames.includes(name) &&
+    // The pod of an earlier cluster on a dead node holds its name.
+    !observed.instances.some((one) => one.memberName === name && isOverdue(one, nowMs)) &&
     observed.volumes.every((volume) => volume.memberName !== name || isUsable(volume));
   // Only one member restores the backup, because two might pick different ones.
   return freeNames(input, firstData(cluster) === undefined ? cluster.spec.size : 1, isOurs);

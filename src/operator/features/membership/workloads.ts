@@ -53,7 +53,8 @@ function createFirst(input: PlanInput, members: readonly MemberState[]): StepOut
   const member = members.find((one) => one.workload === undefined && isMeantToRun(one));
   if (member === undefined) return proceed;
   const { name, instance, volume } = member;
-  if (instance?.isBeingDeleted === true) {
+  // A pod on a dead node must not hold up the other members. Its successor starts once it is gone.
+  if (instance?.isBeingDeleted === true && !isOverdue(instance, input.nowMs)) {
     return waitFor('AddingMember', `the old process of ${name} still exists`);
   }
   const hasClaim = !isInMemory(cluster);

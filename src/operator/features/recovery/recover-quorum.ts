@@ -1,4 +1,5 @@
 import { type Action, event, stopAll, volumeNamed } from '../../core/action.ts';
+import { isRunning } from '../../core/member-health.ts';
 import { memberPlan } from '../../core/member-plans.ts';
 import { type MemberState, withReason } from '../../core/state.ts';
 import { act, proceed, step, waitFor } from '../../core/step.ts';
@@ -21,7 +22,7 @@ export const recoverQuorum = step({ needs: [], modes: ['Recovering'] }, (input) 
     const message = `the quorum is permanently lost; recovering from the data of ${name}`;
     return act('RecoveringQuorum', [...stopping, event('Warning', 'RecoveringQuorum', message)]);
   }
-  const running = others.find(({ workload, instance }) => workload ?? instance);
+  const running = others.find((one) => isRunning(one, input.nowMs));
   if (running)
     return waitFor('RecoveringQuorum', `waiting for a member to stop: ${withReason(running)}`);
   const kept = others.flatMap(retentionOf);

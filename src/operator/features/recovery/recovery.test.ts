@@ -96,6 +96,9 @@ test('a confirmed recovery stops the others, keeps their volumes and restarts th
     { before: waiting, annotations },
   );
   assert.equal(doing(keeping), 'retain-volume main-4');
+  const onDeadNode = { ...ending, instance: { isBeingDeleted: true, endsByMs: 0 } };
+  const overdue = pass({ ...rest, 'main-4': onDeadNode }, { before: waiting, annotations });
+  assert.equal(doing(overdue), 'retain-volume main-4');
 
   const alone = { ...rest, 'main-4': stopped };
   const going = pass(alone, { before: keeping, annotations });

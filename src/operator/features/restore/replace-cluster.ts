@@ -1,4 +1,5 @@
 import { type Action, event, stopAll, volumeNamed } from '../../core/action.ts';
+import { isRunning } from '../../core/member-health.ts';
 import type { ObservedInstance, ObservedWorkload } from '../../core/observed.ts';
 import { isInMemory } from '../../core/state.ts';
 import {
@@ -55,19 +56,17 @@ function setAside(volumes: readonly ObservedVolume[], clusterId: string): readon
 
 /** Returns undefined once the workloads and their processes are gone. */
 function stop(
-  { observed }: PlanInput,
+  { state, nowMs }: PlanInput,
   workloads: readonly ObservedWorkload[],
   more: readonly Action[],
 ): StepOutcome | undefined {
   const deletions = stopAll(workloads);
   if (deletions.length > 0) return act('Restoring', [...deletions, ...more]);
-  const staying = observed.workloads.filter((one) => !workloads.includes(one));
-  const names = observed.instances
-    .map(({ memberName }) => memberName)
-    .filter((name) => !staying.some(({ memberName }) => memberName === name));
-  const left = new Set([...names, ...workloads.map(({ memberName }) => memberName)]);
-  if (left.size === 0) return undefined;
-  return waitFor('Restoring', `${[...left].sort().join(', ')}: the old process is stopping`);
+  const left = state.members
+    .filter((one) => isRunning(one, nowMs) && (!one.workload || workloads.includes(one.workload)))
+    .map(({ name }) => name);
+  if (left.length === 0) return undefined;
+  return waitFor('Restoring', `${left.join(', ')}: the old process is stopping`);
 }
 
 /**
@@ -76,12 +75,13 @@ function stop(
  * acknowledged writes must not be lost.
  */
 function takeBack(input: PlanInput): StepOutcome {
-  const { cluster, observed } = input;
+  const { cluster, observed, state, nowMs } = input;
   const recorded = cluster.status?.clusterID ?? '';
   const successors = observed.workloads.filter(({ bootstrap }) => isSuccessors(cluster, bootstrap));
   const own = (observed.replacedVolumes ?? []).filter(({ clusterId }) => clusterId === recorded);
   if (recorded === '' || (successors.length === 0 && own.length === 0)) return proceed;
-  if (own.length === 0 || observed.instances.some(mayHaveServed)) {
+  const running = state.members.filter((one) => isRunning(one, nowMs));
+  if (own.length === 0 || running.some(({ instance }) => instance && mayHaveServed(instance))) {
     const message =
       `cluster ${recorded} is being replaced by a backup, which can no longer be reverted: put ` +
       'spec.restore back until status.clusterID has changed';
