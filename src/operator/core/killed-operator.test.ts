@@ -5,12 +5,10 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { clusterOf, inputOf, startMs } from '../../../test/support/operator/operator-fixtures.ts';
-import { World } from '../../../test/support/operator/operator-world.ts';
+import { Operator } from '../../../test/sim/operator/operator.ts';
+import { World } from '../../../test/sim/operator/world.ts';
+import { clusterOf } from '../../../test/support/operator/operator-fixtures.ts';
 import { seededRandom } from '../../base/random.ts';
-import type { EtcdCluster } from '../api/etcd-cluster.ts';
-import { recoverAnnotation } from '../features/recovery/spec.ts';
-import { reconcile } from './reconcile.ts';
 
 type Loss = {
   readonly size: number;
@@ -20,19 +18,19 @@ type Loss = {
   readonly recoveries: number;
 };
 
-const rejoin = ['delete-member', 'add-learner', 'ensure-volume', 'ensure-member', 'promote-member'];
+const rejoin = ['delete-member', 'MemberAdd', 'ensure-volume', 'ensure-member', 'MemberPromote'];
 
 const losses: Readonly<Record<string, Loss>> = {
   'a lost volume': {
     size: 3,
     cause: (world) => world.loseVolume('main-1'),
-    actions: ['remove-member', ...rejoin],
+    actions: ['MemberRemove', ...rejoin],
     recoveries: 0,
   },
   'an emptied volume': {
     size: 3,
     cause: (world) => world.emptyVolume('main-1'),
-    actions: ['remove-member', 'delete-volume', ...rejoin],
+    actions: ['MemberRemove', 'delete-volume', ...rejoin],
     recoveries: 0,
   },
   'a lost majority': {
@@ -46,13 +44,14 @@ const losses: Readonly<Record<string, Loss>> = {
 };
 
 for (const [name, loss] of Object.entries(losses)) {
-  test(`${name} is repaired, whichever write the operator is killed after`, (t) => {
-    const writes = repair(loss, 0, 0);
+  test(`${name} is repaired, whichever write the operator is killed after`, async (t) => {
+    const writes = await repair(loss, 0, 0);
     for (const kind of loss.actions) assert.ok(writes.includes(kind), `no ${kind}`);
     for (let count = 1; count <= writes.length; count += 1) {
       // The successor starts either at once or after Kubernetes and etcd have moved on.
       for (const downTicks of [0, 10]) {
-        assert.deepEqual(repair(loss, count, downTicks).slice(0, count), writes.slice(0, count));
+        const again = await repair(loss, count, downTicks);
+        assert.deepEqual(again.slice(0, count), writes.slice(0, count));
       }
     }
     t.diagnostic(`killed after each of ${writes.length} writes`);
@@ -60,17 +59,28 @@ for (const [name, loss] of Object.entries(losses)) {
 }
 
 /** Causes the loss, checks the repaired cluster and returns the operator's writes. */
-function repair(loss: Loss, killAfter: number, downTicks: number): readonly string[] {
-  const loop = new Loop(loss.size);
-  const { world } = loop;
-  loop.settle(0, 0);
+async function repair(
+  loss: Loss,
+  killAfter: number,
+  downTicks: number,
+): Promise<readonly string[]> {
+  const cluster = clusterOf({ size: loss.size, maintenance: { nospace: 'Remediate' } });
+  const world = new World(cluster, seededRandom(1));
+  await new Operator(world).settle();
   const { committed, clusterId } = world;
   loss.cause(world);
-  world.tick();
-  const writes = loop.settle(killAfter, downTicks);
+  const operator: Operator = new Operator(world, {
+    mishap: (moment) => {
+      if (moment !== 'after write' || operator.writes.length !== killAfter) return undefined;
+      for (let tick = 0; tick < downTicks; tick += 1) world.tick();
+      return 'killed';
+    },
+  });
+  await operator.settle();
+  const { writes } = operator;
   const at = `killed after ${writes.slice(0, killAfter).join()}`;
-  const { status } = loop.cluster;
-  assert.deepEqual(world.violations, [], at);
+  const { status } = world.cluster;
+  assert.deepEqual([world.violations, operator.kills], [[], killAfter === 0 ? 0 : 1], at);
   assert.equal(status?.ready, `${loss.size}/${loss.size}`, at);
   assert.equal(status.clusterID, clusterId.toString(16), at);
   assert.deepEqual([world.members.length, world.workloads.size], [loss.size, loss.size], at);
@@ -79,50 +89,4 @@ function repair(loss: Loss, killAfter: number, downTicks: number): readonly stri
   const reported = status.recovery?.dataLoss?.raftIndex;
   assert.equal(reported, loss.recoveries === 0 ? undefined : committed, at);
   return writes;
-}
-
-class Loop {
-  readonly world: World;
-  cluster: EtcdCluster;
-  #nowMs = startMs;
-
-  constructor(size: number) {
-    this.cluster = clusterOf({ size, maintenance: { nospace: 'Remediate' } });
-    this.world = new World(this.cluster, seededRandom(1));
-  }
-
-  /** Runs passes until the cluster is Healthy. A `killAfter` of 0 never kills the operator. */
-  settle(killAfter: number, downTicks: number): readonly string[] {
-    const writes: string[] = [];
-    for (let pass = 0; pass < 200; pass += 1) {
-      let ticks = 1;
-      for (const write of this.#pass()) {
-        if (writes.push(write) !== killAfter) continue;
-        ticks = downTicks;
-        break;
-      }
-      if (this.cluster.status?.phase === 'Healthy') return writes;
-      this.#nowMs += ticks * 5_000;
-      for (; ticks > 0; ticks -= 1) this.world.tick();
-    }
-    return assert.fail(`the cluster does not settle: ${writes.join()}`);
-  }
-
-  /** Yields after each write. A user confirms a recovery as soon as the status asks for it. */
-  *#pass(): Generator<string> {
-    const observed = this.world.observe(() => false);
-    const { status, actions } = reconcile(inputOf(this.cluster, observed, this.#nowMs));
-    const word = status.recovery?.quorumLoss?.confirmation;
-    const confirmed = word === undefined ? {} : { annotations: { [recoverAnnotation]: word } };
-    this.cluster = {
-      ...this.cluster,
-      status,
-      metadata: { ...this.cluster.metadata, ...confirmed },
-    };
-    yield 'status';
-    for (const action of actions) {
-      if (!this.world.execute(action)) return;
-      if (action.kind !== 'emit-event') yield action.kind;
-    }
-  }
 }

@@ -100,16 +100,18 @@ type Demands = {
   readonly modes?: readonly Mode[] | 'all';
 };
 
-export type Step = (input: PlanInput) => StepOutcome;
+type Plan = (input: PlanInput) => StepOutcome;
+export type Step = Plan & Pick<Demands, 'needs'>;
 
 /** For steps that a recovery relies on. */
 export const alsoInRecovery: readonly Mode[] = ['Running', 'Recovering'];
 
-export function step({ needs: wanted, modes = ['Running'] }: Demands, plan: Step): Step {
-  return (input) => {
+export function step({ needs: wanted, modes = ['Running'] }: Demands, plan: Plan): Step {
+  const guarded: Plan = (input) => {
     const isInMode = modes === 'all' || modes.includes(input.state.mode);
     return isInMode && wanted.every((need) => needs[need](input)) ? plan(input) : proceed;
   };
+  return Object.assign(guarded, { needs: wanted });
 }
 
 /** What a feature adds to a pass besides its steps. Where two differ, the later one wins. */

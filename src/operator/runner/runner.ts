@@ -10,7 +10,7 @@ import type { Observed } from '../core/observed.ts';
 import { type ReconcileResult, reconcile, reconcileFailover } from '../core/reconcile.ts';
 import { standstillOf } from '../core/state.ts';
 import { blockedStatus, type Obstacle } from '../core/status.ts';
-import type { ReconcileSettings, StepInput } from '../core/step.ts';
+import type { ReconcileSettings, Step, StepInput } from '../core/step.ts';
 import { Failovers } from '../features/failover/io/failovers.ts';
 import { failoverBounds } from '../features/failover/rate-limit.ts';
 import { planUnready } from '../features/failover/unready.ts';
@@ -38,6 +38,8 @@ export type RunnerOptions = {
   /** Called when a pass has recorded its status, before its actions. */
   readonly onResult?: (result: ReconcileResult) => void;
   readonly connect?: (options: ConnectionOptions) => Members;
+  /** Another order of the steps; the simulation shows that safety depends on none. */
+  readonly order?: readonly Step[] | undefined;
 };
 
 /** How often `check` must be called: a silent leader causes no event. */
@@ -112,7 +114,7 @@ export class Runner {
 
   /** Runs one pass and resolves to the delay before the next. */
   async pass(cluster: EtcdCluster): Promise<number> {
-    const { platform, settings, clock, metrics } = this.#options;
+    const { platform, settings, clock, metrics, order } = this.#options;
     const startedMs = clock.monotonicMs();
     let outcome = 'error';
     this.cluster = cluster;
@@ -131,7 +133,7 @@ export class Runner {
       }
       const access = await this.#observeUsers(declared);
       const observed = { ...this.#withTls(found, secrets), access, ...this.#memory() };
-      const result = reconcile({ cluster, observed, nowMs: clock.wallMs(), settings });
+      const result = reconcile({ cluster, observed, nowMs: clock.wallMs(), settings }, order);
       outcome = result.outcome.then;
       return await this.#carryOut(result);
     } finally {

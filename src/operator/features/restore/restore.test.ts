@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { Operator } from '../../../../test/sim/operator/operator.ts';
+import { World } from '../../../../test/sim/operator/world.ts';
 import {
   bootstrapOf,
   clusterOf,
   hashOf,
   inputOf,
   observedOf,
-  podSettings,
   startMs,
 } from '../../../../test/support/operator/operator-fixtures.ts';
-import { World } from '../../../../test/support/operator/operator-world.ts';
 import { doing, settled } from '../../../../test/support/operator/reconcile-rows.ts';
 import { seededRandom } from '../../../base/random.ts';
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
@@ -207,58 +207,32 @@ test('a trial proves one restore point, and the status records that point', () =
 });
 
 for (const field of ['bootstrap', 'restore'] as const) {
-  test(`spec.${field} restores exactly once, whichever write the operator is killed at`, () => {
+  test(`spec.${field} restores exactly once, whichever write the operator is killed at`, async () => {
     let fatal = 1;
-    while (restoreWithKill(field, fatal)) fatal += 1;
+    while (await restoreWithKill(field, fatal)) fatal += 1;
     assert.ok(fatal > 10, `only ${fatal} writes`);
   });
 }
 
 /** Kills the operator before its `fatal`th write. Returns false if the restore had fewer writes. */
-function restoreWithKill(field: 'bootstrap' | 'restore', fatal: number): boolean {
+async function restoreWithKill(field: 'bootstrap' | 'restore', fatal: number): Promise<boolean> {
   const source = { destination, name: 'good', toRevision: 7 };
-  let cluster = clusterOf({
-    size: 3,
-    ...(field === 'bootstrap' && { bootstrap: { restore: source } }),
-  });
-  const world = new World(cluster, seededRandom(1));
-  let nowMs = startMs;
-  const converge = (killAt: number): boolean => {
-    let writes = 0;
-    const survives = (): boolean => ++writes !== killAt;
-    for (let tick = 0; tick < 200; tick += 1) {
-      nowMs += 5_000;
-      world.tick();
-      const observed = world.observe(() => false);
-      const { status, actions, outcome } = reconcile({
-        cluster,
-        observed,
-        nowMs,
-        settings: podSettings,
-      });
-      if (!survives()) continue;
-      cluster = { ...cluster, status };
-      const isDone = actions.every((action) => survives() && world.execute(action));
-      if (isDone && outcome.then === 'continue') return writes >= killAt;
-    }
-    return assert.fail(`no convergence after a kill at write ${killAt}`);
-  };
+  const spec = { size: 3, ...(field === 'bootstrap' && { bootstrap: { restore: source } }) };
+  const world = new World(clusterOf(spec), seededRandom(1));
   if (field === 'restore') {
-    converge(Infinity);
-    const { spec } = clusterOf({
-      size: 3,
-      restore: { ...source, replaces: cluster.status?.clusterID },
-    });
-    cluster = { ...cluster, spec };
-    world.cluster = cluster;
+    await new Operator(world).settle();
+    world.edit({ ...spec, restore: { ...source, replaces: world.cluster.status?.clusterID } });
   }
-  const wasKilled = converge(fatal);
-  const { ready, clusterID } = cluster.status ?? {};
-  const kept = world.observe(() => false).replacedVolumes ?? [];
+  let writes = 0;
+  const operator = new Operator(world, {
+    mishap: (moment) => (moment === 'before write' && ++writes === fatal ? 'killed' : undefined),
+  });
+  await operator.settle();
+  const { ready, clusterID } = world.cluster.status ?? {};
   assert.deepEqual(
-    [world.violations, world.restores, world.trials.observed, ready, clusterID, kept.length],
+    [world.violations, world.restores, world.trials.observed, ready, clusterID, world.aside.size],
     [[], ['good'], undefined, '3/3', world.clusterId.toString(16), field === 'restore' ? 3 : 0],
     `killed at write ${fatal}`,
   );
-  return wasKilled;
+  return operator.kills > 0;
 }

@@ -1,4 +1,3 @@
-import type { Action } from '../../../src/operator/core/action.ts';
 import type { MemberReport } from '../../../src/operator/core/observed.ts';
 
 const quota = 100;
@@ -9,6 +8,8 @@ const data = 10;
  * compacted space stays in each member's file until it is defragmented.
  */
 export class StoreModel {
+  /** The member whose store differs, while the CORRUPT alarm lasts. */
+  corrupt: bigint | undefined;
   #old = 0;
   #alarm: bigint | undefined;
   readonly #fileSizes = new Map<string, number>();
@@ -23,22 +24,35 @@ export class StoreModel {
     if (data + this.#old >= quota) this.#alarm = leader;
   }
 
-  execute(action: Extract<Action, { kind: 'compact' | 'disarm-alarm' | 'defragment' }>): boolean {
-    if (action.kind === 'compact') this.#old = 0;
-    else if (action.kind === 'disarm-alarm') this.#alarm = undefined;
-    else this.#fileSizes.set(action.memberName, data + this.#old);
-    return true;
+  compact(): void {
+    this.#old = 0;
+  }
+
+  disarm(): void {
+    this.#alarm = undefined;
+  }
+
+  defragment(name: string): void {
+    this.#fileSizes.set(name, data + this.#old);
   }
 
   report(
     name: string,
     memberId: bigint,
-  ): Pick<MemberReport, 'dbSize' | 'dbSizeInUse' | 'dbSizeQuota' | 'alarms' | 'errors'> {
+  ): Pick<MemberReport, 'dbSize' | 'dbSizeInUse' | 'dbSizeQuota' | 'alarms' | 'errors' | 'store'> {
     const dbSizeInUse = data + this.#old;
     const dbSize = Math.max(dbSizeInUse, this.#fileSizes.get(name) ?? 0);
     this.#fileSizes.set(name, dbSize);
     const errors = this.#alarm === undefined ? [] : [`memberID:${this.#alarm} alarm:NOSPACE`];
     const alarms = this.#alarm === memberId ? ['NOSPACE'] : [];
-    return { dbSize, dbSizeInUse, dbSizeQuota: quota, alarms, errors };
+    const sizes = { dbSize, dbSizeInUse, dbSizeQuota: quota };
+    if (this.corrupt === undefined) return { ...sizes, alarms, errors };
+    const store = this.corrupt === memberId ? 'alone' : 'as-the-others';
+    return {
+      ...sizes,
+      alarms,
+      store,
+      errors: [...errors, `memberID:${this.corrupt} alarm:CORRUPT`],
+    };
   }
 }

@@ -1,4 +1,4 @@
-/** The objects of the model in operator-world.ts. */
+/** The objects of the model in world.ts. */
 
 import { bytesOf } from '../../../src/operator/api/quantity.ts';
 import {
@@ -9,7 +9,7 @@ import {
   type MemberTls,
   templateIn,
 } from '../../../src/operator/core/member-plan.ts';
-import type { ListedMember, Observed } from '../../../src/operator/core/observed.ts';
+import type { ListedMember, ObservedInstance } from '../../../src/operator/core/observed.ts';
 import type { RestoreSource } from '../../../src/operator/features/restore/spec.ts';
 
 export type Workload = {
@@ -50,6 +50,7 @@ export type Volume = {
   recovery: string | undefined;
   /** The id of the cluster that this volume's restore replaces. */
   replaces: string | undefined;
+  lostNode?: string;
 };
 export type Instance = {
   uid: string;
@@ -68,6 +69,8 @@ export type Instance = {
   /** The pod's restore source; a correction reaches only the next pod. */
   restore: RestoreSource | undefined;
   restored: boolean;
+  /** What a test shows of a process that does not run. */
+  symptoms?: Partial<ObservedInstance>;
 };
 export type Listed = {
   id: bigint;
@@ -128,27 +131,4 @@ export function containerOf({ exited, memberId, lastOutput }: Instance) {
   if (memberId !== 0n) return { state: 'running', startedMs: 0 } as const;
   const reason = lastOutput === '' ? 'ContainerCreating' : stuckReason;
   return { state: 'waiting', reason } as const;
-}
-
-/** The log ends that leaderless members report. */
-export function logEndsOf(
-  world: {
-    readonly instances: ReadonlyMap<string, Instance>;
-    readonly leader: bigint;
-    readonly term: number;
-  },
-  volumeOf: (id: bigint) => Volume | undefined,
-): Observed['streams'] {
-  const { instances, leader, term } = world;
-  if (leader !== 0n) return [];
-  return [...instances].flatMap(([memberName, { uid: instanceUid, memberId, stopping }]) => {
-    const volume = volumeOf(memberId);
-    if (memberId === 0n || stopping > 0 || volume === undefined) return [];
-    const last = {
-      ...{ memberId, leader: 0n, term, appliedIndex: volume.index },
-      ...{ lastTerm: volume.term, lastIndex: volume.index, storageWarnings: [] },
-      ...{ millisSinceLeaderHeard: 0, receivedMs: 0 },
-    };
-    return [{ memberName, instanceUid, state: { kind: 'connected', sinceMs: 0 }, last }];
-  });
 }

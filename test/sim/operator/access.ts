@@ -1,0 +1,68 @@
+/** What people do to a cluster's users, and what must hold once they stop. */
+import assert from 'node:assert/strict';
+import { conditionIn } from '../../../src/operator/api/conditions.ts';
+import { operatorSecret } from '../../../src/operator/features/users/wanted-access.ts';
+import type { World } from './world.ts';
+
+const clusterRef = { name: 'main' };
+
+/** Changes to EtcdUsers, EtcdRoles and Secrets, and by hand to etcd. `at` is 0 or 1. */
+export const accessChanges: Readonly<Record<string, (world: World, at: number) => void>> = {
+  'declare a user': (world, at) => {
+    const { api, random } = world;
+    const [name, role] = [`user-${at}`, `role-${at}`];
+    if (api.get('EtcdUser', name)?.metadata?.deletionTimestamp !== undefined) return;
+    if (api.get('EtcdRole', role)?.metadata?.deletionTimestamp !== undefined) return;
+    const permissions = [{ prefix: `/${random.below(3)}/`, access: 'Read' }];
+    api.apply({ kind: 'EtcdRole', metadata: { name: role }, spec: { clusterRef, permissions } });
+    // The Secret may not exist yet: the user's status then says how to create it.
+    const login = random.below(4) > 0 && { passwordSecretRef: { name } };
+    api.apply({
+      kind: 'EtcdUser',
+      metadata: { name },
+      spec: { clusterRef, roles: [role], ...login },
+    });
+  },
+  'delete a user': ({ api }, at) => {
+    api.delete('EtcdUser', `user-${at}`);
+    api.delete('EtcdRole', `role-${at}`);
+  },
+  'change a password': (world, at) => world.api.putPassword(`user-${at}`, `new-${world.nextId()}`),
+  'change the password of root': (world) => {
+    if (world.api.get('Secret', 'main-root'))
+      world.api.putPassword('main-root', `new-${world.nextId()}`);
+  },
+  'delete the Secret of the operator': ({ api, cluster }) =>
+    api.delete('Secret', operatorSecret(cluster).name),
+  'etcdctl user delete': ({ auth, hasQuorum }, at) => {
+    if (hasQuorum) auth.setUser(`user-${at}`, undefined);
+  },
+  'etcdctl role delete': ({ auth, hasQuorum }, at) => {
+    if (hasQuorum) auth.setRole(`role-${at}`, undefined);
+  },
+};
+
+export function checkAccess({ api, auth, cluster }: World): void {
+  const { users, roles } = api.declared();
+  assert.equal(auth.isEnabled, cluster.spec.auth?.enabled ?? auth.isEnabled, 'authentication');
+  if (cluster.spec.auth) assert.equal(conditionIn(cluster.status, 'AuthReady')?.status, 'True');
+  for (const { metadata, status } of [...users, ...roles]) {
+    assert.equal(metadata.isBeingDeleted, false, `${metadata.name} keeps its finalizer`);
+    assert.equal(status?.conditions[0]?.status, 'True', JSON.stringify(status));
+  }
+  for (const { userName, roles: wanted, passwordSecretRef } of users) {
+    const user = auth.users.get(userName);
+    assert.deepEqual(user?.roles, wanted, `the roles of ${userName}`);
+    // No password can be checked while authentication is off.
+    const password = passwordSecretRef && api.passwordIn(passwordSecretRef.name);
+    if (auth.isEnabled) assert.equal(user?.password, password, `the password of ${userName}`);
+  }
+  for (const { roleName, permissions } of roles) {
+    const keys = auth.roles.get(roleName)?.map(({ key }) => Buffer.from(key).toString());
+    assert.deepEqual(
+      keys,
+      permissions.map(({ prefix }) => prefix),
+      `the keys of ${roleName}`,
+    );
+  }
+}

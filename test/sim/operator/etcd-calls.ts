@@ -1,0 +1,82 @@
+/** How a member answers the calls that change its cluster. */
+import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
+import { AlarmType } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+import { ForgetLeaderResponse_Outcome } from '../../../src/etcd/proto/generated/etcdtspb.ts';
+import { plainUrl } from '../../../src/operator/core/member-plan.ts';
+import { addressOf } from '../../support/operator/operator-fixtures.ts';
+import { quorum } from './objects.ts';
+import { type Handler, on, refuse } from './rpc.ts';
+import type { World } from './world.ts';
+
+const { Cluster, Failover, KV, Maintenance } = methods;
+
+export function clusterHandlers(world: World, name: string, ownId: bigint): readonly Handler[] {
+  const { store } = world;
+  const listed = (id: bigint | undefined) =>
+    world.members.find((one) => one.id === id) ?? refuse('MemberNotFound');
+  return [
+    on(Cluster.MemberAdd, ({ peerURLs: [peerUrl = ''], isLearner }) => {
+      if (!isLearner) world.accuse('adds a voter that has not caught up');
+      addLearner(world, peerUrl);
+    }),
+    on(Cluster.MemberPromote, ({ ID }) => {
+      const member = listed(ID);
+      if (!member.isLearner) refuse('MemberNotLearner');
+      if (world.indexOf(ID) < world.committed * 0.9) refuse('LearnerNotReady');
+      const intact = world.voters().filter(({ id }) => world.runs(id)).length + 1;
+      if (intact < quorum(world.voters().length + 1)) world.accuse('promotes into a lost quorum');
+      member.isLearner = false;
+    }),
+    on(Cluster.MemberRemove, ({ ID }) => remove(world, listed(ID))),
+    on(Cluster.MemberUpdate, ({ ID, peerURLs: [peerUrl = ''] }) => {
+      listed(ID).peerUrl = peerUrl;
+    }),
+    on(Maintenance.MoveLeader, ({ targetID }) => {
+      if (world.leader !== ownId) refuse('NotLeader');
+      if (!world.voters().some(({ id }) => id === targetID)) refuse('BadLeaderTransferee');
+      if (!world.runs(targetID)) refuse('Timeout');
+      world.leader = targetID;
+      world.term += 1;
+    }),
+    on(KV.Compact, () => store.compact()),
+    on(Maintenance.Alarm, ({ alarm }) => {
+      if (alarm === AlarmType.NOSPACE) store.disarm();
+      else store.corrupt = undefined;
+    }),
+    on(Maintenance.Defragment, () => {
+      if (world.members.some(({ id }) => !world.runs(id)))
+        world.accuse('defragments while a member is not there');
+      store.defragment(name);
+    }),
+    on(Failover.ForgetLeader, ({ leaderId, term }) => {
+      if (term === world.term && world.runs(leaderId) && leaderId === world.leader) {
+        world.accuse('fails over from a leader that runs');
+      }
+      return { outcome: ForgetLeaderResponse_Outcome.FORGOTTEN };
+    }),
+  ];
+}
+
+function addLearner(world: World, peerUrl: string): void {
+  if (world.members.some((one) => one.peerUrl === peerUrl)) refuse('PeerURLExist');
+  if (world.members.some(({ isLearner }) => isLearner)) refuse('TooManyLearners');
+  const name = [...world.volumes.keys()].find(
+    (one) => addressOf(world.cluster, one).peerUrl === plainUrl(peerUrl),
+  );
+  if (name !== undefined) world.accuse(`adds ${name}, whose disk is not new`);
+  const id = BigInt(world.nextId());
+  world.members.push({ id, name: '', peerUrl, isLearner: true, hasServed: false });
+}
+
+function remove(world: World, member: World['members'][number]): void {
+  const rest = world.voters().filter((one) => one !== member);
+  if (!member.isLearner) {
+    if (member.id === world.leader) world.accuse(`removes the leader ${member.name}`);
+    if (rest.filter(({ id }) => world.runs(id)).length < quorum(rest.length)) refuse('Unhealthy');
+  }
+  world.members = world.members.filter((one) => one !== member);
+  world.ourDown.delete(member.name);
+  for (const instance of world.instances.values()) {
+    if (instance.memberId === member.id) Object.assign(instance, { memberId: 0n, exited: true });
+  }
+}

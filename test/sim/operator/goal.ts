@@ -1,0 +1,63 @@
+/** What must hold of a cluster that has come to rest. */
+import assert from 'node:assert/strict';
+import { conditionIn } from '../../../src/operator/api/conditions.ts';
+import type { ReconcileResult } from '../../../src/operator/core/reconcile.ts';
+import { ownMembers } from '../../../src/operator/core/state.ts';
+import { checkAccess } from './access.ts';
+import type { World } from './world.ts';
+
+/** `asked` counts the clusters that a restore was requested for; each may be replaced once. */
+export function checkGoal(world: World, { state }: ReconcileResult, asked: number): void {
+  const { spec, status } = world.cluster;
+  const { size } = spec;
+  const done = ownMembers(state).filter(
+    (one) => one.health.isHealthy && one.isUpdated && !one.isLearner,
+  );
+  const used = [...world.volumes.values()].filter(({ retained }) => !retained);
+  assert.deepEqual(
+    [done.length, state.members.length, world.members.length, world.workloads.size, used.length],
+    [size, size, size, size, size],
+  );
+  assert.deepEqual(
+    [status?.phase, status?.ready, status?.clusterID, world.hasSettled, world.store.isFull],
+    ['Healthy', `${size}/${size}`, world.clusterId.toString(16), true, false],
+  );
+  for (const [name, { volumeBytes }] of world.isMemory() ? [] : world.workloads) {
+    assert.equal(volumeBytes, world.volumes.get(name)?.bytes, `the quota of ${name}`);
+  }
+  const told = status?.recovery?.dataLoss;
+  if (told !== undefined) assert.ok(world.recoveries.has(told.confirmation), 'no such recovery');
+  checkTls(world);
+  checkAccess(world);
+  checkBackups(world, asked);
+}
+
+function checkTls({ cluster: { spec, status }, members, workloads }: World): void {
+  for (const { peerUrl } of members)
+    assert.equal(peerUrl.startsWith('https:'), spec.tls?.peer !== undefined, peerUrl);
+  const wanted = [spec.tls?.peer, spec.tls?.client].map((one) => (one ? 'tls' : 'plain'));
+  for (const { tls } of workloads.values()) {
+    assert.deepEqual([tls?.peer ?? 'plain', tls?.client ?? 'plain'], wanted);
+  }
+  if (spec.tls) assert.equal(conditionIn(status, 'TLSReady')?.status, 'True', 'TLSReady');
+}
+
+function checkBackups(
+  { cluster: { spec, status }, restores, trials, backups }: World,
+  asked: number,
+): void {
+  const first = restores.filter((name) => name === 'first').length;
+  assert.equal(first, spec.bootstrap === undefined ? 0 : 1, 'restores for the bootstrap');
+  assert.ok(restores.length - first <= asked, `${restores.length - first} restores of ${asked}`);
+  assert.equal(trials.observed, undefined, 'a trial is left');
+  if (spec.restore !== undefined) assert.notEqual(spec.restore.replaces, status?.clusterID);
+  const last = backups.at(-1);
+  if (last === undefined || last.status?.clusterID !== status?.clusterID) return;
+  const isGood = last.status?.phase === 'Completed';
+  assert.equal(
+    conditionIn(status, 'BackupReady')?.status,
+    isGood ? 'True' : 'False',
+    'BackupReady',
+  );
+  if (isGood) assert.equal(status?.backup?.lastSuccessful.name, last.metadata.name);
+}

@@ -1,0 +1,26 @@
+/** `npm run sim:operator -- [--minutes N] [--seed N] [--shuffled]`; TRACE=n shows n lines. */
+import { parseArgs } from 'node:util';
+import { systemRandom } from '../../../src/base/random.ts';
+import { runSeed } from './run.ts';
+
+const { values } = parseArgs({
+  options: { minutes: { type: 'string' }, seed: { type: 'string' }, shuffled: { type: 'boolean' } },
+});
+const first = Number(values.seed ?? systemRandom.below(2 ** 30));
+const minutes = Number(values.minutes ?? (values.seed === undefined ? 1 : 0));
+if (!Number.isInteger(first) || !(minutes >= 0))
+  throw new Error('--seed and --minutes take numbers');
+const endMs = Date.now() + minutes * 60_000;
+let [seed, failures] = [first, 0];
+console.log(`seeds from ${first}`);
+do {
+  try {
+    await runSeed(seed, { isShuffled: values.shuffled === true });
+  } catch (error) {
+    failures += 1;
+    console.log(`${(error as Error).message}\n`);
+  }
+  seed += 1;
+} while (Date.now() < endMs);
+console.log(`${seed - first} seeds, ${failures} failed`);
+process.exitCode = failures === 0 ? 0 : 1;

@@ -1,0 +1,267 @@
+/** The operator's connections to the world's members: reports, streams, logins and calls. */
+import type { Method } from '../../../src/client/channel.ts';
+import { mentions } from '../../../src/etcd/errors.ts';
+import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
+import type {
+  MemberReport,
+  MemberView,
+  PublicReport,
+} from '../../../src/operator/core/observed.ts';
+import type { ObservedStream } from '../../../src/operator/features/failover/observed.ts';
+import type { MemberCalls } from '../../../src/operator/member-client/member-client.ts';
+import type { UserCredentials } from '../../../src/operator/member-client/member-credentials.ts';
+import {
+  foreignReason,
+  requireProof,
+} from '../../../src/operator/member-client/member-identity.ts';
+import {
+  asksForUser,
+  isAuthRefusal,
+  isWrongPassword,
+  wantsLogin,
+} from '../../../src/operator/member-client/user-tokens.ts';
+import type {
+  ConnectionOptions,
+  Members,
+} from '../../../src/operator/runner/member-connections.ts';
+import type { MemberTarget } from '../../../src/operator/runner/platform.ts';
+import { clusterHandlers } from './etcd-calls.ts';
+import { type Instance, listOf } from './objects.ts';
+import type { Wire } from './platform.ts';
+import { refuse } from './rpc.ts';
+import type { World } from './world.ts';
+
+/**
+ * What the operator sees of members with users while it has no token. `released` members show
+ * neither their log's end nor their voters. A `certificate` names a user without rights, which gets
+ * reports but no stream.
+ */
+export const loginKinds = ['password', 'released', 'certificate'] as const;
+
+export type Reach = {
+  readonly loginKind: (typeof loginKinds)[number];
+  /** Whether this question to a running member is lost. */
+  readonly isUnanswered: () => boolean;
+};
+
+export class WorldMembers implements Members {
+  targets: readonly MemberTarget[] = [];
+  views: readonly MemberView[] = [];
+  readonly #world: World;
+  readonly #wire: Wire;
+  readonly #reach: Reach;
+  readonly #options: ConnectionOptions;
+  readonly #streams = new Map<string, ObservedStream>();
+
+  constructor(world: World, wire: Wire, reach: Reach, options: ConnectionOptions) {
+    this.#world = world;
+    this.#wire = wire;
+    this.#reach = reach;
+    this.#options = options;
+    options.tokens.join((user) => this.#logIn(user, false));
+  }
+
+  setTargets(targets: readonly MemberTarget[]): void {
+    this.targets = targets;
+  }
+
+  whenCaughtUp(work: () => void): void {
+    work();
+  }
+
+  close(): void {}
+
+  async refreshViews(): Promise<void> {
+    await this.#wire.read('Status', () => {});
+    const views = [];
+    for (const { memberName } of this.targets) views.push(await this.#view(memberName));
+    this.views = views;
+  }
+
+  /** A stream needs a token when it opens, and keeps its last report when it breaks. */
+  streams(): readonly ObservedStream[] {
+    const { instances, workloads, clock, leader, term, ledMs } = this.#world;
+    const nowMs = clock.wallMs();
+    for (const [memberName, known] of this.#streams) {
+      const state = { kind: 'broken', sinceMs: nowMs, isRefused: true } as const;
+      if (!workloads.has(memberName)) this.#streams.delete(memberName);
+      else if (known.state.kind !== 'broken') this.#streams.set(memberName, { ...known, state });
+    }
+    for (const [memberName, { uid: instanceUid, memberId }] of instances) {
+      const volume = this.#world.volumeOf(memberId);
+      if (!this.#isReachable(memberName) || volume === undefined) continue;
+      const isOpen = this.#streams.get(memberName)?.instanceUid === instanceUid;
+      if (!isOpen && !this.#hasToken(memberName, instanceUid)) continue;
+      const last = {
+        ...{ memberId, leader, term, appliedIndex: volume.index, storageWarnings: [] },
+        ...{ lastTerm: volume.term, lastIndex: volume.index, receivedMs: nowMs },
+        millisSinceLeaderHeard: this.#world.hasQuorum ? 0 : nowMs - ledMs,
+      };
+      const state = { kind: 'connected', sinceMs: 0 } as const;
+      this.#streams.set(memberName, { memberName, instanceUid, state, last });
+    }
+    return [...this.#streams.values()];
+  }
+
+  readonly clientOf = (name: string): MemberCalls | undefined => {
+    if (!this.targets.some(({ memberName }) => memberName === name)) return undefined;
+    const call = async <Q, R>(method: Method<Q, R>, request: Q, how: 'read' | 'write') => {
+      const instance = await this.#enter(name);
+      const rpc = method.path.slice(method.path.lastIndexOf('/') + 1);
+      return await this.#wire[how](rpc, () => this.#answer(name, instance, method, request));
+    };
+    return {
+      read: (method, request) => call(method, request, 'read'),
+      change: async (method, request) => {
+        const expected = this.#options.expected(name);
+        if (expected === undefined) throw new Error('no member is expected at this address');
+        requireProof(expected, this.#identity());
+        return await call(method, request, 'write');
+      },
+      tryLogin: (user) =>
+        this.#logIn(user, false).then(
+          () => 'let in' as const,
+          (error: unknown) => {
+            if (!isWrongPassword(error)) throw error;
+            return mentions(error, 'NoPasswordUser') ? 'has no password' : 'wrong password';
+          },
+        ),
+    };
+  };
+
+  #answer<Q, R>(name: string, { memberId }: Instance, method: Method<Q, R>, request: Q): R {
+    const world = this.#world;
+    const { path } = method;
+    if (this.#isLearner(memberId)) refuse('NotSupportedForLearner');
+    if (!world.hasQuorum && path !== methods.Failover.ForgetLeader.path) refuse('NoLeader');
+    const handlers = path.includes('.Auth/')
+      ? world.auth.handlers()
+      : clusterHandlers(world, name, memberId);
+    const answer = handlers.find(([one]) => one === path)?.[1];
+    if (answer === undefined) world.accuse(`calls ${path}, which the world does not answer`);
+    const response = answer?.(request as never) ?? {};
+    const { user } = this.#options.credentials(name);
+    if (path === methods.Auth.AuthEnable.path && !(user && world.auth.isRoot(user))) {
+      world.accuse('locks itself out');
+    }
+    return response as R;
+  }
+
+  /** Connects, and logs in where the member asks for that, with the operator's own token cache. */
+  async #enter(name: string): Promise<Instance> {
+    const { tokens, credentials } = this.#options;
+    const instance = this.#world.instances.get(name);
+    if (instance === undefined || !this.#isReachable(name)) throw new Error('connection refused');
+    for (let logins = 0; ; logins += 1) {
+      const { user } = credentials(name);
+      const token = tokens.tokenOf(user);
+      try {
+        this.#world.auth.requireRoot(token, instance.uid);
+        return instance;
+      } catch (error) {
+        if (user === undefined || logins === 8 || !wantsLogin(error, token)) throw error;
+        const logIn = (one: UserCredentials) =>
+          this.#logIn(one, this.#isLearner(instance.memberId));
+        await tokens.renew(user, token, logIn).catch((cause: unknown) => {
+          throw new Error(`${(error as Error).message}; no login as ${user.name}`, { cause });
+        });
+      }
+    }
+  }
+
+  async #logIn(user: UserCredentials, isLearner: boolean): Promise<string> {
+    const world = this.#world;
+    await Promise.resolve();
+    if (isLearner) refuse('NotSupportedForLearner');
+    if (!world.hasQuorum) refuse('NoLeader');
+    const running = [...world.instances.values()].filter(({ memberId }) => memberId !== 0n);
+    return world.auth.logIn(
+      user,
+      running.map(({ uid }) => uid),
+      `token-${world.nextId()}`,
+    );
+  }
+
+  #hasToken(name: string, instanceUid: string): boolean {
+    const { tokens, credentials } = this.#options;
+    try {
+      this.#world.auth.requireRoot(tokens.tokenOf(credentials(name).user), instanceUid);
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
+  #isReachable(name: string): boolean {
+    const instance = this.#world.instances.get(name);
+    if (instance === undefined || instance.memberId === 0n || instance.stopping > 0) return false;
+    return instance.tls?.client !== 'tls' || this.#options.credentials(name).tls !== undefined;
+  }
+
+  #isLearner(memberId: bigint): boolean {
+    return this.#world.members.some(({ id, isLearner }) => id === memberId && isLearner);
+  }
+
+  #identity() {
+    const { clusterId, members } = this.#world;
+    return { clusterId, peerUrls: members.map(({ peerUrl }) => peerUrl) };
+  }
+
+  async #view(memberName: string): Promise<MemberView> {
+    const instance = this.#world.instances.get(memberName);
+    const silent = { kind: 'unreachable', memberName, reason: 'connection refused' } as const;
+    if (instance === undefined || !this.#isReachable(memberName)) return silent;
+    if (this.#reach.isUnanswered()) {
+      this.#world.trace.push(`  ${memberName} does not answer`);
+      this.#world.unanswered.add(memberName);
+      return silent;
+    }
+    let report = this.#report(memberName, instance.memberId);
+    try {
+      await this.#enter(memberName);
+    } catch (error) {
+      if (!asksForUser(error)) throw error;
+      const shown = this.#publicReport(report);
+      if (this.#reach.loginKind === 'certificate') {
+        if (!shown.hasLeader) report = { ...report, lacksLogin: true, logEnd: shown.logEnd };
+      } else if (isAuthRefusal(error)) return { kind: 'public', memberName, report: shown };
+      else {
+        const { peerUrls } = this.#identity();
+        const leaderless = shown.hasLeader ? undefined : shown;
+        return { ...silent, reason: 'no login', leaderless, peerUrls };
+      }
+    }
+    const expected = this.#options.expected(memberName);
+    const reason = expected && foreignReason(expected, this.#identity());
+    return reason === undefined
+      ? { kind: 'reported', memberName, report }
+      : { kind: 'foreign', memberName, reason };
+  }
+
+  /** Followers name a dead leader until the next tick, but confirm no list. */
+  #report(name: string, memberId: bigint): MemberReport {
+    const { clusterId, leader, term, members, store, hasQuorum } = this.#world;
+    const isLearner = this.#isLearner(memberId);
+    const index = this.#world.indexOf(memberId);
+    return {
+      ...{ clusterId, memberId, leader, term, isLearner, version: '3.7.0' },
+      ...{ raftIndex: index, raftAppliedIndex: index, revision: index },
+      ...store.report(name, memberId),
+      memberList: isLearner ? undefined : { isConfirmed: hasQuorum, members: listOf(members) },
+    };
+  }
+
+  #publicReport(report: MemberReport): PublicReport {
+    const world = this.#world;
+    const { memberId, raftIndex, raftAppliedIndex, revision, version, isLearner, leader } = report;
+    const logEnd = { term: world.volumeOf(memberId)?.term ?? 0, index: raftIndex };
+    const voterIds = world.voters().map(({ id }) => id);
+    return {
+      ...{ memberId, raftIndex, raftAppliedIndex, revision, version, isLearner },
+      ...{ dbSize: report.dbSize, dbSizeInUse: report.dbSizeInUse },
+      ...{ hasQuorum: world.hasQuorum, hasLeader: leader !== 0n, isLeader: leader === memberId },
+      alarms: leader !== 0n && world.store.isFull ? ['NOSPACE'] : [],
+      ...(this.#reach.loginKind !== 'released' && { logEnd, voterIds }),
+    };
+  }
+}

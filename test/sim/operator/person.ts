@@ -1,0 +1,71 @@
+import type { World } from './world.ts';
+
+type Command = {
+  readonly name: string;
+  readonly pattern: RegExp;
+  /** Returns false if the command changes nothing. */
+  readonly run: (world: World, ...words: string[]) => unknown;
+};
+
+const commands: readonly Command[] = [
+  ...['recover-quorum', 'accept-data-loss'].map(
+    (name): Command => ({
+      name,
+      pattern: new RegExp(
+        `kubectl annotate --overwrite etcdcluster -n db main (\\S+/${name})=(\\w+)$`,
+        'm',
+      ),
+      run: (world, key = '', value = '') =>
+        world.cluster.metadata.annotations[key] !== value && world.annotate(key, value),
+    }),
+  ),
+  {
+    name: 'retained',
+    pattern: /kubectl label pvc -n db data-(\S+) etcd-ts\.dev\/retained=true$/m,
+    run: (world, name = '') => world.setAside(name),
+  },
+  {
+    name: 'create secret',
+    pattern: /kubectl create secret generic -n db (\S+) --from-literal=password=PASSWORD/,
+    run: ({ api }, name = '') =>
+      api.get('Secret', name) === undefined && api.putPassword(name, 'typed'),
+  },
+  {
+    name: 'auth disable',
+    pattern: /: etcdctl auth disable/,
+    run: (world) => world.hasQuorum && world.auth.disable(),
+  },
+  {
+    name: 'compact, alarm disarm',
+    pattern: /\(etcdctl compact REVISION\).* then: etcdctl alarm disarm/,
+    run: ({ hasQuorum, store }) => hasQuorum && [store.compact(), store.disarm()],
+  },
+];
+
+/** Types what the conditions of the cluster and of its users say, and knows nothing else. */
+export class Person {
+  /** The names of the commands that were typed. */
+  readonly typed = new Set<string>();
+  readonly #world: World;
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  /** Returns false if no condition names a command. */
+  follow(): boolean {
+    const world = this.#world;
+    const text = [world.cluster, ...world.api.declared().users]
+      .flatMap(({ status }) => status?.conditions.map(({ message }) => message) ?? [])
+      .join('\n');
+    const named = commands.filter(({ name, pattern, run }) => {
+      const [line, ...words] = pattern.exec(text) ?? [];
+      if (line !== undefined && run(world, ...words) !== false) {
+        this.typed.add(name);
+        world.trace.push(`person: ${line}`);
+      }
+      return line !== undefined;
+    });
+    return named.length > 0;
+  }
+}

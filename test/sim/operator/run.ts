@@ -1,0 +1,290 @@
+/**
+ * One seed of the operator's simulation. It draws size, storage, TLS, users and backups, and changes
+ * them among faults of members, failing calls and kills of the operator. The operator must never do
+ * anything dangerous (world.ts) or say anything untrue (truth.ts). Once the faults stop, a person
+ * who types what the status says (person.ts) must be enough to reach the goal (goal.ts).
+ */
+import { type Random, seededRandom } from '../../../src/base/random.ts';
+import { isoSeconds } from '../../../src/operator/api/conditions.ts';
+import { steps } from '../../../src/operator/core/features.ts';
+import type { Step } from '../../../src/operator/core/step.ts';
+import { readEtcdBackup } from '../../../src/operator/features/backup/etcd-backup.ts';
+import { clusterOf } from '../../support/operator/operator-fixtures.ts';
+import { accessChanges } from './access.ts';
+import { checkGoal } from './goal.ts';
+import { loginKinds } from './members.ts';
+import { type Moment, Operator } from './operator.ts';
+import { Person } from './person.ts';
+import { World } from './world.ts';
+
+export type RunOptions = {
+  /** Shuffles the steps that need a quorum. The goal is then not demanded. */
+  readonly isShuffled?: boolean;
+  /** Puts a fault into the operator's steps, to show that the checks find it. */
+  readonly canary?: (order: readonly Step[]) => readonly Step[];
+};
+
+type Spec = {
+  readonly size: number;
+  readonly etcdOptions: readonly string[];
+  readonly storageSpec: object;
+  readonly maintenance: object;
+  readonly tls?: object | undefined;
+  readonly auth?: object | undefined;
+  readonly bootstrap?: { readonly restore: object };
+  readonly restore?: { readonly replaces: string; readonly name: string } | undefined;
+};
+
+const destination = { s3: { bucket: 'backups' } };
+const troubledTicks = 150;
+const quietTicksMax = 400;
+/** Longer than the operator caches what it knows of users. */
+const calmTicks = 8;
+
+/** Resolves to what happened: reasons of events, writes and typed commands. Throws with the trace. */
+export async function runSeed(seed: number, options: RunOptions = {}): Promise<readonly string[]> {
+  const run = new Run(seed, options);
+  const { world, operator, person } = run;
+  try {
+    await run.trouble();
+    if (!options.isShuffled) await run.rest();
+  } catch (cause) {
+    const lines = world.trace.filter((line, at) => line !== world.trace[at - 1]);
+    const shown = lines.slice(-Number(process.env['TRACE'] ?? 40)).join('\n');
+    const again = `npm run sim:operator -- --seed ${seed}${options.isShuffled ? ' --shuffled' : ''}`;
+    throw new Error(`seed ${seed}: ${(cause as Error).message}\n${shown}\nagain: ${again}`, {
+      cause,
+    });
+  }
+  return [...world.events, ...operator.writes, ...person.typed];
+}
+
+class Run {
+  readonly world: World;
+  readonly operator: Operator;
+  readonly person: Person;
+  readonly #random: Random;
+  readonly #has: Readonly<Record<'memory' | 'tls' | 'users' | 'backups' | 'retention', boolean>>;
+  /** The clusters that a restore was requested for. */
+  readonly #asked = new Set<string>();
+  #spec: Spec;
+  #isTroubled = true;
+
+  constructor(seed: number, { isShuffled, canary = (order) => order }: RunOptions) {
+    this.#random = seededRandom(seed);
+    this.#has = {
+      ...{ memory: this.#chance(30), tls: this.#chance(35), users: this.#chance(50) },
+      ...{ backups: this.#chance(60), retention: this.#chance(20) },
+    };
+    const bootstrap = { restore: { destination, name: 'first' } };
+    this.#spec = {
+      ...this.#drawSpec(),
+      ...(this.#has.backups && this.#chance(35) && { bootstrap }),
+    };
+    this.world = new World(clusterOf(defined(this.#spec)), this.#random);
+    this.world.trace.push(`spec ${JSON.stringify(this.#spec)}`);
+    this.person = new Person(this.world);
+    this.operator = new Operator(this.world, {
+      order: canary(isShuffled ? shuffled(this.#random) : steps),
+      loginKind: this.#pick(loginKinds),
+      isUnanswered: () => this.#isTroubled && this.#chance(5),
+      mishap: (moment) => this.#mishap(moment),
+    });
+  }
+
+  async trouble(): Promise<void> {
+    const { world, operator } = this;
+    for (let tick = 0; tick < troubledTicks; tick += 1) {
+      world.tick();
+      if (this.#chance(5)) this.#changeSpec();
+      if (this.#has.users && this.#chance(6)) this.#changeAccess();
+      if (this.#has.backups && this.#chance(3)) this.#backUp();
+      if (this.#chance(12) && this.#fault() && this.#chance(50)) await operator.notice();
+      if (this.#chance(20)) this.person.follow();
+      // A user deletes the trial's Job at an arbitrary point.
+      if (this.#chance(3)) world.trials.observed = undefined;
+      // After an action the next pass may come before anything else has moved.
+      for (let odds = 80; this.#chance(odds); odds = 60) {
+        await operator.pass();
+        if (operator.result?.outcome.then !== 'act') break;
+      }
+      this.#check();
+    }
+  }
+
+  async rest(): Promise<void> {
+    const { world, operator } = this;
+    this.#isTroubled = false;
+    world.trace.push('the faults stop');
+    // No command corrects an unusable backup: the manifest must name another.
+    if (this.#spec.restore?.name !== 'good') this.#correctRestore();
+    for (let tick = 0, calm = 0; tick < quietTicksMax; tick += 1) {
+      world.tick();
+      await operator.pass();
+      this.#check();
+      const { result } = operator;
+      calm = !this.person.follow() && result?.outcome.then === 'continue' ? calm + 1 : 0;
+      if (result && calm === calmTicks) return checkGoal(world, result, this.#asked.size);
+    }
+    throw new Error('the cluster does not come to rest');
+  }
+
+  #check(): void {
+    const [first] = this.world.violations;
+    if (first !== undefined) throw new Error(first);
+  }
+
+  #chance(percent: number): boolean {
+    return this.#random.below(1_000) < percent * 10;
+  }
+
+  #pick<T>(all: readonly T[]): T {
+    return all[this.#random.below(all.length)] as T;
+  }
+
+  #mishap(moment: Moment): 'killed' | 'failed' | undefined {
+    if (!this.#isTroubled || !this.#chance(moment === 'before read' ? 0.6 : 5)) return undefined;
+    return this.#chance(50) ? 'killed' : 'failed';
+  }
+
+  #drawSpec(): Spec {
+    const { memory, tls, users, retention } = this.#has;
+    return {
+      size: 1 + this.#random.below(5),
+      tls: tls
+        ? this.#pick([undefined, undefined, { peer: {} }, { client: {} }, { peer: {}, client: {} }])
+        : undefined,
+      auth: users ? { enabled: this.#chance(75) } : undefined,
+      maintenance: {
+        ...(this.#chance(75) && { nospace: 'Remediate' }),
+        defrag: { freeSpaceAbove: '9' },
+      },
+      etcdOptions: [`--snapshot-count=${this.#random.below(3)}`],
+      storageSpec: {
+        medium: memory ? 'Memory' : '',
+        volumeSizeRequest: memory ? '8Gi' : `${5 * (1 + this.#random.below(4))}Gi`,
+        retentionPolicy: { whenScaled: retention ? 'Retain' : 'Delete', whenDeleted: 'Retain' },
+      },
+    };
+  }
+
+  #edit(change: Partial<Spec>): void {
+    this.#spec = { ...this.#spec, ...change };
+    this.world.edit(defined(this.#spec));
+    this.world.trace.push(`spec ${JSON.stringify(change, (_, value: unknown) => value ?? null)}`);
+  }
+
+  #changeSpec(): void {
+    if ((this.#spec.restore?.name ?? 'good') !== 'good' && this.#chance(50))
+      return this.#correctRestore();
+    const { size, etcdOptions, tls, auth, storageSpec } = this.#drawSpec();
+    const changes: Partial<Spec>[] = [{ size }, { etcdOptions }];
+    if (!this.#has.memory) changes.push({ storageSpec });
+    if (this.#has.users) changes.push({ auth });
+    // A cluster recreated on kept volumes needs certificates if they list https peer URLs.
+    if (this.#has.tls && this.world.workloads.size > 0) changes.push({ tls }, { tls }, { tls });
+    this.#edit(this.#pick(changes));
+  }
+
+  #changeAccess(): void {
+    const name = this.#chance(25) ? 'declare a user' : this.#pick(Object.keys(accessChanges));
+    const at = this.#random.below(2);
+    this.world.trace.push(`${name} (${at})`);
+    accessChanges[name]?.(this.world, at);
+  }
+
+  /** An EtcdBackup ends; it fails without a quorum. */
+  #backUp(): void {
+    const { world } = this;
+    const isGood = world.hasQuorum && this.#chance(75);
+    if (isGood) world.savedAuth = world.auth.copy();
+    const time = isoSeconds(world.clock.wallMs());
+    const status = {
+      ...{ phase: isGood ? 'Completed' : 'Failed', savedTime: time, completionTime: time },
+      ...{ observedGeneration: 1, clusterID: world.clusterId.toString(16), conditions: [] },
+    };
+    const metadata = { namespace: 'db', name: `backup-${world.nextId()}` };
+    const stored = { metadata, spec: { clusterRef: { name: 'main' }, destination }, status };
+    world.backups.push(readEtcdBackup(stored));
+    world.trace.push(`${metadata.name} ${status.phase}`);
+  }
+
+  #askForRestore(): void {
+    const replaces = this.world.cluster.status?.clusterID ?? '';
+    const account = this.#chance(40) && { serviceAccountName: 'saver' };
+    const name = this.#pick(['good', 'bad', 'spoiled']);
+    this.#asked.add(replaces);
+    this.#edit({ restore: { replaces, name, ...{ destination }, ...account } });
+  }
+
+  /** Names a good backup, or withdraws the restore. A Memory cluster's data went with its members. */
+  #correctRestore(): void {
+    const { restore } = this.#spec;
+    if (restore === undefined) return;
+    const isWithdrawn = !this.#has.memory && this.#chance(50);
+    this.#edit({ restore: isWithdrawn ? undefined : { ...restore, name: 'good' } });
+  }
+
+  /** Injects one fault, and only into a cluster that has recovered from the last. */
+  #fault(): boolean {
+    const { world } = this;
+    const clusterId = world.cluster.status?.clusterID ?? '';
+    // A cluster that a restore is replacing gets no faults.
+    if (clusterId === '' || this.#spec.restore?.replaces === clusterId) return false;
+    if (!world.allVotersRun() || !world.hasLastingVolumes) return false;
+    const { name } = this.#pick(world.voters());
+    const possible = Object.entries(this.#faults(name)).filter(([, fault]) => fault !== false);
+    if (possible.length === 0) return false;
+    const [kind, fault] = this.#pick(possible);
+    world.trace.push(`fault: ${kind} ${name}`);
+    if (fault) fault();
+    return true;
+  }
+
+  #faults(victim: string): Readonly<Record<string, false | (() => void)>> {
+    const { world, operator } = this;
+    const count = world.voters().length;
+    const hasDisks = !this.#has.memory;
+    // Until the founders are settled, only the server guards against an emptied one.
+    const isSettled = hasDisks && world.hasSettled;
+    // A recreated cluster has no record of its TLS stage, so the manifest must fit its data.
+    const isAsTold =
+      world.cluster.spec.tls?.peer !== undefined ||
+      world.members.every(({ peerUrl }) => peerUrl.startsWith('http:'));
+    const isRecorded = world.clusterId.toString(16) === world.cluster.status?.clusterID;
+    const makeAgain = (): void => {
+      world.makeAgain();
+      // A backup may bring the object back with its status.
+      if (this.#chance(50)) world.cluster = { ...world.cluster, status: undefined };
+      operator.kill();
+    };
+    const loseQuorum = (): void => {
+      world.trace.push(`  ${world.loseQuorum().join()} are lost`);
+      if (this.#chance(50)) operator.kill();
+    };
+    return {
+      kill: hasDisks && (() => world.kill(victim)),
+      'delete workload': hasDisks && (() => world.deleteWorkload(victim)),
+      'lose volume': count >= 3 && (() => world.loseVolume(victim)),
+      'empty volume': count >= 3 && (() => world.emptyVolume(victim)),
+      'black out': count >= 3 && isSettled && (() => world.blackOut(victim)),
+      'delete claims': count >= 3 && isSettled && (() => world.deleteClaims()),
+      'make again': hasDisks && isAsTold && makeAgain,
+      'lose quorum': count >= 2 && isSettled && loseQuorum,
+      restore: this.#has.backups && isRecorded && world.hasSettled && (() => this.#askForRestore()),
+    };
+  }
+}
+
+/** Moves every step that needs a quorum to a random place among all steps. */
+function shuffled(random: Random): readonly Step[] {
+  const order = steps.filter(({ needs }) => !needs.includes('quorum'));
+  for (const one of steps.filter(({ needs }) => needs.includes('quorum'))) {
+    order.splice(random.below(order.length + 1), 0, one);
+  }
+  return order;
+}
+
+function defined(spec: Spec): object {
+  return Object.fromEntries(Object.entries(spec).filter(([, value]) => value !== undefined));
+}

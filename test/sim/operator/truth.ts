@@ -1,0 +1,48 @@
+/**
+ * Whether a status is true of the world at the moment of its pass.
+ *
+ * Good news (`Available=True`, `Degraded=False`, phase `Healthy`) must be true whichever members
+ * answered. Bad news must be true of the world in which the members that did not answer are down:
+ * one silent voter allows `Degraded=True`, and only the silence of all running voters allows
+ * `Available=False` or `QuorumLost` of a cluster that serves, because any voter confirms a quorum.
+ */
+import { conditionIn } from '../../../src/operator/api/conditions.ts';
+import type { EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
+import type { Listed } from './objects.ts';
+import type { World } from './world.ts';
+
+export function untruthsOf(world: World, status: EtcdClusterStatus): readonly string[] {
+  const { spec, status: before } = world.cluster;
+  const { phase } = status;
+  const [available, degraded, progressing] = (
+    ['Available', 'Degraded', 'Progressing'] as const
+  ).map((type) => conditionIn(status, type));
+  const voters = world.voters();
+  const answers = ({ id, name }: Listed): boolean => world.runs(id) && !world.unanswered.has(name);
+  const serves = world.hasQuorum && !world.store.isFull && world.store.corrupt === undefined;
+  const isSeen = world.hasQuorum && voters.some(answers);
+  const isWhole = serves && voters.every(({ id }) => world.runs(id));
+  const isSeenWell = serves && voters.every((one) => answers(one) && !world.isLeaving(one.name));
+  // The spec cannot be reached without a user, and Progressing says why.
+  const isBlocked = progressing?.status === 'False' && progressing.reason === degraded?.reason;
+  const isFormed = (before?.clusterID ?? '') !== '' && before?.restoring === undefined;
+  const isAsSpecified = voters.length === spec.size && world.members.length === spec.size;
+  const claims: readonly (readonly [claim: string, isMade: boolean, isTrue: boolean])[] = [
+    ['Available=True', available?.status === 'True', serves],
+    ['Available=False', available?.status !== 'True', !(serves && isSeen)],
+    ['Degraded=False', degraded?.status === 'False', isWhole],
+    ['Degraded=True', degraded?.status === 'True', !isSeenWell || isBlocked],
+    ['Degraded=Unknown', degraded?.status === 'Unknown', !isFormed],
+    ['Healthy', phase === 'Healthy', isWhole && isAsSpecified && degraded?.status === 'False'],
+    ['Progressing', phase === 'Progressing', serves],
+    ['Degraded', phase === 'Degraded', degraded?.status === 'True'],
+    ['QuorumLost', phase === 'QuorumLost', !isSeen],
+    ['Creating', phase === 'Creating', !isFormed],
+    ['Restoring', phase === 'Restoring', (spec.restore ?? before?.restoring) !== undefined],
+  ];
+  return claims.flatMap(([claim, isMade, isTrue]) =>
+    isMade && !isTrue
+      ? [`says ${claim}, which is untrue (${phase}; ${available?.message}; ${degraded?.message})`]
+      : [],
+  );
+}

@@ -1,0 +1,501 @@
+/**
+ * A small model of Kubernetes and etcd: each workload keeps one instance alive, volumes carry a
+ * member's identity, and voters elect and replicate. The operator reaches it through platform.ts
+ * and members.ts. Together they record these dangers in `violations`:
+ * - an empty disk under an identity that has already served,
+ * - a voter stopped while the operator already has another one down,
+ * - a removal, addition or restart that leaves the intact voters short of a quorum,
+ * - the deletion of a listed voter's workload or volume,
+ * - a member stopped for a backup that has not passed its trial,
+ * - a restore that was not requested, or that runs beside the old cluster,
+ * - a peer URL that its member does not serve, or that others cannot dial,
+ * - a recovery that is needless, repeated, beside old members or not from the best log,
+ * - the deletion of a retained volume,
+ * - a failover from a leader that runs,
+ * - authentication that is turned on while it would lock the operator out.
+ */
+import type { Random } from '../../../src/base/random.ts';
+import type { EtcdCluster } from '../../../src/operator/api/etcd-cluster.ts';
+import { bytesOf } from '../../../src/operator/api/quantity.ts';
+import { type MemberBootstrap, plainUrl } from '../../../src/operator/core/member-plan.ts';
+import type { EtcdBackup } from '../../../src/operator/features/backup/etcd-backup.ts';
+import { ManualClock } from '../../support/manual-clock.ts';
+import { addressOf, clusterOf, startMs } from '../../support/operator/operator-fixtures.ts';
+import { ApiObjects } from './api-objects.ts';
+import { AuthModel } from './auth-model.ts';
+import {
+  emptyVolume,
+  type Instance,
+  isOutdated,
+  type Listed,
+  quorum,
+  type Volume,
+  type Workload,
+} from './objects.ts';
+import { StoreModel } from './store-model.ts';
+import { TrialModel } from './trial-model.ts';
+
+/** Whatever waits on this clock moves it, so that a pass never hangs. */
+class LeapingClock extends ManualClock {
+  override after(ms: number): Promise<void> {
+    return Promise.resolve(this.advance(ms));
+  }
+}
+
+export class World {
+  readonly violations: string[] = [];
+  readonly workloads = new Map<string, Workload>();
+  readonly volumes = new Map<string, Volume>();
+  readonly instances = new Map<string, Instance>();
+  readonly objects = new Map<string, { kind: string; name: string; hash: string }>();
+  members: Listed[] = [];
+  leader = 0n;
+  term = 1;
+  committed = 0;
+  isFormed = false;
+  /** The survivor's last log index for each recovery, by confirmation code. */
+  readonly recoveries = new Map<string, number>();
+  clusterId = 0xc1n;
+  /** What restores have set aside, by cluster and member. */
+  readonly aside = new Map<string, { memberName: string; clusterId: string; volume: Volume }>();
+  /** Names of the backups that clusters began with, in order. */
+  readonly restores: string[] = [];
+  token = '';
+  readonly events: string[] = [];
+  readonly store = new StoreModel();
+  readonly trials: TrialModel;
+  readonly api = new ApiObjects();
+  readonly clock = new LeapingClock(startMs);
+  /** Users are part of the data, so a restore replaces them. */
+  auth = new AuthModel();
+  /** EtcdBackups, and the users in the newest good one. */
+  readonly backups: EtcdBackup[] = [];
+  savedAuth = new AuthModel();
+  /** The voters that the operator has restarted, until they have caught up. */
+  readonly ourDown = new Set<string>();
+  /** The running members that did not answer the operator in this pass. */
+  readonly unanswered = new Set<string>();
+  /** When the members last heard from a leader. */
+  ledMs = 0;
+  /** What has happened, for the report of a failure. */
+  readonly trace: string[] = [];
+  readonly random: Random;
+  cluster: EtcdCluster;
+  #serial = 0;
+
+  constructor(cluster: EtcdCluster, random: Random) {
+    this.cluster = cluster;
+    this.random = random;
+    this.trials = new TrialModel(random);
+  }
+
+  /** A user applies this spec. */
+  edit(spec: object): void {
+    const { metadata, status } = this.cluster;
+    const generation = metadata.generation + 1;
+    this.cluster = { ...clusterOf(spec), metadata: { ...metadata, generation }, status };
+  }
+
+  annotate(key: string, value: string): void {
+    const { metadata } = this.cluster;
+    const annotations = { ...metadata.annotations, [key]: value };
+    this.cluster = { ...this.cluster, metadata: { ...metadata, annotations } };
+  }
+
+  nextId(): number {
+    return (this.#serial += 1);
+  }
+
+  /** Advances Kubernetes and etcd by five seconds. */
+  tick(): void {
+    this.clock.advance(5_000);
+    this.#runWorkloads();
+    this.#runInstances();
+    this.#elect();
+    this.#connect();
+    this.#replicate();
+    if (this.leader !== 0n) this.store.write(this.leader);
+    this.#collect();
+    this.trials.tick();
+  }
+
+  /** The process dies and its pod comes back. */
+  kill(name: string): void {
+    const instance = this.instances.get(name);
+    if (instance === undefined) return;
+    this.instances.delete(name);
+  }
+
+  /** Pod and disk are gone for good. */
+  loseVolume(name: string): void {
+    this.kill(name);
+    this.volumes.delete(name);
+  }
+
+  /** The disk is wiped, its claim and its pod's name stay. */
+  emptyVolume(name: string): void {
+    const volume = this.volumes.get(name);
+    if (volume === undefined) return;
+    this.kill(name);
+    Object.assign(volume, { wiped: true, memberId: 0n, index: 0 });
+  }
+
+  /** Destroys enough volumes to lose the quorum. The surviving logs may lag behind. */
+  loseQuorum(): readonly string[] {
+    const voters = [...this.voters()].sort(() => this.random.below(3) - 1);
+    const left = 1 + this.random.below(Math.max(1, quorum(voters.length) - 1));
+    for (const { id } of voters.slice(0, left)) {
+      const volume = this.volumeOf(id);
+      if (volume !== undefined) volume.index -= this.random.below(Math.min(3, volume.index));
+    }
+    const lost = voters.slice(left).map(({ name }) => name);
+    for (const name of lost) this.loseVolume(name);
+    this.leader = 0n;
+    return lost;
+  }
+
+  /** Every process ends at once, and one of them comes back to a wiped disk, perhaps first. */
+  blackOut(emptied: string): void {
+    for (const name of [...this.instances.keys()]) this.kill(name);
+    this.leader = 0n;
+    this.emptyVolume(emptied);
+  }
+
+  /** The cluster is deleted with its volumes kept, and the same manifest is applied again. */
+  makeAgain(): void {
+    for (const name of [...this.workloads.keys()]) this.deleteWorkload(name);
+    this.leader = 0n;
+    this.objects.clear();
+    this.api.collectOwned();
+    for (const volume of this.volumes.values()) volume.isEarlier = true;
+  }
+
+  /** Every claim is deleted; Kubernetes waits for the pods to end. */
+  deleteClaims(): void {
+    for (const { id } of this.voters()) Object.assign(this.volumeOf(id) ?? {}, { deleting: true });
+  }
+
+  /** Whether no volume is being deleted. */
+  get hasLastingVolumes(): boolean {
+    return [...this.volumes.values()].every(({ deleting }) => !deleting);
+  }
+
+  /** A person labels the claim. */
+  setAside(name: string): void {
+    const volume = this.volumes.get(name);
+    if (volume !== undefined) Object.assign(volume, { retained: true, isOfLast: false });
+  }
+
+  deleteWorkload(name: string): void {
+    this.workloads.delete(name);
+    this.kill(name);
+  }
+
+  allVotersRun(): boolean {
+    return (
+      this.leader !== 0n &&
+      this.members.every(({ isLearner, id }) => isLearner || this.isCaughtUp(id)) &&
+      this.members.every(({ isLearner }) => !isLearner)
+    );
+  }
+
+  /** No member would found a cluster if its disk were empty. */
+  get hasSettled(): boolean {
+    return [...this.workloads.values()].every(
+      ({ bootstrap }) => bootstrap.initialClusterState === 'existing',
+    );
+  }
+
+  /** Whether a running leader has a running quorum behind it. */
+  get hasQuorum(): boolean {
+    const voters = this.voters();
+    const running = voters.filter(({ id }) => this.runs(id));
+    return this.leader !== 0n && this.runs(this.leader) && running.length >= quorum(voters.length);
+  }
+
+  voters(): readonly Listed[] {
+    return this.members.filter(({ isLearner }) => !isLearner);
+  }
+
+  // ---- the model
+
+  #runWorkloads(): void {
+    for (const [name, workload] of this.workloads) {
+      const instance = this.instances.get(name);
+      if (workload.deleting) {
+        if (instance === undefined) this.workloads.delete(name);
+        else if (instance.stopping === 0) instance.stopping = 2;
+        continue;
+      }
+      if (instance === undefined) {
+        this.#serial += 1;
+        const isMemory = this.isMemory();
+        const uid = `pod-${this.#serial}`;
+        this.instances.set(name, {
+          uid,
+          tls: workload.tls,
+          recovery: workload.recovery,
+          hash: workload.templateHash,
+          revision: workload.revision,
+          gated: isMemory,
+          ticksToRun: 1 + this.random.below(3),
+          stopping: 0,
+          stoppedByOperator: false,
+          memberId: 0n,
+          exited: false,
+          restarts: 0,
+          lastOutput: '',
+          restore: workload.restore,
+          restored: false,
+        });
+        if (isMemory) this.volumes.set(name, emptyVolume(uid));
+      } else if (isOutdated(instance, workload) && instance.stopping === 0) {
+        // The controller takes its time: the old pod looks healthy until then.
+        if (this.random.below(3) > 0) continue;
+        instance.stopping = 1 + this.random.below(2);
+      }
+    }
+  }
+
+  #runInstances(): void {
+    for (const [name, instance] of this.instances) {
+      if (!this.workloads.has(name) && instance.stopping === 0) instance.stopping = 1;
+      if (instance.stopping > 0) {
+        instance.stopping -= 1;
+        if (instance.stopping === 0) this.#end(name);
+        continue;
+      }
+      if (instance.gated || instance.memberId !== 0n) continue;
+      if (instance.exited) {
+        // Kubelet restarts the server, which refuses the empty disk every time.
+        if (instance.lastOutput !== '') instance.restarts += 1;
+        continue;
+      }
+      if (this.#hasDisk(name) && instance.ticksToRun > 0) instance.ticksToRun -= 1;
+      if (instance.ticksToRun === 0) this.#start(name, instance);
+    }
+  }
+
+  #end(name: string): void {
+    this.instances.delete(name);
+    if (this.isMemory()) this.volumes.delete(name);
+  }
+
+  #hasDisk(name: string): boolean {
+    const volume = this.volumes.get(name);
+    return volume !== undefined && (this.isMemory() || !volume.deleting);
+  }
+
+  #start(name: string, instance: Instance): void {
+    const volume = this.volumes.get(name);
+    const workload = this.workloads.get(name);
+    if (volume === undefined || workload === undefined) return;
+    const { restore } = instance;
+    if (restore !== undefined && workload.bootstrap.initialClusterState === 'new') {
+      // The init container keeps failing on a bad backup, unless the data is already there.
+      if (restore.name !== 'good' && restore.name !== 'first' && volume.memberId === 0n) {
+        instance.lastOutput = 'there is no such backup';
+        return;
+      }
+      instance.lastOutput = '';
+      if (volume.memberId === 0n) this.restores.push(restore.name ?? '');
+      instance.restored = true;
+    }
+    if (volume.memberId === 0n) {
+      const { peerUrl } = addressOf(this.cluster, name);
+      const { bootstrap } = workload;
+      if (bootstrap.initialClusterState === 'new') this.#found(bootstrap);
+      const listed = this.members.find((one) => plainUrl(one.peerUrl) === peerUrl);
+      if (listed === undefined) {
+        instance.exited = true;
+        return;
+      }
+      if (listed.hasServed) {
+        if (!volume.wiped) {
+          this.accuse(`starts ${name} empty under an identity that has served`);
+        }
+        if (this.leader === 0n && bootstrap.initialClusterState === 'new') {
+          this.accuse(`lets ${name} found again under an identity that has served`);
+        }
+        // The server exits and is restarted, whether its peers refuse it or do not answer.
+        instance.exited = this.leader !== 0n;
+        instance.lastOutput = `member ${listed.id} has already been bootstrapped`;
+        return;
+      }
+      listed.hasServed = true;
+      listed.name = name;
+      volume.memberId = listed.id;
+    }
+    if (instance.recovery !== undefined && volume.recovery !== instance.recovery) {
+      this.#goOnAlone(name, volume, instance.recovery);
+    }
+    if (!this.members.some(({ id }) => id === volume.memberId)) {
+      instance.exited = true;
+      return;
+    }
+    instance.memberId = volume.memberId;
+  }
+
+  #goOnAlone(name: string, volume: Volume, word: string): void {
+    const running = this.members.filter(({ id }) => id !== volume.memberId && this.runs(id));
+    if (running.length > 0) this.accuse(`has ${name} go on alone beside ${running[0]?.name}`);
+    if (!this.isQuorumGone()) this.accuse(`has ${name} go on alone without need`);
+    if (this.recoveries.has(word)) this.accuse(`takes the word ${word} twice`);
+    const further = [...this.volumes.values()].some(
+      (one) => one.isOfLast && (one.term - volume.term || one.index - volume.index) > 0,
+    );
+    if (further) this.accuse(`has ${name} go on, although another volume has more`);
+    this.recoveries.set(word, volume.index);
+    volume.recovery = word;
+    for (const one of this.volumes.values()) one.isOfLast = one === volume;
+    this.members = this.members.filter(({ id }) => id === volume.memberId);
+    for (const member of this.members) member.isLearner = false;
+    this.committed = volume.index;
+  }
+
+  /** Too few voters have their data. */
+  isQuorumGone(): boolean {
+    const voters = this.voters();
+    const intact = voters.filter(({ id }) => this.volumeOf(id) !== undefined);
+    return intact.length < quorum(voters.length);
+  }
+
+  #found(bootstrap: MemberBootstrap): void {
+    const isOther = this.token !== '' && bootstrap.initialClusterToken !== this.token;
+    this.token = bootstrap.initialClusterToken;
+    if (isOther) this.#replace();
+    const isAlive = [...this.volumes.values()].some(({ memberId }) => memberId !== 0n);
+    if (this.members.length > 0 && (this.isFormed || isAlive)) return;
+    this.members = bootstrap.initialCluster.map(({ name, peerUrl }) => {
+      this.#serial += 1;
+      return { id: BigInt(this.#serial), name, peerUrl, isLearner: false, hasServed: false };
+    });
+  }
+
+  /** Starts a different cluster, because a new token gives new ids. */
+  #replace(): void {
+    const isLeft = [...this.volumes.values()].some(
+      ({ memberId, retained }) => memberId !== 0n && !retained,
+    );
+    if (this.isFormed && isLeft) this.accuse('restores beside what is left of the former cluster');
+    Object.assign(this, { members: [], leader: 0n, isFormed: false, committed: 0 });
+    this.clusterId += 1n;
+    this.auth = this.savedAuth.copy();
+    this.ourDown.clear();
+  }
+
+  /** Whether the user has asked for a restore that replaces this cluster. */
+  isGivenUp(): boolean {
+    return this.cluster.spec.restore?.replaces === this.clusterId.toString(16);
+  }
+
+  #elect(): void {
+    const running = this.voters().filter(({ id }) => this.runs(id));
+    const hasQuorum = running.length >= quorum(this.voters().length) && running.length > 0;
+    if (!hasQuorum) {
+      this.leader = 0n;
+      return;
+    }
+    this.isFormed = true;
+    if (running.some(({ id }) => id === this.leader)) return;
+    // Only a voter with every committed entry can win.
+    const able = running.filter(({ id }) => this.indexOf(id) >= this.committed);
+    if (able.length === 0) {
+      this.accuse('committed entries are lost');
+      return;
+    }
+    this.term += 1;
+    this.leader = able[this.random.below(able.length)]?.id ?? 0n;
+  }
+
+  /** Checks that all running members can reach each other. */
+  #connect(): void {
+    const running = this.members.flatMap(({ id, name, peerUrl }) => {
+      const instance = [...this.instances.values()].find((one) => one.memberId === id);
+      if (instance === undefined || instance.stopping > 0) return [];
+      return [
+        { name, isSecured: peerUrl.startsWith('https:'), stage: instance.tls?.peer ?? 'plain' },
+      ];
+    });
+    for (const { name, isSecured, stage } of running) {
+      const refused = isSecured ? 'plain' : 'tls';
+      if (stage === refused) this.accuse(`has ${name} known by a URL that it does not serve`);
+      const stranded = running.find((one) => isSecured && one.stage === 'plain');
+      if (stranded) this.accuse(`leaves ${stranded.name} without a way to ${name}`);
+    }
+  }
+
+  #replicate(): void {
+    if (this.leader === 0n) return;
+    this.committed += 1;
+    this.ledMs = this.clock.wallMs();
+    for (const { id } of this.members) {
+      if (!this.runs(id)) continue;
+      const volume = this.volumeOf(id);
+      if (volume === undefined) continue;
+      volume.term = this.term;
+      volume.isOfLast = true;
+      const isNear = this.committed - volume.index < 20;
+      volume.index = isNear
+        ? this.committed
+        : volume.index + Math.ceil((this.committed - volume.index) / 2);
+    }
+    // A quorum is running, and all running voters hold the committed entries.
+    for (const { id } of this.voters()) {
+      const volume = this.volumeOf(id);
+      if (volume !== undefined && this.runs(id)) volume.index = this.committed;
+    }
+  }
+
+  /** Deleted claims go when no pod holds them; pods whose restart the operator caused recover. */
+  #collect(): void {
+    for (const [name, volume] of this.volumes) {
+      if (this.random.below(3) === 0) volume.bytes = bytesOf(volume.sizeRequest);
+      if (volume.deleting && !this.instances.has(name)) this.volumes.delete(name);
+    }
+    for (const name of this.ourDown) if (this.isBack(name)) this.ourDown.delete(name);
+  }
+
+  /** Whether a restarted voter needs no more waiting for. */
+  isBack(name: string): boolean {
+    const listed = this.members.find((one) => one.name === name);
+    return listed === undefined || (this.isCaughtUp(listed.id) && !this.isLeaving(name));
+  }
+
+  /** Whether this member's process has ended, or Kubernetes is about to end it. */
+  isLeaving(name: string): boolean {
+    const [instance, workload] = [this.instances.get(name), this.workloads.get(name)];
+    return !instance || !workload || workload.deleting || isOutdated(instance, workload);
+  }
+
+  isMemory(): boolean {
+    return this.cluster.spec.storageSpec.medium === 'Memory';
+  }
+
+  isVoter(name: string): boolean {
+    return this.isFormed && this.members.some((one) => one.name === name && !one.isLearner);
+  }
+
+  runs(id: bigint): boolean {
+    for (const { memberId, stopping } of this.instances.values()) {
+      if (memberId === id && stopping === 0) return true;
+    }
+    return false;
+  }
+
+  isCaughtUp(id: bigint): boolean {
+    return this.runs(id) && this.indexOf(id) >= this.committed;
+  }
+
+  volumeOf(id: bigint): Volume | undefined {
+    return [...this.volumes.values()].find(({ memberId }) => memberId === id);
+  }
+
+  indexOf(id: bigint): number {
+    return this.volumeOf(id)?.index ?? 0;
+  }
+
+  accuse(what: string): void {
+    this.violations.push(`the operator ${what}`);
+  }
+}
