@@ -135,6 +135,7 @@ export const longSuites: readonly Suite[] = [
   },
   { name: 'sim', commands: ['npm run --silent sim -- --minutes 10'] },
   { name: 'sim-backups', commands: ['npm run --silent sim -- --backups --minutes 10'] },
+  { name: 'sim-operator', commands: ['npm run --silent sim:operator -- --minutes 10'] },
   {
     name: 'backup',
     files: ['test/integration/backup/*.test.ts', ...not(mainPath)],

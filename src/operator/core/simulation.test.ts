@@ -23,6 +23,7 @@ test('whatever happens, the cluster is never endangered, its status is true, and
     ...['Compacted', 'AlarmDisarmed', 'Defragmented', 'QuorumRecovered', 'PeerUrlChanged'],
     ...['AuthEnable', 'AuthDisable', 'UserChangePassword', 'UserDelete', 'ForgetLeader'],
     ...['try-restore', 'set-volume-aside', 'adopt-volume', 'grow-volume'],
+    ...['Hibernating', 'wake', 'Fenced', 'FenceRefused', 'unfence'],
     ...['recover-quorum', 'accept-data-loss', 'create secret', 'compact, alarm disarm'],
   ];
   assert.deepEqual(

@@ -6,6 +6,24 @@ import { ownMembers } from '../../../src/operator/core/state.ts';
 import { checkAccess } from './access.ts';
 import type { World } from './world.ts';
 
+/** Returns whether the manifest keeps members stopped, and checks that they are, with their data. */
+export function checkStopped({
+  cluster: { spec, status },
+  instances,
+  members,
+  volumes,
+}: World): boolean {
+  const fenced = spec.fencedMembers ?? [];
+  const stopped = spec.hibernate ? members.map(({ name }) => name) : (status?.fencedMembers ?? []);
+  for (const name of stopped) assert.ok(!instances.has(name), `${name} is not stopped`);
+  if (spec.hibernate) assert.equal(status?.phase, 'Hibernated');
+  for (const name of spec.hibernate ? [] : fenced) {
+    const isRefused = conditionIn(status, 'Fenced')?.message.includes(`${name} is not fenced: `);
+    assert.ok(stopped.includes(name) ? volumes.has(name) : isRefused, `the fence of ${name}`);
+  }
+  return spec.hibernate === true || stopped.length > 0;
+}
+
 /** `asked` counts the clusters that a restore was requested for; each may be replaced once. */
 export function checkGoal(world: World, { state }: ReconcileResult, asked: number): void {
   const { spec, status } = world.cluster;

@@ -42,6 +42,23 @@ const commands: readonly Command[] = [
   },
 ];
 
+/** These end what the manifest has asked for, so a person does not type them at first sight. */
+const resumptions: readonly Command[] = [
+  {
+    name: 'wake',
+    pattern: /set spec\.hibernate to false/,
+    run: (world) => world.change({ hibernate: false }),
+  },
+  {
+    name: 'unfence',
+    pattern: /(\S+): is fenced: remove it from spec\.fencedMembers/,
+    run: (world, name) =>
+      world.change({
+        fencedMembers: world.cluster.spec.fencedMembers?.filter((one) => one !== name),
+      }),
+  },
+];
+
 /** Types what the conditions of the cluster and of its users say, and knows nothing else. */
 export class Person {
   /** The names of the commands that were typed. */
@@ -53,19 +70,21 @@ export class Person {
   }
 
   /** Returns false if no condition names a command. */
-  follow(): boolean {
+  follow(isResuming = false): boolean {
     const world = this.#world;
     const text = [world.cluster, ...world.api.declared().users]
       .flatMap(({ status }) => status?.conditions.map(({ message }) => message) ?? [])
       .join('\n');
-    const named = commands.filter(({ name, pattern, run }) => {
-      const [line, ...words] = pattern.exec(text) ?? [];
-      if (line !== undefined && run(world, ...words) !== false) {
-        this.typed.add(name);
-        world.trace.push(`person: ${line}`);
-      }
-      return line !== undefined;
-    });
+    const named = [...commands, ...(isResuming ? resumptions : [])].filter(
+      ({ name, pattern, run }) => {
+        const [line, ...words] = pattern.exec(text) ?? [];
+        if (line !== undefined && run(world, ...words) !== false) {
+          this.typed.add(name);
+          world.trace.push(`person: ${line}`);
+        }
+        return line !== undefined;
+      },
+    );
     return named.length > 0;
   }
 }

@@ -2,7 +2,7 @@
 import type { PlatformAction } from '../../../src/operator/core/action.ts';
 import type { MemberPlan } from '../../../src/operator/core/member-plan.ts';
 import { secretOf } from '../../../src/operator/features/tls/io/secret-of.ts';
-import { askForMore, emptyVolume, workloadOf } from './objects.ts';
+import { askForMore, emptyVolume, quorum, workloadOf } from './objects.ts';
 import type { World } from './world.ts';
 
 export function execute(world: World, action: PlatformAction): void {
@@ -29,6 +29,8 @@ export function execute(world: World, action: PlatformAction): void {
       instance.gated = false;
       return;
     }
+    case 'mark-unready':
+      return;
     case 'try-restore':
     case 'end-trial':
       if (!world.trials.execute(action)) conflict();
@@ -101,14 +103,29 @@ function judgeStop(world: World, name: string, isRestoring: boolean): void {
   if (!world.isVoter(name)) return;
   // A restoring founder without data is not a voter yet.
   const isUnstarted = isRestoring && world.volumes.get(name)?.memberId === 0n;
-  if (!world.isGivenUp() && !isUnstarted && !world.isQuorumGone()) {
-    world.accuse(`deletes the workload of voter ${name}`);
-  }
+  if (!world.isGivenUp() && !isUnstarted && !world.isQuorumGone()) return judgePause(world, name);
   const isFirst = [...world.workloads.values()].every(({ deleting }) => !deleting);
   const isServing = isFirst && world.leader !== 0n;
   if (isServing && world.isGivenUp() && !world.trials.isPassed(world.cluster)) {
-    world.accuse(`stops ${name} for a backup that was not tried`);
+    judgePause(world, name, ' for a backup that was not tried');
   }
+}
+
+/** A voter that is still needed stops only for a hibernation, or a fence that leaves a quorum. */
+function judgePause(world: World, name: string, what = ''): void {
+  const { hibernate, fencedMembers = [] } = world.cluster.spec;
+  if (
+    world.volumes.get(name)?.deleting &&
+    world.voters().some((one) => one.name === name && world.runs(one.id))
+  )
+    world.accuse(`stops ${name}, whose deleted claim then goes`);
+  if (hibernate === true) return;
+  if (!fencedMembers.includes(name)) return world.accuse(`stops voter ${name}${what}`);
+  const others = world
+    .voters()
+    .filter((one) => one.name !== name && world.runs(one.id) && !world.isLeaving(one.name));
+  if (others.length < quorum(world.voters().length))
+    world.accuse(`fences ${name} at the cost of the quorum`);
 }
 
 function ensureMember(world: World, plan: MemberPlan): void {

@@ -103,6 +103,19 @@ function observe(world: World): PlatformObserved {
     replacedVolumes: [...world.aside].map(([name, { memberName, clusterId, volume }]) => {
       return { memberName, name, id: volume.id, clusterId, removal: `rm ${clusterId}` };
     }),
+    nodes: new Map(),
+    volumeAffinities: new Map(
+      ours.flatMap(([, { id, lostNode }]) =>
+        lostNode
+          ? [
+              [
+                id,
+                [{ matchFields: [{ key: 'metadata.name', operator: 'In', values: [lostNode] }] }],
+              ],
+            ]
+          : [],
+      ),
+    ),
     foreignObjects: [],
     backups: { backups: world.backups, schedules: [] },
     trial: world.trials.observed,
@@ -110,9 +123,9 @@ function observe(world: World): PlatformObserved {
 }
 
 function observedVolume(world: World, memberName: string, volume: Volume): ObservedVolume {
-  const { id, retained, deleting, origin, replaces, sizeRequest, bytes, lostNode = '' } = volume;
+  const { id, retained, deleting, origin, replaces, sizeRequest, bytes } = volume;
   return {
-    ...{ memberName, name: `data-${memberName}`, id, lostNode, origin, replaces, sizeRequest },
+    ...{ memberName, name: `data-${memberName}`, id, origin, replaces, sizeRequest },
     state: deleting ? 'deleting' : 'bound',
     isRetained: retained,
     isOwned: undefined,

@@ -5,7 +5,12 @@ import { EtcdError, type EtcdErrorName } from '../../../src/etcd/errors.ts';
 /** Answers one RPC. A response has only the fields that the operator reads. */
 export type Handler = readonly [path: string, answer: (request: never) => unknown];
 
-export function on<Q, R>(method: Method<Q, R>, answer: (request: Required<Q>) => Partial<R> | void): Handler {
+type Given<Q> = { [Field in keyof Q]-?: Exclude<Q[Field], undefined> };
+
+export function on<Q, R>(
+  method: Method<Q, R>,
+  answer: (request: Given<Q>) => Partial<R> | void,
+): Handler {
   return [method.path, answer];
 }
 

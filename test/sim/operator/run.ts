@@ -11,7 +11,7 @@ import type { Step } from '../../../src/operator/core/step.ts';
 import { readEtcdBackup } from '../../../src/operator/features/backup/etcd-backup.ts';
 import { clusterOf } from '../../support/operator/operator-fixtures.ts';
 import { accessChanges } from './access.ts';
-import { checkGoal } from './goal.ts';
+import { checkGoal, checkStopped } from './goal.ts';
 import { loginKinds } from './members.ts';
 import { type Moment, Operator } from './operator.ts';
 import { Person } from './person.ts';
@@ -31,6 +31,8 @@ type Spec = {
   readonly maintenance: object;
   readonly tls?: object | undefined;
   readonly auth?: object | undefined;
+  readonly hibernate?: boolean;
+  readonly fencedMembers?: readonly string[];
   readonly bootstrap?: { readonly restore: object };
   readonly restore?: { readonly replaces: string; readonly name: string } | undefined;
 };
@@ -38,6 +40,8 @@ type Spec = {
 const destination = { s3: { bucket: 'backups' } };
 const troubledTicks = 150;
 const quietTicksMax = 400;
+/** A fence holds up a rollout, so such a cluster comes to no rest before it is lifted. */
+const stoppedTicks = 60;
 /** Longer than the operator caches what it knows of users. */
 const calmTicks = 8;
 
@@ -64,25 +68,25 @@ class Run {
   readonly operator: Operator;
   readonly person: Person;
   readonly #random: Random;
-  readonly #has: Readonly<Record<'memory' | 'tls' | 'users' | 'backups' | 'retention', boolean>>;
+  readonly #has: Readonly<
+    Record<'memory' | 'tls' | 'users' | 'backups' | 'retention' | 'stops', boolean>
+  >;
   /** The clusters that a restore was requested for. */
   readonly #asked = new Set<string>();
-  #spec: Spec;
   #isTroubled = true;
 
   constructor(seed: number, { isShuffled, canary = (order) => order }: RunOptions) {
     this.#random = seededRandom(seed);
     this.#has = {
       ...{ memory: this.#chance(30), tls: this.#chance(35), users: this.#chance(50) },
-      ...{ backups: this.#chance(60), retention: this.#chance(20) },
+      ...{ backups: this.#chance(60), retention: this.#chance(20), stops: this.#chance(50) },
     };
     const bootstrap = { restore: { destination, name: 'first' } };
-    this.#spec = {
+    this.world = new World(clusterOf({}), this.#random);
+    this.world.change({
       ...this.#drawSpec(),
       ...(this.#has.backups && this.#chance(35) && { bootstrap }),
-    };
-    this.world = new World(clusterOf(defined(this.#spec)), this.#random);
-    this.world.trace.push(`spec ${JSON.stringify(this.#spec)}`);
+    });
     this.person = new Person(this.world);
     this.operator = new Operator(this.world, {
       order: canary(isShuffled ? shuffled(this.#random) : steps),
@@ -97,10 +101,11 @@ class Run {
     for (let tick = 0; tick < troubledTicks; tick += 1) {
       world.tick();
       if (this.#chance(5)) this.#changeSpec();
+      if (this.#has.stops && !this.#has.memory && this.#chance(5)) this.#changeStops();
       if (this.#has.users && this.#chance(6)) this.#changeAccess();
       if (this.#has.backups && this.#chance(3)) this.#backUp();
       if (this.#chance(12) && this.#fault() && this.#chance(50)) await operator.notice();
-      if (this.#chance(20)) this.person.follow();
+      if (this.#chance(20)) this.person.follow(this.#chance(30));
       // A user deletes the trial's Job at an arbitrary point.
       if (this.#chance(3)) world.trials.observed = undefined;
       // After an action the next pass may come before anything else has moved.
@@ -123,8 +128,15 @@ class Run {
       await operator.pass();
       this.#check();
       const { result } = operator;
-      calm = !this.person.follow() && result?.outcome.then === 'continue' ? calm + 1 : 0;
-      if (result && calm === calmTicks) return checkGoal(world, result, this.#asked.size);
+      // Members stay stopped for a while, and then the status must say how they start.
+      calm =
+        !this.person.follow(tick >= stoppedTicks) && result?.outcome.then === 'continue'
+          ? calm + 1
+          : 0;
+      if (result === undefined || calm !== calmTicks) continue;
+      if (!checkStopped(world)) return checkGoal(world, result, this.#asked.size);
+      this.person.follow(true);
+      calm = 0;
     }
     throw new Error('the cluster does not come to rest');
   }
@@ -168,10 +180,22 @@ class Run {
     };
   }
 
+  get #spec(): Spec {
+    return this.world.manifest as Spec;
+  }
+
   #edit(change: Partial<Spec>): void {
-    this.#spec = { ...this.#spec, ...change };
-    this.world.edit(defined(this.#spec));
-    this.world.trace.push(`spec ${JSON.stringify(change, (_, value: unknown) => value ?? null)}`);
+    this.world.change(change);
+  }
+
+  /** Names members of today, of the past and of the future. */
+  #changeStops(): void {
+    const names = [...this.world.volumes.keys(), 'main-3'];
+    const fencedMembers = names.filter(() => this.#chance(30));
+    const hibernate = this.#spec.hibernate !== true;
+    this.#edit(
+      this.#pick([{ hibernate }, { hibernate }, { fencedMembers }, { fencedMembers: [] }]),
+    );
   }
 
   #changeSpec(): void {
@@ -283,8 +307,4 @@ function shuffled(random: Random): readonly Step[] {
     order.splice(random.below(order.length + 1), 0, one);
   }
   return order;
-}
-
-function defined(spec: Spec): object {
-  return Object.fromEntries(Object.entries(spec).filter(([, value]) => value !== undefined));
 }

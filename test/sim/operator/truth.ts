@@ -26,15 +26,25 @@ export function untruthsOf(world: World, status: EtcdClusterStatus): readonly st
   // The spec cannot be reached without a user, and Progressing says why.
   const isBlocked = progressing?.status === 'False' && progressing.reason === degraded?.reason;
   const isFormed = (before?.clusterID ?? '') !== '' && before?.restoring === undefined;
+  const isShort = voters.length < spec.size;
+  // An outage that the manifest asks for is no fault, and waking from it is progress.
+  const isAsleep =
+    spec.hibernate === true && conditionIn(status, 'Hibernated')?.reason !== 'Waiting';
+  const isWaking = before !== undefined && conditionIn(before, 'Hibernated') !== undefined;
   const isAsSpecified = voters.length === spec.size && world.members.length === spec.size;
   const claims: readonly (readonly [claim: string, isMade: boolean, isTrue: boolean])[] = [
     ['Available=True', available?.status === 'True', serves],
     ['Available=False', available?.status !== 'True', !(serves && isSeen)],
-    ['Degraded=False', degraded?.status === 'False', isWhole],
-    ['Degraded=True', degraded?.status === 'True', !isSeenWell || isBlocked],
+    ['Degraded=False', degraded?.status === 'False', (isWhole && !isShort) || isAsleep],
+    ['Degraded=True', degraded?.status === 'True', !isSeenWell || isShort || isBlocked],
     ['Degraded=Unknown', degraded?.status === 'Unknown', !isFormed],
     ['Healthy', phase === 'Healthy', isWhole && isAsSpecified && degraded?.status === 'False'],
-    ['Progressing', phase === 'Progressing', serves],
+    ['Progressing', phase === 'Progressing', serves || isAsleep || isWaking],
+    [
+      'Hibernated',
+      phase === 'Hibernated',
+      isAsleep && !world.members.some(({ id }) => world.runs(id)),
+    ],
     ['Degraded', phase === 'Degraded', degraded?.status === 'True'],
     ['QuorumLost', phase === 'QuorumLost', !isSeen],
     ['Creating', phase === 'Creating', !isFormed],

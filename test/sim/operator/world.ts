@@ -5,7 +5,8 @@
  * - an empty disk under an identity that has already served,
  * - a voter stopped while the operator already has another one down,
  * - a removal, addition or restart that leaves the intact voters short of a quorum,
- * - the deletion of a listed voter's workload or volume,
+ * - the deletion of a listed voter's volume, or of its workload without a hibernation or a fence,
+ * - a fence that costs the quorum,
  * - a member stopped for a backup that has not passed its trial,
  * - a restore that was not requested, or that runs beside the old cluster,
  * - a peer URL that its member does not serve, or that others cannot dial,
@@ -81,6 +82,8 @@ export class World {
   readonly trace: string[] = [];
   readonly random: Random;
   cluster: EtcdCluster;
+  /** The spec as the user last applied it. */
+  manifest: object = {};
   #serial = 0;
 
   constructor(cluster: EtcdCluster, random: Random) {
@@ -93,7 +96,15 @@ export class World {
   edit(spec: object): void {
     const { metadata, status } = this.cluster;
     const generation = metadata.generation + 1;
+    this.manifest = spec;
     this.cluster = { ...clusterOf(spec), metadata: { ...metadata, generation }, status };
+  }
+
+  /** A user changes these fields of the spec; undefined removes one. */
+  change(fields: object): void {
+    const all = Object.entries({ ...this.manifest, ...fields });
+    this.edit(Object.fromEntries(all.filter(([, value]) => value !== undefined)));
+    this.trace.push(`spec ${JSON.stringify(fields, (_, value: unknown) => value ?? null)}`);
   }
 
   annotate(key: string, value: string): void {
@@ -216,8 +227,6 @@ export class World {
   voters(): readonly Listed[] {
     return this.members.filter(({ isLearner }) => !isLearner);
   }
-
-  // ---- the model
 
   #runWorkloads(): void {
     for (const [name, workload] of this.workloads) {

@@ -1,12 +1,6 @@
 import { event, stopAll } from '../../core/action.ts';
 import { planHandOver } from '../../core/safety.ts';
-import {
-  type ClusterState,
-  hasQuorum,
-  type MemberState,
-  quorumOf,
-  voters,
-} from '../../core/state.ts';
+import { hasQuorum, type MemberState, quorumOf, voters } from '../../core/state.ts';
 import { act, type PlanInput, proceed, step } from '../../core/step.ts';
 
 export type Fences = {
@@ -17,7 +11,8 @@ export type Fences = {
 };
 
 /** Grants the fences in the order of the spec, after those that are already in effect. */
-export function fencesOf({ cluster, state }: PlanInput): Fences {
+export function fencesOf(input: PlanInput): Fences {
+  const { cluster, state } = input;
   const wanted = [...new Set(cluster.spec.fencedMembers)];
   const memberOf = (name: string) => state.members.find((one) => one.name === name && one.identity);
   const granted = wanted.filter((name) => {
@@ -27,7 +22,7 @@ export function fencesOf({ cluster, state }: PlanInput): Fences {
   });
   const refusals: string[] = [];
   for (const name of wanted.filter((one) => !granted.includes(one))) {
-    const why = refusalOf(state, memberOf(name), granted);
+    const why = refusalOf(input, memberOf(name), granted);
     if (why === undefined) granted.push(name);
     else refusals.push(`${name} is not fenced: ${why}`);
   }
@@ -35,25 +30,36 @@ export function fencesOf({ cluster, state }: PlanInput): Fences {
 }
 
 function refusalOf(
-  state: ClusterState,
+  input: PlanInput,
   member: MemberState | undefined,
   granted: readonly string[],
 ): string | undefined {
   if (member === undefined) return 'the cluster has no such member';
   if (member.volume?.state !== 'bound') return 'it has no volume that would outlast its pod';
+  const { state } = input;
+  const all = hasQuorum(state) ? voters(state).map(({ name }) => name) : lastKnownVoters(input);
+  // etcd allows one learner, so a stopped one would keep every other member from joining.
+  if (!all.includes(member.name)) return 'it is not a voter';
   const isOther = ({ name }: MemberState): boolean =>
-    name !== member.name && !granted.includes(name);
+    all.includes(name) && name !== member.name && !granted.includes(name);
   // Without a quorum a running member may be needed for one. A stopped one, as after a hibernation,
   // is not if enough others have their data.
-  const [all, able] = hasQuorum(state)
-    ? [voters(state), voters(state).filter(({ health }) => health.isHealthy)]
-    : [
-        state.members,
-        state.members.filter((one) => !member.workload && one.volume && !one.isVolumeLost),
-      ];
+  const able = state.members.filter((one) =>
+    hasQuorum(state) ? one.health.isHealthy : !member.workload && one.volume && !one.isVolumeLost,
+  );
   return able.filter(isOther).length >= quorumOf(all.length)
     ? undefined
     : 'the other members would not be a quorum';
+}
+
+/** Without a list, only the status knows the learners, and the voters of which nothing is left. */
+function lastKnownVoters({ cluster, state }: PlanInput): readonly string[] {
+  const recorded = cluster.status?.members ?? [];
+  const names = new Set([...state.members, ...recorded].map(({ name }) => name));
+  for (const { name, isLearner, phase } of recorded) {
+    if (isLearner || phase === 'Removing') names.delete(name);
+  }
+  return [...names];
 }
 
 /** Stops a fenced member. A leader hands over first. */

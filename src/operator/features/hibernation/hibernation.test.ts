@@ -145,6 +145,17 @@ test('a refused fence says why, in one event', () => {
   assert.deepEqual([events(first), events(run(clusterOf(spec, first), three))], [1, 0]);
 });
 
+test('a learner is never fenced, and counts for no quorum after a hibernation', () => {
+  const joining = { ...three, 'main-2': { listed: { isLearner: true } } };
+  const refusal = (result: ReconcileResult) => conditionIn(result.status, 'Fenced')?.message;
+  const awake = run(fencing('main-2'), joining);
+  assert.equal(refusal(awake), 'main-2 is not fenced: it is not a voter');
+  assert.equal(
+    refusal(run(clusterOf({ fencedMembers: ['main-1'] }, awake), none)),
+    'main-1 is not fenced: the other members would not be a quorum',
+  );
+});
+
 test('members in memory are never stopped', () => {
   for (const stop of [{ hibernate: true }, { fencedMembers: ['main-0'] }]) {
     assert.throws(() => clusterOf({ storageSpec: { medium: 'Memory' }, ...stop }), /need volumes/);

@@ -36,8 +36,7 @@ const losses: Readonly<Record<string, Loss>> = {
   'a node is gone with its volume': {
     staying: 2,
     cause: (world) => {
-      const message = '0/2 nodes are available: 2 node(s) had volume node affinity conflict.';
-      stop(world, 'main-1', { container: waiting('Unschedulable'), message }, 'node-b');
+      stop(world, 'main-1', { container: waiting('Unschedulable') }, 'node-b');
     },
   },
   'a member crashes at every start': {
