@@ -1,6 +1,6 @@
 /**
- * One seed of the operator's simulation. It draws size, storage, TLS, users and backups, and changes
- * them among faults of members, failing calls and kills of the operator. The operator must never do
+ * One seed of the operator's simulation. It draws size, storage, TLS, users and backups, and
+ * changes them among faults, failing calls and kills of the operator. The operator must never do
  * anything dangerous (world.ts) or say anything untrue (truth.ts). Once the faults stop, a person
  * who types what the status says (person.ts) must be enough to reach the goal (goal.ts).
  */
