@@ -2,7 +2,7 @@
  * What a test can do to the machines under Kubernetes. run.sh names the script that does it:
  * lab/node.sh for the lab, kind-node.sh for kind.
  */
-import type { V1Pod } from '@kubernetes/client-node';
+import type { V1NodeList, V1Pod } from '@kubernetes/client-node';
 import { command, kubectl } from './kubernetes.ts';
 
 const words = (text = ''): readonly string[] => text.split(' ').filter((word) => word !== '');
@@ -22,9 +22,10 @@ export async function missingWorkers(): Promise<string | false> {
 }
 
 export async function workers(): Promise<readonly ClusterNode[]> {
-  const selector = ['-l', '!node-role.kubernetes.io/control-plane'];
-  const names = await kubectl('get', 'nodes', ...selector, '-o=jsonpath={.items[*].metadata.name}');
-  return words(names).map((name) => new ClusterNode(name));
+  const { items } = JSON.parse(await kubectl('get', 'nodes', '-o=json')) as V1NodeList;
+  return items
+    .filter(({ spec }) => !spec?.taints?.some(({ key }) => key.endsWith('/control-plane')))
+    .map(({ metadata }) => new ClusterNode(metadata?.name ?? ''));
 }
 
 export class ClusterNode {
