@@ -9,7 +9,7 @@ import { etcdTsVersion } from '../version.ts';
 import { type OperatorConfig, operatorUsage, parseOperatorConfig } from './config.ts';
 import { backupSamples } from './features/backup/backup-samples.ts';
 import { type EndpointTable, serveEndpoints } from './http-endpoints.ts';
-import { Controller } from './kubernetes/controller.ts';
+import { Controller, type ControllerOptions } from './kubernetes/controller.ts';
 import { LeaderElection, leaderElectionTimes } from './kubernetes/leader-election.ts';
 import { Leadership } from './kubernetes/leadership.ts';
 import { hasStatus, KubernetesClient } from './kubernetes-client/kubernetes-client.ts';
@@ -82,6 +82,8 @@ class Operator {
   /** Undefined until all leases are known. */
   #leadership: Leadership | undefined;
   readonly #controller: Controller;
+  /** A controller of its own, so that the one that acts begins with fresh caches. */
+  readonly #standby: Controller;
   readonly #metrics: OperatorMetrics;
   readonly #events: RememberingRecorder;
   #isStandby = false;
@@ -105,7 +107,7 @@ class Operator {
     this.#metrics = metrics;
     const eventLog = log.child('operator/events');
     this.#events = new RememberingRecorder(client, this.#identity, clock, eventLog);
-    this.#controller = new Controller({
+    const options: ControllerOptions = {
       client,
       namespaces: config.watchNamespaces,
       settings: {
@@ -122,7 +124,9 @@ class Operator {
       metrics,
       events: this.#events,
       mayAct: () => this.#isLeading(),
-    });
+    };
+    this.#controller = new Controller(options);
+    this.#standby = new Controller({ ...options, mayAct: () => false, isStandby: true });
   }
 
   async run(signal: AbortSignal): Promise<number> {
@@ -157,11 +161,19 @@ class Operator {
     }
     const leadership = new Leadership(elections);
     this.#leadership = leadership;
+    const waiting = new AbortController();
+    // A replica that gets the lease at once spares the API server the second set of watches.
+    systemClock.after(leaderElectionTimes.retryMs, waiting.signal).then(
+      () => this.#standby.run(waiting.signal),
+      () => {},
+    );
     try {
       await leadership.acquire(signal);
     } catch (error) {
       await leadership.release();
       throw error;
+    } finally {
+      waiting.abort();
     }
     this.#isStandby = false;
     const acting = new AbortController();

@@ -7,14 +7,15 @@ import { after } from 'node:test';
 import type { V1Pod } from '@kubernetes/client-node';
 import { EtcdClient } from '../support/etcd-client.ts';
 import { ContinuousWriter } from './continuous-writer.ts';
-import { installOperator, kubectl, makeNamespace, until } from './kubernetes.ts';
+import { installOperator, kubectl, makeNamespace, operatorNamespace, until } from './kubernetes.ts';
 import { ClusterNode, missingWorkers, workers } from './nodes.ts';
 import { story } from './story.ts';
 import { longPatienceMs, TestedCluster } from './tested-cluster.ts';
 
 const namespace = 'e2e-nodes';
 const local = new TestedCluster(namespace, 'local');
-const clusters = [local, new TestedCluster(namespace, 'network')];
+const network = new TestedCluster(namespace, 'network');
+const clusters = [local, network];
 const writers = clusters.map((cluster) => new ContinuousWriter(cluster, throughService(cluster)));
 const step = story(writers[0]);
 const skip = await missingWorkers();
@@ -50,6 +51,13 @@ async function writesGoOn(): Promise<void> {
   }
 }
 
+async function leavesService({ metadata }: V1Pod): Promise<string> {
+  const beganMs = performance.now();
+  const unready = ['--for=condition=Ready=false', '--timeout=2m'];
+  await kubectl('wait', `pod/${metadata?.name}`, '-n', namespace, ...unready);
+  return `out of the Service after ${Math.round(performance.now() - beganMs)} ms`;
+}
+
 step(
   'two clusters run on three nodes each, under load',
   async () => {
@@ -81,11 +89,8 @@ for (const [fault, begin, end] of [
       const { pod } = await local.leader(local.rootClient);
       const node = new ClusterNode(pod.spec?.nodeName ?? '');
       await node[begin]();
-      const beganMs = performance.now();
       try {
-        const ready = ['pod', '-n', namespace, pod.metadata?.name ?? '', '--timeout=2m'];
-        await kubectl('wait', ...ready, '--for=condition=Ready=false');
-        t.diagnostic(`out of the Service after ${Math.round(performance.now() - beganMs)} ms`);
+        t.diagnostic(await leavesService(pod));
         await writesGoOn();
         await local.says(new RegExp(`node ${node.name} has not responded`));
       } finally {
@@ -96,6 +101,38 @@ for (const [fault, begin, end] of [
     skip,
   );
 }
+
+step(
+  'a member leaves the Service although the acting operator has died with it',
+  async (t) => {
+    const inOperator = ['-n', operatorNamespace];
+    const holder = () =>
+      kubectl('get', 'lease/etcd-operator', ...inOperator, '-o=jsonpath={.spec.holderIdentity}');
+    const { pod, identity } = await until('the operator acts on the node of a member', async () => {
+      await kubectl('rollout', 'status', 'deployment/etcd-operator', ...inOperator);
+      const identity = await holder();
+      const acting = [`pod/${identity.split('_')[0]}`, ...inOperator];
+      const node = await kubectl('get', ...acting, '-o=jsonpath={.spec.nodeName}');
+      const pods = [...(await local.pods()), ...(await network.pods())];
+      const pod = pods.find(({ spec }) => spec?.nodeName === node);
+      if (pod === undefined) await kubectl('delete', ...acting);
+      return pod && { pod, identity };
+    });
+    await settled();
+    await writesGoOn();
+    const node = new ClusterNode(pod.spec?.nodeName ?? '');
+    await node.losePower();
+    try {
+      t.diagnostic(await leavesService(pod));
+      assert.equal(await holder(), identity, 'the standby did not need the lease');
+      await writesGoOn();
+    } finally {
+      await node.start();
+    }
+    await settled();
+  },
+  skip,
+);
 
 step(
   'every node is drained and replaced in turn',

@@ -31,7 +31,9 @@ class Bench {
     objects: readonly KubernetesObject[],
     namespaces: readonly string[] = [],
     refuseList?: FakeApiServer['refuseList'],
+    isStandby = false,
   ) {
+    this.mayAct = !isStandby;
     this.server.refuseList = refuseList;
     for (const object of objects) {
       const found = Object.values(resources).find(({ kind }) => kind === object.kind);
@@ -51,6 +53,7 @@ class Bench {
       metrics,
       events: new EventRecorder(this.server, 'test', this.clock, silentLog),
       mayAct: () => this.mayAct,
+      isStandby,
     });
     this.#running = this.#controller.run(this.#abort.signal);
   }
@@ -113,6 +116,14 @@ test('the controller sees its own writes without a watch event and repeats nothi
   await bench.pass(10_000);
   await bench.stop();
   assert.deepEqual(bench.changes(), founded);
+});
+
+test('a standby writes nothing, not even a status', async () => {
+  const bench = new Bench([manifest], [], undefined, true);
+  await bench.pass(20_000);
+  assert.ok(bench.isSynced);
+  await bench.stop();
+  assert.deepEqual(bench.server.writes, []);
 });
 
 test('a failed action ends the pass, is reported once and is retried', async () => {

@@ -28,6 +28,8 @@ export type ControllerOptions = {
   readonly events: EventRecorder;
   /** Checked before every change; false as soon as the lease may have been lost. */
   readonly mayAct: () => boolean;
+  /** Whether it only watches the members, while another replica has the lease. */
+  readonly isStandby?: boolean;
 };
 
 /**
@@ -107,7 +109,7 @@ export class Controller {
   /** Runs until the signal is aborted, then waits for the running passes to finish. */
   async run(signal: AbortSignal): Promise<void> {
     this.#caches.start(signal);
-    this.#backups.start(signal);
+    if (!this.#options.isStandby) this.#backups.start(signal);
     const stopChecking = this.#options.clock.every(CHECK_MS, () => {
       for (const runner of this.#runners.values()) runner.check();
     });
@@ -124,7 +126,9 @@ export class Controller {
     const manifest = this.#caches.cluster(key);
     const unknown = this.#caches.unknownIn(namespace);
     const isLeaving = manifest === undefined || manifest.metadata?.deletionTimestamp !== undefined;
-    if (isLeaving && !unknown.some(({ plural }) => plural === resources.etcdCluster.plural)) {
+    const { isStandby } = this.#options;
+    const isKnown = !unknown.some(({ plural }) => plural === resources.etcdCluster.plural);
+    if (isLeaving && isKnown && !isStandby) {
       await this.#orphans.release(this.#caches.declaredFor(key));
     }
     if (manifest === undefined) {
@@ -133,6 +137,10 @@ export class Controller {
       return undefined;
     }
     const parsed = parseEtcdCluster(manifest, 'stored');
+    if (isStandby) {
+      if (parsed.kind === 'refused' || unknown.length > 0) return OBSTACLE_MS.lasting;
+      return await this.#runnerOf(key, parsed.cluster).standBy(parsed.cluster);
+    }
     if (parsed.kind === 'refused') return await this.#refuse(key, manifest, parsed.problems);
     if (unknown.some(({ isRefused }) => !isRefused)) return OBSTACLE_MS.passing;
     const { cluster } = parsed;

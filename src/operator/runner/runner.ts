@@ -13,7 +13,7 @@ import { blockedStatus, type Obstacle } from '../core/status.ts';
 import type { ReconcileSettings, Step, StepInput } from '../core/step.ts';
 import { Failovers } from '../features/failover/io/failovers.ts';
 import { failoverBounds } from '../features/failover/rate-limit.ts';
-import { planUnready } from '../features/failover/unready.ts';
+import { planUnready, type UnreadyAction } from '../features/failover/unready.ts';
 import { identityOf } from '../features/membership/identity.ts';
 import { OperatorCertificate, readTlsObjects } from '../features/tls/io/read-secrets.ts';
 import type { ObservedTls } from '../features/tls/observed.ts';
@@ -37,6 +37,8 @@ export type RunnerOptions = {
   readonly onChange: () => void;
   /** Called when a pass has recorded its status, before its actions. */
   readonly onResult?: (result: ReconcileResult) => void;
+  /** Whether this is a replica without the lease, which only calls `standBy`. */
+  readonly isStandby?: boolean;
   readonly connect?: (options: ConnectionOptions) => Members;
   /** Another order of the steps; the simulation shows that safety depends on none. */
   readonly order?: readonly Step[] | undefined;
@@ -121,10 +123,7 @@ export class Runner {
     try {
       const declared = platform.declared();
       await this.#users.identify(this, declared);
-      const { workloads } = this.#follow();
-      const isSecured = cluster.status?.tlsStages !== undefined || workloads.some(({ tls }) => tls);
-      const secrets = await readTlsObjects(platform.objects, cluster, isSecured, declared.users);
-      this.#certificate.take(cluster, secrets);
+      const secrets = await this.#connect(declared);
       await this.connections.refreshViews();
       const found = await platform.observe(cluster, this.connections.views);
       if (!platform.mayAct(cluster) || 'reason' in found) {
@@ -139,6 +138,20 @@ export class Runner {
     } finally {
       metrics?.pass(outcome, (clock.monotonicMs() - startedMs) / 1_000);
     }
+  }
+
+  /**
+   * Keeps the streams to the members open, and resolves to the delay before the next call. The
+   * replica with the lease may die with a member's node, and its successor would come too late to
+   * take that member out of the Service. That mark is the only write that needs no lease: it names
+   * the pod's UID, and a living kubelet undoes it.
+   */
+  async standBy(cluster: EtcdCluster): Promise<number> {
+    const declared = this.#options.platform.declared();
+    this.cluster = cluster;
+    if (cluster.spec.auth !== undefined) await this.access.readSecrets(cluster, declared);
+    await this.#connect(declared);
+    return OBSTACLE_MS.lasting;
   }
 
   /** Writes the status of a cluster that cannot be reconciled, and resolves to the retry delay. */
@@ -168,6 +181,15 @@ export class Runner {
   close(): void {
     this.#isClosed = true;
     this.connections.close();
+  }
+
+  async #connect({ users }: DeclaredAccess): Promise<ObservedTls | undefined> {
+    const { cluster } = this;
+    const { workloads } = this.#follow();
+    const isSecured = cluster.status?.tlsStages !== undefined || workloads.some(({ tls }) => tls);
+    const secrets = await readTlsObjects(this.#options.platform.objects, cluster, isSecured, users);
+    this.#certificate.take(cluster, secrets);
+    return secrets;
   }
 
   #follow(): Snapshot {
@@ -310,32 +332,35 @@ export class Runner {
   }
 
   #failOver(): void {
-    const { platform, settings, clock, log } = this.#options;
+    const { platform, settings, clock, log, isStandby } = this.#options;
     const { cluster } = this;
-    if (this.#isClosed || this.#failovers.isUnderWay || !platform.mayAct(cluster)) return;
+    if (this.#isClosed || this.#failovers.isUnderWay) return;
+    if (!isStandby && !platform.mayAct(cluster)) return;
     this.#guarded(() => {
       const observed = { ...(this.#snapshot ?? this.#follow()), ...this.#memory() };
-      const outcome = reconcileFailover({ cluster, observed, nowMs: clock.wallMs(), settings });
-      const actions =
-        outcome.then === 'act'
-          ? outcome.actions
-          : this.#unready({ cluster, observed, nowMs: clock.wallMs(), settings });
-      if (actions.length === 0) return;
+      const input = { cluster, observed, nowMs: clock.wallMs(), settings };
+      const outcome = isStandby ? undefined : reconcileFailover(input);
       const failed = (error: unknown): void =>
         log.warn('failover failed', { ...this.#named, error });
-      void inPass(() => this.#executeAll(actions).catch(failed));
+      if (outcome?.then === 'act') {
+        return void inPass(() => this.#executeAll(outcome.actions).catch(failed));
+      }
+      for (const mark of this.#unready(input)) void inPass(() => this.#mark(mark).catch(failed));
     });
   }
 
   /** A kubelet that still reaches the member undoes a mark, so marks are spaced. */
-  #unready(input: StepInput): readonly Action[] {
+  #unready(input: StepInput): readonly UnreadyAction[] {
     if (standstillOf(input.cluster) || input.nowMs - this.#markedMs < MARK_PAUSE_MS) return [];
     const marks = planUnready(input);
     if (marks.length > 0) this.#markedMs = input.nowMs;
-    return marks.flatMap((mark) => [
-      mark,
-      event('Warning', 'MemberSilent', `${mark.memberName} is silent, and gets no new connections`),
-    ]);
+    return marks;
+  }
+
+  async #mark(mark: UnreadyAction): Promise<void> {
+    await this.#execute(mark);
+    const message = `${mark.memberName} is silent, and gets no new connections`;
+    await this.#options.platform.record(this.cluster, event('Warning', 'MemberSilent', message));
   }
 
   /** Keeps an error in one cluster from ending the watch or timer that all clusters share. */

@@ -29,4 +29,4 @@ export function planUnready({ cluster, observed, nowMs }: StepInput): readonly U
     }));
 }
 
-type UnreadyAction = Extract<Action, { readonly instanceUid: string }>;
+export type UnreadyAction = Extract<Action, { readonly instanceUid: string }>;
