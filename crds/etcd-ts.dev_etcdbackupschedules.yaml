@@ -288,14 +288,483 @@ spec:
                           message: give recipients, recipientsSecretRef or both
                     serviceAccountName:
                       type: string
-                      description: Service account for workload identity at the destination. The pod gets no token for the
-                        API server.
+                      description: The service account, as for workload identity. No token for the API server is mounted.
                       minLength: 1
                       maxLength: 253
+                    env:
+                      type: array
+                      description: Variables of the main container, as in a Pod.
+                      items:
+                        type: object
+                        properties:
+                          value:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          name:
+                            type: string
+                            minLength: 1
+                            maxLength: 253
+                          valueFrom:
+                            type: object
+                            properties:
+                              fieldRef:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              resourceFieldRef:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              configMapKeyRef:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              secretKeyRef:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              fileKeyRef:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
+                        required:
+                          - name
+                      maxItems: 32
+                      x-kubernetes-list-type: map
+                      x-kubernetes-list-map-keys:
+                        - name
+                      x-kubernetes-validations:
+                        - rule: "!self.exists(item, item.name.matches('^ETCD(TS)?_'))"
+                          message: "ETCD_ and ETCDTS_ variables are flags of the server: write spec.etcdOptions"
+                    volumeMounts:
+                      type: array
+                      description: Mounts of the main container, as in a Pod.
+                      items:
+                        type: object
+                        properties:
+                          mountPath:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          readOnly:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          recursiveReadOnly:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          subPath:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          subPathExpr:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          name:
+                            type: string
+                            minLength: 1
+                            maxLength: 253
+                          mountPropagation:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                        required:
+                          - name
+                      maxItems: 32
+                      x-kubernetes-list-type: atomic
+                    volumes:
+                      type: array
+                      description: More volumes, as in a Pod.
+                      items:
+                        type: object
+                        properties:
+                          downwardAPI:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          ephemeral:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          hostPath:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          image:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          nfs:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          name:
+                            type: string
+                            minLength: 1
+                            maxLength: 253
+                          configMap:
+                            type: object
+                            properties:
+                              name:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              items:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              defaultMode:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              optional:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
+                          csi:
+                            type: object
+                            properties:
+                              driver:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              readOnly:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              fsType:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              volumeAttributes:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              nodePublishSecretRef:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
+                          emptyDir:
+                            type: object
+                            properties:
+                              medium:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              sizeLimit:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
+                          persistentVolumeClaim:
+                            type: object
+                            properties:
+                              claimName:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              readOnly:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
+                          projected:
+                            type: object
+                            properties:
+                              sources:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              defaultMode:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
+                          secret:
+                            type: object
+                            properties:
+                              secretName:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              items:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              defaultMode:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              optional:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
+                        required:
+                          - name
+                      maxItems: 32
+                      x-kubernetes-list-type: map
+                      x-kubernetes-list-map-keys:
+                        - name
+                      x-kubernetes-validations:
+                        - rule: "!self.exists(item,
+                            item.name.matches('^(data|peer-tls|client-tls|backups|scratch|restore-scra\
+                            tch)$'))"
+                          message: "these names belong to the operator: data, peer-tls, client-tls, backups, scratch,
+                            restore-scratch"
+                    sidecars:
+                      type: array
+                      description: More containers, as in a Pod. They start before the main one and stop after it.
+                      items:
+                        type: object
+                        properties:
+                          image:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          imagePullPolicy:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          command:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          args:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          workingDir:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          envFrom:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          ports:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          lifecycle:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          startupProbe:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          readinessProbe:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          livenessProbe:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          terminationMessagePath:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          terminationMessagePolicy:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          name:
+                            type: string
+                            minLength: 1
+                            maxLength: 253
+                          env:
+                            type: array
+                            items:
+                              type: object
+                              properties:
+                                value:
+                                  nullable: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                                name:
+                                  type: string
+                                  minLength: 1
+                                  maxLength: 253
+                                valueFrom:
+                                  type: object
+                                  properties:
+                                    fieldRef:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    resourceFieldRef:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    configMapKeyRef:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    secretKeyRef:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    fileKeyRef:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                  nullable: true
+                              nullable: true
+                            nullable: true
+                          resources:
+                            type: object
+                            properties:
+                              requests:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              limits:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              claims:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
+                          volumeMounts:
+                            type: array
+                            items:
+                              type: object
+                              properties:
+                                mountPath:
+                                  nullable: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                                readOnly:
+                                  nullable: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                                recursiveReadOnly:
+                                  nullable: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                                subPath:
+                                  nullable: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                                subPathExpr:
+                                  nullable: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                                name:
+                                  type: string
+                                  minLength: 1
+                                  maxLength: 253
+                                mountPropagation:
+                                  nullable: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                              nullable: true
+                            nullable: true
+                          securityContext:
+                            type: object
+                            properties:
+                              runAsUser:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              runAsGroup:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              runAsNonRoot:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              windowsOptions:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              seccompProfile:
+                                type: object
+                                properties:
+                                  type:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  localhostProfile:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                nullable: true
+                              appArmorProfile:
+                                type: object
+                                properties:
+                                  type:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  localhostProfile:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                nullable: true
+                              seLinuxOptions:
+                                type: object
+                                properties:
+                                  user:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  role:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  type:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  level:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                nullable: true
+                              allowPrivilegeEscalation:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              capabilities:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              privileged:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              procMount:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              readOnlyRootFilesystem:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
+                        required:
+                          - name
+                      maxItems: 32
+                      x-kubernetes-list-type: map
+                      x-kubernetes-list-map-keys:
+                        - name
+                      x-kubernetes-validations:
+                        - rule: "!self.exists(item, item.name.matches('^(etcd|backup|restore)$'))"
+                          message: "these names belong to the operator: etcd, backup, restore"
                     resources:
                       type: object
                       description: Requests and limits of the container, ephemeral-storage among them.
-                      x-kubernetes-preserve-unknown-fields: true
+                      properties:
+                        requests:
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        limits:
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        claims:
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                    securityContext:
+                      type: object
+                      description: The pod context, merged over that of the members.
+                      properties:
+                        runAsUser:
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        runAsGroup:
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        runAsNonRoot:
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        windowsOptions:
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        fsGroup:
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        fsGroupChangePolicy:
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        supplementalGroups:
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        supplementalGroupsPolicy:
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        sysctls:
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        seccompProfile:
+                          type: object
+                          properties:
+                            type:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            localhostProfile:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                          nullable: true
+                        appArmorProfile:
+                          type: object
+                          properties:
+                            type:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            localhostProfile:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                          nullable: true
+                        seLinuxOptions:
+                          type: object
+                          properties:
+                            user:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            role:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            type:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            level:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                          nullable: true
+                        seLinuxChangePolicy:
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
                     podMetadata:
                       type: object
                       description: Labels and annotations of the pod.

@@ -212,7 +212,382 @@ spec:
                         affinity:
                           type: object
                           description: Scheduling constraints, as in a Pod.
-                          x-kubernetes-preserve-unknown-fields: true
+                          properties:
+                            nodeAffinity:
+                              type: object
+                              properties:
+                                requiredDuringSchedulingIgnoredDuringExecution:
+                                  type: object
+                                  properties:
+                                    nodeSelectorTerms:
+                                      type: array
+                                      items:
+                                        type: object
+                                        properties:
+                                          matchExpressions:
+                                            type: array
+                                            items:
+                                              type: object
+                                              properties:
+                                                key:
+                                                  nullable: true
+                                                  x-kubernetes-preserve-unknown-fields: true
+                                                operator:
+                                                  nullable: true
+                                                  x-kubernetes-preserve-unknown-fields: true
+                                                values:
+                                                  nullable: true
+                                                  x-kubernetes-preserve-unknown-fields: true
+                                              nullable: true
+                                            nullable: true
+                                          matchFields:
+                                            type: array
+                                            items:
+                                              type: object
+                                              properties:
+                                                key:
+                                                  nullable: true
+                                                  x-kubernetes-preserve-unknown-fields: true
+                                                operator:
+                                                  nullable: true
+                                                  x-kubernetes-preserve-unknown-fields: true
+                                                values:
+                                                  nullable: true
+                                                  x-kubernetes-preserve-unknown-fields: true
+                                              nullable: true
+                                            nullable: true
+                                        nullable: true
+                                      nullable: true
+                                  nullable: true
+                                preferredDuringSchedulingIgnoredDuringExecution:
+                                  type: array
+                                  items:
+                                    type: object
+                                    properties:
+                                      weight:
+                                        nullable: true
+                                        x-kubernetes-preserve-unknown-fields: true
+                                      preference:
+                                        type: object
+                                        properties:
+                                          matchExpressions:
+                                            type: array
+                                            items:
+                                              type: object
+                                              properties:
+                                                key:
+                                                  nullable: true
+                                                  x-kubernetes-preserve-unknown-fields: true
+                                                operator:
+                                                  nullable: true
+                                                  x-kubernetes-preserve-unknown-fields: true
+                                                values:
+                                                  nullable: true
+                                                  x-kubernetes-preserve-unknown-fields: true
+                                              nullable: true
+                                            nullable: true
+                                          matchFields:
+                                            type: array
+                                            items:
+                                              type: object
+                                              properties:
+                                                key:
+                                                  nullable: true
+                                                  x-kubernetes-preserve-unknown-fields: true
+                                                operator:
+                                                  nullable: true
+                                                  x-kubernetes-preserve-unknown-fields: true
+                                                values:
+                                                  nullable: true
+                                                  x-kubernetes-preserve-unknown-fields: true
+                                              nullable: true
+                                            nullable: true
+                                        nullable: true
+                                    nullable: true
+                                  nullable: true
+                              nullable: true
+                            podAffinity:
+                              type: object
+                              properties:
+                                requiredDuringSchedulingIgnoredDuringExecution:
+                                  type: array
+                                  items:
+                                    type: object
+                                    properties:
+                                      namespaces:
+                                        nullable: true
+                                        x-kubernetes-preserve-unknown-fields: true
+                                      topologyKey:
+                                        nullable: true
+                                        x-kubernetes-preserve-unknown-fields: true
+                                      matchLabelKeys:
+                                        nullable: true
+                                        x-kubernetes-preserve-unknown-fields: true
+                                      mismatchLabelKeys:
+                                        nullable: true
+                                        x-kubernetes-preserve-unknown-fields: true
+                                      labelSelector:
+                                        type: object
+                                        properties:
+                                          matchLabels:
+                                            nullable: true
+                                            x-kubernetes-preserve-unknown-fields: true
+                                          matchExpressions:
+                                            type: array
+                                            items:
+                                              type: object
+                                              properties:
+                                                key:
+                                                  nullable: true
+                                                  x-kubernetes-preserve-unknown-fields: true
+                                                operator:
+                                                  nullable: true
+                                                  x-kubernetes-preserve-unknown-fields: true
+                                                values:
+                                                  nullable: true
+                                                  x-kubernetes-preserve-unknown-fields: true
+                                              nullable: true
+                                            nullable: true
+                                        nullable: true
+                                      namespaceSelector:
+                                        type: object
+                                        properties:
+                                          matchLabels:
+                                            nullable: true
+                                            x-kubernetes-preserve-unknown-fields: true
+                                          matchExpressions:
+                                            type: array
+                                            items:
+                                              type: object
+                                              properties:
+                                                key:
+                                                  nullable: true
+                                                  x-kubernetes-preserve-unknown-fields: true
+                                                operator:
+                                                  nullable: true
+                                                  x-kubernetes-preserve-unknown-fields: true
+                                                values:
+                                                  nullable: true
+                                                  x-kubernetes-preserve-unknown-fields: true
+                                              nullable: true
+                                            nullable: true
+                                        nullable: true
+                                    nullable: true
+                                  nullable: true
+                                preferredDuringSchedulingIgnoredDuringExecution:
+                                  type: array
+                                  items:
+                                    type: object
+                                    properties:
+                                      weight:
+                                        nullable: true
+                                        x-kubernetes-preserve-unknown-fields: true
+                                      podAffinityTerm:
+                                        type: object
+                                        properties:
+                                          namespaces:
+                                            nullable: true
+                                            x-kubernetes-preserve-unknown-fields: true
+                                          topologyKey:
+                                            nullable: true
+                                            x-kubernetes-preserve-unknown-fields: true
+                                          matchLabelKeys:
+                                            nullable: true
+                                            x-kubernetes-preserve-unknown-fields: true
+                                          mismatchLabelKeys:
+                                            nullable: true
+                                            x-kubernetes-preserve-unknown-fields: true
+                                          labelSelector:
+                                            type: object
+                                            properties:
+                                              matchLabels:
+                                                nullable: true
+                                                x-kubernetes-preserve-unknown-fields: true
+                                              matchExpressions:
+                                                type: array
+                                                items:
+                                                  type: object
+                                                  properties:
+                                                    key:
+                                                      nullable: true
+                                                      x-kubernetes-preserve-unknown-fields: true
+                                                    operator:
+                                                      nullable: true
+                                                      x-kubernetes-preserve-unknown-fields: true
+                                                    values:
+                                                      nullable: true
+                                                      x-kubernetes-preserve-unknown-fields: true
+                                                  nullable: true
+                                                nullable: true
+                                            nullable: true
+                                          namespaceSelector:
+                                            type: object
+                                            properties:
+                                              matchLabels:
+                                                nullable: true
+                                                x-kubernetes-preserve-unknown-fields: true
+                                              matchExpressions:
+                                                type: array
+                                                items:
+                                                  type: object
+                                                  properties:
+                                                    key:
+                                                      nullable: true
+                                                      x-kubernetes-preserve-unknown-fields: true
+                                                    operator:
+                                                      nullable: true
+                                                      x-kubernetes-preserve-unknown-fields: true
+                                                    values:
+                                                      nullable: true
+                                                      x-kubernetes-preserve-unknown-fields: true
+                                                  nullable: true
+                                                nullable: true
+                                            nullable: true
+                                        nullable: true
+                                    nullable: true
+                                  nullable: true
+                              nullable: true
+                            podAntiAffinity:
+                              type: object
+                              properties:
+                                requiredDuringSchedulingIgnoredDuringExecution:
+                                  type: array
+                                  items:
+                                    type: object
+                                    properties:
+                                      namespaces:
+                                        nullable: true
+                                        x-kubernetes-preserve-unknown-fields: true
+                                      topologyKey:
+                                        nullable: true
+                                        x-kubernetes-preserve-unknown-fields: true
+                                      matchLabelKeys:
+                                        nullable: true
+                                        x-kubernetes-preserve-unknown-fields: true
+                                      mismatchLabelKeys:
+                                        nullable: true
+                                        x-kubernetes-preserve-unknown-fields: true
+                                      labelSelector:
+                                        type: object
+                                        properties:
+                                          matchLabels:
+                                            nullable: true
+                                            x-kubernetes-preserve-unknown-fields: true
+                                          matchExpressions:
+                                            type: array
+                                            items:
+                                              type: object
+                                              properties:
+                                                key:
+                                                  nullable: true
+                                                  x-kubernetes-preserve-unknown-fields: true
+                                                operator:
+                                                  nullable: true
+                                                  x-kubernetes-preserve-unknown-fields: true
+                                                values:
+                                                  nullable: true
+                                                  x-kubernetes-preserve-unknown-fields: true
+                                              nullable: true
+                                            nullable: true
+                                        nullable: true
+                                      namespaceSelector:
+                                        type: object
+                                        properties:
+                                          matchLabels:
+                                            nullable: true
+                                            x-kubernetes-preserve-unknown-fields: true
+                                          matchExpressions:
+                                            type: array
+                                            items:
+                                              type: object
+                                              properties:
+                                                key:
+                                                  nullable: true
+                                                  x-kubernetes-preserve-unknown-fields: true
+                                                operator:
+                                                  nullable: true
+                                                  x-kubernetes-preserve-unknown-fields: true
+                                                values:
+                                                  nullable: true
+                                                  x-kubernetes-preserve-unknown-fields: true
+                                              nullable: true
+                                            nullable: true
+                                        nullable: true
+                                    nullable: true
+                                  nullable: true
+                                preferredDuringSchedulingIgnoredDuringExecution:
+                                  type: array
+                                  items:
+                                    type: object
+                                    properties:
+                                      weight:
+                                        nullable: true
+                                        x-kubernetes-preserve-unknown-fields: true
+                                      podAffinityTerm:
+                                        type: object
+                                        properties:
+                                          namespaces:
+                                            nullable: true
+                                            x-kubernetes-preserve-unknown-fields: true
+                                          topologyKey:
+                                            nullable: true
+                                            x-kubernetes-preserve-unknown-fields: true
+                                          matchLabelKeys:
+                                            nullable: true
+                                            x-kubernetes-preserve-unknown-fields: true
+                                          mismatchLabelKeys:
+                                            nullable: true
+                                            x-kubernetes-preserve-unknown-fields: true
+                                          labelSelector:
+                                            type: object
+                                            properties:
+                                              matchLabels:
+                                                nullable: true
+                                                x-kubernetes-preserve-unknown-fields: true
+                                              matchExpressions:
+                                                type: array
+                                                items:
+                                                  type: object
+                                                  properties:
+                                                    key:
+                                                      nullable: true
+                                                      x-kubernetes-preserve-unknown-fields: true
+                                                    operator:
+                                                      nullable: true
+                                                      x-kubernetes-preserve-unknown-fields: true
+                                                    values:
+                                                      nullable: true
+                                                      x-kubernetes-preserve-unknown-fields: true
+                                                  nullable: true
+                                                nullable: true
+                                            nullable: true
+                                          namespaceSelector:
+                                            type: object
+                                            properties:
+                                              matchLabels:
+                                                nullable: true
+                                                x-kubernetes-preserve-unknown-fields: true
+                                              matchExpressions:
+                                                type: array
+                                                items:
+                                                  type: object
+                                                  properties:
+                                                    key:
+                                                      nullable: true
+                                                      x-kubernetes-preserve-unknown-fields: true
+                                                    operator:
+                                                      nullable: true
+                                                      x-kubernetes-preserve-unknown-fields: true
+                                                    values:
+                                                      nullable: true
+                                                      x-kubernetes-preserve-unknown-fields: true
+                                                  nullable: true
+                                                nullable: true
+                                            nullable: true
+                                        nullable: true
+                                    nullable: true
+                                  nullable: true
+                              nullable: true
                         nodeSelector:
                           type: object
                           description: Labels that a node must have.
@@ -223,19 +598,87 @@ spec:
                           description: Tolerations, as in a Pod.
                           items:
                             type: object
-                            x-kubernetes-preserve-unknown-fields: true
+                            properties:
+                              key:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              operator:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              value:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              effect:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              tolerationSeconds:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
                           x-kubernetes-list-type: atomic
                         topologySpreadConstraints:
                           type: array
                           description: "Default: spread over zones and nodes where possible."
                           items:
                             type: object
-                            x-kubernetes-preserve-unknown-fields: true
+                            properties:
+                              maxSkew:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              minDomains:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              topologyKey:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              whenUnsatisfiable:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              matchLabelKeys:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              nodeAffinityPolicy:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              nodeTaintsPolicy:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              labelSelector:
+                                type: object
+                                properties:
+                                  matchLabels:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  matchExpressions:
+                                    type: array
+                                    items:
+                                      type: object
+                                      properties:
+                                        key:
+                                          nullable: true
+                                          x-kubernetes-preserve-unknown-fields: true
+                                        operator:
+                                          nullable: true
+                                          x-kubernetes-preserve-unknown-fields: true
+                                        values:
+                                          nullable: true
+                                          x-kubernetes-preserve-unknown-fields: true
+                                      nullable: true
+                                    nullable: true
+                                nullable: true
                           x-kubernetes-list-type: atomic
                         resources:
                           type: object
                           description: Requests and limits of the etcd container.
-                          x-kubernetes-preserve-unknown-fields: true
+                          properties:
+                            requests:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            limits:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            claims:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
                         priorityClassName:
                           type: string
                           description: The PriorityClass of the pods.
@@ -247,7 +690,10 @@ spec:
                           description: Secrets for pulling the image.
                           items:
                             type: object
-                            x-kubernetes-preserve-unknown-fields: true
+                            properties:
+                              name:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
                           x-kubernetes-list-type: atomic
                         imagePullPolicy:
                           type: string
@@ -262,22 +708,489 @@ spec:
                             container always has a read-only root, no capabilities and no privilege
                             escalation.
                           properties:
+                            runAsUser:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            runAsGroup:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            runAsNonRoot:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            windowsOptions:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            fsGroup:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            fsGroupChangePolicy:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            supplementalGroups:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            supplementalGroupsPolicy:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            sysctls:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            seccompProfile:
+                              type: object
+                              properties:
+                                type:
+                                  nullable: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                                localhostProfile:
+                                  nullable: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                              nullable: true
+                            appArmorProfile:
+                              type: object
+                              properties:
+                                type:
+                                  nullable: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                                localhostProfile:
+                                  nullable: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                              nullable: true
+                            seLinuxOptions:
+                              type: object
+                              properties:
+                                user:
+                                  nullable: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                                role:
+                                  nullable: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                                type:
+                                  nullable: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                                level:
+                                  nullable: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                              nullable: true
+                            seLinuxChangePolicy:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
                             allowPrivilegeEscalation:
                               type: boolean
                               description: Accepted, but cannot be changed.
                               enum:
                                 - false
+                            capabilities:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
                             privileged:
                               type: boolean
                               description: Accepted, but cannot be changed.
                               enum:
                                 - false
+                            procMount:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
                             readOnlyRootFilesystem:
                               type: boolean
                               description: Accepted, but cannot be changed.
                               enum:
                                 - true
-                          x-kubernetes-preserve-unknown-fields: true
+                        serviceAccountName:
+                          type: string
+                          description: The service account, as for workload identity. No token for the API server is mounted.
+                          minLength: 1
+                          maxLength: 253
+                        env:
+                          type: array
+                          description: Variables of the main container, as in a Pod.
+                          items:
+                            type: object
+                            properties:
+                              value:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              name:
+                                type: string
+                                minLength: 1
+                                maxLength: 253
+                              valueFrom:
+                                type: object
+                                properties:
+                                  fieldRef:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  resourceFieldRef:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  configMapKeyRef:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  secretKeyRef:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  fileKeyRef:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                nullable: true
+                            required:
+                              - name
+                          maxItems: 32
+                          x-kubernetes-list-type: map
+                          x-kubernetes-list-map-keys:
+                            - name
+                          x-kubernetes-validations:
+                            - rule: "!self.exists(item, item.name.matches('^ETCD(TS)?_'))"
+                              message: "ETCD_ and ETCDTS_ variables are flags of the server: write spec.etcdOptions"
+                        volumeMounts:
+                          type: array
+                          description: Mounts of the main container, as in a Pod.
+                          items:
+                            type: object
+                            properties:
+                              mountPath:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              readOnly:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              recursiveReadOnly:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              subPath:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              subPathExpr:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              name:
+                                type: string
+                                minLength: 1
+                                maxLength: 253
+                              mountPropagation:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                            required:
+                              - name
+                          maxItems: 32
+                          x-kubernetes-list-type: atomic
+                        volumes:
+                          type: array
+                          description: More volumes, as in a Pod.
+                          items:
+                            type: object
+                            properties:
+                              downwardAPI:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              ephemeral:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              hostPath:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              image:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              nfs:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              name:
+                                type: string
+                                minLength: 1
+                                maxLength: 253
+                              configMap:
+                                type: object
+                                properties:
+                                  name:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  items:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  defaultMode:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  optional:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                nullable: true
+                              csi:
+                                type: object
+                                properties:
+                                  driver:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  readOnly:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  fsType:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  volumeAttributes:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  nodePublishSecretRef:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                nullable: true
+                              emptyDir:
+                                type: object
+                                properties:
+                                  medium:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  sizeLimit:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                nullable: true
+                              persistentVolumeClaim:
+                                type: object
+                                properties:
+                                  claimName:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  readOnly:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                nullable: true
+                              projected:
+                                type: object
+                                properties:
+                                  sources:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  defaultMode:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                nullable: true
+                              secret:
+                                type: object
+                                properties:
+                                  secretName:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  items:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  defaultMode:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  optional:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                nullable: true
+                            required:
+                              - name
+                          maxItems: 32
+                          x-kubernetes-list-type: map
+                          x-kubernetes-list-map-keys:
+                            - name
+                          x-kubernetes-validations:
+                            - rule: "!self.exists(item,
+                                item.name.matches('^(data|peer-tls|client-tls|backups|scratch|restore-scra\
+                                tch)$'))"
+                              message: "these names belong to the operator: data, peer-tls, client-tls, backups, scratch,
+                                restore-scratch"
+                        sidecars:
+                          type: array
+                          description: More containers, as in a Pod. They start before the main one and stop after it.
+                          items:
+                            type: object
+                            properties:
+                              image:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              imagePullPolicy:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              command:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              args:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              workingDir:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              envFrom:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              ports:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              lifecycle:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              startupProbe:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              readinessProbe:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              livenessProbe:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              terminationMessagePath:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              terminationMessagePolicy:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              name:
+                                type: string
+                                minLength: 1
+                                maxLength: 253
+                              env:
+                                type: array
+                                items:
+                                  type: object
+                                  properties:
+                                    value:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    name:
+                                      type: string
+                                      minLength: 1
+                                      maxLength: 253
+                                    valueFrom:
+                                      type: object
+                                      properties:
+                                        fieldRef:
+                                          nullable: true
+                                          x-kubernetes-preserve-unknown-fields: true
+                                        resourceFieldRef:
+                                          nullable: true
+                                          x-kubernetes-preserve-unknown-fields: true
+                                        configMapKeyRef:
+                                          nullable: true
+                                          x-kubernetes-preserve-unknown-fields: true
+                                        secretKeyRef:
+                                          nullable: true
+                                          x-kubernetes-preserve-unknown-fields: true
+                                        fileKeyRef:
+                                          nullable: true
+                                          x-kubernetes-preserve-unknown-fields: true
+                                      nullable: true
+                                  nullable: true
+                                nullable: true
+                              resources:
+                                type: object
+                                properties:
+                                  requests:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  limits:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  claims:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                nullable: true
+                              volumeMounts:
+                                type: array
+                                items:
+                                  type: object
+                                  properties:
+                                    mountPath:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    readOnly:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    recursiveReadOnly:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    subPath:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    subPathExpr:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    name:
+                                      type: string
+                                      minLength: 1
+                                      maxLength: 253
+                                    mountPropagation:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                  nullable: true
+                                nullable: true
+                              securityContext:
+                                type: object
+                                properties:
+                                  runAsUser:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  runAsGroup:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  runAsNonRoot:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  windowsOptions:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  seccompProfile:
+                                    type: object
+                                    properties:
+                                      type:
+                                        nullable: true
+                                        x-kubernetes-preserve-unknown-fields: true
+                                      localhostProfile:
+                                        nullable: true
+                                        x-kubernetes-preserve-unknown-fields: true
+                                    nullable: true
+                                  appArmorProfile:
+                                    type: object
+                                    properties:
+                                      type:
+                                        nullable: true
+                                        x-kubernetes-preserve-unknown-fields: true
+                                      localhostProfile:
+                                        nullable: true
+                                        x-kubernetes-preserve-unknown-fields: true
+                                    nullable: true
+                                  seLinuxOptions:
+                                    type: object
+                                    properties:
+                                      user:
+                                        nullable: true
+                                        x-kubernetes-preserve-unknown-fields: true
+                                      role:
+                                        nullable: true
+                                        x-kubernetes-preserve-unknown-fields: true
+                                      type:
+                                        nullable: true
+                                        x-kubernetes-preserve-unknown-fields: true
+                                      level:
+                                        nullable: true
+                                        x-kubernetes-preserve-unknown-fields: true
+                                    nullable: true
+                                  allowPrivilegeEscalation:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  capabilities:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  privileged:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  procMount:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  readOnlyRootFilesystem:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                nullable: true
+                            required:
+                              - name
+                          maxItems: 32
+                          x-kubernetes-list-type: map
+                          x-kubernetes-list-map-keys:
+                            - name
+                          x-kubernetes-validations:
+                            - rule: "!self.exists(item, item.name.matches('^(etcd|backup|restore)$'))"
+                              message: "these names belong to the operator: etcd, backup, restore"
                 fastFailover:
                   type: object
                   description: An election as soon as Kubernetes knows that the leader is dead.
@@ -325,6 +1238,32 @@ spec:
                         counts for new volumes only."
                       default: 8Gi
                       maxLength: 32
+                    labels:
+                      type: object
+                      description: Labels to add to the claims.
+                      additionalProperties:
+                        type: string
+                        maxLength: 63
+                        pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$
+                      maxProperties: 64
+                      x-kubernetes-validations:
+                        - rule: "!self.exists(key,
+                            key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
+                            o/(name|instance|managed-by)$'))"
+                          message: keys under etcd-ts.dev and the app.kubernetes.io name, instance and managed-by belong to
+                            the operator
+                    annotations:
+                      type: object
+                      description: Annotations to add to the claims.
+                      additionalProperties:
+                        type: string
+                      maxProperties: 64
+                      x-kubernetes-validations:
+                        - rule: "!self.exists(key,
+                            key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
+                            o/(name|instance|managed-by)$'))"
+                          message: keys under etcd-ts.dev and the app.kubernetes.io name, instance and managed-by belong to
+                            the operator
                     autoGrow:
                       type: object
                       description: Grow volumes automatically with the data, if their storage class allows expansion. They
@@ -852,15 +1791,486 @@ spec:
                           pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$
                         serviceAccountName:
                           type: string
-                          description: "Service account for workload identity at the destination. The pod gets no token for
-                            the API server. Default: that of the EtcdBackup."
+                          description: "The service account, as for workload identity. No token for the API server is mounted.
+                            Default: that of the EtcdBackup."
                           minLength: 1
                           maxLength: 253
+                        env:
+                          type: array
+                          description: "Variables of the main container, as in a Pod. Default: that of the EtcdBackup."
+                          items:
+                            type: object
+                            properties:
+                              value:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              name:
+                                type: string
+                                minLength: 1
+                                maxLength: 253
+                              valueFrom:
+                                type: object
+                                properties:
+                                  fieldRef:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  resourceFieldRef:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  configMapKeyRef:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  secretKeyRef:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  fileKeyRef:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                nullable: true
+                            required:
+                              - name
+                          maxItems: 32
+                          x-kubernetes-list-type: map
+                          x-kubernetes-list-map-keys:
+                            - name
+                          x-kubernetes-validations:
+                            - rule: "!self.exists(item, item.name.matches('^ETCD(TS)?_'))"
+                              message: "ETCD_ and ETCDTS_ variables are flags of the server: write spec.etcdOptions"
+                        volumeMounts:
+                          type: array
+                          description: "Mounts of the main container, as in a Pod. Default: that of the EtcdBackup."
+                          items:
+                            type: object
+                            properties:
+                              mountPath:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              readOnly:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              recursiveReadOnly:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              subPath:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              subPathExpr:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              name:
+                                type: string
+                                minLength: 1
+                                maxLength: 253
+                              mountPropagation:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                            required:
+                              - name
+                          maxItems: 32
+                          x-kubernetes-list-type: atomic
+                        volumes:
+                          type: array
+                          description: "More volumes, as in a Pod. Default: that of the EtcdBackup."
+                          items:
+                            type: object
+                            properties:
+                              downwardAPI:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              ephemeral:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              hostPath:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              image:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              nfs:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              name:
+                                type: string
+                                minLength: 1
+                                maxLength: 253
+                              configMap:
+                                type: object
+                                properties:
+                                  name:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  items:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  defaultMode:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  optional:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                nullable: true
+                              csi:
+                                type: object
+                                properties:
+                                  driver:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  readOnly:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  fsType:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  volumeAttributes:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  nodePublishSecretRef:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                nullable: true
+                              emptyDir:
+                                type: object
+                                properties:
+                                  medium:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  sizeLimit:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                nullable: true
+                              persistentVolumeClaim:
+                                type: object
+                                properties:
+                                  claimName:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  readOnly:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                nullable: true
+                              projected:
+                                type: object
+                                properties:
+                                  sources:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  defaultMode:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                nullable: true
+                              secret:
+                                type: object
+                                properties:
+                                  secretName:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  items:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  defaultMode:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  optional:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                nullable: true
+                            required:
+                              - name
+                          maxItems: 32
+                          x-kubernetes-list-type: map
+                          x-kubernetes-list-map-keys:
+                            - name
+                          x-kubernetes-validations:
+                            - rule: "!self.exists(item,
+                                item.name.matches('^(data|peer-tls|client-tls|backups|scratch|restore-scra\
+                                tch)$'))"
+                              message: "these names belong to the operator: data, peer-tls, client-tls, backups, scratch,
+                                restore-scratch"
+                        sidecars:
+                          type: array
+                          description: "More containers, as in a Pod. They start before the main one and stop after it.
+                            Default: that of the EtcdBackup."
+                          items:
+                            type: object
+                            properties:
+                              image:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              imagePullPolicy:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              command:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              args:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              workingDir:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              envFrom:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              ports:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              lifecycle:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              startupProbe:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              readinessProbe:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              livenessProbe:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              terminationMessagePath:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              terminationMessagePolicy:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              name:
+                                type: string
+                                minLength: 1
+                                maxLength: 253
+                              env:
+                                type: array
+                                items:
+                                  type: object
+                                  properties:
+                                    value:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    name:
+                                      type: string
+                                      minLength: 1
+                                      maxLength: 253
+                                    valueFrom:
+                                      type: object
+                                      properties:
+                                        fieldRef:
+                                          nullable: true
+                                          x-kubernetes-preserve-unknown-fields: true
+                                        resourceFieldRef:
+                                          nullable: true
+                                          x-kubernetes-preserve-unknown-fields: true
+                                        configMapKeyRef:
+                                          nullable: true
+                                          x-kubernetes-preserve-unknown-fields: true
+                                        secretKeyRef:
+                                          nullable: true
+                                          x-kubernetes-preserve-unknown-fields: true
+                                        fileKeyRef:
+                                          nullable: true
+                                          x-kubernetes-preserve-unknown-fields: true
+                                      nullable: true
+                                  nullable: true
+                                nullable: true
+                              resources:
+                                type: object
+                                properties:
+                                  requests:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  limits:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  claims:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                nullable: true
+                              volumeMounts:
+                                type: array
+                                items:
+                                  type: object
+                                  properties:
+                                    mountPath:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    readOnly:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    recursiveReadOnly:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    subPath:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    subPathExpr:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    name:
+                                      type: string
+                                      minLength: 1
+                                      maxLength: 253
+                                    mountPropagation:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                  nullable: true
+                                nullable: true
+                              securityContext:
+                                type: object
+                                properties:
+                                  runAsUser:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  runAsGroup:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  runAsNonRoot:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  windowsOptions:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  seccompProfile:
+                                    type: object
+                                    properties:
+                                      type:
+                                        nullable: true
+                                        x-kubernetes-preserve-unknown-fields: true
+                                      localhostProfile:
+                                        nullable: true
+                                        x-kubernetes-preserve-unknown-fields: true
+                                    nullable: true
+                                  appArmorProfile:
+                                    type: object
+                                    properties:
+                                      type:
+                                        nullable: true
+                                        x-kubernetes-preserve-unknown-fields: true
+                                      localhostProfile:
+                                        nullable: true
+                                        x-kubernetes-preserve-unknown-fields: true
+                                    nullable: true
+                                  seLinuxOptions:
+                                    type: object
+                                    properties:
+                                      user:
+                                        nullable: true
+                                        x-kubernetes-preserve-unknown-fields: true
+                                      role:
+                                        nullable: true
+                                        x-kubernetes-preserve-unknown-fields: true
+                                      type:
+                                        nullable: true
+                                        x-kubernetes-preserve-unknown-fields: true
+                                      level:
+                                        nullable: true
+                                        x-kubernetes-preserve-unknown-fields: true
+                                    nullable: true
+                                  allowPrivilegeEscalation:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  capabilities:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  privileged:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  procMount:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  readOnlyRootFilesystem:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                nullable: true
+                            required:
+                              - name
+                          maxItems: 32
+                          x-kubernetes-list-type: map
+                          x-kubernetes-list-map-keys:
+                            - name
+                          x-kubernetes-validations:
+                            - rule: "!self.exists(item, item.name.matches('^(etcd|backup|restore)$'))"
+                              message: "these names belong to the operator: etcd, backup, restore"
                         resources:
                           type: object
                           description: "Requests and limits of the container, ephemeral-storage among them. Default: that of
                             the EtcdBackup."
-                          x-kubernetes-preserve-unknown-fields: true
+                          properties:
+                            requests:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            limits:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            claims:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                        securityContext:
+                          type: object
+                          description: "The pod context, merged over that of the members. Default: that of the EtcdBackup."
+                          properties:
+                            runAsUser:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            runAsGroup:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            runAsNonRoot:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            windowsOptions:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            fsGroup:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            fsGroupChangePolicy:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            supplementalGroups:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            supplementalGroupsPolicy:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            sysctls:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            seccompProfile:
+                              type: object
+                              properties:
+                                type:
+                                  nullable: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                                localhostProfile:
+                                  nullable: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                              nullable: true
+                            appArmorProfile:
+                              type: object
+                              properties:
+                                type:
+                                  nullable: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                                localhostProfile:
+                                  nullable: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                              nullable: true
+                            seLinuxOptions:
+                              type: object
+                              properties:
+                                user:
+                                  nullable: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                                role:
+                                  nullable: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                                type:
+                                  nullable: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                                level:
+                                  nullable: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                              nullable: true
+                            seLinuxChangePolicy:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
                         podMetadata:
                           type: object
                           description: "Labels and annotations of the pod. Default: that of the EtcdBackup."
@@ -1079,15 +2489,486 @@ spec:
                       pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$
                     serviceAccountName:
                       type: string
-                      description: "Service account for workload identity at the destination. The pod gets no token for
-                        the API server. Default: that of the EtcdBackup."
+                      description: "The service account, as for workload identity. No token for the API server is mounted.
+                        Default: that of the EtcdBackup."
                       minLength: 1
                       maxLength: 253
+                    env:
+                      type: array
+                      description: "Variables of the main container, as in a Pod. Default: that of the EtcdBackup."
+                      items:
+                        type: object
+                        properties:
+                          value:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          name:
+                            type: string
+                            minLength: 1
+                            maxLength: 253
+                          valueFrom:
+                            type: object
+                            properties:
+                              fieldRef:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              resourceFieldRef:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              configMapKeyRef:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              secretKeyRef:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              fileKeyRef:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
+                        required:
+                          - name
+                      maxItems: 32
+                      x-kubernetes-list-type: map
+                      x-kubernetes-list-map-keys:
+                        - name
+                      x-kubernetes-validations:
+                        - rule: "!self.exists(item, item.name.matches('^ETCD(TS)?_'))"
+                          message: "ETCD_ and ETCDTS_ variables are flags of the server: write spec.etcdOptions"
+                    volumeMounts:
+                      type: array
+                      description: "Mounts of the main container, as in a Pod. Default: that of the EtcdBackup."
+                      items:
+                        type: object
+                        properties:
+                          mountPath:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          readOnly:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          recursiveReadOnly:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          subPath:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          subPathExpr:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          name:
+                            type: string
+                            minLength: 1
+                            maxLength: 253
+                          mountPropagation:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                        required:
+                          - name
+                      maxItems: 32
+                      x-kubernetes-list-type: atomic
+                    volumes:
+                      type: array
+                      description: "More volumes, as in a Pod. Default: that of the EtcdBackup."
+                      items:
+                        type: object
+                        properties:
+                          downwardAPI:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          ephemeral:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          hostPath:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          image:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          nfs:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          name:
+                            type: string
+                            minLength: 1
+                            maxLength: 253
+                          configMap:
+                            type: object
+                            properties:
+                              name:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              items:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              defaultMode:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              optional:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
+                          csi:
+                            type: object
+                            properties:
+                              driver:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              readOnly:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              fsType:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              volumeAttributes:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              nodePublishSecretRef:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
+                          emptyDir:
+                            type: object
+                            properties:
+                              medium:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              sizeLimit:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
+                          persistentVolumeClaim:
+                            type: object
+                            properties:
+                              claimName:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              readOnly:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
+                          projected:
+                            type: object
+                            properties:
+                              sources:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              defaultMode:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
+                          secret:
+                            type: object
+                            properties:
+                              secretName:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              items:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              defaultMode:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              optional:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
+                        required:
+                          - name
+                      maxItems: 32
+                      x-kubernetes-list-type: map
+                      x-kubernetes-list-map-keys:
+                        - name
+                      x-kubernetes-validations:
+                        - rule: "!self.exists(item,
+                            item.name.matches('^(data|peer-tls|client-tls|backups|scratch|restore-scra\
+                            tch)$'))"
+                          message: "these names belong to the operator: data, peer-tls, client-tls, backups, scratch,
+                            restore-scratch"
+                    sidecars:
+                      type: array
+                      description: "More containers, as in a Pod. They start before the main one and stop after it.
+                        Default: that of the EtcdBackup."
+                      items:
+                        type: object
+                        properties:
+                          image:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          imagePullPolicy:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          command:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          args:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          workingDir:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          envFrom:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          ports:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          lifecycle:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          startupProbe:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          readinessProbe:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          livenessProbe:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          terminationMessagePath:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          terminationMessagePolicy:
+                            nullable: true
+                            x-kubernetes-preserve-unknown-fields: true
+                          name:
+                            type: string
+                            minLength: 1
+                            maxLength: 253
+                          env:
+                            type: array
+                            items:
+                              type: object
+                              properties:
+                                value:
+                                  nullable: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                                name:
+                                  type: string
+                                  minLength: 1
+                                  maxLength: 253
+                                valueFrom:
+                                  type: object
+                                  properties:
+                                    fieldRef:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    resourceFieldRef:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    configMapKeyRef:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    secretKeyRef:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    fileKeyRef:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                  nullable: true
+                              nullable: true
+                            nullable: true
+                          resources:
+                            type: object
+                            properties:
+                              requests:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              limits:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              claims:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
+                          volumeMounts:
+                            type: array
+                            items:
+                              type: object
+                              properties:
+                                mountPath:
+                                  nullable: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                                readOnly:
+                                  nullable: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                                recursiveReadOnly:
+                                  nullable: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                                subPath:
+                                  nullable: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                                subPathExpr:
+                                  nullable: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                                name:
+                                  type: string
+                                  minLength: 1
+                                  maxLength: 253
+                                mountPropagation:
+                                  nullable: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                              nullable: true
+                            nullable: true
+                          securityContext:
+                            type: object
+                            properties:
+                              runAsUser:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              runAsGroup:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              runAsNonRoot:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              windowsOptions:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              seccompProfile:
+                                type: object
+                                properties:
+                                  type:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  localhostProfile:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                nullable: true
+                              appArmorProfile:
+                                type: object
+                                properties:
+                                  type:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  localhostProfile:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                nullable: true
+                              seLinuxOptions:
+                                type: object
+                                properties:
+                                  user:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  role:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  type:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  level:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                nullable: true
+                              allowPrivilegeEscalation:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              capabilities:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              privileged:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              procMount:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              readOnlyRootFilesystem:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
+                        required:
+                          - name
+                      maxItems: 32
+                      x-kubernetes-list-type: map
+                      x-kubernetes-list-map-keys:
+                        - name
+                      x-kubernetes-validations:
+                        - rule: "!self.exists(item, item.name.matches('^(etcd|backup|restore)$'))"
+                          message: "these names belong to the operator: etcd, backup, restore"
                     resources:
                       type: object
                       description: "Requests and limits of the container, ephemeral-storage among them. Default: that of
                         the EtcdBackup."
-                      x-kubernetes-preserve-unknown-fields: true
+                      properties:
+                        requests:
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        limits:
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        claims:
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                    securityContext:
+                      type: object
+                      description: "The pod context, merged over that of the members. Default: that of the EtcdBackup."
+                      properties:
+                        runAsUser:
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        runAsGroup:
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        runAsNonRoot:
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        windowsOptions:
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        fsGroup:
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        fsGroupChangePolicy:
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        supplementalGroups:
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        supplementalGroupsPolicy:
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        sysctls:
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        seccompProfile:
+                          type: object
+                          properties:
+                            type:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            localhostProfile:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                          nullable: true
+                        appArmorProfile:
+                          type: object
+                          properties:
+                            type:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            localhostProfile:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                          nullable: true
+                        seLinuxOptions:
+                          type: object
+                          properties:
+                            user:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            role:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            type:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            level:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                          nullable: true
+                        seLinuxChangePolicy:
+                          nullable: true
+                          x-kubernetes-preserve-unknown-fields: true
                     podMetadata:
                       type: object
                       description: "Labels and annotations of the pod. Default: that of the EtcdBackup."
@@ -1225,6 +3106,196 @@ spec:
                       type: boolean
                       description: "Whether a member is moved when one node or zone holds a majority without need.
                         Default: true."
+                service:
+                  type: object
+                  description: The client Service.
+                  properties:
+                    type:
+                      type: string
+                      description: "Default: ClusterIP. The server certificate covers the addresses of a load balancer."
+                      enum:
+                        - ClusterIP
+                        - NodePort
+                        - LoadBalancer
+                    loadBalancerClass:
+                      type: string
+                      description: The implementation of the load balancer.
+                      minLength: 1
+                      maxLength: 253
+                    loadBalancerSourceRanges:
+                      type: array
+                      description: The CIDRs that the load balancer admits.
+                      items:
+                        type: string
+                      maxItems: 64
+                      x-kubernetes-list-type: atomic
+                    labels:
+                      type: object
+                      description: Labels to add to it and to the peer Service.
+                      additionalProperties:
+                        type: string
+                        maxLength: 63
+                        pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$
+                      maxProperties: 64
+                      x-kubernetes-validations:
+                        - rule: "!self.exists(key,
+                            key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
+                            o/(name|instance|managed-by)$'))"
+                          message: keys under etcd-ts.dev and the app.kubernetes.io name, instance and managed-by belong to
+                            the operator
+                    annotations:
+                      type: object
+                      description: Annotations to add.
+                      additionalProperties:
+                        type: string
+                      maxProperties: 64
+                      x-kubernetes-validations:
+                        - rule: "!self.exists(key,
+                            key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
+                            o/(name|instance|managed-by)$'))"
+                          message: keys under etcd-ts.dev and the app.kubernetes.io name, instance and managed-by belong to
+                            the operator
+                  x-kubernetes-validations:
+                    - rule: (has(self.type) && self.type == 'LoadBalancer') || !(has(self.loadBalancerClass) ||
+                        has(self.loadBalancerSourceRanges))
+                      message: "loadBalancerClass and loadBalancerSourceRanges need type: LoadBalancer"
+                networkPolicy:
+                  type: object
+                  description: A NetworkPolicy that admits only members, backup pods, the operator and those listed
+                    here.
+                  properties:
+                    enabled:
+                      type: boolean
+                      description: Whether there is one.
+                      default: true
+                    clients:
+                      type: array
+                      description: "Sources for port 2379, as in a policy's from. Default: this namespace's pods."
+                      items:
+                        type: object
+                        properties:
+                          podSelector:
+                            type: object
+                            properties:
+                              matchLabels:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              matchExpressions:
+                                type: array
+                                items:
+                                  type: object
+                                  properties:
+                                    key:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    operator:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    values:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                  nullable: true
+                                nullable: true
+                            nullable: true
+                          namespaceSelector:
+                            type: object
+                            properties:
+                              matchLabels:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              matchExpressions:
+                                type: array
+                                items:
+                                  type: object
+                                  properties:
+                                    key:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    operator:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    values:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                  nullable: true
+                                nullable: true
+                            nullable: true
+                          ipBlock:
+                            type: object
+                            properties:
+                              cidr:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              except:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
+                      maxItems: 64
+                      x-kubernetes-list-type: atomic
+                    metrics:
+                      type: array
+                      description: "Sources for port 2381. Default: none."
+                      items:
+                        type: object
+                        properties:
+                          podSelector:
+                            type: object
+                            properties:
+                              matchLabels:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              matchExpressions:
+                                type: array
+                                items:
+                                  type: object
+                                  properties:
+                                    key:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    operator:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    values:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                  nullable: true
+                                nullable: true
+                            nullable: true
+                          namespaceSelector:
+                            type: object
+                            properties:
+                              matchLabels:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              matchExpressions:
+                                type: array
+                                items:
+                                  type: object
+                                  properties:
+                                    key:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    operator:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    values:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                  nullable: true
+                                nullable: true
+                            nullable: true
+                          ipBlock:
+                            type: object
+                            properties:
+                              cidr:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              except:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
+                      maxItems: 64
+                      x-kubernetes-list-type: atomic
               x-kubernetes-validations:
                 - rule: "!has(self.image) || (!has(self.version) && !has(self.imageRegistry))"
                   message: image excludes version and imageRegistry
@@ -1433,6 +3504,9 @@ spec:
                     template:
                       type: string
                       description: Its image, options, pod template and TLS stage, as JSON.
+                assignedUserIds:
+                  type: boolean
+                  description: True if the pods leave their user IDs to the platform.
                 updatedMembers:
                   type: integer
                   description: Members that run with the current template.

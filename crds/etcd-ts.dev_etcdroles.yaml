@@ -35,7 +35,9 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: "A role of etcd: which keys its users may read and write."
+          description: "A role of etcd: which keys its users may read and write. The finalizer
+            etcd-ts.dev/access holds its deletion until the operator has removed it from etcd.
+            Without an operator, remove the finalizer yourself."
           required:
             - spec
           properties:

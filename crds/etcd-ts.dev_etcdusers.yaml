@@ -38,7 +38,9 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: A user of etcd with its roles.
+          description: A user of etcd with its roles. The finalizer etcd-ts.dev/access holds its deletion
+            until the operator has removed it from etcd. Without an operator, remove the finalizer
+            yourself.
           required:
             - spec
           properties:

@@ -41,6 +41,15 @@ test('the chart installs the same CRDs as crds/', { skip }, () => {
   assert.deepEqual(rendered, written);
 });
 
+test('on OpenShift the chart names no user ID, unless a value says otherwise', { skip }, () => {
+  const onOpenShift = (...more: readonly string[]) =>
+    withoutCrd(render(['--api-versions', 'security.openshift.io/v1', ...more]));
+  assert.doesNotMatch(onOpenShift(), /runAsUser|runAsGroup/);
+  assert.match(onOpenShift(), /--assigned-user-ids=true/);
+  assert.match(onOpenShift('--set', 'assignedUserIds=false'), /runAsUser: 65532/);
+  assert.match(onOpenShift('--set', 'podSecurityContext.runAsUser=7'), /runAsUser: 7/);
+});
+
 test('an unknown chart value is refused', { skip }, () => {
   assert.throws(() => render(['--set', 'replicaCount=3']), /replicaCount/);
 });

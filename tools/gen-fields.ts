@@ -64,7 +64,8 @@ function fieldLines(part: Schema): readonly string[] {
   const describe = (path: string, schema: Schema, isRequired: boolean): void => {
     const inner = schema.items ?? schema;
     const fields = JSON.stringify(inner.properties ?? {});
-    const twin = Object.keys(inner.properties ?? {}).length > 1 ? seen.get(fields) : undefined;
+    const own = Object.values(inner.properties ?? {}).filter((one) => one.description);
+    const twin = own.length > 1 ? seen.get(fields) : undefined;
     const said = schema.description ?? schema.items?.description ?? '';
     const more = twin === undefined ? [] : [`Its fields are those of \`${twin}\`.`];
     const text = [`\`${path}\`: ${formOf(schema, isRequired)}.`, said, ...more];
@@ -75,7 +76,9 @@ function fieldLines(part: Schema): readonly string[] {
   };
   const walk = (prefix: string, { properties = {}, required = [] }: Schema): void => {
     for (const [name, schema] of Object.entries(properties)) {
-      describe(`${prefix}${name}`, schema, required.includes(name));
+      // A field without a description is Kubernetes' own.
+      if (schema.description !== undefined)
+        describe(`${prefix}${name}`, schema, required.includes(name));
     }
   };
   walk('', part);

@@ -26,7 +26,8 @@ const crc = '@node-rs/crc32';
 const kubernetes = '@kubernetes/client-node';
 const ctlCommand = 'ctl/failure.ts ctl/terminal ctl/session etcd/config/go-values.ts';
 const operatorFeatures =
-  'membership rollout failover storage tls users backup restore recovery maintenance hibernation placement admission';
+  'membership rollout failover storage tls users backup restore recovery maintenance hibernation ' +
+  'placement admission network adoption';
 const features = operatorFeatures.split(' ').map((name) => `features/${name}`);
 
 const outer = rules('src', '', {

@@ -26,6 +26,13 @@ sharedLeaseNamespace: default
 # Tells survivors to forget a dead leader. false turns it off for all clusters.
 fastFailover: true
 
+# true: the operator's pod and those of new clusters name no user or group ID, so that the platform
+# can assign them. auto: true on OpenShift. Clusters that have run keep their IDs.
+assignedUserIds: auto
+
+# Merged over the security context of the operator's pod (non-root 65532, RuntimeDefault).
+podSecurityContext: {}
+
 # debug, info, warn or error.
 logLevel: info
 
@@ -45,6 +52,9 @@ rbac:
   # Reads Nodes and PersistentVolumes, which are cluster-wide. Without it no member of a dead node is
   # replaced, none is moved, and the leadership does not leave a cordoned node.
   readNodes: true
+  # Lets the standard role view read the five resources, and edit and admin change them. A release
+  # with watchNamespaces and without readNodes makes no ClusterRole, so not these either.
+  aggregate: true
 
 metrics:
   service:
@@ -65,7 +75,8 @@ metrics:
 
 resources:
   requests:
-    cpu: 50m
+    # With much less, a busy node starves the operator until it loses its lease.
+    cpu: 200m
     memory: 128Mi
   limits:
     memory: 256Mi

@@ -13,6 +13,7 @@ test('without flags every namespace is watched and both addresses are served', (
     watchNamespaces: [],
     defaultImage: 'i:1',
     fastFailover: true,
+    assignedUserIds: false,
     leaderElect: false,
     leaderElectionNamespace: '',
     leaderElectionName: 'etcd-ts-operator',

@@ -8,6 +8,7 @@ export type OperatorConfig = {
   /** `repository:tag` for members of clusters that name no image of their own. */
   readonly defaultImage: string;
   readonly fastFailover: boolean;
+  readonly assignedUserIds: boolean;
   readonly leaderElect: boolean;
   /** Where the Lease lives; '' means the operator's own namespace. */
   readonly leaderElectionNamespace: string;
@@ -57,6 +58,11 @@ const flags = [
     'fast-failover',
     'true',
     'call ForgetLeader on the survivors of a dead leader (default: true)',
+  ),
+  boolFlag(
+    'assigned-user-ids',
+    'false',
+    'pods of new clusters name no user or group ID, as OpenShift requires',
   ),
   boolFlag(
     'leader-elect',
@@ -147,6 +153,7 @@ function validated(text: (name: string) => string): ParsedOperatorConfig {
     watchNamespaces: text('watch-namespace').split(',').map(trimmed).filter(isNotEmpty),
     defaultImage: text('default-image'),
     fastFailover: boolean('fast-failover'),
+    assignedUserIds: boolean('assigned-user-ids'),
     leaderElect: boolean('leader-elect'),
     leaderElectionNamespace: text('leader-election-namespace'),
     leaderElectionName: text('leader-election-name'),

@@ -95,7 +95,7 @@ class Operator {
     this.#client = client;
     const clock = systemClock;
     this.#ownLease = {
-      namespace: leaseNamespace(config, kubeConfig),
+      namespace: config.leaderElectionNamespace || ownNamespace(kubeConfig),
       name: config.leaderElectionName,
     };
     const metrics: OperatorMetrics = new OperatorMetrics({
@@ -113,6 +113,8 @@ class Operator {
       settings: {
         defaultImage: config.defaultImage,
         fastFailover: config.fastFailover,
+        assignedUserIds: config.assignedUserIds,
+        operatorNamespace: ownNamespace(kubeConfig),
         addresses: podAddresses,
         advice: kubectlAdvice,
         clusterDomain: existsSync(resolvFile)
@@ -259,8 +261,7 @@ function answerOf(isWell: boolean): { status: number; contentType: string; body:
   return { status, contentType: 'text/plain', body };
 }
 
-function leaseNamespace(config: OperatorConfig, kubeConfig: KubeConfig): string {
-  if (config.leaderElectionNamespace !== '') return config.leaderElectionNamespace;
+function ownNamespace(kubeConfig: KubeConfig): string {
   const own = process.env['POD_NAMESPACE'];
   if (own !== undefined && own !== '') return own;
   if (existsSync(namespaceFile)) return readFileSync(namespaceFile, 'utf8').trim();

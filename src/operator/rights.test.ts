@@ -25,6 +25,7 @@ import { BackupReconciler } from './features/backup/io/backup-reconciler.ts';
 import { ScheduleReconciler } from './features/backup/io/schedule-reconciler.ts';
 import { disruptionBudget } from './features/membership/disruption-budget.ts';
 import { clientService } from './features/membership/services.ts';
+import { networkPolicy } from './features/network/network-policy.ts';
 import { VolumeAffinities } from './features/placement/io/volume-affinities.ts';
 import { memberVolumePlan } from './features/storage/claim.ts';
 import { readTlsObjects } from './features/tls/io/read-secrets.ts';
@@ -61,7 +62,10 @@ test('the chart asks for exactly the rights that the operator uses', async (t) =
     join(repositoryRoot, 'charts/etcd-operator/testdata/defaults.yaml'),
     'utf8',
   );
-  const roles = parseAllDocuments(rendered).map((one) => one.toJS() as { rules?: readonly Rule[] });
+  // The aggregated roles are for people.
+  const roles = parseAllDocuments(rendered)
+    .filter((one) => !String(one).includes('aggregate-to-'))
+    .map((one) => one.toJS() as { rules?: readonly Rule[] });
   const asked: Rights = new Set(roles.flatMap(({ rules = [] }) => rules.flatMap(rightsOf)));
   assert.deepEqual([...asked].sort(), [...used].sort());
 });
@@ -113,6 +117,11 @@ async function rightsUsed(t: TestContext): Promise<Rights> {
   for (const action of Object.values(objectActions())) await actions.execute(cluster, action);
   const budget = disruptionBudget(cluster, 3) as KubernetesObject;
   await actions.execute(cluster, { kind: 'apply-object', object: budget, hash: '' });
+  await actions.execute(cluster, {
+    kind: 'apply-object',
+    object: networkPolicy(cluster, 'db'),
+    hash: '',
+  });
   const certManager = { issuerRef: { name: 'ca' } };
   const managed = clusterOf({ tls: { peer: { provider: 'cert-manager.io', certManager } } });
   await readTlsObjects(client, managed, true);
@@ -164,6 +173,7 @@ async function rightsUsed(t: TestContext): Promise<Rights> {
       'ensure-member': { kind: 'ensure-member', member: planOf(cluster, memberName, [memberName]) },
       'grow-volume': { kind: 'grow-volume', ...of, sizeRequest: '9Gi' },
       'own-volume': { kind: 'own-volume', ...of, isOwned: true },
+      'label-volume': { kind: 'label-volume', ...of },
       'adopt-volume': { kind: 'adopt-volume', ...of },
       'settle-member': { kind: 'settle-member', memberName, workloadName: memberName, uid },
       'run-member': { kind: 'run-member', memberName, workloadName: memberName, uid },
@@ -179,6 +189,7 @@ async function rightsUsed(t: TestContext): Promise<Rights> {
       'retain-volume': { kind: 'retain-volume', ...of },
       'set-volume-aside': { kind: 'set-volume-aside', ...of, clusterId: 'c1' },
       'take-volume-back': { kind: 'take-volume-back', ...of },
+      'delete-network-policy': { kind: 'delete-network-policy', name: 'main', uid },
       'delete-volume': { kind: 'delete-volume', ...of },
       'delete-member': { kind: 'delete-member', memberName, workloadName: memberName, uid },
     };

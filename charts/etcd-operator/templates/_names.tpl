@@ -41,6 +41,14 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
 {{- end }}
 
 {{/*
+"yes" when pods leave their user IDs to the platform. Values of an older release count as auto.
+*/}}
+{{- define "etcd-operator.assignedUserIds" -}}
+{{- $isOpenShift := .Capabilities.APIVersions.Has "security.openshift.io/v1" }}
+{{- if kindIs "bool" .Values.assignedUserIds | ternary .Values.assignedUserIds $isOpenShift }}yes{{ end }}
+{{- end }}
+
+{{/*
 The name of cluster-wide roles and bindings, and of those in other namespaces. It includes the release's
 namespace, which cannot contain a dot, so two releases of the same name do not collide.
 */}}
@@ -140,6 +148,9 @@ only, but the right to create workloads allows mounting any: docs/security.md.
 - apiGroups: [policy]
   resources: [poddisruptionbudgets]
   verbs: [get, list, watch, create, patch]
+- apiGroups: [networking.k8s.io]
+  resources: [networkpolicies]
+  verbs: [get, list, watch, create, patch, delete]
 # Get: what seems to be missing is asked for by name before a member is given up. Patch: opens the
 # scheduling gate of members whose data is in memory, and puts labels back that were taken off.
 - apiGroups: [""]

@@ -21,6 +21,8 @@ spec:
         {{- toYaml . | nindent 8 }}
         {{- end }}
         {{- include "etcd-operator.labels" . | nindent 8 }}
+        # The NetworkPolicy of a cluster admits the operator by this label.
+        etcd-ts.dev/operator: "true"
       {{- with .Values.podAnnotations }}
       annotations:
         {{- toYaml . | nindent 8 }}
@@ -34,12 +36,15 @@ spec:
       {{- with .Values.priorityClassName }}
       priorityClassName: {{ . }}
       {{- end }}
+      {{- $context := dict "runAsNonRoot" true "seccompProfile" (dict "type" "RuntimeDefault") }}
+      {{- if not (include "etcd-operator.assignedUserIds" .) }}
+      {{- $context = merge $context (dict "runAsUser" 65532 "runAsGroup" 65532) }}
+      {{- end }}
+      {{- range $field, $value := .Values.podSecurityContext }}
+      {{- $context = set $context $field $value }}
+      {{- end }}
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        seccompProfile:
-          type: RuntimeDefault
+        {{- toYaml $context | nindent 8 }}
       terminationGracePeriodSeconds: 15
       containers:
         - name: operator
@@ -55,6 +60,9 @@ spec:
             - --shared-lease-namespace={{ . }}
             {{- end }}
             - --fast-failover={{ .Values.fastFailover }}
+            {{- if include "etcd-operator.assignedUserIds" . }}
+            - --assigned-user-ids=true
+            {{- end }}
             - --leader-elect=true
             - --leader-election-namespace={{ .Release.Namespace }}
             - --leader-election-name={{ include "etcd-operator.fullname" . }}

@@ -35,6 +35,8 @@ spec:
       {{- include "etcd-operator.selectorLabels" . | nindent 6 }}
   endpoints:
     - port: metrics
+      # Keeps the namespace of a cluster from being replaced by the operator's.
+      honorLabels: true
       interval: {{ .Values.metrics.serviceMonitor.interval }}
 {{- end }}
 {{- end }}

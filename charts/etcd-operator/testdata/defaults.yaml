@@ -33,6 +33,43 @@ metadata:
     helm.sh/chart: etcd-operator-0.3.0
 
 ---
+# Source: etcd-operator/templates/aggregated-roles.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: etcd-operator.etcd-system.view
+  labels:
+    app.kubernetes.io/name: etcd-operator
+    app.kubernetes.io/instance: etcd-operator
+    app.kubernetes.io/version: "v0.3.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: etcd-operator-0.3.0
+    rbac.authorization.k8s.io/aggregate-to-view: "true"
+rules:
+  - apiGroups: [etcd-ts.dev]
+    resources: [etcdclusters, etcdclusters/scale, etcdbackups, etcdbackupschedules, etcdroles, etcdusers]
+    verbs: [get, list, watch]
+
+---
+# Source: etcd-operator/templates/aggregated-roles.yaml
+# Kubernetes passes view on to edit, and edit on to admin. Both may already create pods and read Secrets.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: etcd-operator.etcd-system.edit
+  labels:
+    app.kubernetes.io/name: etcd-operator
+    app.kubernetes.io/instance: etcd-operator
+    app.kubernetes.io/version: "v0.3.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: etcd-operator-0.3.0
+    rbac.authorization.k8s.io/aggregate-to-edit: "true"
+rules:
+  - apiGroups: [etcd-ts.dev]
+    resources: [etcdclusters, etcdclusters/scale, etcdbackups, etcdbackupschedules, etcdroles, etcdusers]
+    verbs: [create, update, patch, delete, deletecollection]
+
+---
 # Source: etcd-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -93,6 +130,9 @@ rules:
   - apiGroups: [policy]
     resources: [poddisruptionbudgets]
     verbs: [get, list, watch, create, patch]
+  - apiGroups: [networking.k8s.io]
+    resources: [networkpolicies]
+    verbs: [get, list, watch, create, patch, delete]
   # Get: what seems to be missing is asked for by name before a member is given up. Patch: opens the
   # scheduling gate of members whose data is in memory, and puts labels back that were taken off.
   - apiGroups: [""]
@@ -315,12 +355,14 @@ spec:
         app.kubernetes.io/version: "v0.3.0"
         app.kubernetes.io/managed-by: Helm
         helm.sh/chart: etcd-operator-0.3.0
+        # The NetworkPolicy of a cluster admits the operator by this label.
+        etcd-ts.dev/operator: "true"
     spec:
       serviceAccountName: etcd-operator
       securityContext:
+        runAsGroup: 65532
         runAsNonRoot: true
         runAsUser: 65532
-        runAsGroup: 65532
         seccompProfile:
           type: RuntimeDefault
       terminationGracePeriodSeconds: 15
@@ -366,7 +408,7 @@ spec:
             limits:
               memory: 256Mi
             requests:
-              cpu: 50m
+              cpu: 200m
               memory: 128Mi
       topologySpreadConstraints:
         - maxSkew: 1

@@ -74,6 +74,9 @@ rules:
   - apiGroups: [policy]
     resources: [poddisruptionbudgets]
     verbs: [get, list, watch, create, patch]
+  - apiGroups: [networking.k8s.io]
+    resources: [networkpolicies]
+    verbs: [get, list, watch, create, patch, delete]
   # Get: what seems to be missing is asked for by name before a member is given up. Patch: opens the
   # scheduling gate of members whose data is in memory, and puts labels back that were taken off.
   - apiGroups: [""]
@@ -157,6 +160,9 @@ rules:
   - apiGroups: [policy]
     resources: [poddisruptionbudgets]
     verbs: [get, list, watch, create, patch]
+  - apiGroups: [networking.k8s.io]
+    resources: [networkpolicies]
+    verbs: [get, list, watch, create, patch, delete]
   # Get: what seems to be missing is asked for by name before a member is given up. Patch: opens the
   # scheduling gate of members whose data is in memory, and puts labels back that were taken off.
   - apiGroups: [""]
@@ -318,12 +324,14 @@ spec:
         app.kubernetes.io/version: "v0.3.0"
         app.kubernetes.io/managed-by: Helm
         helm.sh/chart: etcd-operator-0.3.0
+        # The NetworkPolicy of a cluster admits the operator by this label.
+        etcd-ts.dev/operator: "true"
     spec:
       serviceAccountName: etcd-operator
       securityContext:
+        runAsGroup: 65532
         runAsNonRoot: true
         runAsUser: 65532
-        runAsGroup: 65532
         seccompProfile:
           type: RuntimeDefault
       terminationGracePeriodSeconds: 15
@@ -369,7 +377,7 @@ spec:
             limits:
               memory: 256Mi
             requests:
-              cpu: 50m
+              cpu: 200m
               memory: 128Mi
       topologySpreadConstraints:
         - maxSkew: 1

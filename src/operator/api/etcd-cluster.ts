@@ -2,12 +2,14 @@
  * The EtcdCluster resource, put together from its features' fields. Field names follow the
  * community's etcd operator where it has them.
  */
+
 import type * as z from 'zod';
 import { backupFields } from '../features/backup/spec.ts';
 import { failoverFields } from '../features/failover/spec.ts';
 import { hibernationFields, needsDisks } from '../features/hibernation/spec.ts';
 import { maintenanceFields } from '../features/maintenance/spec.ts';
 import { membershipFields } from '../features/membership/spec.ts';
+import { networkFields } from '../features/network/spec.ts';
 import { placementFields } from '../features/placement/spec.ts';
 import { recoveryFields } from '../features/recovery/spec.ts';
 import { restoreFields } from '../features/restore/spec.ts';
@@ -38,6 +40,7 @@ const features = [
   maintenanceFields,
   hibernationFields,
   placementFields,
+  networkFields,
 ] as const;
 
 type Part = 'spec' | 'status';

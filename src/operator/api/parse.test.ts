@@ -170,11 +170,11 @@ test('all unknown fields are reported together, each with a suggestion', () => {
     'spec.storage.size is not a field: write spec.storageSpec.volumeSizeRequest',
     'spec.storage.storageClassName is not a field: write spec.storageSpec.storageClassName',
     'spec.storage.other is not a field',
-    'spec.podTemplate.spec.containers is not a field: write spec.podTemplate.spec.resources, and ' +
-      'spec.image for the image',
+    'spec.podTemplate.spec.containers is not a field: write resources, env, volumeMounts or sidecars ' +
+      'in spec.podTemplate.spec, or spec.image',
     'spec.podTemplate.spec.runtimeClassName is not a field: the fields here are affinity, ' +
       'nodeSelector, tolerations, topologySpreadConstraints, resources, priorityClassName, ' +
-      'schedulerName, imagePullSecrets, imagePullPolicy, securityContext',
+      'schedulerName, imagePullSecrets, imagePullPolicy, securityContext, serviceAccountName, env, volumeMounts, volumes, sidecars',
   ]);
 });
 
@@ -238,21 +238,20 @@ test('words that kubectl reads as yes or no mean the same in a file', () => {
   ]);
 });
 
-test('misspelt keys below resources and affinity are warnings, and are passed on', () => {
+test('misspelt keys below resources and affinity refuse a file, and warn of a stored object', () => {
   const term = { topologyKey: 'zone', labelSelector: { matchLabel: { any: 'x' } } };
   const spec = {
     affinity: { podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution: [term] } },
     resources: { limits: { memroy: '1Gi', cpu: 1, 'hugepages-2Mi': '2Mi', 'example.com/gpu': 1 } },
   };
-  for (const origin of ['file', 'stored'] as const) {
-    const parsed = parseEtcdCluster(manifest({ podTemplate: { spec } }), origin);
-    assert.ok(parsed.kind === 'cluster');
-    assert.deepEqual(parsed.cluster.spec.podTemplate.spec, spec);
-    const [ofAffinity = '', ofResources = '', ...others] = parsed.cluster.warnings;
-    assert.match(ofAffinity, /\[0\].labelSelector.matchLabel is not a field: write matchLabels$/);
-    assert.match(ofResources, /^spec.podTemplate.spec.resources.limits.memroy .*: write memory$/);
-    assert.deepEqual(others, []);
-  }
+  assert.equal(parseEtcdCluster(manifest({ podTemplate: { spec } })).kind, 'refused');
+  const parsed = parseEtcdCluster(manifest({ podTemplate: { spec } }), 'stored');
+  assert.ok(parsed.kind === 'cluster');
+  assert.deepEqual(parsed.cluster.spec.podTemplate.spec, spec);
+  const [ofAffinity = '', ofResources = '', ...others] = parsed.cluster.warnings;
+  assert.match(ofAffinity, /\[0\].labelSelector.matchLabel is not a field: write matchLabels$/);
+  assert.match(ofResources, /^spec.podTemplate.spec.resources.limits.memroy .*: write memory$/);
+  assert.deepEqual(others, []);
 });
 
 test('a pod template that only the first release stored is kept, with warnings', () => {

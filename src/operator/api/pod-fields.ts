@@ -1,17 +1,19 @@
 /** The parts of a pod that users may set, for members and for backup pods alike. */
+import type { V1Container, V1EnvVar, V1Volume, V1VolumeMount } from '@kubernetes/client-node';
 import * as z from 'zod';
+import { type FieldTree, kubernetesObject, kubernetesTypes } from './kubernetes-types.ts';
 import { quantityComplaint, quantityValue } from './quantity.ts';
-import { anyObject, celText, checked, object, type Report, unquoted } from './schema.ts';
-import { fieldsOf, isAlmost, isMap, unknownFields } from './unknown-fields.ts';
-
-/** Security context fields that are valid for a container but not for a pod. */
-export const containerSecurityFields: readonly string[] = [
-  'allowPrivilegeEscalation',
-  'capabilities',
-  'privileged',
-  'procMount',
-  'readOnlyRootFilesystem',
-];
+import {
+  celText,
+  checked,
+  list,
+  name,
+  object,
+  type Parsed,
+  type Report,
+  unquoted,
+} from './schema.ts';
+import { fieldsOf, isAlmost, isMap } from './unknown-fields.ts';
 
 const labelKey =
   /^([a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?\/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$/;
@@ -57,20 +59,22 @@ const label = checked(
   },
 );
 
+export function metadataFields(labelled = '', annotated = labelled) {
+  return {
+    labels: metadataMap(`Labels to add${labelled}.`, label).exactOptional(),
+    annotations: metadataMap(`Annotations to add${annotated}.`).exactOptional(),
+  };
+}
+
 export function podMetadata(description: string) {
-  return object(description, {
-    labels: metadataMap('Labels to add.', label).exactOptional(),
-    annotations: metadataMap('Annotations to add.').exactOptional(),
-  });
+  return object(description, metadataFields());
 }
 
 const resourceNames = ['cpu', 'memory', 'ephemeral-storage'];
 
 export function containerResources<T extends object>(description: string) {
-  return checked(anyObject<T>(description), {
+  return checked(kubernetesObject<T>(description, kubernetesTypes.resources), {
     review(resources, report) {
-      for (const text of unknownFields(resources, '', ['requests', 'limits', 'claims']))
-        report.doubt(`.${text}`);
       for (const [group, amounts] of fieldsOf(resources)) {
         if (group === 'requests' || group === 'limits') reviewAmounts(amounts, `.${group}`, report);
       }
@@ -78,54 +82,76 @@ export function containerResources<T extends object>(description: string) {
   });
 }
 
-function reviewAmounts(amounts: unknown, at: string, { problem, doubt, note }: Report): void {
+function reviewAmounts(amounts: unknown, at: string, { problem, doubt }: Report): void {
   if (!isMap(amounts)) problem(`${at} must be a map`);
   for (const [name, amount] of fieldsOf(amounts)) {
     const text = typeof amount === 'string' || typeof amount === 'number' ? `${amount}` : '';
     if (quantityValue(text) === undefined) doubt(`${at}.${name} ${quantityComplaint(text)}`);
     if (resourceNames.includes(name) || /^hugepages-|\//.test(name)) continue;
     const meant = resourceNames.find((one) => isAlmost(one, name)) ?? resourceNames.join(' or ');
-    note(`${at}.${name} is not a resource of a container: write ${meant}`);
+    doubt(`${at}.${name} is not a resource of a container: write ${meant}`);
   }
 }
 
-/** The fields of a Kubernetes type, where a list counts as its items; null is not looked into. */
-type FieldTree = { readonly [field: string]: FieldTree | null };
+/** The most entries in one of the lists below. */
+const additionsMax = 32;
 
-const requirement = { key: null, operator: null, values: null };
-const labelSelector = { matchLabels: null, matchExpressions: requirement };
-const nodeTerm = { matchExpressions: requirement, matchFields: requirement };
-const podTerm = {
-  ...{ labelSelector, namespaceSelector: labelSelector, namespaces: null, topologyKey: null },
-  ...{ matchLabelKeys: null, mismatchLabelKeys: null },
-};
-const terms = (required: FieldTree, preferred: FieldTree): FieldTree => ({
-  requiredDuringSchedulingIgnoredDuringExecution: required,
-  preferredDuringSchedulingIgnoredDuringExecution: { weight: null, ...preferred },
-});
-const affinityFields: FieldTree = {
-  nodeAffinity: terms({ nodeSelectorTerms: nodeTerm }, { preference: nodeTerm }),
-  podAffinity: terms(podTerm, { podAffinityTerm: podTerm }),
-  podAntiAffinity: terms(podTerm, { podAffinityTerm: podTerm }),
-};
+/** The operator's containers and volumes. TLS and backups add theirs only when they are used. */
+const ownContainers = ['etcd', 'backup', 'restore'];
+const ownVolumes = ['data', 'peer-tls', 'client-tls', 'backups', 'scratch', 'restore-scratch'];
 
-/** An unknown field is only a warning, because a later Kubernetes may know it. */
-export function affinity(description: string) {
-  return checked(anyObject(description), {
-    review(value, { note }) {
-      for (const text of misspelt(value, affinityFields, '')) note(text);
+function namedList<T extends { name: string }>(
+  description: string,
+  tree: FieldTree,
+  taken: RegExp,
+  message: string,
+) {
+  const items = list(description, kubernetesObject<T>('', tree), additionsMax);
+  return checked(
+    items.meta({ 'x-kubernetes-list-type': 'map', 'x-kubernetes-list-map-keys': ['name'] }),
+    {
+      rules: [
+        {
+          rule: `!self.exists(item, item.name.matches(${celText(taken.source)}))`,
+          message,
+          holds: (all) => !(all as readonly T[]).some((item) => taken.test(item.name)),
+        },
+      ],
     },
-  });
+  ).exactOptional();
 }
 
-function misspelt(value: unknown, tree: FieldTree | null, at: string): readonly string[] {
-  if (tree === null) return [];
-  if (Array.isArray(value)) return value.flatMap((item, i) => misspelt(item, tree, `${at}[${i}]`));
-  const fields = new Map(fieldsOf(value));
-  return [
-    ...unknownFields(value, '', Object.keys(tree)).map((text) => `${at}.${text}`),
-    ...Object.entries(tree).flatMap(([key, inner]) =>
-      misspelt(fields.get(key), inner, `${at}.${key}`),
+export type PodAdditions = Parsed<z.ZodObject<ReturnType<typeof podAdditionFields>>>;
+
+/** What every pod takes beside the operator's own parts. `more` ends each description. */
+export function podAdditionFields(more = '') {
+  const anyOf = (names: readonly string[]) => new RegExp(`^(${names.join('|')})$`);
+  return {
+    serviceAccountName: name(
+      `The service account, as for workload identity. No token for the API server is mounted.${more}`,
+    ).exactOptional(),
+    env: namedList<V1EnvVar>(
+      `Variables of the main container, as in a Pod.${more}`,
+      kubernetesTypes.envVar,
+      /^ETCD(TS)?_/,
+      'ETCD_ and ETCDTS_ variables are flags of the server: write spec.etcdOptions',
     ),
-  ];
+    volumeMounts: list(
+      `Mounts of the main container, as in a Pod.${more}`,
+      kubernetesObject<V1VolumeMount>('', kubernetesTypes.volumeMount),
+      additionsMax,
+    ).exactOptional(),
+    volumes: namedList<V1Volume>(
+      `More volumes, as in a Pod.${more}`,
+      kubernetesTypes.volume,
+      anyOf(ownVolumes),
+      `these names belong to the operator: ${ownVolumes.join(', ')}`,
+    ),
+    sidecars: namedList<V1Container>(
+      `More containers, as in a Pod. They start before the main one and stop after it.${more}`,
+      kubernetesTypes.sidecar,
+      anyOf(ownContainers),
+      `these names belong to the operator: ${ownContainers.join(', ')}`,
+    ),
+  };
 }

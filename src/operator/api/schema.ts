@@ -38,7 +38,12 @@ export const checksOf = z.registry<{ readonly checks: object }>();
 export function checked<S extends z.ZodType>(schema: S, checks: Checks<Parsed<S>>): S {
   const rules = checks.rules?.map(({ rule, message }) => ({ rule, message }));
   const copy = schema.meta(rules ? { 'x-kubernetes-validations': rules } : {});
-  checksOf.add(copy, { checks: { ...checksOf.get(schema)?.checks, ...checks } });
+  const before: Checks<Parsed<S>> = checksOf.get(schema)?.checks ?? {};
+  const review = (value: Parsed<S>, report: Report): void => {
+    before.review?.(value, report);
+    checks.review?.(value, report);
+  };
+  checksOf.add(copy, { checks: { ...before, ...checks, ...(checks.review && { review }) } });
   return copy;
 }
 

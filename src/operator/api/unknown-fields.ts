@@ -23,7 +23,7 @@ const advice: ReadonlyMap<string, string> = new Map([
   ['spec.poddisruptionbudgettemplate', 'the operator makes a disruption budget itself'],
   [
     'spec.podtemplate.spec.containers',
-    'write spec.podTemplate.spec.resources, and spec.image for the image',
+    'write resources, env, volumeMounts or sidecars in spec.podTemplate.spec, or spec.image',
   ],
 ]);
 

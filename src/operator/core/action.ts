@@ -22,6 +22,7 @@ export type Action =
 export type PlatformAction =
   /** Server-side apply. The local platform only remembers kind, name and hash. */
   | { readonly kind: 'apply-object'; readonly object: KubernetesObject; readonly hash: string }
+  | { readonly kind: 'delete-network-policy'; readonly name: string; readonly uid: string }
   /** Writes a Secret, issuing any requested certificates with fresh keys. */
   | { readonly kind: 'write-secret'; readonly secret: SecretPlan }
   | { readonly kind: 'ensure-volume'; readonly volume: VolumePlan }
@@ -29,6 +30,8 @@ export type PlatformAction =
   | ({ readonly kind: 'grow-volume'; readonly sizeRequest: string } & VolumeNamed)
   /** Sets whether the volume is deleted with the cluster. */
   | ({ readonly kind: 'own-volume'; readonly isOwned: boolean } & VolumeNamed)
+  /** Gives a claim the manifest's labels and annotations. */
+  | ({ readonly kind: 'label-volume' } & VolumeNamed)
   /** Makes an earlier cluster's volume one of this cluster's, data and all. */
   | ({ readonly kind: 'adopt-volume' } & VolumeNamed)
   /** Marks the volume as retained, so that no member uses it. `until` is its expiry time. */
@@ -43,8 +46,8 @@ export type PlatformAction =
   /** Creates or changes a member's workload. A changed template restarts its process gracefully. */
   | { readonly kind: 'ensure-member'; readonly member: MemberPlan }
   /**
-   * Makes a founder join instead of found on every later start. Updates both the workload and its
-   * running instance, and restarts nothing.
+   * Makes a founder join instead of found on every later start, and any workload wait for
+   * `ensure-member` before it restarts its instance. This restarts nothing.
    */
   | ({ readonly kind: 'settle-member' } & WorkloadNamed)
   /** Scales the workload back to exactly one process, without changing its template. */
@@ -145,6 +148,8 @@ export function event(type: EmitEvent['type'], reason: string, message: string):
 
 const descriptions: Readonly<Record<Exclude<Action['kind'], 'emit-event'>, string>> = {
   'apply-object': 'applying',
+  'delete-network-policy': 'deleting the NetworkPolicy',
+  'label-volume': 'labelling the volume of',
   'write-secret': 'writing certificates',
   'ensure-volume': 'creating the volume of',
   'grow-volume': 'expanding the volume of',
@@ -155,7 +160,7 @@ const descriptions: Readonly<Record<Exclude<Action['kind'], 'emit-event'>, strin
   'set-volume-aside': 'retaining the volume of',
   'take-volume-back': 'reusing the volume of',
   'ensure-member': 'starting',
-  'settle-member': 'finishing the bootstrap of',
+  'settle-member': 'updating the workload of',
   'run-member': 'starting',
   'delete-member': 'stopping',
   'record-volume': 'recording the volume of',

@@ -48,7 +48,11 @@ function causeOf(
   if (content === undefined) return undefined;
   // This content was already applied, and the API server or an admission rule changed it.
   if (content.metadata?.annotations?.[annotationKeys.overruled] === hash) return undefined;
-  const drift = driftOf(content, object);
+  // Controllers, such as those of load balancers, rewrite annotations.
+  const drift = driftOf(content, {
+    ...object,
+    metadata: Object.assign({}, object.metadata, { annotations: content.metadata?.annotations }),
+  });
   if (drift === undefined) return undefined;
   return event('Warning', 'PutBack', `${what} was modified manually (${drift}); reverted`);
 }

@@ -18,6 +18,8 @@ import {
   removeLeftovers,
   resetReplicas,
 } from '../features/membership/workloads.ts';
+import { ensureNetworkPolicy } from '../features/network/network-policy.ts';
+import { network } from '../features/network/service.ts';
 import { leaveCordonedNode, placement } from '../features/placement/feature.ts';
 import { disarmAlarms } from '../features/recovery/disarm-alarms.ts';
 import { recovery } from '../features/recovery/feature.ts';
@@ -31,10 +33,16 @@ import {
   tryRestore,
 } from '../features/restore/try-restore.ts';
 import { rollout } from '../features/rollout/feature.ts';
-import { rollOut, rollOutFounder, rollOutStopped } from '../features/rollout/roll-out.ts';
+import {
+  holdRestarts,
+  rollOut,
+  rollOutFounder,
+  rollOutStopped,
+} from '../features/rollout/roll-out.ts';
 import { adoptVolumes } from '../features/storage/adopt-volumes.ts';
 import { expandVolumes } from '../features/storage/expand-volumes.ts';
 import { storage } from '../features/storage/feature.ts';
+import { labelVolumes } from '../features/storage/label-volumes.ts';
 import { restartBootstrap, trackVolumes } from '../features/storage/memory-volumes.ts';
 import { applyRetention } from '../features/storage/retention.ts';
 import { tls } from '../features/tls/feature.ts';
@@ -49,7 +57,7 @@ import { awaitHealth, awaitQuorum, standStill } from './waits.ts';
 /** Where two features give a mode, an intent or a condition, the later one wins. */
 export const features: readonly Feature[] = [
   ...[membership, rollout, failover, placement, storage, tls, users],
-  ...[backup, recovery, restore, maintenance, hibernation],
+  ...[backup, recovery, restore, maintenance, hibernation, network],
   // These two judge what the others have decided.
   ...[admission, readiness],
 ];
@@ -64,6 +72,7 @@ export const steps: readonly Step[] = [
   forgetDeadLeader,
   // What members need before they start. These disturb none.
   ensureServices,
+  ensureNetworkPolicy,
   ensureCertificates,
   ensureDisruptionBudget,
   adoptVolumes,
@@ -92,10 +101,12 @@ export const steps: readonly Step[] = [
   createWorkloads,
   promoteLearner,
   // The spec, and housekeeping.
+  holdRestarts,
   scaleMembers,
   rollOut,
   changePeerUrls,
   defragment,
+  labelVolumes,
   expandVolumes,
   awaitTrial,
   awaitHealth,

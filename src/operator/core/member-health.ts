@@ -123,7 +123,7 @@ export function healthOf(
   if (report === undefined) return unhealthy(facts.unreachable);
   if (report.isLoading === true) return unhealthy('is loading a snapshot');
   if (!listed.isLearner && !instance.isReady && !isWronglyAlarmed(report)) {
-    return unhealthy('not ready');
+    return unhealthy(instance.heldBy ?? 'not ready');
   }
   return reportHealth(facts, report, listed);
 }
@@ -140,8 +140,9 @@ function stoppingReason({ endsByMs, nodeName }: ObservedInstance, nowMs: number)
 
 /** Why the process is not running, as kubelet or the server reports it; undefined if it runs. */
 export function obstacleOf(instance: ObservedInstance): string | undefined {
-  const { container, message } = instance;
+  const { container, message, heldBy } = instance;
   if (container.state === 'running') return undefined;
+  if (heldBy !== undefined) return `waiting: ${heldBy}`;
   const end = whyEnded(instance);
   if (container.state === 'waiting') {
     // Between two starts kubelet only says how long it waits.
@@ -224,7 +225,9 @@ export function troublesOf(
 ): string {
   return members
     .flatMap(({ name, instance, loss, health }) => {
-      const isHeld = instance !== undefined && (isStuck(instance) || instance.isBeingDeleted);
+      const isHeld =
+        instance !== undefined &&
+        (isStuck(instance) || instance.isBeingDeleted || instance.heldBy !== undefined);
       const hasEnded = instance?.container.state === 'terminated';
       if (health.isHealthy || !(isHeld || hasEnded || loss !== undefined)) return [];
       return [`${name}: ${health.reason}`];

@@ -49,6 +49,10 @@ export type MemberTemplate = {
   readonly tls?: MemberTls | undefined;
   /** False if the members must not replace a dead leader early by themselves. */
   readonly fastFailover?: false | undefined;
+  /** True if the platform assigns the user and group IDs, as OpenShift does. */
+  readonly assignedUserIds?: true | undefined;
+  /** The value of the annotation that last asked for a restart. */
+  readonly restartedAt?: string | undefined;
 };
 
 /** One member, complete: enough to render its StatefulSet, or to start its process. */
@@ -75,7 +79,17 @@ export type MemberPlan = MemberTemplate &
 
 export function templateIn(plan: MemberTemplate): MemberTemplate {
   const { image, etcdOptions, podTemplate, memorySize, tls, fastFailover } = plan;
-  return { image, etcdOptions, podTemplate, memorySize, tls, fastFailover };
+  const { assignedUserIds, restartedAt } = plan;
+  return {
+    image,
+    etcdOptions,
+    podTemplate,
+    memorySize,
+    tls,
+    fastFailover,
+    assignedUserIds,
+    restartedAt,
+  };
 }
 
 type PodTemplate = EtcdCluster['spec']['podTemplate'];

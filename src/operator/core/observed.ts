@@ -98,6 +98,10 @@ export type ObservedWorkload = {
    * undefined means that no instance will be restarted.
    */
   readonly revision: string | undefined;
+  /** Whether any change of its template restarts the instance, also one that others make. */
+  readonly isRolling?: boolean;
+  /** Whether `kubectl rollout restart` has asked for a restart that the workload holds back. */
+  readonly isRestartAsked?: boolean;
   /** The volume its identity is bound to; '' until known (Memory before the pod exists). */
   readonly volumeId: string;
   /** The volume size that the quota was computed for; undefined for members without a quota. */
@@ -126,6 +130,10 @@ export type ObservedInstance = {
     | { readonly state: 'terminated'; readonly reason: string; readonly exitCode: number };
   /** Kubelet's or the scheduler's explanation for a waiting container. */
   readonly message: string;
+  /** The mount or other container that keeps the process from starting, or the pod unready. */
+  readonly heldBy?: string;
+  /** When the instance was created; absent once its process has started. */
+  readonly waitingSinceMs?: number;
   readonly restartCount: number;
   /** The last output of the process that most recently exited; '' if none has. */
   readonly lastOutput: string;

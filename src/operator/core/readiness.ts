@@ -12,7 +12,7 @@ export const readiness: Feature = {
 /** Work that leaves a ready cluster ready, unless its manifest has changed. */
 const routine = [
   ...['Defragmenting', 'TrackingVolumes', 'ExpandingVolumes', 'ApplyingServices'],
-  ...['IssuingCertificates', 'ChangingAccess', 'Paused'],
+  ...['IssuingCertificates', 'ChangingAccess', 'HoldingRestarts', 'Paused'],
 ];
 
 /** These warn of certificates that are still valid. */

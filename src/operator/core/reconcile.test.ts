@@ -460,7 +460,7 @@ const rows: readonly Row[] = [
     clusterOf({ size: 3, storageSpec: { volumeSizeRequest: '9Gi' } }, formed),
     withVolumes({ sizeRequest: '4Gi', refusedSize: { size: '9Gi', why: 'cannot expand' } }),
     'fail: volumes cannot grow to 9Gi (data-main-0-0 stays at 4Gi: cannot expand); set ' +
-      'volumeSizeRequest back to what they have, or use a storage class that allows expansion',
+      'volumeSizeRequest back to what they have, or set allowVolumeExpansion on their storage class',
   ],
   [
     'the old size, and any smaller one, leaves the volumes as they are',

@@ -36,6 +36,10 @@ export type ReconcileSettings = {
   readonly advice: Advice;
   /** The DNS domain of Kubernetes services; the default is `cluster.local`. */
   readonly clusterDomain?: string | undefined;
+  /** Whether the pods of new clusters leave their user IDs to the platform. */
+  readonly assignedUserIds?: boolean;
+  /** Where the operator's pods run; undefined outside Kubernetes. */
+  readonly operatorNamespace?: string;
 };
 
 export type MemberAddresses = {

@@ -31,6 +31,7 @@ export const resources = Object.freeze({
   volumeClaim: namespaced('v1', 'PersistentVolumeClaim', 'persistentvolumeclaims'),
   service: namespaced('v1', 'Service', 'services'),
   disruptionBudget: namespaced('policy/v1', 'PodDisruptionBudget', 'poddisruptionbudgets'),
+  networkPolicy: namespaced('networking.k8s.io/v1', 'NetworkPolicy', 'networkpolicies'),
   secret: namespaced('v1', 'Secret', 'secrets'),
   certificate: namespaced('cert-manager.io/v1', 'Certificate', 'certificates'),
   event: namespaced('events.k8s.io/v1', 'Event', 'events'),

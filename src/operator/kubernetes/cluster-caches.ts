@@ -46,6 +46,7 @@ export class ClusterCaches implements WriteCache {
   readonly #volumeClaims: Informer<V1PersistentVolumeClaim>;
   readonly #services: Informer<KubernetesObject>;
   readonly #budgets: Informer<KubernetesObject>;
+  readonly #policies: Informer<KubernetesObject>;
   readonly #roles: Informer<KubernetesObject>;
   readonly #users: Informer<KubernetesObject>;
   readonly #nodes: Informer<KubernetesObject>;
@@ -70,6 +71,7 @@ export class ClusterCaches implements WriteCache {
     );
     this.#services = informerOf(options, resources.service, ours, child);
     this.#budgets = informerOf(options, resources.disruptionBudget, ours, child);
+    this.#policies = informerOf(options, resources.networkPolicy, ours, child);
     const declared = (change: ObjectChange<KubernetesObject>): void => {
       if (isMoreThanStatus(change)) this.#declaredChanged(change);
     };
@@ -83,6 +85,7 @@ export class ClusterCaches implements WriteCache {
       [resources.volumeClaim.plural, this.#volumeClaims as Informer<KubernetesObject>],
       [resources.service.plural, this.#services],
       [resources.disruptionBudget.plural, this.#budgets],
+      [resources.networkPolicy.plural, this.#policies],
       [resources.etcdRole.plural, this.#roles],
       [resources.etcdUser.plural, this.#users],
       [resources.node.plural, this.#nodes],
@@ -105,7 +108,7 @@ export class ClusterCaches implements WriteCache {
   /**
    * Returns the kinds that are not yet listed, or are forbidden, in this namespace. While there are
    * any, a missing object proves nothing. Nodes are optional (unknown nodes never count as gone),
-   * as are users and roles (older installations lack their CRDs).
+   * as are users, roles and policies (older installations lack their CRDs or the right).
    */
   unknownIn(
     namespace: string,
@@ -159,7 +162,7 @@ export class ClusterCaches implements WriteCache {
       statefulSets: labelled(this.#statefulSets),
       pods: labelled(this.#pods),
       volumeClaims: labelled(this.#volumeClaims),
-      others: [...labelled(this.#services), ...labelled(this.#budgets)],
+      others: [this.#services, this.#budgets, this.#policies].flatMap(labelled),
       nodes: this.#knownNodes(),
     };
   }
@@ -216,6 +219,7 @@ export class ClusterCaches implements WriteCache {
 
 const dispensable: ReadonlySet<string> = new Set([
   resources.node.plural,
+  resources.networkPolicy.plural,
   resources.etcdRole.plural,
   resources.etcdUser.plural,
 ]);

@@ -10,6 +10,7 @@ import type { MemberPlan, VolumePlan } from '../core/member-plan.ts';
 import type { ForeignObject } from '../core/observed.ts';
 import { isInMemory } from '../core/state.ts';
 import { memberVolumeClaim } from '../features/storage/claim.ts';
+import { addedPatch } from '../features/storage/label-volumes.ts';
 import { secretOf } from '../features/tls/io/secret-of.ts';
 import { type ApiVerbs, hasStatus, nameOf } from '../kubernetes-client/kubernetes-client.ts';
 import {
@@ -76,6 +77,12 @@ export class KubernetesActions {
     switch (action.kind) {
       case 'apply-object':
         return await this.#applyObject(cluster, action.object, action.hash);
+      case 'delete-network-policy':
+        return await this.#delete(
+          resources.networkPolicy,
+          { namespace, name: action.name },
+          action.uid,
+        );
       case 'write-secret':
         return await this.#apply(cluster, resources.secret, secretOf(cluster, action.secret));
       case 'ensure-volume':
@@ -141,6 +148,8 @@ export class KubernetesActions {
             : patch({ annotations: { [key]: refusal } });
         });
       }
+      case 'label-volume':
+        return await patch(addedPatch(cluster, known?.annotations?.[annotationKeys.added]));
       case 'adopt-volume': {
         const origin = known?.labels?.[labelKeys.clusterUid];
         if (known?.uid !== uid || origin === undefined || origin === cluster.metadata.uid) return;

@@ -10,6 +10,7 @@ import { standstillOf } from '../core/state.ts';
 import type { Obstacle } from '../core/status.ts';
 import { withRefusals } from '../features/admission/io/read-refusals.ts';
 import { RefusedWrites } from '../features/admission/io/refused-writes.ts';
+import { adoptRestored } from '../features/adoption/io/adopt-restored.ts';
 import type { BackupController } from '../features/backup/io/backup-controller.ts';
 import { VolumeAffinities } from '../features/placement/io/volume-affinities.ts';
 import type { DeclaredAccess } from '../features/users/io/access-observer.ts';
@@ -81,6 +82,13 @@ export class KubernetesPlatform implements Platform {
       const mayAct = (): boolean => this.mayAct(cluster);
       const onRelabelled = (message: string) =>
         this.record(cluster, { type: 'Warning', reason: 'LabelsRestored', message });
+      const adopted = await adoptRestored(
+        this.objects,
+        cluster,
+        caches.objectsOf(cluster),
+        this.declared().users,
+      );
+      if (adopted !== undefined) return adopted;
       await findMissing(cluster, caches.objectsOf(cluster), {
         client,
         cache: caches,

@@ -10,7 +10,7 @@ import type { Observed, ObservedInstance } from '../core/observed.ts';
 import { isInMemory } from '../core/state.ts';
 import { parseTlsText } from '../features/tls/flags.ts';
 import { annotationKeys, belongsTo, labelKeys } from '../resources/labels.ts';
-import { containerName, maybeOrdinal, ports } from '../resources/names.ts';
+import { containerName, maybeOrdinal, podName, ports } from '../resources/names.ts';
 import type { MemberTarget, PlatformObserved } from '../runner/platform.ts';
 import {
   readInstance,
@@ -26,7 +26,7 @@ export type ClusterObjects = {
   readonly statefulSets: readonly V1StatefulSet[];
   readonly pods: readonly V1Pod[];
   readonly volumeClaims: readonly V1PersistentVolumeClaim[];
-  /** Services and disruption budgets. */
+  /** Services, disruption budgets and network policies. */
   readonly others: readonly KubernetesObject[];
   /** undefined if nodes may not be read; no node then counts as gone. */
   readonly nodes: Observed['nodes'];
@@ -43,7 +43,12 @@ export function observeObjects(
   const isMemory = isInMemory(cluster);
   return {
     objects: found.others.filter((one) => belongsTo(cluster, one)).map(readObject),
-    workloads: found.statefulSets.filter((one) => isMember(cluster, one)).map(readWorkload),
+    workloads: found.statefulSets
+      .filter((one) => isMember(cluster, one))
+      .map((one) => ({
+        ...readWorkload(one),
+        ...(isRestartAsked(one, pods) && { isRestartAsked: true }),
+      })),
     volumes: [...claims.map(readVolume), ...(isMemory ? pods.map(readMemoryVolume) : [])],
     instances: instancesOf(cluster, found.pods, found.nodes),
     nodes: found.nodes,
@@ -54,6 +59,15 @@ export function observeObjects(
       ...found.pods,
     ]),
   };
+}
+
+/** `kubectl rollout restart` writes its time into the pod template. */
+function isRestartAsked({ metadata, spec }: V1StatefulSet, pods: readonly V1Pod[]): boolean {
+  const key = 'kubectl.kubernetes.io/restartedAt';
+  const asked = spec?.template.metadata?.annotations?.[key];
+  if (asked === undefined || spec?.updateStrategy?.type !== 'OnDelete') return false;
+  const pod = pods.find((one) => one.metadata?.name === podName(metadata?.name ?? ''));
+  return pod !== undefined && !isLeaving(pod) && pod.metadata?.annotations?.[key] !== asked;
 }
 
 export function instancesOf(

@@ -6,7 +6,7 @@ import type {
 } from '@kubernetes/client-node';
 import { clusterKind, type EtcdCluster } from '../api/etcd-cluster.ts';
 import { quantityValue } from '../api/quantity.ts';
-import type { MemberTemplate } from '../core/member-plan.ts';
+import { given } from '../api/schema.ts';
 import type { ObservedInstance, ObservedWorkload } from '../core/observed.ts';
 import { withClaimLocation } from '../features/backup/backup-place.ts';
 import { restoreContainerName } from '../features/restore/founder-restore.ts';
@@ -14,7 +14,11 @@ import { type ReplacedVolume, readRestored } from '../features/restore/observed.
 import type { KeptVolume, ObservedVolume } from '../features/storage/observed.ts';
 import { parseTlsText } from '../features/tls/flags.ts';
 import { annotationKeys, belongsTo, freshVolumeGate, labelKeys } from '../resources/labels.ts';
-import { commandHash, parseInitialCluster } from '../resources/member-stateful-set.ts';
+import {
+  commandHash,
+  parseInitialCluster,
+  readTemplate,
+} from '../resources/member-stateful-set.ts';
 import { claimName, containerName, maybeOrdinal } from '../resources/names.ts';
 
 /** Converts Kubernetes objects into the neutral types of observed.ts. */
@@ -31,7 +35,7 @@ export function readWorkload(statefulSet: V1StatefulSet): ObservedWorkload {
     memberName: metadata?.labels?.[labelKeys.member] ?? metadata?.name ?? '',
     name: metadata?.name ?? '',
     ...(peerUrl && clientUrl && { address: { peerUrl, clientUrl } }),
-    ...readTemplate(annotations[annotationKeys.template]),
+    ...given({ template: readTemplate(metadata) }),
     uid: metadata?.uid ?? '',
     ordinal: Number(annotations[annotationKeys.ordinal] ?? 0),
     bootstrap: {
@@ -43,6 +47,7 @@ export function readWorkload(statefulSet: V1StatefulSet): ObservedWorkload {
     ...readCommand(statefulSet),
     replicas: statefulSet.spec?.replicas ?? 1,
     revision: revisionOf(statefulSet),
+    ...(statefulSet.spec?.updateStrategy?.type === 'RollingUpdate' && { isRolling: true }),
     volumeId: annotations[annotationKeys.volumeId] ?? '',
     volumeBytes: quantityValue(annotations[annotationKeys.volumeBytes] ?? ''),
     tls: parseTlsText(annotations[annotationKeys.tls]),
@@ -97,6 +102,7 @@ export function readVolume(claim: V1PersistentVolumeClaim): ObservedVolume {
     bytes: bytesThere(claim),
     resizeProblem: resizeProblemOf(claim),
     ...awaitedOf(claim),
+    added: claim.metadata?.annotations?.[annotationKeys.added] ?? '',
     hasGrown: claim.metadata?.annotations?.[annotationKeys.grown] === 'true',
     refusedSize: readRefusedSize(claim.metadata?.annotations?.[annotationKeys.refusedSize]),
   };
@@ -211,6 +217,9 @@ export function readInstance(pod: V1Pod, isNodeGone: boolean): ObservedInstance 
       true,
     container: readContainer(pod, status?.state),
     message: status?.state?.waiting?.message ?? schedulingOf(pod)?.message ?? '',
+    ...given({ heldBy: holdingContainer(pod) }),
+    ...(own?.state?.waiting &&
+      own.restartCount === 0 && { waitingSinceMs: toMs(pod.metadata?.creationTimestamp) }),
     restartCount: status?.restartCount ?? 0,
     lastOutput: ended?.message ?? '',
     lastEnd: ended === undefined ? '' : `${ended.reason} (exit code ${ended.exitCode})`,
@@ -223,6 +232,24 @@ export function readInstance(pod: V1Pod, isNodeGone: boolean): ObservedInstance 
     nodeName: pod.spec?.nodeName ?? '',
     isNodeGone,
   };
+}
+
+/** Names a sidecar or injected container that keeps the member from starting or from being ready. */
+function holdingContainer({ status }: V1Pod): string | undefined {
+  const { initContainerStatuses: first = [], containerStatuses: later = [] } = status ?? {};
+  const own = later.find(({ name }) => name === containerName);
+  const found = [...first, ...later].find(
+    ({ ready, state }) => !ready && state?.terminated?.exitCode !== 0,
+  );
+  if (found === undefined || found === own || found.name === restoreContainerName) return undefined;
+  const { reason, message } = found.state?.waiting ?? found.state?.terminated ?? {};
+  const hasStarted = own?.state?.waiting?.reason !== 'PodInitializing';
+  // Before its volumes are mounted, all of a pod's containers wait alike.
+  if (reason === 'PodInitializing' || (hasStarted && own?.ready !== true)) return undefined;
+  const why = [reason, message?.slice(0, 300)]
+    .flatMap((part) => (part ? `: ${part}` : []))
+    .join('');
+  return `container ${found.name} is not ready${why}`;
 }
 
 type ContainerState = NonNullable<
@@ -262,17 +289,4 @@ function endsByMs({ metadata }: V1Pod): number | undefined {
 /** The client library returns dates, while raw JSON has strings. */
 function toMs(time: Date | string | undefined): number {
   return time === undefined ? 0 : new Date(time).getTime();
-}
-
-/** An annotation that was edited into something else counts as missing. */
-function readTemplate(text: string | undefined): Pick<ObservedWorkload, 'template'> {
-  try {
-    const template = JSON.parse(text ?? '') as MemberTemplate;
-    const { etcdOptions, podTemplate } = template;
-    return Array.isArray(etcdOptions) && podTemplate.metadata && podTemplate.spec
-      ? { template }
-      : {};
-  } catch {
-    return {};
-  }
 }

@@ -267,6 +267,8 @@ export class LocalCluster implements Platform {
         );
       case 'ensure-volume':
         return this.#ensureVolume(action.volume);
+      case 'delete-network-policy':
+      case 'label-volume':
       case 'own-volume':
       case 'grow-volume':
       case 'adopt-volume':

@@ -20,6 +20,10 @@ export function unavailableFields(cluster: EtcdCluster, manifest: unknown): read
         'storageSpec.retentionPolicy.whenScaled to Retain',
     );
   }
+  for (const field of ['service', 'networkPolicy'] as const) {
+    if (cluster.spec[field])
+      inStorage.push(`spec.${field}: members listen on loopback here; remove it`);
+  }
   const isShort = fieldOf(tls, 'provider') !== undefined;
   const inTls = securedSurfaces(cluster).flatMap(([surface, { source }]) => {
     const at = isShort ? 'spec.tls' : `spec.tls.${surface}`;

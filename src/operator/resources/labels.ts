@@ -19,6 +19,8 @@ export const annotationKeys = Object.freeze({
   template: 'etcd-ts.dev/template',
   peerUrl: 'etcd-ts.dev/peer-url',
   clientUrl: 'etcd-ts.dev/client-url',
+  /** On an EtcdCluster, and from there on its pods: a new value restarts the members. */
+  restartedAt: 'etcd-ts.dev/restarted-at',
   ordinal: 'etcd-ts.dev/ordinal',
   initialCluster: 'etcd-ts.dev/initial-cluster',
   initialClusterState: 'etcd-ts.dev/initial-cluster-state',
@@ -45,6 +47,8 @@ export const annotationKeys = Object.freeze({
   volumeBytes: 'etcd-ts.dev/volume-bytes',
   /** `true` on a claim for which the manifest named no storage class. */
   defaultClass: 'etcd-ts.dev/default-class',
+  /** On a claim: which labels and annotations it has from the manifest. */
+  added: 'etcd-ts.dev/added',
   /** `true` on a claim that the operator has made larger. */
   grown: 'etcd-ts.dev/grown',
   /** On the retained claim of a damaged member: when the operator deletes it. */

@@ -1,7 +1,6 @@
 import type {
   V1Container,
   V1EnvVar,
-  V1PodSecurityContext,
   V1PodSpec,
   V1PodTemplateSpec,
   V1Probe,
@@ -9,9 +8,8 @@ import type {
   V1Volume,
 } from '@kubernetes/client-node';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
-import { containerSecurityFields } from '../api/pod-fields.ts';
 import type { MemberPlan } from '../core/member-plan.ts';
-import { accountFields, restorePart } from '../features/restore/founder-restore.ts';
+import { restoreContainerName, restorePart } from '../features/restore/founder-restore.ts';
 import { quotaFlags } from '../features/storage/store-quota.ts';
 import {
   clientEnvironment,
@@ -30,10 +28,9 @@ import {
   dataVolumeName,
   ports,
 } from './names.ts';
+import { podSecurityContext, withAdditions } from './pod-additions.ts';
 import { serverFlags } from './server-flags.ts';
 
-/** Any unprivileged id; the image's user. */
-const userId = 65_532;
 /** Leadership is handed over within milliseconds of SIGTERM; the rest is for open requests. */
 const terminationGracePeriodSeconds = 30;
 
@@ -48,6 +45,7 @@ export function memberPodTemplate(cluster: EtcdCluster, plan: MemberPlan): V1Pod
         ...borrowed?.annotations,
         [annotationKeys.templateHash]: plan.templateHash,
         ...(isFounder(plan) && { [annotationKeys.initialClusterState]: 'new' }),
+        ...(plan.restartedAt && { [annotationKeys.restartedAt]: plan.restartedAt }),
         ...(plan.tls && { [annotationKeys.tls]: tlsText(plan.tls) }),
       },
     },
@@ -65,7 +63,7 @@ function podSpec(cluster: EtcdCluster, plan: MemberPlan): V1PodSpec {
     initialClusterState,
     dataDirectory,
   );
-  return {
+  const pod = {
     ...(spec.affinity && { affinity: spec.affinity }),
     ...(spec.nodeSelector && { nodeSelector: { ...spec.nodeSelector } }),
     ...(spec.tolerations && { tolerations: [...spec.tolerations] }),
@@ -73,34 +71,18 @@ function podSpec(cluster: EtcdCluster, plan: MemberPlan): V1PodSpec {
     ...(spec.priorityClassName && { priorityClassName: spec.priorityClassName }),
     ...(spec.schedulerName && { schedulerName: spec.schedulerName }),
     ...(spec.imagePullSecrets && { imagePullSecrets: [...spec.imagePullSecrets] }),
-    ...accountFields(plan.restore?.pod),
     // A member needs nothing from the API server.
     automountServiceAccountToken: false,
     enableServiceLinks: false,
-    securityContext: podSecurityContext(spec.securityContext),
+    securityContext: podSecurityContext(spec.securityContext, plan.assignedUserIds),
     terminationGracePeriodSeconds,
     ...(plan.memorySize !== undefined && { schedulingGates: [{ name: freshVolumeGate }] }),
     ...(initContainers.length > 0 && { initContainers }),
     containers: [member],
     volumes: [dataVolume(plan), ...tlsVolumes(cluster, plan.tls), ...volumes],
   } as V1PodSpec;
-}
-
-/**
- * Merges the manifest's context over the restricted default. Container-only fields are dropped: the
- * API server rejects them on a pod, and the container already has the strictest values.
- */
-export function podSecurityContext(given: V1PodSecurityContext = {}): V1PodSecurityContext {
-  const ofPod = Object.entries(given).filter(([field]) => !containerSecurityFields.includes(field));
-  return {
-    runAsNonRoot: given.runAsUser !== 0,
-    runAsUser: userId,
-    runAsGroup: userId,
-    fsGroup: userId,
-    fsGroupChangePolicy: 'OnRootMismatch',
-    seccompProfile: { type: 'RuntimeDefault' },
-    ...Object.fromEntries(ofPod),
-  };
+  const own = withAdditions(pod, containerName, spec);
+  return withAdditions(own, restoreContainerName, plan.restore?.pod);
 }
 
 function container(cluster: EtcdCluster, plan: MemberPlan): V1Container {

@@ -1,6 +1,11 @@
-import type { V1Container, V1StatefulSet } from '@kubernetes/client-node';
+import type { V1Container, V1ObjectMeta, V1StatefulSet } from '@kubernetes/client-node';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
-import { type MemberBootstrap, type MemberPlan, templateIn } from '../core/member-plan.ts';
+import {
+  type MemberBootstrap,
+  type MemberPlan,
+  type MemberTemplate,
+  templateIn,
+} from '../core/member-plan.ts';
 import { restoreHash, withoutRestore } from '../features/restore/founder-restore.ts';
 import { tlsText } from '../features/tls/flags.ts';
 import { contentHash } from './content-hash.ts';
@@ -70,13 +75,19 @@ export function commandHash(container: V1Container | undefined): string {
 }
 
 /**
- * Patches a founder's StatefulSet so that it joins instead of bootstrapping; empty if it already
- * does. The OnDelete strategy avoids a restart, and the next full apply reverts it. All other
- * fields stay, including those that an earlier release rendered differently.
+ * Patches a StatefulSet so that only the next full apply restarts its pod (the OnDelete strategy),
+ * and a founder's so that it joins instead of bootstrapping. Empty if both hold. All other fields
+ * stay, including those that an earlier release rendered differently.
  */
 export function settlingPatch({ metadata, spec }: V1StatefulSet): readonly object[] {
   const key = annotationKeys.initialClusterState;
-  if (metadata?.annotations?.[key] !== 'new') return [];
+  const hold = [
+    { op: 'test', path: '/metadata/uid', value: metadata?.uid },
+    { op: 'replace', path: '/spec/updateStrategy', value: { type: 'OnDelete' } },
+  ];
+  if (metadata?.annotations?.[key] !== 'new') {
+    return spec?.updateStrategy?.type === 'RollingUpdate' ? hold : [];
+  }
   const containers = spec?.template.spec?.containers ?? [];
   const at = containers.findIndex(({ name }) => name === containerName);
   const flag = (containers[at]?.args ?? []).indexOf('--initial-cluster-state=new');
@@ -84,15 +95,14 @@ export function settlingPatch({ metadata, spec }: V1StatefulSet): readonly objec
   const keyPath = `annotations/${key.replace('/', '~1')}`;
   const isTold = spec?.template.metadata?.annotations?.[key] === 'new';
   return [
-    { op: 'test', path: '/metadata/uid', value: metadata.uid },
-    { op: 'replace', path: '/spec/updateStrategy', value: { type: 'OnDelete' } },
+    ...hold,
     ...(flag < 0
       ? []
       : [
           { op: 'test', path: flagPath, value: '--initial-cluster-state=new' },
           { op: 'replace', path: flagPath, value: '--initial-cluster-state=existing' },
         ]),
-    ...withoutRestore(spec?.template.spec),
+    ...withoutRestore(spec?.template.spec, readTemplate(metadata)?.podTemplate.spec),
     ...(isTold
       ? [{ op: 'replace', path: `/spec/template/metadata/${keyPath}`, value: 'existing' }]
       : []),
@@ -112,4 +122,18 @@ export function parseInitialCluster(text: string): MemberBootstrap['initialClust
       const equals = pair.indexOf('=');
       return { name: pair.slice(0, equals), peerUrl: pair.slice(equals + 1) };
     });
+}
+
+/** The recorded template. An annotation that was edited into something else counts as missing. */
+export function readTemplate(metadata: V1ObjectMeta | undefined): MemberTemplate | undefined {
+  try {
+    const text = metadata?.annotations?.[annotationKeys.template];
+    const template = JSON.parse(text ?? '') as MemberTemplate;
+    const { etcdOptions, podTemplate } = template;
+    return Array.isArray(etcdOptions) && podTemplate.metadata && podTemplate.spec
+      ? template
+      : undefined;
+  } catch {
+    return undefined;
+  }
 }

@@ -9,6 +9,8 @@ export function execute(world: World, action: PlatformAction): void {
   if ('volumeName' in action) return changeVolume(world, action);
   if ('workloadName' in action) return changeWorkload(world, action);
   switch (action.kind) {
+    case 'delete-network-policy':
+      return;
     case 'apply-object': {
       const { kind = '', metadata: { name = '' } = {} } = action.object;
       return void world.objects.set(`${kind}/${name}`, { kind, name, hash: action.hash });
@@ -52,6 +54,7 @@ function changeVolume(world: World, action: Extract<PlatformAction, { volumeName
     case 'grow-volume':
       if (!askForMore(volume, action.sizeRequest)) world.accuse('shrinks a volume');
       return;
+    case 'label-volume':
     case 'own-volume':
       return;
     case 'adopt-volume':

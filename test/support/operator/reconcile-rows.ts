@@ -72,6 +72,7 @@ function subject(action: Action): string {
       return `${action.memberId}`;
     case 'try-restore':
       return action.source.name ?? '';
+    case 'delete-network-policy':
     case 'end-trial':
       return action.uid;
     case 'compact':

@@ -8,8 +8,7 @@ import type {
   V1VolumeMount,
 } from '@kubernetes/client-node';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
-import { podSecurityContext } from '../../resources/member-pod.ts';
-import { accountFields } from '../restore/founder-restore.ts';
+import { podSecurityContext, withAdditions } from '../../resources/pod-additions.ts';
 import type { BackupPlace } from './backup-place.ts';
 import type { BackupPodSettings } from './backup-pod-settings.ts';
 
@@ -59,6 +58,11 @@ export function backupLabels({ metadata }: EtcdCluster): Record<string, string> 
   };
 }
 
+/** Whether the operator made the object and nothing owns it, as after a namespace's restore. */
+export function isOrphan({ labels, ownerReferences = [] }: V1ObjectMeta = {}): boolean {
+  return labels?.[backupLabel] !== undefined && ownerReferences.length === 0;
+}
+
 /** The operator's own labels and annotations win over those of the manifest. */
 export function backupPodMetadata(
   cluster: EtcdCluster,
@@ -76,7 +80,7 @@ export function backupPodMetadata(
 export function backupPod(cluster: EtcdCluster, place: BackupPlace, work: BackupWork): V1PodSpec {
   const { spec } = cluster.spec.podTemplate;
   const { image, command, args, env = [], volumes = [], volumeMounts = [] } = work;
-  const { resources } = work.settings ?? {};
+  const { resources, securityContext } = work.settings ?? {};
   const container = {
     name: backupContainer,
     image,
@@ -99,18 +103,21 @@ export function backupPod(cluster: EtcdCluster, place: BackupPlace, work: Backup
       ...place.volumeMounts,
     ],
   };
-  return {
+  const pod = {
     restartPolicy: 'Never',
     ...(spec.nodeSelector && { nodeSelector: { ...spec.nodeSelector } }),
     ...(spec.tolerations && { tolerations: [...spec.tolerations] }),
     ...(spec.priorityClassName && { priorityClassName: spec.priorityClassName }),
     ...(spec.schedulerName && { schedulerName: spec.schedulerName }),
     ...(spec.imagePullSecrets && { imagePullSecrets: [...spec.imagePullSecrets] }),
-    ...accountFields(work.settings),
     automountServiceAccountToken: false,
     enableServiceLinks: false,
-    securityContext: podSecurityContext(spec.securityContext),
+    securityContext: podSecurityContext(
+      { ...spec.securityContext, ...securityContext },
+      cluster.status?.assignedUserIds,
+    ),
     containers: [container],
     volumes: [{ name: scratchVolume, emptyDir: {} }, ...volumes, ...place.volumes],
   } as V1PodSpec;
+  return withAdditions(pod, backupContainer, work.settings);
 }

@@ -150,7 +150,8 @@ export function obstacleOf(pod: V1Pod): Omit<BackupVerdict, 'phase'> | undefined
   if (scheduled?.status === 'False') {
     return { reason: scheduled.reason ?? 'Unschedulable', message: scheduled.message ?? '' };
   }
-  const { reason = '', message = '' } = containerState(pod)?.waiting ?? {};
+  const sidecar = pod.status?.initContainerStatuses?.find(({ state }) => state?.waiting)?.state;
+  const { reason = '', message = '' } = (sidecar ?? containerState(pod))?.waiting ?? {};
   const isUsual = reason === '' || reason === 'ContainerCreating' || reason === 'PodInitializing';
   return isUsual ? undefined : { reason, message: message === '' ? reason : message };
 }

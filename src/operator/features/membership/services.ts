@@ -34,12 +34,17 @@ function hasBudget({ observed }: PlanInput): boolean {
 
 /** Ready pods only, so a learner or a member cut off from the quorum gets no client traffic. */
 export function clientService(cluster: EtcdCluster): V1Service {
+  const { labels: _, annotations, ...exposure } = cluster.spec.service ?? {};
   return {
     apiVersion: 'v1',
     kind: 'Service',
-    metadata: childMetadata(cluster, clientServiceName(cluster)),
+    metadata: {
+      ...serviceMetadata(cluster, clientServiceName(cluster)),
+      ...(annotations && { annotations }),
+    },
     spec: {
       type: 'ClusterIP',
+      ...(exposure as V1Service['spec']),
       // On a dual-stack cluster, members are reachable over IPv4 and IPv6.
       ipFamilyPolicy: 'PreferDualStack',
       selector: { ...clusterSelector(cluster) },
@@ -56,7 +61,7 @@ export function peerService(cluster: EtcdCluster): V1Service {
   return {
     apiVersion: 'v1',
     kind: 'Service',
-    metadata: childMetadata(cluster, peerServiceName(cluster)),
+    metadata: serviceMetadata(cluster, peerServiceName(cluster)),
     spec: {
       clusterIP: 'None',
       // On a dual-stack cluster, members are reachable over IPv4 and IPv6.
@@ -70,4 +75,9 @@ export function peerService(cluster: EtcdCluster): V1Service {
       ],
     },
   };
+}
+
+function serviceMetadata(cluster: EtcdCluster, name: string) {
+  const metadata = childMetadata(cluster, name);
+  return { ...metadata, labels: { ...cluster.spec.service?.labels, ...metadata.labels } };
 }

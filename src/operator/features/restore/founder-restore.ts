@@ -1,9 +1,9 @@
 import type { V1Container, V1EnvVar, V1PodSpec } from '@kubernetes/client-node';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import type { PodAdditions } from '../../api/pod-fields.ts';
 import type { MemberPlan } from '../../core/member-plan.ts';
 import { contentHash } from '../../resources/content-hash.ts';
 import { backupPlace } from '../backup/backup-place.ts';
-import type { BackupPodSettings } from '../backup/backup-pod-settings.ts';
 import { rootSecretKey } from '../users/spec.ts';
 import type { RestoreSource } from './spec.ts';
 
@@ -21,11 +21,13 @@ const borrowedSuffix = '-restoring';
 
 /**
  * The template hash of a founder. A pod has one account and one set of labels, so a founder borrows
- * those of its restore. Its hash then differs, and it is restarted without them once it has formed.
+ * those of its restore, and its volumes and sidecars. Its hash then differs, and it is restarted
+ * without them once it has formed.
  */
 export function founderHash(templateHash: string, source: RestoreSource | undefined): string {
-  const { serviceAccountName, podMetadata } = source?.pod ?? {};
-  return (serviceAccountName ?? podMetadata) ? `${templateHash}${borrowedSuffix}` : templateHash;
+  const { serviceAccountName, podMetadata, volumes, sidecars } = source?.pod ?? {};
+  const borrowed = serviceAccountName ?? podMetadata ?? volumes ?? sidecars;
+  return borrowed ? `${templateHash}${borrowedSuffix}` : templateHash;
 }
 
 export function withoutBorrowing(templateHash: string): string {
@@ -34,11 +36,6 @@ export function withoutBorrowing(templateHash: string): string {
 
 export function isBorrowing(templateHash: string): boolean {
   return templateHash.endsWith(borrowedSuffix);
-}
-
-/** The API server fills each of the two fields from the other, so both are set and removed. */
-export function accountFields({ serviceAccountName }: BackupPodSettings = {}) {
-  return serviceAccountName ? { serviceAccountName, serviceAccount: serviceAccountName } : {};
 }
 
 /**
@@ -157,16 +154,21 @@ export function restorePart(
 
 /**
  * A JSON patch that removes the init container and its volumes, so that future pods do not depend
- * on the backup's Secret, volume or service account.
+ * on the backup's Secret, volume or service account. `own` is what the member's template adds.
  */
-export function withoutRestore(spec: V1PodSpec | undefined): readonly object[] {
+export function withoutRestore(
+  spec: V1PodSpec | undefined,
+  own: PodAdditions = {},
+): readonly object[] {
   const containers = spec?.initContainers ?? [];
   const at = containers.findIndex(({ name }) => name === restoreContainerName);
-  const own = containers[at];
-  if (own === undefined) return [];
-  const needed = (spec?.containers ?? []).flatMap(({ volumeMounts = [] }) => volumeMounts);
+  const restore = containers[at];
+  if (restore === undefined) return [];
+  const needed = [...(spec?.containers ?? []), ...containers.toSpliced(at, 1)].flatMap(
+    ({ volumeMounts = [] }) => volumeMounts,
+  );
   const volumes = (spec?.volumes ?? []).flatMap(({ name }, index) => {
-    const isOurs = own.volumeMounts?.some((mount) => mount.name === name) === true;
+    const isOurs = restore.volumeMounts?.some((mount) => mount.name === name) === true;
     return isOurs && !needed.some((mount) => mount.name === name) ? [{ name, index }] : [];
   });
   const removal = (path: string, name: string): readonly object[] => [
@@ -176,7 +178,7 @@ export function withoutRestore(spec: V1PodSpec | undefined): readonly object[] {
   return [
     ...removal(`/spec/template/spec/initContainers/${at}`, restoreContainerName),
     ...(['serviceAccountName', 'serviceAccount'] as const)
-      .filter((field) => spec?.[field] !== undefined)
+      .filter((field) => spec?.[field] !== undefined && own.serviceAccountName === undefined)
       .map((field) => ({ op: 'remove', path: `/spec/template/spec/${field}` })),
     // Remove from the end, so that the remaining indexes stay valid.
     ...volumes

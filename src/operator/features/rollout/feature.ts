@@ -11,7 +11,10 @@ export const rollout: Feature = {
       ? { hash, image: template.image, template: JSON.stringify(template) }
       : status?.lastGoodTemplate;
     const currentVersion = lowestVersion(state) ?? status?.currentVersion ?? '';
-    return { status: { updatedMembers: good.length, currentVersion, lastGoodTemplate } };
+    const { assignedUserIds } = template;
+    return {
+      status: { updatedMembers: good.length, currentVersion, lastGoodTemplate, assignedUserIds },
+    };
   },
 };
 

@@ -1,6 +1,7 @@
-import { event } from '../../core/action.ts';
+import { describeAction, event, workloadNamed } from '../../core/action.ts';
 import { isStuck } from '../../core/member-health.ts';
 import { memberPlan } from '../../core/member-plans.ts';
+import type { ObservedInstance } from '../../core/observed.ts';
 import { disturbedVoter, planHandOver } from '../../core/safety.ts';
 import { firstBy, type MemberState, ownMembers, voters, withReason } from '../../core/state.ts';
 import {
@@ -12,8 +13,12 @@ import {
   step,
   waitFor,
 } from '../../core/step.ts';
+import { recentRefusals } from '../admission/observed.ts';
 import { isBorrowing } from '../restore/founder-restore.ts';
 import { hasTemplate } from './template.ts';
+
+/** A process that has not started by then waits for something, such as a volume or a sidecar. */
+const startMsMax = 30_000;
 
 /**
  * Rolls a new template out one member at a time: unhealthy members and learners, then followers
@@ -27,15 +32,37 @@ export const rollOut = step({ needs: ['quorum'] }, (input) => {
     return health.isHealthy && !isLearner ? 1 : 2;
   });
   if (next === undefined) return proceed;
-  const disturbed = disturbedVoter(state, next);
+  // Members that only a sidecar keeps unready do vote, and would wait for each other for ever.
+  const disturbed = isHeld(next)
+    ? voters(state).find((one) => !one.health.isHealthy && !isHeld(one))
+    : disturbedVoter(state, next);
   if (disturbed !== undefined) {
     return waitFor('RollingOut', `the next member waits for ${withReason(disturbed)}`);
   }
   // A handover request needs a login; without one, the leader hands over itself when stopped.
-  if (next.isLeader && voters(state).length > 1 && !state.isLoginRefused) {
+  if (next.isLeader && !isHeld(next) && voters(state).length > 1 && !state.isLoginRefused) {
     return planHandOver(state, next, 'RollingOut');
   }
   return update(input, next);
+});
+
+function isHeld({ health, instance, report }: MemberState): boolean {
+  return report !== undefined && !health.isHealthy && health.reason === instance?.heldBy;
+}
+
+/**
+ * Stops a workload from restarting its instance by itself, once that runs its template. Otherwise
+ * `kubectl rollout restart` would stop all members at once; so it only marks them as outdated.
+ */
+export const holdRestarts = step({ needs: ['quorum'] }, ({ state, observed, nowMs }) => {
+  const resting = recentRefusals(observed.refusedWrites, nowMs);
+  const actions = ownMembers(state).flatMap(({ workload, instance }) => {
+    if (workload?.isRolling !== true || workload.isBeingDeleted) return [];
+    if (instance?.isBeingDeleted !== false || instance.revision !== workload.revision) return [];
+    const hold = { kind: 'settle-member', ...workloadNamed(workload) } as const;
+    return resting.some(({ what }) => what === describeAction(hold)) ? [] : [hold];
+  });
+  return act('HoldingRestarts', actions);
 });
 
 /**
@@ -48,19 +75,21 @@ export const rollOutFounder = step({ needs: ['quorum'] }, (input) => {
 });
 
 /**
- * Updates members that are stuck (a refused pod, image pull, scheduling, crashes) or cut off for
+ * Updates members that are stuck (admission, mounts, images, scheduling, crashes) or cut off for
  * lack of certificates, even without a quorum. They lose nothing by a restart, and the new template
  * may be the fix. A member between two pods is not stuck.
  */
 export const rollOutStopped = step({ needs: ['formed'], modes: alsoInRecovery }, (input) => {
   const { members, tls } = input.state;
+  const isLate = ({ waitingSinceMs = Infinity }: ObservedInstance): boolean =>
+    input.nowMs - waitingSinceMs > startMsMax;
   const stopped = members
     .filter(isOutdated)
     .find(
       ({ instance, workload }) =>
         tls.isCutOff ||
         workload?.refusal !== undefined ||
-        (instance?.isBeingDeleted === false && isStuck(instance)),
+        (instance?.isBeingDeleted === false && (isStuck(instance) || isLate(instance))),
     );
   return stopped === undefined ? proceed : update(input, stopped);
 });
@@ -73,7 +102,10 @@ function update(input: PlanInput, { name, workload }: MemberState): StepOutcome 
   if (workload === undefined) return proceed;
   const { cluster, state } = input;
   const isSame = hasTemplate(cluster, state, workload) && !isBorrowing(workload.templateHash);
-  const what = isSame ? 'the quota that fits its larger volume' : `template ${state.templateHash}`;
+  const cause = workload.isRestartAsked
+    ? 'the restart that was asked for'
+    : 'the quota that fits its larger volume';
+  const what = isSame ? cause : `template ${state.templateHash}`;
   const notice = workload.isAltered
     ? event('Warning', 'PutBack', `StatefulSet ${workload.name} was modified manually; reverted`)
     : event('Normal', 'RollOutMember', `${name} gets ${what}`);

@@ -1,13 +1,25 @@
 import * as z from 'zod';
 import { etcdTsVersion } from '../../../version.ts';
-import { affinity, containerResources, podMetadata, textMap } from '../../api/pod-fields.ts';
 import {
-  anyObject,
+  containerSecurity,
+  fields,
+  kubernetesObject,
+  kubernetesTypes,
+  propertiesOf,
+} from '../../api/kubernetes-types.ts';
+import {
+  containerResources,
+  podAdditionFields,
+  podMetadata,
+  textMap,
+} from '../../api/pod-fields.ts';
+import {
   blankable,
   type Checks,
   celText,
   checked,
   choice,
+  flag,
   implicit,
   integer,
   list,
@@ -124,10 +136,13 @@ const fixedSecurity = {
   readOnlyRootFilesystem: true,
 };
 
+const securityFields = { ...kubernetesTypes.podSecurity, ...containerSecurity };
+
 const securityContext = checked(
-  anyObject<Record<string, unknown>>(
+  kubernetesObject<Record<string, unknown>>(
     'The pod context, merged over the default (non-root 65532, RuntimeDefault). The ' +
       'container always has a read-only root, no capabilities and no privilege escalation.',
+    securityFields,
   ),
   {
     review(context, { doubt }) {
@@ -137,23 +152,32 @@ const securityContext = checked(
     },
   },
 ).meta({
-  properties: Object.fromEntries(
-    Object.entries(fixedSecurity).map(([field, fixed]) => [
-      field,
-      { type: 'boolean', enum: [fixed], description: 'Accepted, but cannot be changed.' },
-    ]),
-  ),
+  properties: {
+    ...propertiesOf(securityFields),
+    ...Object.fromEntries(
+      Object.entries(fixedSecurity).map(([field, fixed]) => [
+        field,
+        { type: 'boolean', enum: [fixed], description: 'Accepted, but cannot be changed.' },
+      ]),
+    ),
+  },
 });
 
 type Resources = Partial<Record<'requests' | 'limits', Record<string, string | number>>>;
 
 const podSpec = z.object({
-  affinity: affinity('Scheduling constraints, as in a Pod.').exactOptional(),
+  affinity: kubernetesObject(
+    'Scheduling constraints, as in a Pod.',
+    kubernetesTypes.affinity,
+  ).exactOptional(),
   nodeSelector: textMap('Labels that a node must have.').exactOptional(),
-  tolerations: list('Tolerations, as in a Pod.', anyObject('')).exactOptional(),
+  tolerations: list(
+    'Tolerations, as in a Pod.',
+    kubernetesObject('', kubernetesTypes.toleration),
+  ).exactOptional(),
   topologySpreadConstraints: list(
     'Default: spread over zones and nodes where possible.',
-    anyObject(''),
+    kubernetesObject('', kubernetesTypes.topologySpread),
   ).exactOptional(),
   resources: containerResources<Resources>(
     'Requests and limits of the etcd container.',
@@ -162,7 +186,7 @@ const podSpec = z.object({
   schedulerName: text('The scheduler of the pods.').exactOptional(),
   imagePullSecrets: list(
     'Secrets for pulling the image.',
-    anyObject<{ name?: string }>(''),
+    kubernetesObject<{ name?: string }>('', fields('name')),
   ).exactOptional(),
   imagePullPolicy: choice('When to pull the image.', [
     'Always',
@@ -170,6 +194,7 @@ const podSpec = z.object({
     'Never',
   ]).exactOptional(),
   securityContext: securityContext.exactOptional(),
+  ...podAdditionFields(),
 });
 
 const metadata = podMetadata('Labels and annotations of the pods.').transform(
@@ -196,6 +221,7 @@ export const rolloutFields = {
       image: text('Its image.'),
       template: text('Its image, options, pod template and TLS stage, as JSON.'),
     }).optional(),
+    assignedUserIds: flag('True if the pods leave their user IDs to the platform.').optional(),
     updatedMembers: integer('Members that run with the current template.').default(0),
     currentVersion: text(
       'The lowest version that a member reports; empty while none does.',

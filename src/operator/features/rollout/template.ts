@@ -4,6 +4,7 @@ import type { ObservedWorkload } from '../../core/observed.ts';
 import { type ClusterState, isInMemory } from '../../core/state.ts';
 import type { StepInput } from '../../core/step.ts';
 import { contentHash } from '../../resources/content-hash.ts';
+import { annotationKeys } from '../../resources/labels.ts';
 import { memberPodTemplate } from '../../resources/member-pod.ts';
 import { isBorrowing, withoutBorrowing } from '../restore/founder-restore.ts';
 import { formedId } from '../restore/open-restore.ts';
@@ -16,10 +17,9 @@ import { releasedHash } from './released-hash.ts';
 
 type Wanted = Pick<ClusterState, 'template' | 'templateHash'>;
 
-export function wantedTemplate(
-  { cluster, observed, settings }: StepInput,
-  tls: TlsState,
-): MemberTemplate {
+export function wantedTemplate(input: StepInput, tls: TlsState): MemberTemplate {
+  const { cluster, observed, settings } = input;
+  const restartedAt = lastRestart(input);
   const { etcdOptions, podTemplate, storageSpec } = cluster.spec;
   // A cluster whose workloads are all gone comes back with the image that it had.
   const last = formedId(cluster) === '' ? undefined : cluster.status?.lastGoodTemplate?.image;
@@ -29,7 +29,26 @@ export function wantedTemplate(
     ...(isInMemory(cluster) && { memorySize: storageSpec.volumeSizeRequest }),
     ...(!(cluster.spec.fastFailover.enabled && settings.fastFailover) && { fastFailover: false }),
     ...(tls.stages && { tls: tls.stages }),
+    ...(hasAssignedIds(input) && { assignedUserIds: true }),
+    ...(restartedAt && { restartedAt }),
   };
+}
+
+/** Removing the annotation restarts nothing: the members' value then stands. */
+function lastRestart({ cluster, observed }: StepInput): string | undefined {
+  const recorded = observed.workloads.flatMap(({ template }) => template?.restartedAt ?? []);
+  return cluster.metadata.annotations[annotationKeys.restartedAt] || recorded.sort().at(-1);
+}
+
+/** A cluster that has run keeps its way, because its files belong to those IDs. */
+function hasAssignedIds({ cluster, observed: { workloads }, settings }: StepInput): boolean {
+  const hasRun =
+    formedId(cluster) !== '' ||
+    workloads.some(({ bootstrap }) => bootstrap.initialClusterState === 'existing');
+  if (!hasRun) return settings.assignedUserIds === true;
+  return (
+    cluster.status?.assignedUserIds ?? workloads.some(({ template }) => template?.assignedUserIds)
+  );
 }
 
 /** Hashes the pod that this template gives a member without a name. */
@@ -66,6 +85,7 @@ export function isUpdated(
   workload: ObservedWorkload,
   volume: ObservedVolume | undefined,
 ): boolean {
-  if (workload.isAltered || isBorrowing(workload.templateHash)) return false;
+  if (workload.isAltered || workload.isRestartAsked || isBorrowing(workload.templateHash))
+    return false;
   return hasTemplate(cluster, wanted, workload) && !hasOutgrownQuota(cluster, workload, volume);
 }

@@ -4,6 +4,7 @@ import type { VolumePlan } from '../../core/member-plan.ts';
 import { annotationKeys, memberLabels, ownerReference } from '../../resources/labels.ts';
 import { freeClaimName } from '../../resources/names.ts';
 import { openRestore } from '../restore/open-restore.ts';
+import { addedRecord } from './label-volumes.ts';
 
 /** `taken` lists the claims that hold data replaced by a restore. */
 export function memberVolumePlan(
@@ -30,14 +31,18 @@ export function memberVolumePlan(
  * its data stays. Without an owner the claim outlives the cluster.
  */
 export function memberVolumeClaim(cluster: EtcdCluster, plan: VolumePlan): V1PersistentVolumeClaim {
+  const { labels, annotations } = cluster.spec.storageSpec;
+  const added = addedRecord(cluster);
   return {
     apiVersion: 'v1',
     kind: 'PersistentVolumeClaim',
     metadata: {
       name: plan.name,
       namespace: cluster.metadata.namespace,
-      labels: memberLabels(cluster, plan.memberName),
+      labels: { ...labels, ...memberLabels(cluster, plan.memberName) },
       annotations: {
+        ...annotations,
+        ...(added !== '' && { [annotationKeys.added]: added }),
         ...(plan.replaces !== undefined && { [annotationKeys.replaces]: plan.replaces }),
         ...(plan.storageClassName === undefined && { [annotationKeys.defaultClass]: 'true' }),
       },

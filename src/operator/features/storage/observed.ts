@@ -21,6 +21,8 @@ export type ObservedVolume = {
   readonly sizeRequest: string;
   /** The current size, which lags the request while the disk grows; undefined if it has no size. */
   readonly bytes?: number | undefined;
+  /** What a claim records of the manifest's labels and annotations; absent for other volumes. */
+  readonly added?: string;
   /** Whether the operator has expanded the volume. */
   readonly hasGrown?: boolean | undefined;
   /** Why the driver fails to expand the volume; '' if nothing is wrong. */

@@ -1,3 +1,4 @@
+import { metadataFields } from '../../api/pod-fields.ts';
 import { quantityAdvice, quantityComplaint, quantityValue } from '../../api/quantity.ts';
 import { checked, choice, flag, object, text, unquoted } from '../../api/schema.ts';
 
@@ -70,6 +71,7 @@ const storageSpec = checked(
         { maxLength: 32 },
       ),
     ).default('8Gi'),
+    ...metadataFields(' to the claims'),
     autoGrow: autoGrow.exactOptional(),
     retentionPolicy: retentionPolicy.prefault(retentionPolicy.parse({})),
   }),

@@ -2,8 +2,11 @@ import { isIP } from 'node:net';
 import type { KubernetesObject } from '@kubernetes/client-node';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { childMetadata } from '../../resources/labels.ts';
-import { issuedSecretName } from './names.ts';
+import { readCertificates } from './certificate-text.ts';
+import { issuedSecretName, tlsFiles } from './names.ts';
+import type { ObservedSecret } from './observed.ts';
 import type { IssuerRef, SurfaceSpec } from './spec.ts';
+import { pairOf } from './surface-secrets.ts';
 import type { TlsProblem } from './validate-secret.ts';
 
 /**
@@ -41,23 +44,62 @@ export function managedCertificate(
   };
 }
 
-/** Returns cert-manager's explanation of why the certificate has not been issued yet. */
-export function waitingFor(
+/** Adds what cert-manager says to the problem of a Secret that it issues. */
+export function explained(
+  problem: TlsProblem | undefined,
+  managed: readonly KubernetesObject[],
+  request: KubernetesObject,
+  secret: ObservedSecret | undefined,
+): TlsProblem | undefined {
+  if (problem === undefined || secret?.refusal !== undefined) return problem;
+  const failed = failureOf(managed, request);
+  const { certificate, key } = pairOf(secret);
+  if (certificate === '' || key === '') {
+    const why =
+      failed ??
+      conditionOf(managed, request, 'Ready')?.message ??
+      'cert-manager has not answered yet';
+    return {
+      reason: 'WaitingForCertManager',
+      message: `Certificate ${request.metadata?.name}: ${why}`,
+    };
+  }
+  const advice = secret?.data[tlsFiles.caBundle]
+    ? undefined
+    : 'use an issuer that gives its CA, which ACME does not';
+  return { ...problem, message: [problem.message, advice, failed].filter(Boolean).join('; ') };
+}
+
+/** Reports that cert-manager cannot replace a certificate that is still valid. */
+export function renewalFailure(
+  managed: readonly KubernetesObject[],
+  request: KubernetesObject,
+  secret: ObservedSecret | undefined,
+): TlsProblem | undefined {
+  const why = failureOf(managed, request);
+  const [own] = why === undefined ? [] : readCertificates(pairOf(secret).certificate);
+  const message = `Certificate ${request.metadata?.name} expires on ${own?.validTo}, and is not renewed: ${why}`;
+  return own && { reason: 'RenewalFailed', message };
+}
+
+/** After a failed attempt `Issuing` is False; after a success cert-manager removes it. */
+function failureOf(managed: readonly KubernetesObject[], request: KubernetesObject) {
+  const issuing = conditionOf(managed, request, 'Issuing');
+  return issuing?.status === 'False' ? (issuing.message ?? 'issuing has failed') : undefined;
+}
+
+function conditionOf(
   managed: readonly KubernetesObject[],
   { metadata }: KubernetesObject,
-): TlsProblem {
+  type: string,
+) {
   const present = managed.find((one) => one.metadata?.name === metadata?.name) as
     | { readonly status?: { readonly conditions?: readonly ManagedCondition[] } }
     | undefined;
-  const ready = present?.status?.conditions?.find(({ type }) => type === 'Ready');
-  const why = ready?.message ?? 'cert-manager has not answered yet';
-  return {
-    reason: 'WaitingForCertManager',
-    message: `Certificate ${metadata?.name ?? ''}: ${why}`,
-  };
+  return present?.status?.conditions?.find((one) => one.type === type);
 }
 
-type ManagedCondition = { readonly type: string; readonly message?: string };
+type ManagedCondition = Readonly<Partial<Record<'type' | 'status' | 'message', string>>>;
 
 function seconds(ms: number): string {
   return `${Math.floor(ms / 1_000)}s`;

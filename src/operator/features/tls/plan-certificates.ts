@@ -1,7 +1,7 @@
 import type { KubernetesObject } from '@kubernetes/client-node';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { peerServiceName } from '../../resources/names.ts';
-import { managedCertificate, waitingFor } from './cert-manager.ts';
+import { explained, managedCertificate, renewalFailure } from './cert-manager.ts';
 import { isSelfSigned, readCertificates, union } from './certificate-text.ts';
 import {
   anyMemberHost,
@@ -21,7 +21,13 @@ import {
   type WantedLeaf,
   type WantedSecret,
 } from './surface-secrets.ts';
-import { caProblem, type LeafNeeds, leafProblem, type TlsProblem } from './validate-secret.ts';
+import {
+  caProblem,
+  expiryWarning,
+  type LeafNeeds,
+  leafProblem,
+  type TlsProblem,
+} from './validate-secret.ts';
 
 export type CertificateInput = {
   readonly cluster: EtcdCluster;
@@ -34,6 +40,8 @@ export type CertificateInput = {
   readonly unwritten?: ReadonlyMap<string, string>;
   /** The DNS domain of this Kubernetes cluster's services. */
   readonly clusterDomain: string;
+  /** Where the client Service is reached from outside. */
+  readonly externalHosts?: readonly string[];
   readonly nowMs: number;
 };
 
@@ -66,6 +74,7 @@ export function planCertificates(input: CertificateInput): CertificatePlan {
     ...plans.map(({ problem }) => problem),
     ...writes.map(({ name }) => unwritableProblem(name, unwritten.get(name))),
     ...(input.users?.wanted ?? []).map(({ secretName }) => userProblem(input, secretName)),
+    ...plans.map(({ warning }) => warning),
   ];
   return {
     writes: writes.filter(({ name }) => !unwritten.has(name)),
@@ -83,6 +92,8 @@ function unwritableProblem(name: string, why: string | undefined): TlsProblem | 
 type OnePlan = Partial<SurfacePlan> & {
   readonly requests?: readonly KubernetesObject[];
   readonly problem?: TlsProblem;
+  /** Trouble with a certificate that is still usable. */
+  readonly warning?: TlsProblem | undefined;
 };
 
 function planOf(input: CertificateInput, surface: TlsSurface, spec: SurfaceSpec): OnePlan {
@@ -104,7 +115,8 @@ function planOf(input: CertificateInput, surface: TlsSurface, spec: SurfaceSpec)
   if (surface === 'client') wanted.push(...userSecrets(input, sources.leaves[0]));
   const caBundle = union(...sources.caBundle.map(readCertificates));
   const settle = Math.min(Math.max(spec.durationMs / 100, settleMs.min), settleMs.max);
-  return { ...planSurface(wanted, caBundle, settle, nowMs), requests: sources.requests ?? [] };
+  const { requests = [], warning } = sources;
+  return { ...planSurface(wanted, caBundle, settle, nowMs), requests, warning };
 }
 
 /**
@@ -133,6 +145,7 @@ function unreadableProblem({ name, refusal }: ObservedSecret): TlsProblem | unde
 }
 
 type Sources = {
+  readonly warning: TlsProblem | undefined;
   readonly requests?: readonly KubernetesObject[];
   /** The certificates, in the order of the mounted Secrets. */
   readonly leaves: readonly WantedLeaf[];
@@ -153,7 +166,8 @@ function sourcesOf(
     const problem = leafProblem(source.name, secret, needsOf(input, surface), input.nowMs);
     if (problem !== undefined) return { problem };
     const caBundle = [secret?.data[tlsFiles.caBundle] ?? ''];
-    return { leaves: [{ kind: 'given', ...pairOf(secret) }], caBundle };
+    const warning = expiryWarning(source.name, secret, input.nowMs);
+    return { leaves: [{ kind: 'given', ...pairOf(secret) }], caBundle, warning };
   }
   return managedSources(input, surface, { ...spec, source }, mounted);
 }
@@ -176,14 +190,17 @@ function managedSources(
     const secret = find(input, issuedSecretName(name));
     const needs = isForMembers ? needsOf(input, surface) : clientNeeds;
     const problem = leafProblem(issuedSecretName(name), secret, needs, nowMs);
-    const isComing = problem?.reason === 'SecretMissing' || problem?.reason === 'SecretIncomplete';
-    return { request, secret, problem: isComing ? waitingFor(managed, request) : problem };
+    const failure = renewalFailure(managed, request, secret);
+    const warning =
+      failure ?? expiryWarning(issuedSecretName(name), secret, nowMs, spec.renewBeforeMs / 2);
+    return { request, secret, warning, problem: explained(problem, managed, request, secret) };
   });
   const requests = found.map(({ request }) => request);
   const problem = found.find((one) => one.problem !== undefined)?.problem;
   if (problem !== undefined) return { requests, problem };
   return {
     requests,
+    warning: found.find((one) => one.warning !== undefined)?.warning,
     leaves: found.map(({ secret }) => ({ kind: 'given', ...pairOf(secret) })),
     caBundle: found.map(({ secret }) => secret?.data[tlsFiles.caBundle] ?? ''),
   };
@@ -232,7 +249,8 @@ function signedHere(
     const hosts = isForMembers ? hostsOf(input, surface, spec) : [];
     return { kind: 'issue', order: order(hosts), renewBeforeMs, ca, chain };
   });
-  return { leaves, caBundle: [above] };
+  const warning = given === undefined ? undefined : expiryWarning(name, secret, nowMs);
+  return { leaves, caBundle: [above], warning };
 }
 
 /** The name includes the creation time, because clients look CAs up by name. */
@@ -255,12 +273,13 @@ function newCa(
 }
 
 function hostsOf(
-  { cluster, clusterDomain }: CertificateInput,
+  { cluster, clusterDomain, externalHosts = [] }: CertificateInput,
   surface: TlsSurface,
   { extraNames }: SurfaceSpec,
 ): readonly string[] {
   const domain = cluster.spec.tls?.clusterDomain ?? clusterDomain;
-  return [...new Set([...certifiedHosts(cluster, surface, domain), ...extraNames])];
+  const more = surface === 'client' ? [...extraNames, ...externalHosts] : extraNames;
+  return [...new Set([...certifiedHosts(cluster, surface, domain), ...more])];
 }
 
 /** The operator also presents the server certificate when it calls a member. */

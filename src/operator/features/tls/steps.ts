@@ -11,6 +11,7 @@ import {
   step,
   waitFor,
 } from '../../core/step.ts';
+import { externalHosts } from '../network/service.ts';
 import { type CertificatePlan, planCertificates } from './plan-certificates.ts';
 import { securedSurfaces } from './secret-names.ts';
 import { hasCertificates } from './stages.ts';
@@ -19,7 +20,7 @@ import { hasCertificates } from './stages.ts';
  * Switches peer URLs between http and https while all members accept both. It changes one URL at a
  * time, and only while every member is healthy and updated, since any other could be cut off.
  */
-export const changePeerUrls = step({ needs: ['quorum'] }, (input) => {
+export const changePeerUrls = step({ needs: ['quorum', 'login'] }, (input) => {
   const { state, cluster } = input;
   if (state.tls.stages?.peer !== 'both') return proceed;
   const wanted = cluster.spec.tls?.peer === undefined ? plainUrl : securedUrl;
@@ -81,7 +82,14 @@ export function certificatesOf(input: PlanInput): CertificatePlan | undefined {
   if (cluster.spec.tls === undefined || observed.tls === undefined) return undefined;
   const { clusterDomain = 'cluster.local' } = settings;
   const plan =
-    plans.get(input) ?? planCertificates({ cluster, ...observed.tls, clusterDomain, nowMs });
+    plans.get(input) ??
+    planCertificates({
+      cluster,
+      ...observed.tls,
+      clusterDomain,
+      nowMs,
+      externalHosts: externalHosts(cluster, observed),
+    });
   plans.set(input, plan);
   return plan;
 }

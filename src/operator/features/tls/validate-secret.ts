@@ -108,6 +108,25 @@ function timeProblem(name: string, own: X509Certificate, nowMs: number): TlsProb
   return undefined;
 }
 
+/** The warning comes in the last sixth of a certificate's life, by default at most this early. */
+const warningMsMax = 30 * 86_400_000;
+
+/** Warns of a certificate that the operator cannot renew itself. */
+export function expiryWarning(
+  name: string,
+  secret: ObservedSecret | undefined,
+  nowMs: number,
+  withinMs?: number,
+): TlsProblem | undefined {
+  const [own] = readCertificates(pairOf(secret).certificate);
+  if (own === undefined) return undefined;
+  const expiresMs = own.validToDate.getTime();
+  // An issuer may give a shorter life than was asked for.
+  const earlyMs = Math.min((expiresMs - own.validFromDate.getTime()) / 6, withinMs ?? warningMsMax);
+  if (nowMs < expiresMs - earlyMs) return undefined;
+  return teller(name)('Expiring', `it expires on ${own.validTo}, and has not been renewed`);
+}
+
 function teller(name: string): (reason: TlsProblemReason, what: string) => TlsProblem {
   return (reason, what) => ({ reason, message: `Secret ${name}: ${what}` });
 }
@@ -123,6 +142,8 @@ export type TlsProblemReason =
   | 'SecretUnwritable'
   | 'KeyMismatch'
   | 'Expired'
+  | 'Expiring'
+  | 'RenewalFailed'
   | 'NotYetValid'
   | 'WrongUsage'
   | 'NamesMissing'

@@ -68,3 +68,7 @@ export function statusOfDeclared(stored: KubernetesObject): DeclaredStatus | und
   if (status === undefined || !isObserved(status)) return undefined;
   return { ...status, conditions: status.conditions ?? [] };
 }
+
+export const finalizerNote =
+  `The finalizer ${accessFinalizer} holds its deletion until the operator has removed it from ` +
+  'etcd. Without an operator, remove the finalizer yourself.';

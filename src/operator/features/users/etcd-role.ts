@@ -6,6 +6,7 @@ import {
   declaredColumns,
   declaredFields,
   declaredStatus,
+  finalizerNote,
   identityRules,
   nameInEtcd,
   statusOfDeclared,
@@ -70,7 +71,7 @@ export function readEtcdRole(stored: KubernetesObject) {
 export const roleResource: Resource = {
   kind: roleKind,
   plural: rolePlural,
-  description: 'A role of etcd: which keys its users may read and write.',
+  description: 'A role of etcd: which keys its users may read and write. ' + finalizerNote,
   spec: roleSpec,
   status: declaredStatus,
   columns: [clusterColumn, ...declaredColumns],

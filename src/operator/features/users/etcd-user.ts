@@ -6,6 +6,7 @@ import {
   declaredColumns,
   declaredFields,
   declaredStatus,
+  finalizerNote,
   identityRules,
   nameInEtcd,
   statusOfDeclared,
@@ -56,7 +57,7 @@ export function readEtcdUser(stored: KubernetesObject) {
 export const userResource: Resource = {
   kind: userKind,
   plural: userPlural,
-  description: 'A user of etcd with its roles.',
+  description: 'A user of etcd with its roles. ' + finalizerNote,
   spec: userSpec,
   status: declaredStatus,
   columns: [clusterColumn, ['Login', 'string', '.status.login'], ...declaredColumns],

@@ -1,13 +1,20 @@
-import type { EventsV1Event, V1Job } from '@kubernetes/client-node';
-import type { Observed } from '../../../core/observed.ts';
+import type { EventsV1Event, V1Job, V1Pod } from '@kubernetes/client-node';
+import type { Observed, ObservedInstance } from '../../../core/observed.ts';
 import type { ApiVerbs } from '../../../kubernetes-client/kubernetes-client.ts';
 import { resources } from '../../../kubernetes-client/resources.ts';
 
 /** Events only explain, so a pass does not wait long for them. */
 const EVENTS_READ_MS = 3_000;
-/** Kubernetes' controllers report a refused pod and a failed volume only by these events. */
-const failures: readonly string[] = ['FailedCreate', 'ProvisioningFailed'];
-const successes: readonly string[] = ['SuccessfulCreate', 'ProvisioningSucceeded'];
+/** Kubernetes' controllers report a refused pod and a failed volume or mount only by these events. */
+const failures: readonly string[] = ['FailedCreate', 'ProvisioningFailed', 'FailedMount'];
+const successes: readonly string[] = [
+  'SuccessfulCreate',
+  'ProvisioningSucceeded',
+  'Pulling',
+  'Pulled',
+];
+/** What kubelet says of a container until the pod's volumes are mounted. */
+const beforeMounts: readonly string[] = ['ContainerCreating', 'PodInitializing'];
 const noteCharsMax = 1_024;
 
 /** Why the controller of this object cannot create its pod or volume; undefined if none says so. */
@@ -25,31 +32,51 @@ async function readRefusal(
   const { reason = '', note = '' } =
     items
       .filter(({ reason = '' }) => failures.includes(reason) || successes.includes(reason))
+      // A first mount often fails while kubelet fills its caches.
+      .filter(
+        (one) =>
+          one.reason !== 'FailedMount' || (one.series?.count ?? one.deprecatedCount ?? 1) > 2,
+      )
       .toSorted((a, b) => version(a) - version(b))
       .at(-1) ?? {};
   return failures.includes(reason) ? note.slice(0, noteCharsMax) : undefined;
 }
 
-/** Why a Job that has no active pod gets none. */
-export async function podRefusalOf(client: ApiVerbs<'list'>, { metadata, status }: V1Job) {
+/** Why a Job that has no active pod gets none, or its newest pod not its volumes. */
+export async function podRefusalOf(
+  client: ApiVerbs<'list'>,
+  { metadata, status }: V1Job,
+  pod?: V1Pod,
+) {
+  const reason = pod?.status?.containerStatuses?.[0]?.state?.waiting?.reason ?? '';
+  if (beforeMounts.includes(reason)) {
+    return await readRefusal(client, metadata?.namespace ?? '', pod?.metadata?.uid ?? '');
+  }
   if (status?.active || status?.succeeded) return undefined;
   return await readRefusal(client, metadata?.namespace ?? '', metadata?.uid ?? '');
 }
 
-/** Adds the refusals of workloads without a pod, and of claims without a volume. */
+/** Adds the refusals of workloads without a pod, claims without a volume, and mounts that fail. */
 export async function withRefusals(
   client: ApiVerbs<'list'>,
   namespace: string,
   { workloads, volumes, instances }: Pick<Observed, 'workloads' | 'volumes' | 'instances'>,
-): Promise<Pick<Observed, 'workloads' | 'volumes'>> {
+): Promise<Pick<Observed, 'workloads' | 'volumes' | 'instances'>> {
   const explained = async <T extends object>(object: T, uid: string, isWaiting: boolean) => {
     const refusal = isWaiting ? await readRefusal(client, namespace, uid) : undefined;
     return refusal === undefined ? object : { ...object, refusal };
   };
   const hasPod = (name: string): boolean => instances.some(({ memberName }) => memberName === name);
-  const [withPods, withClaims] = await Promise.all([
+  const mounting = async (one: ObservedInstance): Promise<ObservedInstance> => {
+    const isMounting =
+      one.container.state === 'waiting' && beforeMounts.includes(one.container.reason);
+    const why = isMounting ? await readRefusal(client, namespace, one.uid) : undefined;
+    return why === undefined ? one : { ...one, heldBy: why };
+  };
+  const [withPods, withClaims, withMounts] = await Promise.all([
     Promise.all(workloads.map((one) => explained(one, one.uid, !hasPod(one.memberName)))),
     Promise.all(volumes.map((one) => explained(one, one.id, one.state === 'pending'))),
+    Promise.all(instances.map(mounting)),
   ]);
-  return { workloads: withPods, volumes: withClaims };
+  return { workloads: withPods, volumes: withClaims, instances: withMounts };
 }

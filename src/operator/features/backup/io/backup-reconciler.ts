@@ -81,7 +81,7 @@ export class BackupReconciler {
     const selector = `batch.kubernetes.io/job-name=${name}`;
     const { items } = await client.list<V1Pod>(resources.pod, namespace, selector);
     const pods = items.toSorted((a, b) => createdMs(a) - createdMs(b));
-    const refusal = await podRefusalOf(client, job);
+    const refusal = await podRefusalOf(client, job, pods.at(-1));
     const status = backupStatus(backup, job, pods, isoSeconds(clock.wallMs()), refusal);
     if (!(await this.#write(backup, status))) return WAIT_MS;
     if (status.phase !== 'Completed' && status.phase !== 'Failed') return LOOK_MS;

@@ -4,7 +4,9 @@ import { apiVersion } from '../../../api/etcd-cluster.ts';
 import { hasStatus } from '../../../kubernetes-client/kubernetes-client.ts';
 import { resources } from '../../../kubernetes-client/resources.ts';
 import { annotationKeys } from '../../../resources/labels.ts';
+import { ownFields } from '../../adoption/io/adopt-restored.ts';
 import { backupCronJob, templateAnnotation } from '../backup-job.ts';
+import { isOrphan } from '../backup-pod.ts';
 import { backupKind, type EtcdBackup, readEtcdBackup, scheduleLabel } from '../etcd-backup.ts';
 import {
   type EtcdBackupSchedule,
@@ -92,7 +94,7 @@ export class ScheduleReconciler {
       cronJob: isOurs ? present : undefined,
       verdict: { status: 'False', reason, message } as const,
     });
-    if (present !== undefined && !isOurs) {
+    if (present !== undefined && !isOurs && !isOrphan(present.metadata)) {
       return no('NameTaken', `an unrelated CronJob is already named ${name}`);
     }
     if (schedule.problems.length > 0) return no('Refused', schedule.problems.join('; '));
@@ -103,11 +105,14 @@ export class ScheduleReconciler {
       ? { status: 'True', reason: 'Suspended', message: 'no backups are started' }
       : { status: 'True', reason: 'Scheduled', message: 'a CronJob starts the backups' };
     const hash = annotationKeys.hash;
-    if (present?.metadata?.annotations?.[hash] === wanted.metadata?.annotations?.[hash]) {
+    if (isOurs && present.metadata?.annotations?.[hash] === wanted.metadata?.annotations?.[hash]) {
       return { cronJob: present, verdict: verdict as ReadyVerdict };
     }
     assertMayAct();
     try {
+      const at = { namespace, name };
+      const fields = present && !isOurs && (await ownFields(client, resources.cronJob, at));
+      if (fields) await client.mergePatch(resources.cronJob, at, { metadata: fields });
       const metadata = { ...wanted.metadata, ...(present && { uid: present.metadata?.uid ?? '' }) };
       const cronJob = await client.apply(resources.cronJob, { ...wanted, metadata });
       caches.cronJobs.cache.put(cronJob);

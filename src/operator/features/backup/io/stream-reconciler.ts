@@ -2,6 +2,7 @@ import type { V1Deployment, V1Pod } from '@kubernetes/client-node';
 import { resources } from '../../../kubernetes-client/resources.ts';
 import { annotationKeys } from '../../../resources/labels.ts';
 import { streamDeployment, streamLabel, streamName, streamStatusPort } from '../backup-job.ts';
+import { isOrphan } from '../backup-pod.ts';
 import { containerState } from '../backup-status.ts';
 import type { EtcdBackupSchedule } from '../etcd-backup-schedule.ts';
 import {
@@ -41,6 +42,12 @@ async function keepDeployment(
   const present = await client.get<V1Deployment>(resources.deployment, named);
   const { uid = '', ownerReferences = [], annotations = {} } = present?.metadata ?? {};
   const isOurs = ownerReferences.some((owner) => owner.uid === metadata.uid);
+  // A restored one cannot be adopted: its selector has the former schedule's UID.
+  if (present !== undefined && isOrphan(present.metadata)) {
+    assertMayAct();
+    await client.delete(resources.deployment, named, { uid });
+    return continuous && stoppedStream('Starting', 'the restored Deployment is being replaced');
+  }
   if (continuous === undefined || isSuspended) {
     if (isOurs) {
       assertMayAct();

@@ -54,8 +54,6 @@ spec:
           restartPolicy: Never
           nodeSelector:
             disk: any
-          serviceAccountName: saver
-          serviceAccount: saver
           automountServiceAccountToken: false
           enableServiceLinks: false
           securityContext:
@@ -139,3 +137,5 @@ spec:
               secret:
                 secretName: main-server-tls
                 defaultMode: 288
+          serviceAccountName: saver
+          serviceAccount: saver

@@ -1,0 +1,32 @@
+import type { V1Service } from '@kubernetes/client-node';
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import type { Observed } from '../../core/observed.ts';
+import type { Feature } from '../../core/step.ts';
+import { clientServiceName } from '../../resources/names.ts';
+
+/** Warns of a Service that opens an unprotected cluster to the outside. */
+export const network: Feature = {
+  report: ({ cluster: { spec } }) => {
+    const exposure = spec.service?.type ?? 'ClusterIP';
+    const isProtected = spec.auth?.enabled === true || spec.tls?.client?.clientCertAuth === true;
+    const warning =
+      `spec.service.type is ${exposure}, and every client that reaches it may read and write all ` +
+      'keys: set spec.auth or spec.tls.client.clientCertAuth';
+    return { warnings: exposure === 'ClusterIP' || isProtected ? [] : [warning] };
+  },
+};
+
+const externalDns = 'external-dns.alpha.kubernetes.io/hostname';
+
+/** The names and addresses by which the client Service is reached from outside Kubernetes. */
+export function externalHosts(cluster: EtcdCluster, { objects }: Observed): readonly string[] {
+  const service = objects.find(
+    ({ kind, name }) => kind === 'Service' && name === clientServiceName(cluster),
+  )?.content as V1Service | undefined;
+  const assigned = service?.status?.loadBalancer?.ingress ?? [];
+  const published = cluster.spec.service?.annotations?.[externalDns]?.split(',') ?? [];
+  return [...assigned.flatMap(({ hostname = '', ip = '' }) => [hostname, ip]), ...published]
+    .map((host) => host.trim().replace(/\.$/, ''))
+    .filter((host) => /^[\w*.:-]+$/.test(host))
+    .sort();
+}
