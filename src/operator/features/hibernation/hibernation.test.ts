@@ -106,7 +106,8 @@ test('a hibernated cluster is neither available nor degraded, and waking is no l
   const { status } = run(asleep, none);
   assert.equal(
     summary(status),
-    'Hibernated Available=False/Hibernated Progressing=False/ClusterStable Degraded=False/Hibernated Hibernated=True/Hibernated',
+    'Hibernated Available=False/Hibernated Progressing=False/ClusterStable Degraded=False/Hibernated Hibernated=True/Hibernated ' +
+      'Ready=True/Hibernated Reconciling=False/Hibernated Stalled=False/Hibernated',
   );
   const waking = run(clusterOf({}, { status }), none).status;
   assert.match(summary(waking), /^Progressing Available=False\/Waking .* Degraded=True\/Waking/);
@@ -122,7 +123,8 @@ test('a fence shows as Degraded, and a lost quorum names it', () => {
   const { status } = run(fenced(), { ...three, 'main-1': stopped });
   assert.equal(
     summary(status),
-    'Degraded Available=True/ClusterAvailable Progressing=False/ClusterStable Degraded=True/MembersUnhealthy Fenced=True/Fenced',
+    'Degraded Available=True/ClusterAvailable Progressing=False/ClusterStable Degraded=True/MembersUnhealthy Fenced=True/Fenced ' +
+      'Ready=False/MembersUnhealthy Reconciling=True/MembersUnhealthy Stalled=False/MembersUnhealthy',
   );
   const lost = run(fenced(), { ...three, 'main-1': stopped, 'main-2': down }, noQuorum);
   assert.equal(lost.outcome.then, 'wait');
