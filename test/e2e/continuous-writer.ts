@@ -28,6 +28,8 @@ export class ContinuousWriter {
   readonly #clients = new Map<string, EtcdClient>();
   readonly #loops: Promise<void>[] = [];
   readonly #refusals = new Map<string, number>();
+  /** The errors of the writes that `failuresDuring` watches. */
+  #watched: Promise<readonly string[]>[] | undefined;
   #isStopping = false;
   #outstanding = 0;
   #seen = '';
@@ -65,6 +67,15 @@ export class ContinuousWriter {
     return counts.map(([why, count]) => `${count} × ${why}`).join('; ');
   }
 
+  /** The errors of the writes that were sent while `body` ran. */
+  async failuresDuring(body: () => Promise<unknown>): Promise<readonly string[]> {
+    const watched: Promise<readonly string[]>[] = [];
+    this.#watched = watched;
+    await body();
+    this.#watched = undefined;
+    return watched.length === 0 ? ['no write was sent'] : (await Promise.all(watched)).flat();
+  }
+
   async stop(): Promise<void> {
     this.#isStopping = true;
     await Promise.all(this.#loops);
@@ -85,8 +96,15 @@ export class ContinuousWriter {
 
   #write(client: EtcdClient): void {
     this.#outstanding += 1;
-    this.ledger
-      .writeNext(client, VALUE_BYTES)
+    const write = this.ledger.writeNext(client, VALUE_BYTES);
+    const sent = new Date().toISOString();
+    this.#watched?.push(
+      write.then(
+        () => [],
+        (error: Error) => [`${sent} ${error.message}`],
+      ),
+    );
+    write
       .then(() => {
         const nowMs = performance.now();
         this.#longestGapMs = Math.max(this.#longestGapMs, nowMs - this.#lastMs);

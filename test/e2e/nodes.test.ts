@@ -5,16 +5,23 @@
 import assert from 'node:assert/strict';
 import { after } from 'node:test';
 import type { V1Pod } from '@kubernetes/client-node';
-import { EtcdClient } from '../support/etcd-client.ts';
+import { resources } from '../../src/operator/kubernetes-client/resources.ts';
 import { ContinuousWriter } from './continuous-writer.ts';
-import { installOperator, kubectl, makeNamespace, operatorNamespace, until } from './kubernetes.ts';
+import {
+  api,
+  installOperator,
+  kubectl,
+  makeNamespace,
+  operatorNamespace,
+  until,
+} from './kubernetes.ts';
 import { ClusterNode, missingWorkers, workers } from './nodes.ts';
+import { applicationOf, declareWriter } from './secured-cluster.ts';
 import { story } from './story.ts';
 import { longPatienceMs, TestedCluster } from './tested-cluster.ts';
 
-const namespace = 'e2e-nodes';
-const local = new TestedCluster(namespace, 'local');
-const network = new TestedCluster(namespace, 'network');
+const local = new TestedCluster('e2e-local', 'local');
+const network = new TestedCluster('e2e-network', 'network');
 const clusters = [local, network];
 const writers = clusters.map((cluster) => new ContinuousWriter(cluster, throughService(cluster)));
 const step = story(writers[0]);
@@ -22,23 +29,19 @@ const skip = await missingWorkers();
 
 after(() => Promise.all(writers.map((writer) => writer.stop())));
 
-/** A client that goes through kube-proxy, with a login of its own. */
+/** Clients that go through kube-proxy. Their timeout is longer than the server's own. */
 function throughService(cluster: TestedCluster) {
-  let known: Promise<readonly [string, string]> | undefined;
-  const service = ['svc', '-n', namespace, cluster.name, '-o=jsonpath={.spec.clusterIP}'];
-  return async (pod: V1Pod, timeoutMs: number): Promise<EtcdClient> => {
-    known ??= Promise.all([
-      kubectl('get', ...service),
-      cluster.secret(`${cluster.name}-root`, 'password'),
-    ]);
-    const [address, password] = await known;
-    const client = new EtcdClient(`${address}:2379`, timeoutMs, await cluster.security(pod));
-    await client.login('root', password).catch((error: unknown) => {
-      client.close();
-      throw error;
-    });
-    return client;
-  };
+  let address: Promise<string> | undefined;
+  const service = ['svc', '-n', cluster.namespace, cluster.name, '-o=jsonpath={.spec.clusterIP}'];
+  const connect = applicationOf(cluster, () => (address ??= kubectl('get', ...service)));
+  return (pod: V1Pod) => connect(pod, 15_000);
+}
+
+/** Asserts that every write through either Service succeeds while `body` runs. */
+async function failsNoRequest(body: () => Promise<unknown>): Promise<void> {
+  let running: Promise<unknown> | undefined;
+  const failures = writers.map((writer) => writer.failuresDuring(() => (running ??= body())));
+  assert.deepEqual(await Promise.all(failures), [[], []]);
 }
 
 const settled = () => Promise.all(clusters.map((cluster) => cluster.settled(3)));
@@ -51,21 +54,29 @@ async function writesGoOn(): Promise<void> {
   }
 }
 
-async function leavesService({ metadata }: V1Pod): Promise<string> {
+/** Asserts that the operator takes the pod out, and not Kubernetes; returns how long that took. */
+async function leavesService({ metadata }: V1Pod, fault: () => Promise<void>): Promise<string> {
   const beganMs = performance.now();
-  const unready = ['--for=condition=Ready=false', '--timeout=2m'];
-  await kubectl('wait', `pod/${metadata?.name}`, '-n', namespace, ...unready);
-  return `out of the Service after ${Math.round(performance.now() - beganMs)} ms`;
+  const at = { namespace: metadata?.namespace ?? '', name: metadata?.name ?? '' };
+  const marked = until('the pod is not ready', async () => {
+    const { conditions } = (await api.get<V1Pod>(resources.pod, at))?.status ?? {};
+    const ready = conditions?.find(({ type }) => type === 'Ready');
+    return ready?.status === 'False' && { ...ready, tookMs: performance.now() - beganMs };
+  });
+  const [{ reason, tookMs }] = await Promise.all([marked, fault()]);
+  assert.equal(reason, 'MemberSilent');
+  return `not ready after ${Math.round(tookMs)} ms`;
 }
 
 step(
   'two clusters run on three nodes each, under load',
   async () => {
     await installOperator();
-    await makeNamespace(namespace);
     const binding = '{.items[?(@.volumeBindingMode=="WaitForFirstConsumer")].metadata.name}';
     const [storageClassName] = (await kubectl('get', 'sc', `-o=jsonpath=${binding}`)).split(' ');
     for (const cluster of clusters) {
+      await makeNamespace(cluster.namespace);
+      await declareWriter(cluster);
       await cluster.apply({
         ...{ size: 3, tls: {}, auth: { enabled: true }, placement: { replaceAfter: 'Never' } },
         storageSpec: cluster === local ? { storageClassName } : {},
@@ -74,7 +85,21 @@ step(
     await settled();
     for (const cluster of clusters) await cluster.says(/no node and no zone holds a majority/);
     for (const writer of writers) await writer.start();
+    await writesGoOn();
   },
+  skip,
+);
+
+step(
+  'neither a rolling change nor the removal of a member fails a request',
+  () =>
+    failsNoRequest(async () => {
+      await local.patch({ podTemplate: { metadata: { labels: { rolled: 'once' } } } });
+      await network.patch({ size: 4 });
+      await network.settled(4);
+      await network.patch({ size: 3 });
+      await settled();
+    }),
   skip,
 );
 
@@ -88,9 +113,8 @@ for (const [fault, begin, end] of [
       const before = await ids();
       const { pod } = await local.leader(local.rootClient);
       const node = new ClusterNode(pod.spec?.nodeName ?? '');
-      await node[begin]();
       try {
-        t.diagnostic(await leavesService(pod));
+        t.diagnostic(await leavesService(pod, () => node[begin]()));
         await writesGoOn();
         await local.says(new RegExp(`node ${node.name} has not responded`));
       } finally {
@@ -121,9 +145,8 @@ step(
     await settled();
     await writesGoOn();
     const node = new ClusterNode(pod.spec?.nodeName ?? '');
-    await node.losePower();
     try {
-      t.diagnostic(await leavesService(pod));
+      t.diagnostic(await leavesService(pod, () => node.losePower()));
       assert.equal(await holder(), identity, 'the standby did not need the lease');
       await writesGoOn();
     } finally {
@@ -135,41 +158,26 @@ step(
 );
 
 step(
-  'every node is drained and replaced in turn',
-  async (t) => {
-    for (const node of await workers()) {
-      const [before] = await settled();
-      const refusals = writers.map((writer) => writer.refusals());
-      await kubectl(
-        'drain',
-        node.name,
-        '--ignore-daemonsets',
-        '--delete-emptydir-data',
-        '--timeout=5m',
-      );
-      const since = writers.map((one) => one.refusals());
-      t.diagnostic(`${node.name}: refused before ${refusals.join('|')}; after ${since.join('|')}`);
-      await node.destroy();
-      await kubectl('delete', 'node', node.name);
-      const lost = before?.members.find((member) => member.node === node.name);
-      if (lost !== undefined) await local.without(lost.id);
-      await node.start();
-      await until('the node is back', () => kubectl('get', 'node', node.name));
-      await writesGoOn();
-    }
-  },
-  skip,
-);
-
-step(
-  'the members are spread again',
-  async () => {
-    for (const cluster of clusters) {
-      const isSpread = async () => (await cluster.condition('FaultTolerant'))?.status === 'True';
-      await until(`${cluster.name} is spread`, isSpread, 2 * longPatienceMs);
-    }
-    await settled();
-  },
+  'every node is drained and replaced in turn, the members spread again, and no request fails',
+  () =>
+    failsNoRequest(async () => {
+      for (const node of await workers()) {
+        const [before] = await settled();
+        await kubectl('drain', node.name, '--delete-emptydir-data', '--ignore-daemonsets');
+        await node.destroy();
+        await kubectl('delete', 'node', node.name);
+        const lost = before?.members.find((member) => member.node === node.name);
+        if (lost !== undefined) await local.without(lost.id);
+        await node.start();
+        await until('the node is back', () => kubectl('get', 'node', node.name));
+        await writesGoOn();
+      }
+      for (const cluster of clusters) {
+        const isSpread = async () => (await cluster.condition('FaultTolerant'))?.status === 'True';
+        await until(`${cluster.name} is spread`, isSpread, 2 * longPatienceMs);
+      }
+      await settled();
+    }),
   skip,
 );
 
@@ -194,7 +202,7 @@ step(
     }
     assert.equal((await local.status())?.clusterID, status.clusterID);
     assert.match(
-      await kubectl('get', 'pvc', '-n', namespace, '-l', 'etcd-ts.dev/retained=true'),
+      await kubectl('get', 'pvc', '-n', local.namespace, '-l', 'etcd-ts.dev/retained=true'),
       new RegExp(member.volume),
     );
     // Only the end of its Node ends the pods of a dead node.

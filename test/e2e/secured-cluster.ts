@@ -27,11 +27,16 @@ export async function declareWriter(cluster: TestedCluster): Promise<void> {
   await cluster.declare('EtcdUser', 'writer', user);
 }
 
-/** Makes clients for `writer` that share one login. */
-export function applicationOf(cluster: TestedCluster) {
+/** Makes clients for `writer` that share one login. They dial their pod, or else `address`. */
+export function applicationOf(cluster: TestedCluster, address?: () => Promise<string>) {
   const login: Login = { token: undefined, pending: undefined };
   return async (pod: V1Pod, timeoutMs = 60_000): Promise<EtcdClient> =>
-    new Application(`${pod.status?.podIP}:2379`, timeoutMs, await cluster.security(pod), login);
+    new Application(
+      `${(await address?.()) ?? pod.status?.podIP}:2379`,
+      timeoutMs,
+      await cluster.security(pod),
+      login,
+    );
 }
 
 export class SecuredCluster extends TestedCluster {

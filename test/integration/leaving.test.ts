@@ -1,5 +1,7 @@
 /** How a cluster without an operator takes the end of a member. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { connect } from 'node:http2';
 import { test } from 'node:test';
 import { EtcdClient } from '../support/etcd-client.ts';
 import { withCluster } from '../support/processes/process-cluster.ts';
@@ -46,5 +48,20 @@ test('no request fails when the leader that a client is connected to stops after
     });
     const [how] = await Promise.all([leaving.kill('SIGTERM'), ...writers]);
     assert.equal(how, 'code 0');
+  });
+});
+
+test('a drained member asks its clients to reconnect, is unready, and still serves', async (t) => {
+  await withCluster(t, { size: 1, flags: ['--shutdown-delay=1ms'] }, async (cluster) => {
+    const member = await cluster.leader();
+    const idle = connect(member.clientUrl);
+    t.after(() => idle.destroy());
+    await once(idle, 'remoteSettings');
+    const client = cluster.client(member);
+    const drained = client.call('/etcdts.v1.Failover/Drain', new Uint8Array(), () => {});
+    await once(idle, 'goaway');
+    assert.match(await get(`${member.clientUrl}/readyz`), /^\[-\]shutdown failed/);
+    await drained;
+    await client.put('key', 'value');
   });
 });

@@ -55,6 +55,15 @@ export async function openClientPorts(parts: MemberPortsParts): Promise<ClientPo
     clock,
     log,
   };
+  const grpc = new Http2GrpcServer({
+    rpcs: rpcs.values(),
+    receiveBytesMax,
+    concurrentStreamsMax: config.concurrentStreamsMax,
+    keepalive: config.keepalive,
+    clock,
+    log,
+  });
+  parts.services.failover.drain.dismissClients = () => grpc.dismissClients();
   page.open();
   return new ClientPorts({
     clientUrls: config.listenClientUrls,
@@ -69,14 +78,7 @@ export async function openClientPorts(parts: MemberPortsParts): Promise<ClientPo
       page.close();
       await telemetry?.stop();
     },
-    grpc: new Http2GrpcServer({
-      rpcs: rpcs.values(),
-      receiveBytesMax,
-      concurrentStreamsMax: config.concurrentStreamsMax,
-      keepalive: config.keepalive,
-      clock,
-      log,
-    }),
+    grpc,
     http: new HttpServer({
       ...common,
       client: {
@@ -202,7 +204,8 @@ function healthSource(parts: MemberPortsParts): HealthSource {
     },
     linearizableRead: (signal) => read(() => consensus.readBarrier(signal)),
     isLearner: () => consensus.status().isLearner,
-    isLeaving: () => config.shutdownDelayMs > 0 && parts.isStopping(),
+    isLeaving: () =>
+      config.shutdownDelayMs > 0 && (parts.isStopping() || parts.services.failover.drain.isUnready),
     appliedIndex: () => consensus.status().appliedIndex,
     hasLeader: () => consensus.status().leader !== 0n,
     alarms: () =>

@@ -29,6 +29,7 @@ import { AuthService } from '../service/auth.ts';
 import { ClusterService, type ClusterServiceOptions } from '../service/cluster.ts';
 import { DeletionGuard } from '../service/deletion-guard.ts';
 import { DowngradeService } from '../service/downgrade.ts';
+import { Drain } from '../service/drain.ts';
 import { FailoverService } from '../service/failover.ts';
 import { KvService, type KvServiceOptions } from '../service/kv.ts';
 import { LeaseService, type LeaseServiceOptions } from '../service/lease.ts';
@@ -148,6 +149,7 @@ export function createRpcServices(parts: ServiceParts, peers: PeerRequests): Rpc
       storageWarnings: parts.storageWarnings,
       clock,
       heartbeatMs: config.heartbeatIntervalMs,
+      drain: new Drain(config.shutdownDelayMs, clock, parts.log),
     }),
     origin: () => ({ body: encodeOriginResponse(parts.origin), revision: currentRevision() }),
     auth: createAuthService(parts, access),

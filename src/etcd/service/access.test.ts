@@ -171,7 +171,7 @@ test('a watch without a user or with an invalid token is refused with etcd’s m
   assert.equal(await reasonFor({ token: 'x' }), invalid);
 });
 
-test('ForgetLeader and Observe require root', async () => {
+test('ForgetLeader, Observe and Drain require root', async () => {
   const member = await enabled();
   const forget = encodeForgetLeaderRequest({ leaderId: 1n, term: 1 });
   const path = '/etcdts.v1.Failover/ForgetLeader';
@@ -189,6 +189,8 @@ test('ForgetLeader and Observe require root', async () => {
   assert.equal(await ask(undefined), `${empty}, ${empty}`);
   assert.equal(await ask('ann'), `${denied}, ${denied}`);
   assert.equal(await ask('root'), 'ok, reports');
+  const drain = (user: string) => outcomeOf(member, '/etcdts.v1.Failover/Drain', b(''), user);
+  assert.deepEqual([await drain('ann'), await drain('root')], [denied, 'ok']);
 });
 
 /** The outcome of a call: `ok`, or the code and message of its error. */

@@ -6,11 +6,13 @@ import type {
   ForgetLeaderOutcome,
 } from '../consensus/consensus.ts';
 import {
+  encodeDrainResponse,
   encodeForgetLeaderResponse,
   encodeObserveResponse,
   type ForgetLeaderRequest,
   ForgetLeaderResponse_Outcome as Outcome,
 } from '../proto/generated/etcdtspb.ts';
+import type { Drain } from './drain.ts';
 
 export type FailoverServiceOptions = {
   readonly consensus: Consensus;
@@ -18,6 +20,7 @@ export type FailoverServiceOptions = {
   readonly storageWarnings: () => readonly StorageWarning[];
   readonly clock: Clock;
   readonly heartbeatMs: number;
+  readonly drain: Drain;
 };
 
 const outcomes: Readonly<Record<ForgetLeaderOutcome['did'], number>> = {
@@ -39,6 +42,15 @@ export class FailoverService {
 
   constructor(options: FailoverServiceOptions) {
     this.#options = options;
+  }
+
+  get drain(): Drain {
+    return this.#options.drain;
+  }
+
+  async drained(): Promise<Answer> {
+    await this.drain.run();
+    return { body: encodeDrainResponse({}), revision: this.#options.currentRevision() };
   }
 
   /**

@@ -15,6 +15,7 @@ import { Failovers } from '../features/failover/io/failovers.ts';
 import { failoverBounds } from '../features/failover/rate-limit.ts';
 import { planUnready, type UnreadyAction } from '../features/failover/unready.ts';
 import { identityOf } from '../features/membership/identity.ts';
+import { drainMember } from '../features/membership/io/drain-member.ts';
 import { OperatorCertificate, readTlsObjects } from '../features/tls/io/read-secrets.ts';
 import type { ObservedTls } from '../features/tls/observed.ts';
 import { AccessObserver, type DeclaredAccess } from '../features/users/io/access-observer.ts';
@@ -55,7 +56,8 @@ export const OBSTACLE_MS = { passing: 1_000, lasting: 15_000 };
 /** A Secret that could not be written is left alone this long, so that later steps can run. */
 const SECRET_RETRY_MS = 30_000;
 
-const MARK_PAUSE_MS = 10_000;
+/** The pause before a pod is marked again: its kubelet has undone the mark, or the write failed. */
+const MARK_PAUSE_MS = { done: 10_000, failed: 1_000 };
 
 /** An action has failed, and an event has said so. */
 export class ActionError extends Error {}
@@ -72,7 +74,8 @@ export class Runner {
   readonly #certificate = new OperatorCertificate();
   readonly #unwritten = new Map<string, { readonly why: string; readonly untilMs: number }>();
   #snapshot: Snapshot | undefined;
-  #markedMs = -Infinity;
+  /** When each marked instance may be marked again. */
+  readonly #marked = new Map<string, number>();
   #isCheckDue = false;
   #isClosed = false;
   readonly access: AccessObserver;
@@ -314,11 +317,20 @@ export class Runner {
       if (isDone) metrics?.failover(namespace, name, action.evidence);
       return isDone;
     }
+    if (action.kind === 'remove-member' && !(await this.#drain(action.memberName))) return false;
     if (action.kind === 'add-learner') await platform.admit?.(action.memberName);
     await ('via' in action
       ? executeMemberAction(action, clientOf)
       : platform.execute(this.cluster, action));
     return true;
+  }
+
+  /** Only a ready member has clients. Resolves to whether its removal may go ahead. */
+  async #drain(name: string): Promise<boolean> {
+    const instance = this.#snapshot?.instances.find(({ memberName }) => memberName === name);
+    if (instance?.isReady !== true) return true;
+    const isUnchanged = await drainMember(name, this.connections, this.#options);
+    return isUnchanged && this.#options.platform.mayAct(this.cluster);
   }
 
   /** A report that proves the leader alive may be queued behind the event that caused the check. */
@@ -351,14 +363,19 @@ export class Runner {
 
   /** A kubelet that still reaches the member undoes a mark, so marks are spaced. */
   #unready(input: StepInput): readonly UnreadyAction[] {
-    if (standstillOf(input.cluster) || input.nowMs - this.#markedMs < MARK_PAUSE_MS) return [];
-    const marks = planUnready(input);
-    if (marks.length > 0) this.#markedMs = input.nowMs;
-    return marks;
+    if (standstillOf(input.cluster)) return [];
+    for (const [uid, untilMs] of this.#marked) if (untilMs <= input.nowMs) this.#marked.delete(uid);
+    return planUnready(input).filter(({ instanceUid }) => !this.#marked.has(instanceUid));
   }
 
   async #mark(mark: UnreadyAction): Promise<void> {
-    await this.#execute(mark);
+    const pause = (ms: number) =>
+      this.#marked.set(mark.instanceUid, this.#options.clock.wallMs() + ms);
+    pause(MARK_PAUSE_MS.done);
+    await this.#execute(mark).catch((error: unknown) => {
+      pause(MARK_PAUSE_MS.failed);
+      throw error;
+    });
     const message = `${mark.memberName} is silent, and gets no new connections`;
     await this.#options.platform.record(this.cluster, event('Warning', 'MemberSilent', message));
   }

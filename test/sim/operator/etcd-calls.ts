@@ -48,6 +48,7 @@ export function clusterHandlers(world: World, name: string, ownId: bigint): read
         world.accuse('defragments while a member is not there');
       store.defragment(name);
     }),
+    on(Failover.Drain, () => {}),
     on(Failover.ForgetLeader, ({ leaderId, term }) => {
       if (term === world.term && world.runs(leaderId) && leaderId === world.leader) {
         world.accuse('fails over from a leader that runs');

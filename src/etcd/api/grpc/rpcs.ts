@@ -307,5 +307,6 @@ function failoverRows({ failover }: RpcServices, header: ResponseHeader): Rows['
       onLearner: () => true,
       serve: (_request, call, stream) => serveObserve(stream, call, header, failover),
     },
+    Drain: { rights: 'root', serve: () => failover.drained() },
   };
 }

@@ -14,7 +14,7 @@ export interface HealthSource {
   linearizableRead(signal: AbortSignal): Promise<void>;
   isLearner(): boolean;
   hasLeader(): boolean;
-  /** True during `--shutdown-delay`. */
+  /** True during `--shutdown-delay`, and during a drain. */
   isLeaving(): boolean;
   appliedIndex(): number;
   /** The alarms of the whole cluster. */

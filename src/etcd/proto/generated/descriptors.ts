@@ -1,7 +1,7 @@
 // Made by tools/gen-proto.ts from proto/. Do not edit.
 import type { EnumDescriptor, MessageDescriptor, ServiceDescriptor } from '../descriptor.ts';
 import { decodeAlarmRequest, decodeAlarmResponse, decodeAuthDisableRequest, decodeAuthDisableResponse, decodeAuthEnableRequest, decodeAuthEnableResponse, decodeAuthRoleAddRequest, decodeAuthRoleAddResponse, decodeAuthRoleDeleteRequest, decodeAuthRoleDeleteResponse, decodeAuthRoleGetRequest, decodeAuthRoleGetResponse, decodeAuthRoleGrantPermissionRequest, decodeAuthRoleGrantPermissionResponse, decodeAuthRoleListRequest, decodeAuthRoleListResponse, decodeAuthRoleRevokePermissionRequest, decodeAuthRoleRevokePermissionResponse, decodeAuthStatusRequest, decodeAuthStatusResponse, decodeAuthUserAddRequest, decodeAuthUserAddResponse, decodeAuthUserChangePasswordRequest, decodeAuthUserChangePasswordResponse, decodeAuthUserDeleteRequest, decodeAuthUserDeleteResponse, decodeAuthUserGetRequest, decodeAuthUserGetResponse, decodeAuthUserGrantRoleRequest, decodeAuthUserGrantRoleResponse, decodeAuthUserListRequest, decodeAuthUserListResponse, decodeAuthUserRevokeRoleRequest, decodeAuthUserRevokeRoleResponse, decodeAuthenticateRequest, decodeAuthenticateResponse, decodeCompactionRequest, decodeCompactionResponse, decodeDefragmentRequest, decodeDefragmentResponse, decodeDeleteRangeRequest, decodeDeleteRangeResponse, decodeDowngradeRequest, decodeDowngradeResponse, decodeHashKVRequest, decodeHashKVResponse, decodeHashRequest, decodeHashResponse, decodeLeaseGrantRequest, decodeLeaseGrantResponse, decodeLeaseKeepAliveRequest, decodeLeaseKeepAliveResponse, decodeLeaseLeasesRequest, decodeLeaseLeasesResponse, decodeLeaseRevokeRequest, decodeLeaseRevokeResponse, decodeLeaseTimeToLiveRequest, decodeLeaseTimeToLiveResponse, decodeMemberAddRequest, decodeMemberAddResponse, decodeMemberListRequest, decodeMemberListResponse, decodeMemberPromoteRequest, decodeMemberPromoteResponse, decodeMemberRemoveRequest, decodeMemberRemoveResponse, decodeMemberUpdateRequest, decodeMemberUpdateResponse, decodeMoveLeaderRequest, decodeMoveLeaderResponse, decodePutRequest, decodePutResponse, decodeRangeRequest, decodeRangeResponse, decodeRangeStreamResponse, decodeSnapshotRequest, decodeSnapshotResponse, decodeStatusRequest, decodeStatusResponse, decodeTxnRequest, decodeTxnResponse, decodeWatchRequest, decodeWatchResponse, encodeAlarmRequest, encodeAuthDisableRequest, encodeAuthEnableRequest, encodeAuthRoleAddRequest, encodeAuthRoleDeleteRequest, encodeAuthRoleGetRequest, encodeAuthRoleGrantPermissionRequest, encodeAuthRoleListRequest, encodeAuthRoleRevokePermissionRequest, encodeAuthStatusRequest, encodeAuthUserAddRequest, encodeAuthUserChangePasswordRequest, encodeAuthUserDeleteRequest, encodeAuthUserGetRequest, encodeAuthUserGrantRoleRequest, encodeAuthUserListRequest, encodeAuthUserRevokeRoleRequest, encodeAuthenticateRequest, encodeCompactionRequest, encodeDefragmentRequest, encodeDeleteRangeRequest, encodeDowngradeRequest, encodeHashKVRequest, encodeHashRequest, encodeLeaseGrantRequest, encodeLeaseKeepAliveRequest, encodeLeaseLeasesRequest, encodeLeaseRevokeRequest, encodeLeaseTimeToLiveRequest, encodeMemberAddRequest, encodeMemberListRequest, encodeMemberPromoteRequest, encodeMemberRemoveRequest, encodeMemberUpdateRequest, encodeMoveLeaderRequest, encodePutRequest, encodeRangeRequest, encodeSnapshotRequest, encodeStatusRequest, encodeTxnRequest, encodeWatchRequest } from './etcdserverpb.ts';
-import { decodeForgetLeaderRequest, decodeForgetLeaderResponse, decodeObserveRequest, decodeObserveResponse, decodeOriginRequest, decodeOriginResponse, encodeForgetLeaderRequest, encodeObserveRequest, encodeOriginRequest } from './etcdtspb.ts';
+import { decodeDrainRequest, decodeDrainResponse, decodeForgetLeaderRequest, decodeForgetLeaderResponse, decodeObserveRequest, decodeObserveResponse, decodeOriginRequest, decodeOriginResponse, encodeDrainRequest, encodeForgetLeaderRequest, encodeObserveRequest, encodeOriginRequest } from './etcdtspb.ts';
 import { decodeHealthCheckRequest, decodeHealthCheckResponse, decodeHealthListRequest, decodeHealthListResponse, encodeHealthCheckRequest, encodeHealthListRequest } from './healthpb.ts';
 import { decodeCampaignRequest, decodeCampaignResponse, decodeLeaderRequest, decodeLeaderResponse, decodeProclaimRequest, decodeProclaimResponse, decodeResignRequest, decodeResignResponse, encodeCampaignRequest, encodeLeaderRequest, encodeProclaimRequest, encodeResignRequest } from './v3electionpb.ts';
 import { decodeLockRequest, decodeLockResponse, decodeUnlockRequest, decodeUnlockResponse, encodeLockRequest, encodeUnlockRequest } from './v3lockpb.ts';
@@ -483,6 +483,10 @@ export const messages: Readonly<Record<string, MessageDescriptor>> = {
     { name: 'cancel_reason', jsonName: 'cancelReason', number: 6, type: 'string', repeated: false },
     { name: 'fragment', jsonName: 'fragment', number: 7, type: 'bool', repeated: false },
     { name: 'events', jsonName: 'events', number: 11, type: 'message', repeated: true, typeName: 'mvccpb.Event' },
+  ],
+  'etcdts.v1.DrainRequest': [],
+  'etcdts.v1.DrainResponse': [
+    { name: 'header', jsonName: 'header', number: 1, type: 'message', repeated: false, typeName: 'etcdserverpb.ResponseHeader' },
   ],
   'etcdts.v1.ObserveRequest': [],
   'etcdts.v1.ObserveResponse': [
@@ -1224,6 +1228,17 @@ export const methods = {
       encodeRequest: encodeForgetLeaderRequest,
       decodeRequest: decodeForgetLeaderRequest,
       decodeResponse: decodeForgetLeaderResponse,
+    },
+    Drain: {
+      name: 'Drain',
+      path: '/etcdts.v1.Failover/Drain',
+      kind: 'unary',
+      request: 'etcdts.v1.DrainRequest',
+      response: 'etcdts.v1.DrainResponse',
+      routes: [],
+      encodeRequest: encodeDrainRequest,
+      decodeRequest: decodeDrainRequest,
+      decodeResponse: decodeDrainResponse,
     },
   },
   Data: {

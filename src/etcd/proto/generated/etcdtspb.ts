@@ -11,6 +11,82 @@ export const ForgetLeaderResponse_Outcome = {
 } as const;
 export type ForgetLeaderResponse_Outcome = number;
 
+export type DrainRequest = object;
+export type DrainRequestInit = object;
+
+export function encodeDrainRequest(m: DrainRequestInit): Uint8Array {
+  return encodeWith(writeDrainRequest, m);
+}
+export function decodeDrainRequest(bytes: Uint8Array): DrainRequest {
+  return readDrainRequest(new Reader(bytes), undefined);
+}
+
+function newDrainRequest(): Draft<DrainRequest> {
+  return {};
+}
+
+export function readDrainRequest(r: Reader, into: DrainRequest | undefined): DrainRequest {
+  const m = (into as Draft<DrainRequest> | undefined) ?? newDrainRequest();
+  while (r.pos < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      default:
+        r.skip(tag);
+    }
+  }
+  return m;
+}
+
+export function writeDrainRequest(_w: Writer, _m: DrainRequestInit): void {
+}
+
+export interface DrainResponse {
+  readonly header: ResponseHeader | undefined;
+}
+export type DrainResponseInit = {
+  readonly header?: ResponseHeaderInit | undefined;
+};
+
+export function encodeDrainResponse(m: DrainResponseInit): Uint8Array {
+  return encodeWith(writeDrainResponse, m);
+}
+export function decodeDrainResponse(bytes: Uint8Array): DrainResponse {
+  return readDrainResponse(new Reader(bytes), undefined);
+}
+
+function newDrainResponse(): Draft<DrainResponse> {
+  return {
+    header: undefined,
+  };
+}
+
+export function readDrainResponse(r: Reader, into: DrainResponse | undefined): DrainResponse {
+  const m = (into as Draft<DrainResponse> | undefined) ?? newDrainResponse();
+  while (r.pos < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: {
+        const outer = r.enter();
+        m.header = readResponseHeader(r, m.header);
+        r.leave(outer);
+        break;
+      }
+      default:
+        r.skip(tag);
+    }
+  }
+  return m;
+}
+
+export function writeDrainResponse(w: Writer, m: DrainResponseInit): void {
+  if (m.header !== undefined) {
+    const end = w.size();
+    writeResponseHeader(w, m.header);
+    w.uint(w.size() - end);
+    w.byte(10);
+  }
+}
+
 export type ObserveRequest = object;
 export type ObserveRequestInit = object;
 

@@ -92,9 +92,14 @@ export class Http2GrpcServer implements GrpcServer, Http2Application<RequestHead
     return Math.min(limits.http2SuperviseMs, Math.max(limits.http2SuperviseMsMin, share));
   }
 
+  /** Sends GOAWAY: open calls go on, and new ones take a new connection. */
+  dismissClients(): void {
+    for (const connection of this.#connections) connection.drain();
+  }
+
   async stop(graceMs: number, awaitsClients = false): Promise<void> {
     this.#isStopping = true;
-    for (const connection of this.#connections) connection.drain();
+    this.dismissClients();
     for (const call of this.#calls.all()) call.stop();
     if (awaitsClients) await this.#until(goAwayMs, () => this.#allHaveReadGoAway());
     await this.#until(graceMs, () => this.#isQuiet());
