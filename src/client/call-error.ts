@@ -16,7 +16,7 @@ export class CallError extends Error {
   readonly hint: string | undefined;
 
   constructor(code: number, details: string, hint?: string) {
-    super(callWords(code, details));
+    super(callMessage(code, details));
     this.code = code;
     this.details = details;
     this.hint = hint;
@@ -28,8 +28,8 @@ export class CallError extends Error {
   }
 
   /** The raw gRPC message, for commands where etcdctl does not translate etcd's errors. */
-  get plainWords(): string {
-    return plainWords(this.code, this.details);
+  get plainMessage(): string {
+    return plainMessage(this.code, this.details);
   }
 }
 
@@ -45,12 +45,12 @@ const unlisted: ReadonlySet<string> = new Set([
   etcdMessage('DeadlineExceeded'),
 ]);
 
-function callWords(code: number, details: string): string {
+function callMessage(code: number, details: string): string {
   if (details.startsWith('etcdserver: ') && !unlisted.has(details)) return details;
-  return plainWords(code, details);
+  return plainMessage(code, details);
 }
 
-function plainWords(code: number, details: string): string {
+function plainMessage(code: number, details: string): string {
   if (code === status.DEADLINE_EXCEEDED) return 'context deadline exceeded';
   return statusText(code, details);
 }
@@ -58,8 +58,8 @@ function plainWords(code: number, details: string): string {
 export function callErrorOf({ code, details }: ServiceError, hint?: string): CallError {
   const size = /^Received message larger than max \((\d+) vs (\d+)\)/.exec(details);
   if (size === null) return new CallError(code, details, hint);
-  const words = `grpc: received message larger than max (${size[1]} vs. ${size[2]})`;
-  return new CallError(status.RESOURCE_EXHAUSTED, words);
+  const message = `grpc: received message larger than max (${size[1]} vs. ${size[2]})`;
+  return new CallError(status.RESOURCE_EXHAUSTED, message);
 }
 
 export function hasWords(error: unknown, name: EtcdErrorName): boolean {

@@ -13,6 +13,6 @@ export function withAdvice(cause: string): string {
   const plain = cause
     // Strip OpenSSL's error codes and source locations.
     .replace(/^\w+:error:\w+:SSL routines:[^:]*:([^:]+):.*$/, '$1');
-  const toDo = advice.find(([words]) => words.test(plain))?.[1];
+  const toDo = advice.find(([pattern]) => pattern.test(plain))?.[1];
   return toDo === undefined ? plain : `${plain}; ${toDo}`;
 }

@@ -98,8 +98,8 @@ export class Connection {
     const { sendBytesMax } = this.#settings;
     if (bytes.length > sendBytesMax) {
       const sizes = `(${bytes.length} vs. ${sendBytesMax})`;
-      const words = `trying to send message larger than max ${sizes}`;
-      throw new CallError(status.RESOURCE_EXHAUSTED, words);
+      const message = `trying to send message larger than max ${sizes}`;
+      throw new CallError(status.RESOURCE_EXHAUSTED, message);
     }
     for (let attempt = 1; ; attempt += 1) {
       const channel = await this.ready(deadline);
@@ -258,8 +258,8 @@ async function lastErrorOf(channel: Channel): Promise<string | undefined> {
   if (reason === undefined) return undefined;
   // Strip the error's class name and the timestamp that gRPC adds.
   const line = reason.trim().replace(/\s*\n\s*/g, ' ');
-  const words = line.replace(/^(?:\w*Error(?: \[\w+\])?: )+| \(\d{4}-[^)]*\)$/g, '');
-  return `${channel.target}: ${withAdvice(words)}`;
+  const message = line.replace(/^(?:\w*Error(?: \[\w+\])?: )+| \(\d{4}-[^)]*\)$/g, '');
+  return `${channel.target}: ${withAdvice(message)}`;
 }
 
 function hintOf(details: readonly (string | undefined)[]): string | undefined {

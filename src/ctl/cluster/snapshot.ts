@@ -62,7 +62,7 @@ async function runSave({ args, flags, session }: Call): Promise<void> {
     if (version !== '') session.output.lines([`Server version ${version}`]);
   } catch (error) {
     throw interrupted(
-      error instanceof CallError ? error.plainWords : (error as Error).message,
+      error instanceof CallError ? error.plainMessage : (error as Error).message,
       error,
     );
   } finally {

@@ -3,7 +3,7 @@ import { closeSync, existsSync, mkdirSync, openSync, rmSync, statSync } from 'no
 import { join } from 'node:path';
 import { printable, printableLines } from '../../base/printable.ts';
 import type { FirstAnswer } from './first-answer.ts';
-import { lastOutput, sizeOf } from './last-words.ts';
+import { lastOutput, sizeOf } from './last-output.ts';
 import { downCommand, type UpOptions, upArguments } from './up-arguments.ts';
 
 /** Receives the output of a background run. */

@@ -85,8 +85,8 @@ export class DeclaredObjects {
   }
 
   #tellReady(one: Declared, next: DeclaredStatus): void {
-    const words = verdictOf({ ...one, status: next });
-    if (words !== undefined && words !== verdictOf(one)) this.#tell(words);
+    const verdict = verdictOf({ ...one, status: next });
+    if (verdict !== undefined && verdict !== verdictOf(one)) this.#tell(verdict);
   }
 
   #save(objects: readonly Declared[]): void {

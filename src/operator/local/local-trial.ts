@@ -56,9 +56,9 @@ export class LocalTrial {
     });
     this.#child = child;
     if (child.pid !== undefined) writeProcessRecord(this.#recordFile, child.pid);
-    let words = '';
+    let output = '';
     child.stderr.setEncoding('utf8').on('data', (text: string) => {
-      words = (words + text).slice(-OUTPUT_MAX);
+      output = (output + text).slice(-OUTPUT_MAX);
     });
     const about = { uid: `${child.pid}`, hash: restoreHash(action.source), isBeingDeleted: false };
     this.#observed = { ...about, state: 'running', message: '' };
@@ -80,7 +80,7 @@ export class LocalTrial {
       const late = child.killed ? `not done within spec.restore.timeout (${seconds} s)` : '';
       ended(
         code === 0,
-        late || wholeError(words).replace(/^Error: /, '') || `it ended with ${signal ?? code}`,
+        late || wholeError(output).replace(/^Error: /, '') || `it ended with ${signal ?? code}`,
       );
     });
   }

@@ -4,7 +4,7 @@ import { dirname } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
 import { whyEnded } from '../core/member-health.ts';
 import type { ObservedInstance } from '../core/observed.ts';
-import { lastOutput, sizeOf } from './last-words.ts';
+import { lastOutput, sizeOf } from './last-output.ts';
 import {
   endRecordedProcess,
   maybeRunningProcess,

@@ -17,7 +17,7 @@ export type ShownIdentity = {
 
 /** A foreign etcd is answering at one of our addresses. */
 export class ForeignServerError extends Error {
-  override readonly name = 'StrangerError';
+  override readonly name = 'ForeignServerError';
 }
 
 /** Returns why the responder cannot be the expected member, or undefined if it can be. */

@@ -226,8 +226,8 @@ function reportOf(pod: V1Pod): Told | undefined {
   const { exitCode, message = '', reason = 'Error' } = ended;
   const report = maybeParseBackupReport(message);
   if (exitCode === 0 || report?.failure !== undefined) return { report: report ?? {} };
-  const words = report === undefined ? lastLines(message) : '';
-  const text = `the container ended with ${exitCode} (${reason})${words && `: ${words}`}`;
+  const output = report === undefined ? lastLines(message) : '';
+  const text = `the container ended with ${exitCode} (${reason})${output && `: ${output}`}`;
   return { report: { ...report, failure: { at: 'container', message: text } } };
 }
 

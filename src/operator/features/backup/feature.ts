@@ -73,8 +73,8 @@ export function backupReady(
   const fault = isNews ? failed : broken;
   if (fault !== undefined) {
     const why = isNews ? failed.status?.conditions[0] : broken?.status?.conditions.find(isFault);
-    const words = `${fault.kind} ${fault.metadata.name}: ${why?.message ?? ''}`;
-    const message = `${words}; ${good ?? 'there is no good backup'}`;
+    const cause = `${fault.kind} ${fault.metadata.name}: ${why?.message ?? ''}`;
+    const message = `${cause}; ${good ?? 'there is no good backup'}`;
     return { type, status: 'False', reason: why?.reason ?? 'Failed', message };
   }
   if (good === undefined) {

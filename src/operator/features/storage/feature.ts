@@ -50,7 +50,7 @@ export function storageHealthy(input: PlanInput): Verdict {
   const [first = ''] = names;
   const reason = names.size === 1 ? camelCase(first) : 'SeveralWarnings';
   const message = found
-    .map(({ memberName, message: text }) => `${memberName}: ${withOwnAdvice(text)}`)
+    .map(({ memberName, message: text }) => `${memberName}: ${text.slice(0, warningCharsMax)}`)
     .sort()
     .join('; ');
   return { type, status: 'False', reason, message };
@@ -86,11 +86,6 @@ export function growingVolumes(state: ClusterState): readonly string[] {
 }
 
 const warningCharsMax = 500;
-
-/** The server advises `--wal-dir`, which a manifest cannot set. */
-function withOwnAdvice(warning: string): string {
-  return warning.replace(/Give [^.]*--wal-dir.*/, 'Use faster storage').slice(0, warningCharsMax);
-}
 
 /** Kubernetes' form of a reason: `slow-disk` is `SlowDisk`. */
 function camelCase(name: string): string {

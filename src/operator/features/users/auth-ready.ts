@@ -38,8 +38,8 @@ export function gapVerdict(gap: Gap, access: ObservedAccess): AccessVerdict | un
     return { status: 'Unknown', reason: 'NotAsked', message };
   }
   const refusals = gap.changes.flatMap((change) => {
-    const words = access.refused.get(changeId(change));
-    return words === undefined ? [] : [`${describeChange(change)}: ${words}`];
+    const refusal = access.refused.get(changeId(change));
+    return refusal === undefined ? [] : [`${describeChange(change)}: ${refusal}`];
   });
   if (refusals.length > 0) {
     return { status: 'False', reason: 'Refused', message: refusals.join('; ') };

@@ -118,9 +118,9 @@ export class ScheduleReconciler {
       caches.cronJobs.cache.put(cronJob);
       return { cronJob, verdict: verdict as ReadyVerdict };
     } catch (error) {
-      const words = refusalOf(error);
-      if (words === undefined) throw error;
-      return no('ScheduleRefused', words);
+      const refusal = refusalOf(error);
+      if (refusal === undefined) throw error;
+      return no('ScheduleRefused', refusal);
     }
   }
 

@@ -130,9 +130,9 @@ export class AccessReconciler {
     try {
       for (const one of [...first, change]) await this.#change(managed, one, member);
     } catch (error) {
-      const words = messageOf(error);
-      if (!isRefusal(words)) throw error;
-      access.etcd.refuse(change, words, clock.monotonicMs());
+      const message = messageOf(error);
+      if (!isRefusal(message)) throw error;
+      access.etcd.refuse(change, message, clock.monotonicMs());
       return false;
     }
     return true;
@@ -244,7 +244,7 @@ function ableMember({ connections }: ManagedCluster): MemberCalls | undefined {
 }
 
 /** Whether etcd rejected the change itself, as opposed to a login or member failure. */
-function isRefusal(words: string): boolean {
-  if (mentions(words, 'UserEmpty', 'AuthOldRevision')) return false;
-  return /(FAILED_PRECONDITION|INVALID_ARGUMENT): (etcdserver|auth)/.test(words);
+function isRefusal(message: string): boolean {
+  if (mentions(message, 'UserEmpty', 'AuthOldRevision')) return false;
+  return /(FAILED_PRECONDITION|INVALID_ARGUMENT): (etcdserver|auth)/.test(message);
 }

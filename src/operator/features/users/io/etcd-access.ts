@@ -29,7 +29,7 @@ export class EtcdAccess {
   readonly #users = new Map<string, readonly string[] | undefined>();
   readonly #roles = new Map<string, readonly Permission[] | undefined>();
   readonly #tried = new Map<string, Tried>();
-  readonly #refused = new Map<string, { readonly words: string; readonly untilMs: number }>();
+  readonly #refused = new Map<string, { readonly message: string; readonly untilMs: number }>();
   #status: { readonly isEnabled: boolean; readonly revision: number } | undefined;
   #isKnown = false;
   #ownChanges = 0;
@@ -94,13 +94,13 @@ export class EtcdAccess {
     }
   }
 
-  refuse(change: AccessChange, words: string, nowMs: number): void {
-    this.#refused.set(changeId(change), { words, untilMs: nowMs + REFUSED_MS });
+  refuse(change: AccessChange, message: string, nowMs: number): void {
+    this.#refused.set(changeId(change), { message, untilMs: nowMs + REFUSED_MS });
   }
 
   refused(nowMs: number): ReadonlyMap<string, string> {
     for (const [id, { untilMs }] of this.#refused) if (untilMs <= nowMs) this.#refused.delete(id);
-    return new Map([...this.#refused].map(([id, { words }]) => [id, words]));
+    return new Map([...this.#refused].map(([id, { message }]) => [id, message]));
   }
 
   async #tryPasswords(
