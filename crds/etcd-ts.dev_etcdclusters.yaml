@@ -3475,6 +3475,9 @@ spec:
                       node:
                         type: string
                         description: The node that its pod runs on.
+                      zone:
+                        type: string
+                        description: The zone of that node; absent if it has none or cannot be read.
                       reason:
                         type: string
                         description: Why it is not Ready; empty when it is.

@@ -165,6 +165,9 @@ spec:
                     message:
                       type: string
                       description: What was corrected.
+                connectionSecret:
+                  type: string
+                  description: The Secret with all that the user needs to connect; absent for roles.
                 login:
                   type: string
                   description: How the user logs in; absent for roles. One of Password, Certificate.

@@ -40,7 +40,7 @@ const outer = rules('src', '', {
   'version.ts command-choice.ts embedded/api.ts etcd/errors.ts etcd/config/limits.ts': [''],
   'start.ts': ['cli.ts'],
   'cli.ts': [
-    'base version.ts command-choice.ts etcdutl.ts etcd/db/db.ts ctl operator backup',
+    'base version.ts command-choice.ts etcdutl.ts etcd/db/db.ts ctl operator backup kubectl',
     'node:*',
   ],
   'etcdutl.ts': ['base version.ts command-line etcd/db'],
@@ -65,6 +65,10 @@ const clients = rules('src', 'base version.ts command-line client etcd/proto etc
   'backup/encryption.ts backup/age-keys.ts': ['backup ctl', 'node:* age-encryption'],
   'backup/s3-client.ts backup/s3-upload.ts': ['backup', 'node:* @aws-sdk/client-s3', 'ctl'],
   'backup/s3-transport.ts': ['', 'node:* @smithy/node-http-handler', 'ctl'],
+  kubectl: [
+    'ctl operator/api operator/features operator/resources operator/kubernetes-client',
+    `node:* ${kubernetes} tar-stream ws yaml`,
+  ],
   operator: ['', '*'],
   'operator/local': ['operator', 'node:* yaml pino', kubernetes],
   'operator/member-client': ['operator/api operator/features', '@grpc/grpc-js'],

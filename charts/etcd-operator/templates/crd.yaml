@@ -5265,6 +5265,9 @@ spec:
                       node:
                         type: string
                         description: The node that its pod runs on.
+                      zone:
+                        type: string
+                        description: The zone of that node; absent if it has none or cannot be read.
                       reason:
                         type: string
                         description: Why it is not Ready; empty when it is.
@@ -5724,6 +5727,9 @@ spec:
                     message:
                       type: string
                       description: What was corrected.
+                connectionSecret:
+                  type: string
+                  description: The Secret with all that the user needs to connect; absent for roles.
                 login:
                   type: string
                   description: How the user logs in; absent for roles. One of Password, Certificate.
@@ -5898,6 +5904,9 @@ spec:
                     message:
                       type: string
                       description: What was corrected.
+                connectionSecret:
+                  type: string
+                  description: The Secret with all that the user needs to connect; absent for roles.
                 login:
                   type: string
                   description: How the user logs in; absent for roles. One of Password, Certificate.

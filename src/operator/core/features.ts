@@ -25,6 +25,7 @@ import { disarmAlarms } from '../features/recovery/disarm-alarms.ts';
 import { recovery } from '../features/recovery/feature.ts';
 import { recoverQuorum } from '../features/recovery/recover-quorum.ts';
 import { deleteExpiredVolume, replaceLost } from '../features/recovery/replace-lost.ts';
+import { replacement } from '../features/replacement/feature.ts';
 import { restore } from '../features/restore/feature.ts';
 import { replaceCluster } from '../features/restore/replace-cluster.ts';
 import {
@@ -56,7 +57,7 @@ import { awaitHealth, awaitQuorum, standStill } from './waits.ts';
 
 /** Where two features give a mode, an intent or a condition, the later one wins. */
 export const features: readonly Feature[] = [
-  ...[membership, rollout, failover, placement, storage, tls, users],
+  ...[membership, rollout, failover, replacement, placement, storage, tls, users],
   ...[backup, recovery, restore, maintenance, hibernation, network],
   // These two judge what the others have decided.
   ...[admission, readiness],

@@ -3,7 +3,13 @@ import { Agent, request as httpsRequest, type RequestOptions } from 'node:https'
 import type { KubeConfig, KubernetesObject } from '@kubernetes/client-node';
 import { nameLookup } from '../../base/net/name-lookup.ts';
 import { fieldManager } from '../resources/names.ts';
-import { collectionPath, type ObjectName, objectPath, type Resource } from './resources.ts';
+import {
+  collectionPath,
+  type ObjectName,
+  objectPath,
+  type Resource,
+  resources,
+} from './resources.ts';
 
 /** An error from the API server, with its original message. */
 export class KubernetesError extends Error {
@@ -67,6 +73,7 @@ const PAGE_OBJECTS = 500;
 export class KubernetesClient {
   readonly #kubeConfig: KubeConfig;
   readonly #times: KubernetesTimes;
+  readonly #fieldManager: string;
   readonly #agent = new Agent({
     keepAlive: true,
     scheduling: 'fifo',
@@ -74,7 +81,8 @@ export class KubernetesClient {
     lookup: nameLookup.forSockets(),
   });
 
-  constructor(kubeConfig: KubeConfig, times = usualTimes) {
+  constructor(kubeConfig: KubeConfig, times = usualTimes, manager: string = fieldManager) {
+    this.#fieldManager = manager;
     this.#kubeConfig = kubeConfig;
     this.#times = times;
   }
@@ -168,7 +176,7 @@ export class KubernetesClient {
     return this.#json<T>({
       method: 'PATCH',
       path: objectPath(resource, nameOf(object)),
-      query: { fieldManager, force: 'true' },
+      query: { fieldManager: this.#fieldManager, force: 'true' },
       body: object,
       contentType: 'application/apply-patch+yaml',
     });
@@ -201,7 +209,7 @@ export class KubernetesClient {
     return this.#json<T>({
       method: 'POST',
       path: collectionPath(resource, nameOf(object).namespace),
-      query: { fieldManager, fieldValidation: 'Strict' },
+      query: { fieldManager: this.#fieldManager, fieldValidation: 'Strict' },
       body: object,
       signal,
     });
@@ -216,7 +224,7 @@ export class KubernetesClient {
     return this.#json<T>({
       method: 'PUT',
       path: objectPath(resource, nameOf(object)),
-      query: { fieldManager },
+      query: { fieldManager: this.#fieldManager },
       body: object,
       signal,
     });
@@ -244,6 +252,14 @@ export class KubernetesClient {
     }
   }
 
+  /** A container's log. `query` has the fields of PodLogOptions, and must bound the size. */
+  async log(pod: ObjectName, query: Readonly<Record<string, string>>): Promise<string> {
+    const { callMs } = this.#times;
+    const path = `${objectPath(resources.pod, pod)}/log`;
+    const signal = AbortSignal.timeout(callMs);
+    return await textOf(await this.#send({ method: 'GET', path, query, signal }, callMs));
+  }
+
   close(): void {
     this.#agent.destroy();
   }
@@ -259,7 +275,7 @@ export class KubernetesClient {
     return this.#json<T>({
       method: 'PATCH',
       path: subresource === '' ? path : `${path}/${subresource}`,
-      query: { fieldManager },
+      query: { fieldManager: this.#fieldManager },
       body,
       contentType,
     });

@@ -18,6 +18,7 @@ import { identityOf } from '../features/membership/identity.ts';
 import { drainMember } from '../features/membership/io/drain-member.ts';
 import { OperatorCertificate, readTlsObjects } from '../features/tls/io/read-secrets.ts';
 import type { ObservedTls } from '../features/tls/observed.ts';
+import type { ClientPorts } from '../features/users/connection.ts';
 import { AccessObserver, type DeclaredAccess } from '../features/users/io/access-observer.ts';
 import { AccessReconciler } from '../features/users/io/access-reconciler.ts';
 import type { ObservedAccess } from '../features/users/observed.ts';
@@ -133,7 +134,7 @@ export class Runner {
         outcome = 'wait';
         return 'reason' in found ? await this.block(cluster, found) : NOT_YET_MS;
       }
-      const access = await this.#observeUsers(declared);
+      const access = await this.#observeUsers(declared, { ...found, tls: secrets });
       const observed = { ...this.#withTls(found, secrets), access, ...this.#memory() };
       const result = reconcile({ cluster, observed, nowMs: clock.wallMs(), settings }, order);
       outcome = result.outcome.then;
@@ -234,10 +235,15 @@ export class Runner {
    * Observes users and roles and writes their finalizers, which must exist before the user does. If
    * that fails, the pass skips users and continues with everything else.
    */
-  async #observeUsers(declared: DeclaredAccess): Promise<ObservedAccess | undefined> {
+  async #observeUsers(
+    declared: DeclaredAccess,
+    ports: ClientPorts,
+  ): Promise<ObservedAccess | undefined> {
     const access = await this.#users.observe(this, declared);
     try {
-      if (access && !standstillOf(this.cluster)) await this.#users.tell(this, access);
+      // Outside Kubernetes no pod mounts a connection Secret.
+      const forPods = this.#options.settings.operatorNamespace === undefined ? undefined : ports;
+      if (access && !standstillOf(this.cluster)) await this.#users.tell(this, access, forPods);
       return access;
     } catch (error) {
       this.#options.log.warn('could not update the status of users and roles', {

@@ -81,6 +81,8 @@ function memberStatus(input: PlanInput, member: MemberState, now: string): Membe
   const phase = isRemoved ? 'Removing' : memberPhase(state, member);
   // Without a quorum, the previous status may be the only record of a silent member's identity.
   const known = state.list === undefined && report === undefined ? before : undefined;
+  const node = input.observed.nodes?.get(instance?.nodeName ?? '');
+  const zone = node?.labels['topology.kubernetes.io/zone'];
   const isSame = before?.phase === phase && before.isHealthy === health.isHealthy;
   return {
     name: member.name,
@@ -102,6 +104,7 @@ function memberStatus(input: PlanInput, member: MemberState, now: string): Membe
     ...identityStatus(state, member),
     volume: volume?.name ?? '',
     node: instance?.nodeName ?? '',
+    ...(zone && { zone }),
     reason: reasonOf(member),
     lastTransitionTime: isSame ? before.lastTransitionTime : now,
   };

@@ -29,6 +29,7 @@ const member = reported('', {
   workload: text('Its StatefulSet; absent for a foreign member.').exactOptional(),
   volume: text('Its volume.'),
   node: text('The node that its pod runs on.'),
+  zone: text('The zone of that node; absent if it has none or cannot be read.').exactOptional(),
   reason: text('Why it is not Ready; empty when it is.'),
   lastTransitionTime: time('When its phase last changed.'),
   defragmentedTime: time('When the operator last defragmented it.').exactOptional(),

@@ -4,6 +4,7 @@ import { healthyCount, planRemoval } from '../../core/safety.ts';
 import { type ClusterState, type MemberState, ownMembers, voters } from '../../core/state.ts';
 import { act, type PlanInput, proceed, step } from '../../core/step.ts';
 import { lossWithNode, nodeTroubleOf } from '../placement/dead-nodes.ts';
+import { isAskedToLeave } from '../replacement/feature.ts';
 import { recoveryByDefault } from './spec.ts';
 
 /**
@@ -15,7 +16,10 @@ export const replaceLost = step({ needs: ['quorum'] }, (input) => {
   const { state } = input;
   const lost = ownMembers(state).find(({ intent }) => intent === 'replace');
   if (lost === undefined) return proceed;
-  const why = lost.loss ?? nodeTroubleOf(input, lost)?.why ?? `it keeps crashing (${endOf(lost)})`;
+  const otherwise = isAskedToLeave(input, lost)
+    ? 'its replacement was asked for'
+    : `it keeps crashing (${endOf(lost)})`;
+  const why = lost.loss ?? nodeTroubleOf(input, lost)?.why ?? otherwise;
   const removal = planRemoval(state, lost, 'ReplacingMember', `${why}; a new member replaces it`);
   if (removal.then !== 'act' || lost.isLeader) return removal;
   return { ...removal, actions: [...keepDamagedVolume(input, lost, why), ...removal.actions] };

@@ -51,6 +51,9 @@ export const declaredStatus = reported('Whether etcd matches the spec.', {
     time: time('When the difference was found.'),
     message: text('What was corrected.'),
   }).exactOptional(),
+  connectionSecret: text(
+    'The Secret with all that the user needs to connect; absent for roles.',
+  ).exactOptional(),
   login: word('How the user logs in; absent for roles.', [
     'Password',
     'Certificate',

@@ -79,6 +79,15 @@ export class AccessObserver {
     return reading?.kind === 'text' ? reading.text : undefined;
   };
 
+  /** The declared password, once etcd accepts it. With authentication off it accepts any. */
+  readonly passwordInEffect = ({ name, secret }: WantedUser): string | undefined => {
+    const password = secret && this.passwordOf(secret);
+    const isOpen = this.etcd.found?.isEnabled === false;
+    return password !== undefined && (isOpen || this.etcd.isProven(name, password))
+      ? password
+      : undefined;
+  };
+
   get madeSecrets(): readonly MadeSecret[] {
     return [...this.#made.values()];
   }

@@ -12,6 +12,7 @@ import type { ClientOf, MemberCalls } from '../../../member-client/member-client
 import { contentHash } from '../../../resources/content-hash.ts';
 import { ownerReference } from '../../../resources/labels.ts';
 import type { Platform } from '../../../runner/platform.ts';
+import { type ClientPorts, connectionsOf } from '../connection.ts';
 import { accessFinalizer, type DeclaredStatus } from '../declared-access.ts';
 import { clusterlessStatus, declaredStatus, isReleased } from '../declared-status.ts';
 import type { EtcdRole } from '../etcd-role.ts';
@@ -21,10 +22,11 @@ import { type AccessPlan, planAccess } from '../plan-access.ts';
 import { operatorUser, rootRole } from '../spec.ts';
 import { changeAccess, type EtcdAccessChange } from './access-actions.ts';
 import type { AccessObserver, DeclaredAccess } from './access-observer.ts';
+import { ConnectionSecrets } from './connection-secrets.ts';
 import { passwordSecret } from './password-secret.ts';
 import { readAuthStatus } from './read-access.ts';
 
-export type AccessWriter = ApiVerbs<'create' | 'mergePatch'>;
+export type AccessWriter = ApiVerbs<'get' | 'create' | 'mergePatch'>;
 
 export type AccessReconcilerOptions = {
   readonly client: AccessWriter;
@@ -48,11 +50,13 @@ const OWNERS_RETRY_MS = 60_000;
 /** Manages the users and roles of clusters, and writes the status of their objects. */
 export class AccessReconciler {
   readonly #options: AccessReconcilerOptions;
+  readonly #connections: ConnectionSecrets;
   /** When to retry a refused change of owner references. */
   readonly #ownersDueMs = new WeakMap<AccessObserver, number>();
 
   constructor(options: AccessReconcilerOptions) {
     this.#options = options;
+    this.#connections = new ConnectionSecrets(options);
   }
 
   /** Reads the operator's credentials. Reads nothing for a cluster without users. */
@@ -161,8 +165,15 @@ export class AccessReconciler {
   }
 
   /** Writes the finalizers and statuses of everything declared for the cluster. */
-  async tell(managed: ManagedCluster, access: ObservedAccess): Promise<void> {
+  async tell(managed: ManagedCluster, access: ObservedAccess, ports?: ClientPorts): Promise<void> {
     const { cluster } = managed;
+    // The Secrets come first, so that an application that waits for Ready finds its own.
+    if (ports !== undefined) {
+      await this.#connections.write(
+        cluster,
+        connectionsOf(cluster, access, ports, managed.access.passwordInEffect),
+      );
+    }
     const plan = planAccess(cluster, access, this.#options.advice);
     const now = isoSeconds(this.#options.clock.wallMs());
     for (const declared of [...access.roles, ...access.users]) {
@@ -187,7 +198,11 @@ export class AccessReconciler {
   ): Promise<void> {
     if (isReleased(declared, access, plan)) return await this.#setFinalizer(declared, false);
     if (!declared.metadata.isBeingDeleted) await this.#setFinalizer(declared, true);
-    const status = declaredStatus(declared, access, plan, now);
+    const connectionSecret = this.#connections.nameFor(declared);
+    const status = {
+      ...declaredStatus(declared, access, plan, now),
+      ...(connectionSecret && { connectionSecret }),
+    };
     const drift = status.lastDrift;
     const isNews = drift !== undefined && drift.time !== declared.status?.lastDrift?.time;
     if (!(await this.#writeStatus(declared, status)) || !isNews) return;
@@ -211,7 +226,7 @@ export class AccessReconciler {
     if (contentHash(declared.status) === contentHash(status)) return false;
     const { uid } = declared.metadata;
     // A merge patch keeps omitted fields, so they are cleared explicitly.
-    const whole = { lastDrift: null, login: null, ...status };
+    const whole = { lastDrift: null, login: null, connectionSecret: null, ...status };
     return await this.#patch(declared, { metadata: { uid }, status: whole }, 'status');
   }
 

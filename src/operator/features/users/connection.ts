@@ -1,0 +1,68 @@
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import type { Observed } from '../../core/observed.ts';
+import { tlsFiles } from '../tls/names.ts';
+import type { EtcdUser } from './etcd-user.ts';
+import type { ObservedAccess } from './observed.ts';
+import { type WantedUser, wantedAccess } from './wanted-access.ts';
+
+/** What shows how the client ports are secured. */
+export type ClientPorts = Pick<Observed, 'tls' | 'workloads'>;
+
+/** A merge patch of a Secret's keys: null removes one, and undefined leaves one that is unknown. */
+type Texts = Readonly<Record<string, string | null | undefined>>;
+
+/** All that one EtcdUser's application needs to connect. */
+export type UserConnection = {
+  readonly user: EtcdUser;
+  readonly secretName: string;
+  readonly texts: Texts;
+  /** Whether it works. A Secret is created no earlier, because pods wait only until it exists. */
+  readonly isComplete: boolean;
+};
+
+export function connectionsOf(
+  cluster: EtcdCluster,
+  access: ObservedAccess,
+  ports: ClientPorts,
+  passwordOf: (user: WantedUser) => string | undefined,
+): readonly UserConnection[] {
+  const endpoints = cluster.status?.endpoints.client ?? '';
+  const url = URL.parse(endpoints);
+  if (url === null) return [];
+  return wantedAccess(cluster, [], access.users).users.flatMap((wanted) => {
+    const { by: user, name: username, secret } = wanted;
+    if (user === undefined || user.metadata.isBeingDeleted) return [];
+    const texts: Texts = {
+      ...{ endpoints, host: url.hostname, port: url.port, username },
+      password: secret === undefined ? null : passwordOf(wanted),
+      ...tlsTexts(cluster, ports, wanted),
+    };
+    const isComplete =
+      access.found?.users.has(username) === true && !Object.values(texts).includes(undefined);
+    const secretName = `${cluster.metadata.name}-${user.metadata.name}-connection`;
+    return [{ user, secretName, texts, isComplete }];
+  });
+}
+
+function tlsTexts(
+  { spec, status }: EtcdCluster,
+  { tls, workloads }: ClientPorts,
+  user: WantedUser,
+): Texts {
+  const copy = (secretName: string | undefined, file: string): Texts => {
+    if (secretName === undefined) return { [file]: null };
+    const source = tls?.secrets.find(({ name, isOurs }) => name === secretName && isOurs);
+    return { [file]: source && (source.data[file] ?? null) };
+  };
+  const shared = status?.endpoints.secret;
+  const isDemanded =
+    spec.tls?.client?.clientCertAuth === true || workloads.some((one) => one.tls?.clientCertAuth);
+  const own = tls?.users?.wanted.find(({ userName }) => userName === user.name)?.secretName;
+  // Without a password the shared certificate would log the application in as another user.
+  const pair = shared && isDemanded ? (user.secret === undefined ? own : shared) : undefined;
+  return {
+    ...copy(shared, tlsFiles.caBundle),
+    ...copy(pair, tlsFiles.certificate),
+    ...copy(pair, tlsFiles.key),
+  };
+}

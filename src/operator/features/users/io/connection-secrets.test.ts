@@ -1,0 +1,137 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { V1Secret } from '@kubernetes/client-node';
+import { ManualClock } from '../../../../../test/support/manual-clock.ts';
+import { FakeApiServer } from '../../../../../test/support/operator/fake-api-server.ts';
+import { clusterOf } from '../../../../../test/support/operator/operator-fixtures.ts';
+import { resources } from '../../../kubernetes-client/resources.ts';
+import { connectionsOf } from '../connection.ts';
+import { readEtcdUser } from '../etcd-user.ts';
+import { ConnectionSecrets } from './connection-secrets.ts';
+
+const at = { namespace: 'db', name: 'main-app-connection' };
+const address = {
+  endpoints: 'https://main.db.svc:2379',
+  host: 'main.db.svc',
+  port: '2379',
+  username: 'app',
+};
+const files = (of: string, ca = 'CA') => ({
+  'ca.crt': ca,
+  'tls.crt': `${of} crt`,
+  'tls.key': `${of} key`,
+});
+const whole = { ...address, password: 'one', ...files('shared') };
+const login: object = { passwordSecretRef: { name: 'login' } };
+
+function world() {
+  const [client, clock] = [new FakeApiServer(), new ManualClock()];
+  const notes: string[] = [];
+  const record = async (_: unknown, { message }: { message: string }) => void notes.push(message);
+  const writer = new ConnectionSecrets({
+    client,
+    clock,
+    events: { record },
+    assertMayAct: () => {},
+  });
+  const stored = () => client.get<V1Secret>(resources.secret, at);
+  /** One pass. An empty password is not in effect, and an empty CA cannot be read. */
+  const pass = async ({
+    password = 'one',
+    ca = 'CA',
+    spec = login,
+    uid = 'u1',
+    hasTls = true,
+    isIssued = true,
+  } = {}) => {
+    const endpoints = {
+      client: address.endpoints,
+      members: [],
+      ...(hasTls && { secret: 'shared' }),
+    };
+    const cluster = clusterOf(
+      { tls: { client: { clientCertAuth: true } } },
+      { status: { endpoints } },
+    );
+    const user = readEtcdUser({
+      metadata: { ...at, name: 'app', uid },
+      ...{ spec: { clusterRef: 'main', ...spec } },
+    });
+    const found = { isEnabled: true, users: new Map([['app', []]]), roles: new Map() };
+    const access = { users: [user], roles: [], found, passwords: new Map(), refused: new Map() };
+    const secrets = ['shared', 'own'].map((name) => ({
+      name,
+      isOurs: ca !== '',
+      data: files(name, ca),
+      annotations: {},
+      refusal: undefined,
+    }));
+    const users = {
+      wanted: isIssued ? [{ secretName: 'own', userName: 'app' }] : [],
+      warnings: [],
+    };
+    const ports = { tls: { secrets, users, managed: undefined }, workloads: [] };
+    await writer.write(
+      cluster,
+      connectionsOf(cluster, access, ports, () => password || undefined),
+    );
+    const data = (await stored())?.data;
+    return data && Object.fromEntries(Object.entries(data).map(([key, text]) => [key, atob(text)]));
+  };
+  return { client, clock, notes, pass, stored };
+}
+
+test('the Secret appears only when it is complete', async () => {
+  const { pass } = world();
+  assert.equal(await pass({ password: '' }), undefined);
+  assert.equal(await pass({ ca: '' }), undefined);
+  assert.deepEqual(await pass(), whole);
+});
+
+test('it follows password and CA, each while the other is unknown', async () => {
+  const { pass } = world();
+  await pass();
+  assert.deepEqual(await pass({ password: '', ca: 'next' }), { ...whole, 'ca.crt': 'next' });
+  assert.deepEqual(await pass({ password: 'two', ca: '' }), {
+    ...whole,
+    'ca.crt': 'next',
+    password: 'two',
+  });
+  assert.deepEqual(await pass({ hasTls: false }), { ...address, password: 'one' });
+});
+
+test('a user without a password never keeps the shared certificate', async () => {
+  const { pass } = world();
+  await pass();
+  assert.deepEqual(await pass({ spec: {}, isIssued: false }), { ...address, 'ca.crt': 'CA' });
+  assert.deepEqual(await pass({ spec: {} }), { ...address, ...files('own') });
+});
+
+test('it is checked once a minute, and written only if it differs', async () => {
+  const { pass, client, clock } = world();
+  await pass();
+  client.remove(resources.secret, at);
+  assert.equal(await pass(), undefined);
+  for (const _ of [1, 2]) {
+    clock.advance(60_000);
+    assert.deepEqual(await pass(), whole);
+  }
+  assert.deepEqual(client.writes, []);
+});
+
+test('it belongs to the present EtcdUser, unless that is retained', async () => {
+  const { pass, stored } = world();
+  const owners = async () => (await stored())?.metadata?.ownerReferences?.map(({ uid }) => uid);
+  await pass();
+  await pass({ uid: 'restored' });
+  assert.deepEqual(await owners(), ['restored']);
+  await pass({ uid: 'restored', spec: { ...login, reclaimPolicy: 'Retain' } });
+  assert.deepEqual(await owners(), []);
+});
+
+test('another Secret of its name is left alone', async () => {
+  const { pass, client, notes } = world();
+  client.store(resources.secret, { metadata: at, ...{ data: { password: btoa('mine') } } });
+  assert.deepEqual(await pass(), { password: 'mine' });
+  assert.match(notes.join(), /main-app-connection is not written: it exists/);
+});

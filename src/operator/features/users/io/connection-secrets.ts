@@ -1,0 +1,106 @@
+import type { V1Secret } from '@kubernetes/client-node';
+import type { Clock } from '../../../../base/clock.ts';
+import { messageOf } from '../../../../base/error-text.ts';
+import { apiVersion, type EtcdCluster } from '../../../api/etcd-cluster.ts';
+import type { ApiVerbs } from '../../../kubernetes-client/kubernetes-client.ts';
+import { resources } from '../../../kubernetes-client/resources.ts';
+import { contentHash } from '../../../resources/content-hash.ts';
+import { clusterLabels } from '../../../resources/labels.ts';
+import type { Platform } from '../../../runner/platform.ts';
+import { SECRET_READ_MS } from '../../tls/io/read-secrets.ts';
+import type { UserConnection } from '../connection.ts';
+import type { EtcdRole } from '../etcd-role.ts';
+import type { EtcdUser } from '../etcd-user.ts';
+
+/** Marks a Secret as that of the named EtcdUser. Unlike an owner, it survives a namespace's restore. */
+const userAnnotation = 'etcd-ts.dev/connection-of';
+/** Secrets are not watched: one that was changed, deleted or refused is found after this time. */
+const RECHECK_MS = 60_000;
+/** The most Secrets that one pass looks at, all at once. Changed ones come first. */
+const SECRETS_MAX = 32;
+
+type Options = {
+  readonly client: ApiVerbs<'get' | 'create' | 'mergePatch'>;
+  readonly clock: Clock;
+  readonly events: Pick<Platform, 'record'>;
+  readonly assertMayAct: () => void;
+};
+
+/** `name` is undefined if the Secret is not as wanted. */
+type Check = { readonly hash: string; readonly atMs: number; readonly name: string | undefined };
+
+/** Keeps the connection Secrets of one cluster's users. A failure is only an event. */
+export class ConnectionSecrets {
+  readonly #options: Options;
+  /** By the UID of the EtcdUser. */
+  readonly #checks = new Map<string, Check>();
+
+  constructor(options: Options) {
+    this.#options = options;
+  }
+
+  nameFor({ metadata, status }: EtcdRole | EtcdUser): string | undefined {
+    const check = this.#checks.get(metadata.uid);
+    return check === undefined ? status?.connectionSecret : check.name;
+  }
+
+  async write(cluster: EtcdCluster, all: readonly UserConnection[]): Promise<void> {
+    const { clock, events } = this.#options;
+    const atMs = clock.monotonicMs();
+    const uids = new Set(all.map(({ user }) => user.metadata.uid));
+    for (const uid of this.#checks.keys()) if (!uids.has(uid)) this.#checks.delete(uid);
+    const due = all
+      .map((one) => {
+        const hash = contentHash([one.texts, one.isComplete, one.user.reclaimPolicy]);
+        const last = this.#checks.get(one.user.metadata.uid);
+        return { one, hash, ageMs: last?.hash === hash ? atMs - last.atMs : Number.MAX_VALUE };
+      })
+      .filter(({ ageMs }) => ageMs >= RECHECK_MS)
+      .sort((a, b) => b.ageMs - a.ageMs);
+    const writes = due.slice(0, SECRETS_MAX).map(async ({ one, hash }) => {
+      const name = await this.#ensure(cluster, one).catch(async (error: unknown) => {
+        const message = `Secret ${one.secretName} is not written: ${messageOf(error)}`;
+        await events.record(one.user, { type: 'Warning', reason: 'ActionFailed', message });
+        return undefined;
+      });
+      this.#checks.set(one.user.metadata.uid, { hash, atMs, name });
+    });
+    await Promise.all(writes);
+  }
+
+  /** Resolves to the Secret's name if it exists. */
+  async #ensure(cluster: EtcdCluster, wanted: UserConnection): Promise<string | undefined> {
+    const { client, assertMayAct } = this.#options;
+    const { user, secretName, texts, isComplete } = wanted;
+    const { namespace, name, uid } = user.metadata;
+    const at = { namespace, name: secretName };
+    const found = await client.get<V1Secret>(
+      resources.secret,
+      at,
+      AbortSignal.timeout(SECRET_READ_MS),
+    );
+    if (found === undefined && !isComplete) return undefined;
+    if (found !== undefined && found.metadata?.annotations?.[userAnnotation] !== name) {
+      throw new Error('it exists, does not belong to this EtcdUser and is left alone');
+    }
+    const changes = Object.entries(texts)
+      .map(([key, text]) => [key, text && Buffer.from(text).toString('base64')] as const)
+      .filter(([key, value]) => value !== undefined && value !== (found?.data?.[key] ?? null));
+    // A user that outlives its object keeps its Secret.
+    const ownerReferences =
+      user.reclaimPolicy === 'Retain' ? [] : [{ apiVersion, kind: user.kind, name, uid }];
+    const isOwnerRight = found?.metadata?.ownerReferences?.[0]?.uid === ownerReferences[0]?.uid;
+    if (changes.length === 0 && isOwnerRight) return secretName;
+    const data = Object.fromEntries(changes);
+    const annotations = { [userAnnotation]: name };
+    const metadata = { ...at, labels: clusterLabels(cluster), annotations, ownerReferences };
+    assertMayAct();
+    if (found === undefined) {
+      await client.create(resources.secret, { apiVersion: 'v1', kind: 'Secret', metadata, data });
+    } else {
+      const patch = { metadata: { ...metadata, uid: found.metadata?.uid }, data };
+      await client.mergePatch(resources.secret, at, patch);
+    }
+    return secretName;
+  }
+}
