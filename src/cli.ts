@@ -74,6 +74,11 @@ async function runCommand(name: string | undefined, argv: readonly string[]): Pr
       const { runEtcdutl } = await import('./etcdutl.ts');
       return await runEtcdutl(argv, { out: process.stdout, err: process.stderr });
     }
+    case 'kubectl-etcd': {
+      const { runPlugin } = await import('./kubectl/plugin.ts');
+      flushCompileCache();
+      return await runPlugin(argv, process.env);
+    }
     case 'version':
     case '--version':
       return printVersion();

@@ -22,6 +22,8 @@ export type ConnectionSettings = {
   readonly endpoints: readonly string[];
   /** If undefined, only endpoints with a TLS scheme use TLS, with the system's CAs. */
   readonly tls: ClientTls | undefined;
+  /** Local addresses that forward to endpoints, by `host:port`. TLS still verifies that host. */
+  readonly tunnels?: ReadonlyMap<string, string> | undefined;
   readonly login: { readonly user: string; readonly password: string } | undefined;
   readonly token: string | undefined;
   readonly dialTimeoutMs: number;
@@ -73,7 +75,14 @@ export class Connection {
     this.#token = settings.token;
     this.#channels = settings.endpoints.map((text) => {
       const endpoint = parseEndpoint(text);
-      const server = { target: endpoint.target, tls: tlsFor(endpoint, settings.tls) };
+      const { target } = endpoint;
+      const tls = tlsFor(endpoint, settings.tls);
+      const tunnel = settings.tunnels?.get(target);
+      const serverName = target.replace(/:\d+$/, '');
+      const server =
+        tunnel === undefined
+          ? { target, tls }
+          : { target: tunnel, tls: tls && { ...tls, serverName }, isDirect: true };
       return new Channel(server, optionsOf(settings));
     });
     if (this.#channels.length === 1) this.#current = this.#channels[0];

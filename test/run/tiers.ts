@@ -222,6 +222,7 @@ export const longSuites: readonly Suite[] = [
   e2e('e2e-install', ['upgrade', 'manifests', 'releases', 'readme']),
   e2e('e2e-operator', ['operator', 'storage', 'hibernation']),
   e2e('e2e-security', ['secured', 'tls', 'auth', 'own-certificate']),
+  e2e('e2e-kubectl', ['kubectl']),
   e2e('e2e-cert-manager', ['cert-manager'], 'cert-manager'),
   e2e('e2e-backup', ['backup', 'restore'], 'peers', 's3'),
   e2e('e2e-losses', ['losses', 'losses-by-hand']),

@@ -3,10 +3,10 @@
 import { CallError } from '../../client/call-error.ts';
 import { type CommandLine, flagsOf, type Misread } from '../../command-line/command-line.ts';
 import { type FlagValues, shownValue } from '../../command-line/flag-values.ts';
-import { exitCodes, Failure } from '../failure.ts';
+import { badArguments, exitCodes, Failure } from '../failure.ts';
 import type { Command } from './command.ts';
 import { globalFlags, takeEnvironment, variableOf } from './global-flags.ts';
-import { takeLocalCluster } from './local-cluster.ts';
+import { isPlaceGiven, takeLocalCluster } from './local-cluster.ts';
 import { Session, type Surroundings } from './session.ts';
 
 /** Returns the exit code. */
@@ -32,7 +32,7 @@ export async function runCommand(
     for (const warning of takeEnvironment(flags, inherited, environment)) {
       output.complaint(`warning: ${warning}`);
     }
-    const warning = takeLocalCluster(flags);
+    const warning = surroundings.cluster ? takeFoundCluster(flags) : takeLocalCluster(flags);
     if (flags.isOn('debug')) for (const line of settingLines(flags)) output.complaint(line);
     const session = new Session(flags, surroundings, warning);
     try {
@@ -50,6 +50,16 @@ export async function runCommand(
     if (!isFailure && !(error instanceof CallError)) throw error;
     if (!isFailure || error.isShown) output.complaint(`Error: ${error.message}`);
     return isFailure ? error.exitCode : exitCodes.error;
+  }
+}
+
+/** Its credentials must reach no other endpoint, and the way to it is longer than a direct one. */
+function takeFoundCluster(flags: FlagValues): undefined {
+  if (isPlaceGiven(flags))
+    throw badArguments('the endpoints are those of the cluster: choose one with --member');
+  for (const flag of globalFlags) {
+    const isTimeout = flag.name === 'dial-timeout' || flag.name === 'command-timeout';
+    if (isTimeout && !flags.isGiven(flag.name)) flags.assume(flag, '20s');
   }
 }
 

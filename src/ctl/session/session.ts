@@ -15,7 +15,11 @@ export type Surroundings = {
   readonly environment: Environment;
   readonly output: Output;
   readonly input: Input;
+  /** A cluster that the caller has found. Flags may still choose other credentials. */
+  readonly cluster?: FoundCluster;
 };
+
+export type FoundCluster = Pick<ConnectionSettings, 'endpoints' | 'tls' | 'tunnels' | 'login'>;
 
 const sendBytesMax = 2 * 1024 * 1024;
 /** gRPC-Go's, for a `--keepalive-timeout` of 0. */
@@ -30,12 +34,15 @@ export class Session {
   /** The deadline set by `--command-timeout`. */
   readonly deadline: Deadline;
   readonly #flags: FlagValues;
+  readonly #cluster: FoundCluster | undefined;
   #connections: readonly Connection[] = [];
   #settings: ConnectionSettings | undefined;
   #warning: string | undefined;
 
   /** `warning` is printed before the first connection, so offline commands do not show it. */
-  constructor(flags: FlagValues, { environment, output, input }: Surroundings, warning?: string) {
+  constructor(flags: FlagValues, surroundings: Surroundings, warning?: string) {
+    const { environment, output, input, cluster } = surroundings;
+    this.#cluster = cluster;
     this.#flags = flags;
     this.#warning = warning;
     this.environment = environment;
@@ -104,7 +111,7 @@ export class Session {
   async #readSettings(): Promise<ConnectionSettings> {
     const flags = this.#flags;
     outputFormOf(flags.text('write-out')); // Reject an unknown format before any request.
-    const endpoints = await this.#endpoints();
+    const endpoints = this.#cluster?.endpoints ?? (await this.#endpoints());
     if (endpoints.length === 0) {
       throw new Failure(exitCodes.badConnection, 'etcdclient: no available endpoints');
     }
@@ -117,7 +124,8 @@ export class Session {
     const token = flags.text('auth-jwt-token');
     return {
       endpoints,
-      tls: readTls(flags),
+      tls: readTls(flags) ?? this.#cluster?.tls,
+      tunnels: this.#cluster?.tunnels,
       login: token === '' ? await this.#login() : undefined,
       token: token === '' ? undefined : token,
       dialTimeoutMs: flags.number('dial-timeout'),
@@ -148,7 +156,10 @@ export class Session {
 
   async #login(prefix = '', prompt = 'Password: '): Promise<ConnectionSettings['login']> {
     const given = this.#flags.text(`${prefix}user`);
-    if (given === '') return undefined;
+    if (given === '') {
+      // A certificate that was given names its own user.
+      return prefix === '' && !this.#flags.isGiven('cert') ? this.#cluster?.login : undefined;
+    }
     const password = this.#flags.text(`${prefix}password`);
     if (password !== '') return { user: given, password };
     const at = given.indexOf(':');

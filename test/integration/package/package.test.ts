@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
-import { copyFileSync, mkdirSync, rmSync } from 'node:fs';
+import { once } from 'node:events';
+import { copyFileSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { before, test } from 'node:test';
 import { etcdTsVersion } from '../../../src/version.ts';
@@ -44,6 +46,25 @@ async function serves(folder: string, env: Readonly<Record<string, string>>): Pr
   assert.deepEqual(foreign, []);
 }
 
+/** A report loads all that the plugin bundles. Its API server has one cluster and nothing else. */
+async function pluginWorks(env: Readonly<Record<string, string>>): Promise<void> {
+  const cluster = { metadata: { namespace: 'default', name: 'main' } };
+  await using api = createServer(({ url = '' }, response) => {
+    response.end(JSON.stringify({ items: url.includes('/etcdclusters') ? [cluster] : [] }));
+  });
+  const port = await freePort();
+  await once(api.listen(port, '127.0.0.1'), 'listening');
+  const server = `http://127.0.0.1:${port}`;
+  const config = {
+    clusters: [{ name: 'c', cluster: { server, 'insecure-skip-tls-verify': true } }],
+    contexts: [{ name: 'c', context: { cluster: 'c' } }],
+  };
+  writeFileSync(join(project, 'kubeconfig'), JSON.stringify(config));
+  const args = ['report', '--kubeconfig=kubeconfig', '--context=c', `--file=${port}.tar.gz`];
+  const said = await command(project, join(project, 'node_modules/.bin/kubectl-etcd'), args, env);
+  assert.match(said.stdout, /^Wrote \d+\.tar\.gz: 3 files/);
+}
+
 for (const line of lines) {
   test(`the installed package runs every program on Node.js ${line}`, async () => {
     const env = pathWith(await nodeFolder(line));
@@ -54,6 +75,7 @@ for (const line of lines) {
       (await command(project, program(project), ['db', '--help'], env)).stdout,
       /usage/i,
     );
+    await pluginWorks(env);
     await serves(project, env);
     copyFileSync(join(repositoryRoot, 'examples/quickstart.yaml'), join(project, 'cluster.yaml'));
     const port = String(await freePorts(50));

@@ -1,0 +1,153 @@
+/** Finds, reads and changes the EtcdCluster that a command is about. */
+import type { KubernetesObject, V1Pod, V1Secret } from '@kubernetes/client-node';
+import { inShell } from '../base/in-shell.ts';
+import { conditionIn } from '../operator/api/conditions.ts';
+import {
+  clusterStatus,
+  type EtcdCluster,
+  type EtcdClusterStatus,
+  type MemberStatus,
+  reconcileAnnotation,
+} from '../operator/api/etcd-cluster.ts';
+import { parseEtcdCluster } from '../operator/api/parse.ts';
+import { hasStatus } from '../operator/kubernetes-client/kubernetes-client.ts';
+import { type Resource, resources } from '../operator/kubernetes-client/resources.ts';
+import { clusterSelectorText, labelKeys } from '../operator/resources/labels.ts';
+import { podName } from '../operator/resources/names.ts';
+import type { Call } from './command.ts';
+
+/** An object as the API server has it. */
+export type Stored = KubernetesObject & { readonly spec?: Readonly<Record<string, unknown>> };
+
+export type Cluster = EtcdCluster & {
+  readonly name: string;
+  readonly status: EtcdClusterStatus;
+  readonly stored: Stored;
+};
+
+export async function findCluster({ api, namespace, clusterName }: Call): Promise<Cluster> {
+  const { items } = await api
+    .list<Stored>(resources.etcdCluster, namespace, '')
+    .catch((error: unknown) => {
+      if (!hasStatus(error, 404)) throw error;
+      throw new Error('this Kubernetes knows no EtcdClusters: install the operator');
+    });
+  // `kubectl get -o name` puts the kind before the name.
+  const name = clusterName?.replace(/^etcd[\w.-]*\//i, '');
+  return clusterOf(chooseOne(items, name, `namespace ${namespace}`, 'EtcdCluster'));
+}
+
+/** The object of that name, or without a name the only one. */
+export function chooseOne(
+  all: readonly Stored[],
+  name: string | undefined,
+  owner: string,
+  kind: string,
+): Stored {
+  const [found, another] = all.filter(
+    ({ metadata }) => name === undefined || metadata?.name === name,
+  );
+  if (found !== undefined && another === undefined) return found;
+  const names = all.map(({ metadata }) => metadata?.name).join(', ');
+  if (found !== undefined) throw new Error(`${owner} has several ${kind}s; name one of ${names}`);
+  throw new Error(
+    `${owner} has no ${kind}${name === undefined ? '' : ` "${name}"`}${names && `, only ${names}`}`,
+  );
+}
+
+/** A spec that this version refuses counts as empty, so that the status can still be read. */
+export function clusterOf(stored: Stored): Cluster {
+  let parsed = parseEtcdCluster(stored, 'stored');
+  if (parsed.kind === 'refused') parsed = parseEtcdCluster({ ...stored, spec: {} }, 'stored');
+  if (parsed.kind === 'refused') throw new Error(parsed.problems.join('; '));
+  const { metadata, status = clusterStatus.parse({}) as EtcdClusterStatus } = parsed.cluster;
+  return { ...parsed.cluster, name: metadata.name, status, stored };
+}
+
+/** Refuses a hibernated cluster. */
+export async function findAwakeCluster(call: Call): Promise<Cluster> {
+  const cluster = await findCluster(call);
+  if (cluster.spec.hibernate !== true) return cluster;
+  throw new Error(
+    `${cluster.name} hibernates; to start it: ${typed(call, 'etcd wake', cluster.name)}`,
+  );
+}
+
+/** Finds a member by its name, its pod's name or its ID. */
+export function findMember({ name, status: { members } }: Cluster, word: string): MemberStatus {
+  const found = members.find(
+    (one) => word !== '' && [one.name, podName(one.name), one.id].includes(word),
+  );
+  if (found !== undefined) return found;
+  const names = members.map((one) => one.name).join(', ');
+  throw new Error(`${name} has no member "${word}"${names && `, only ${names}`}`);
+}
+
+/** Asks the operator for a change. A paused one would carry it out at a time that nobody expects. */
+export async function request(
+  call: Call,
+  { name, metadata }: Cluster,
+  { annotations, spec }: { readonly annotations?: object; readonly spec?: object },
+): Promise<void> {
+  if (metadata.annotations[reconcileAnnotation] === 'disabled') {
+    const resume = typed(call, 'annotate etcdcluster', name, `${reconcileAnnotation}-`);
+    throw new Error(`nothing was changed: ${name} is paused; to resume it: ${resume}`);
+  }
+  const patch = { metadata: { uid: metadata.uid, annotations }, spec };
+  await call.api.mergePatch(resources.etcdCluster, metadata, patch);
+}
+
+/** Whether the cluster has its size and a leader, and every member that should run votes. */
+export function isWhole({ spec, status }: Cluster): boolean {
+  const fenced = status.fencedMembers ?? [];
+  return (
+    status.leaderID !== '' &&
+    status.currentReplicas + fenced.length === spec.size &&
+    status.members.every(({ name, phase }) => phase === 'Ready' || fenced.includes(name)) &&
+    conditionIn(status, 'AuthReady')?.reason !== 'Changing'
+  );
+}
+
+/** The members' pods, by the name of the member. */
+export async function podsOf(
+  { api, namespace }: Call,
+  cluster: Cluster,
+): Promise<ReadonlyMap<string, V1Pod>> {
+  const { items } = await api.list<V1Pod>(resources.pod, namespace, clusterSelectorText(cluster));
+  return new Map(items.map((pod) => [pod.metadata?.labels?.[labelKeys.member] ?? '', pod]));
+}
+
+export function isReady(pod: V1Pod | undefined): boolean {
+  const ready = pod?.status?.conditions?.find(({ type }) => type === 'Ready');
+  return ready?.status === 'True' && pod?.metadata?.deletionTimestamp === undefined;
+}
+
+/** The cluster's backups, schedules, users or roles, the oldest first. */
+export async function declaredFor(
+  call: Call,
+  { name }: Cluster,
+  resource: Resource,
+): Promise<readonly Stored[]> {
+  const { items } = await call.api.list<Stored>(resource, call.namespace, '');
+  const timeOf = ({ metadata }: Stored): string => String(metadata?.creationTimestamp);
+  return items
+    .filter(({ spec }) => spec?.['clusterRef'] === name)
+    .sort((a, b) => timeOf(a).localeCompare(timeOf(b)));
+}
+
+/** A Secret's decoded values; none if it does not exist. */
+export async function readSecret(
+  { api, namespace }: Call,
+  name: string,
+): Promise<Readonly<Record<string, Buffer>>> {
+  const secret = await api.get<V1Secret>(resources.secret, { namespace, name });
+  const entries = Object.entries(secret?.data ?? {});
+  return Object.fromEntries(entries.map(([key, text]) => [key, Buffer.from(text, 'base64')]));
+}
+
+/** A kubectl command to copy, which goes to the same Kubernetes and namespace as this one. */
+export function typed({ flags, namespace }: Call, ...words: readonly string[]): string {
+  const given = ['kubeconfig', 'context', 'as'].filter((name) => flags.isGiven(name));
+  const place = given.map((name) => `--${name}=${inShell(flags.text(name))}`);
+  return ['kubectl', ...words, '-n', namespace, ...place].join(' ');
+}

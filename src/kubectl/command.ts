@@ -1,0 +1,55 @@
+/** What a command of `kubectl etcd` is, and all that it takes from outside. */
+import type { Clock } from '../base/clock.ts';
+import { printable } from '../base/printable.ts';
+import type { CommandSyntax } from '../command-line/command-line.ts';
+import type { Flag, FlagValues } from '../command-line/flag-values.ts';
+import type { Surroundings } from '../ctl/session/session.ts';
+import type { ApiVerbs } from '../operator/kubernetes-client/kubernetes-client.ts';
+
+export type Kubernetes = {
+  readonly context: string;
+  readonly namespace: string;
+  readonly api: ApiVerbs<'get' | 'list' | 'create' | 'mergePatch' | 'log'>;
+  /** Resolves to a local `host:port` that leads to a pod's port for as long as the program runs. */
+  readonly forward: (pod: string, port: number, onError: (why: string) => void) => Promise<string>;
+};
+
+export type Terminal = Surroundings & {
+  readonly clock: Clock;
+  /** Whether a person can answer a question. */
+  readonly isInteractive: boolean;
+};
+
+export type Call = Kubernetes &
+  Terminal & {
+    /** The CLUSTER argument, if there is one. */
+    readonly clusterName: string | undefined;
+    /** The arguments after it. */
+    readonly args: readonly string[];
+    readonly flags: FlagValues;
+  };
+
+export interface Command extends CommandSyntax<Command> {
+  /** How many arguments follow CLUSTER; with `passed`, all that the plugin does not know itself. */
+  readonly takes?: number | 'passed';
+  /** May resolve to an exit code. The message of an error is printed, and the exit code is 1. */
+  readonly run?: (call: Call) => Promise<number | void>;
+}
+
+/** Names and messages come from the cluster, so a terminal must not obey them. */
+export function say({ output }: Terminal, ...lines: readonly string[]): void {
+  output.lines(lines.map(printable));
+}
+
+export const yesFlag: Flag = { name: 'yes', short: 'y', type: 'bool', about: 'Do not ask' };
+
+/** Says what will be lost, and throws unless `name` is typed or `--yes` was given. */
+export function confirm(call: Call, name: string, loss: string): void {
+  const { output, input, flags, context, namespace } = call;
+  output.complaint(printable(`In namespace ${namespace} of ${context}: ${loss}`));
+  if (flags.isOn('yes')) return;
+  if (!call.isInteractive)
+    throw new Error('nothing was changed: there is no terminal to ask on, so confirm with --yes');
+  output.complaint(`Type "${name}" to go on:`);
+  if (input.line()?.trim() !== name) throw new Error('nothing was changed');
+}

@@ -1,0 +1,51 @@
+import { printable } from '../../base/printable.ts';
+import type { Flag } from '../../command-line/flag-values.ts';
+import { runCtlIn } from '../../ctl/ctl.ts';
+import { findAwakeCluster, findMember, typed } from '../cluster.ts';
+import type { Call, Command } from '../command.ts';
+import { reachMembers } from '../members.ts';
+
+const flags: readonly Flag[] = [{ name: 'member', type: 'text', about: 'Ask only this member' }];
+
+export const ctl: Command = {
+  name: 'ctl',
+  usage: '[CLUSTER] [--] ARGUMENTS…',
+  about: 'Runs a command of etcdctl, as root',
+  details: `Runs a command of etcdctl on this machine, with the cluster's endpoints, certificates
+and root's password: kubectl etcd ctl get /app/ --prefix. "kubectl etcd ctl help" lists commands.`,
+  flags,
+  takes: 'passed',
+  run: (call) => runClient(call, runCtlIn),
+};
+
+/** The shell's settings for another etcd. Only flags may choose other credentials. */
+const foreignVariable =
+  /^ETCDCTL_(ENDPOINTS|DISCOVERY_.*|CACERT|CERT|KEY|INSECURE_.*|USER|PASSWORD|AUTH_JWT_TOKEN)$/;
+
+async function runClient(call: Call, client: typeof runCtlIn): Promise<number> {
+  const { args, output, input } = call;
+  const cluster = await findAwakeCluster(call);
+  const only = call.flags.isGiven('member')
+    ? findMember(cluster, call.flags.text('member'))
+    : undefined;
+  const members = await reachMembers(call, cluster);
+  const running = members.running.filter(({ name }) => only === undefined || name === only.name);
+  if (running.length === 0) {
+    throw new Error(
+      `no pod of ${(only ?? cluster).name} runs; see ${typed(call, 'etcd status', cluster.name)}`,
+    );
+  }
+  // Requests go to members that can serve them, but `endpoint health` must not overlook the others.
+  const serving = running.filter(({ isReady }) => isReady || args[0] === 'endpoint');
+  const urls = (serving.length > 0 ? serving : running).map(({ url }) => url);
+  const endpoints = args[0] === 'snapshot' ? urls.slice(0, 1) : urls;
+  const environment = Object.fromEntries(
+    Object.entries(call.environment).filter(([name]) => !foreignVariable.test(name)),
+  );
+  const code = await client(
+    { output, input, environment, cluster: { ...members, endpoints } },
+    args,
+  );
+  if (code !== 0) for (const why of members.failures.values()) output.complaint(printable(why));
+  return code;
+}

@@ -1,0 +1,33 @@
+import { findCluster, isWhole, request, typed } from '../cluster.ts';
+import type { Command } from '../command.ts';
+import { done, followCluster, waitFlags } from '../wait.ts';
+
+export const hibernate: Command = {
+  name: 'hibernate',
+  usage: '[CLUSTER]',
+  about: 'Stops all members and keeps their data',
+  flags: waitFlags,
+  async run(call) {
+    const cluster = await findCluster(call);
+    await request(call, cluster, { spec: { hibernate: true } });
+    const next = typed(call, 'etcd wake', cluster.name);
+    const text = `${cluster.name} hibernates; to start it: ${next}`;
+    await followCluster(call, cluster, ({ status }) => status.phase === 'Hibernated' && done(text));
+  },
+};
+
+export const wake: Command = {
+  name: 'wake',
+  usage: '[CLUSTER]',
+  about: 'Starts the members of a hibernated cluster',
+  flags: waitFlags,
+  async run(call) {
+    const cluster = await findCluster(call);
+    await request(call, cluster, { spec: { hibernate: null } });
+    await followCluster(
+      call,
+      cluster,
+      (now) => isWhole(now) && done(`${now.name} is awake: ${now.status.ready} ready`),
+    );
+  },
+};

@@ -1,0 +1,36 @@
+import { methods } from '../../etcd/proto/generated/descriptors.ts';
+import { findAwakeCluster, findMember, typed } from '../cluster.ts';
+import { type Command, say } from '../command.ts';
+import { logIn, reachMembers } from '../members.ts';
+
+/** etcd gives a transfer up after about seven seconds, and the old leader then goes on. */
+const CALL_MS = 20_000;
+
+export const moveLeader: Command = {
+  name: 'move-leader',
+  usage: '[CLUSTER] MEMBER',
+  about: 'Makes a member the leader',
+  takes: 1,
+  async run(call) {
+    const cluster = await findAwakeCluster(call);
+    const { name, phase, reason } = findMember(cluster, call.args[0] ?? '');
+    // The leader takes no writes while it waits for a member that cannot take over.
+    if (phase !== 'Ready')
+      throw new Error(`${name} cannot lead: ${reason || `its phase is ${phase}`}`);
+    const members = await reachMembers(call, cluster);
+    const target = members.running.find((one) => one.name === name && one.isReady);
+    if (target === undefined) throw new Error(`${name} cannot lead: its pod is not ready`);
+    // The status may name an earlier leader.
+    const askTarget = await logIn(call, members, target, CALL_MS);
+    const leaderId = (await askTarget(methods.Maintenance.Status, {})).leader.toString(16);
+    const leader = members.running.find(({ id }) => id === leaderId);
+    if (leader === target) return say(call, `${name} leads already`);
+    if (leader === undefined)
+      throw new Error(
+        `no pod leads ${cluster.name}; see ${typed(call, 'etcd status', cluster.name)}`,
+      );
+    const askLeader = await logIn(call, members, leader, CALL_MS);
+    await askLeader(methods.Maintenance.MoveLeader, { targetID: BigInt(`0x${target.id}`) });
+    say(call, `The leadership has moved from ${leader.name} to ${name}`);
+  },
+};

@@ -1,0 +1,75 @@
+import { conditionIn } from '../../operator/api/conditions.ts';
+import { acceptLossAnnotation, recoverAnnotation } from '../../operator/features/recovery/spec.ts';
+import { type Cluster, findAwakeCluster, isWhole, request, typed } from '../cluster.ts';
+import { type Call, type Command, confirm, yesFlag } from '../command.ts';
+import { done, failed, followCluster, waitFlags } from '../wait.ts';
+
+export const recover: Command = {
+  name: 'recover',
+  usage: '[CLUSTER]',
+  about: 'Goes on from the best survivor after most volumes were lost',
+  flags: [
+    {
+      name: 'acknowledge',
+      type: 'bool',
+      about: 'Only acknowledge the possible loss of the last recovery',
+    },
+    ...[yesFlag, ...waitFlags],
+  ],
+  async run(call) {
+    const cluster = await findAwakeCluster(call);
+    await (call.flags.isOn('acknowledge') ? acknowledge : recoverQuorum)(call, cluster);
+  },
+};
+
+async function recoverQuorum(call: Call, cluster: Cluster): Promise<void> {
+  const { name, spec, status } = cluster;
+  const loss = status.recovery?.quorumLoss;
+  const state = conditionIn(status, 'Available')?.message ?? 'it has no status';
+  if (loss === undefined) throw new Error(`the operator offers no recovery of ${name}: ${state}`);
+  if (spec.storageSpec.medium === 'Memory' || spec.recovery?.quorumLoss.policy === 'Disabled')
+    throw new Error(state);
+  const { survivor, revision, lostMembers, confirmation } = loss;
+  const source = `${survivor} at revision ${revision}`;
+  confirm(
+    call,
+    name,
+    `${name} will go on from ${source}. ` +
+      `A later write that only ${lostMembers.join(', ')} had will be lost.`,
+  );
+  // The code stands for what was just shown. The operator ignores it if the survivor has changed.
+  await request(call, cluster, { annotations: { [recoverAnnotation]: confirmation } });
+  const command = typed(call, 'etcd recover', name, '--acknowledge');
+  const next = `Tell the data's owners, then: ${command}`;
+  const judge = (now: Cluster) => {
+    const { quorumLoss, dataLoss } = now.status.recovery ?? {};
+    if (
+      quorumLoss?.phase === 'WaitingForConfirmation' &&
+      quorumLoss.confirmation !== confirmation
+    ) {
+      return failed('what survives has changed meanwhile: run this command again');
+    }
+    const isRecovered = dataLoss?.confirmation === confirmation;
+    return (
+      isWhole(now) &&
+      done(
+        isRecovered
+          ? `${name} has recovered from ${source}. ${next}`
+          : `${name} has its quorum back`,
+      )
+    );
+  };
+  await followCluster(call, cluster, judge, { outlastsQuorumLoss: true });
+}
+
+async function acknowledge(call: Call, cluster: Cluster): Promise<void> {
+  const loss = cluster.status.recovery?.dataLoss;
+  if (loss === undefined) throw new Error(`${cluster.name} has had no recovery to acknowledge`);
+  await request(call, cluster, { annotations: { [acceptLossAnnotation]: loss.confirmation } });
+  const text = `The possible loss of writes after revision ${loss.revision} is acknowledged`;
+  await followCluster(
+    call,
+    cluster,
+    ({ status }) => status.recovery?.dataLoss?.isAccepted === true && done(text),
+  );
+}

@@ -1,0 +1,31 @@
+import { annotationKeys } from '../../operator/resources/labels.ts';
+import { findAwakeCluster, isReady, isWhole, podsOf, request } from '../cluster.ts';
+import { type Command, say } from '../command.ts';
+import { done, followCluster, waitFlags } from '../wait.ts';
+
+export const restart: Command = {
+  name: 'restart',
+  usage: '[CLUSTER]',
+  about: 'Restarts the members one by one, the leader last',
+  flags: waitFlags,
+  async run(call) {
+    const cluster = await findAwakeCluster(call);
+    const key = annotationKeys.restartedAt;
+    const time = new Date(call.clock.wallMs()).toISOString();
+    await request(call, cluster, { annotations: { [key]: time } });
+    if (cluster.spec.size < 3)
+      say(call, 'With fewer than three members, writes wait during a restart.');
+    await followCluster(call, cluster, async (now) => {
+      if (!isWhole(now)) return false;
+      // An annotation makes no new generation, so only the pods show that it has been acted on.
+      const asked = now.metadata.annotations[key] ?? time;
+      const pods = [...(await podsOf(call, now)).values()];
+      const { length } = pods.filter(
+        (pod) => isReady(pod) && pod.metadata?.annotations?.[key] === asked,
+      );
+      return (
+        length >= now.spec.size && done(`${now.name} has restarted: ${now.status.ready} ready`)
+      );
+    });
+  },
+};

@@ -1,0 +1,86 @@
+/** What a person should know about a cluster, the most urgent first, and what to type. */
+import { conditionIn } from '../operator/api/conditions.ts';
+import { type Condition, reconcileAnnotation } from '../operator/api/etcd-cluster.ts';
+import { podName } from '../operator/resources/names.ts';
+import { type Cluster, typed } from './cluster.ts';
+import type { Call } from './command.ts';
+
+export type Finding = { readonly what: string; readonly next?: string | undefined };
+
+type Member = {
+  readonly name: string;
+  readonly reason: string;
+  readonly dbSize?: number;
+  readonly quota?: number | undefined;
+};
+
+/** The conditions that tell of trouble, with the status in which they do. */
+const troubles: readonly (readonly [Condition['type'], Condition['status']])[] = [
+  ['Available', 'False'],
+  ['Stalled', 'True'],
+  ['Degraded', 'True'],
+  ['DataLossPossible', 'True'],
+  ['StorageHealthy', 'False'],
+  ['TLSReady', 'False'],
+  ['AuthReady', 'False'],
+  ['BackupReady', 'False'],
+  ['Fenced', 'False'],
+  ['FaultTolerant', 'False'],
+];
+
+const nearlyFull = 0.8;
+
+export function findingsOf(
+  call: Call,
+  cluster: Cluster,
+  members: readonly Member[],
+  lacksSchedule: boolean,
+): readonly Finding[] {
+  const { name, metadata, status } = cluster;
+  const findings: Finding[] = [];
+  const add = (what: string, next?: string): void => {
+    if (!findings.some((one) => one.what === what)) findings.push({ what, next });
+  };
+  const plugin = (verb: string, ...more: readonly string[]) =>
+    typed(call, 'etcd', verb, name, ...more);
+  if (status.observedGeneration !== metadata.generation) {
+    add(
+      'the operator has not seen the newest spec; if this stays, check that it runs and watches this namespace',
+    );
+  }
+  if (status.phase === 'Paused') {
+    add(
+      'the operator is paused and repairs nothing',
+      typed(call, 'annotate etcdcluster', name, `${reconcileAnnotation}-`),
+    );
+  }
+  if (status.phase === 'Hibernated')
+    return [...findings, { what: 'all members are stopped', next: plugin('wake') }];
+  const nextByReason: Readonly<Record<string, string | undefined>> = {
+    QuorumLost:
+      status.recovery?.quorumLoss?.phase === 'WaitingForConfirmation'
+        ? plugin('recover')
+        : undefined,
+    QuorumRecovered: plugin('recover', '--acknowledge'),
+    AlarmNoSpace: plugin('top'),
+  };
+  for (const [type, bad] of troubles) {
+    const found = conditionIn(status, type);
+    // Unhealthy members get a line each.
+    if (found?.status === bad && found.reason !== 'MembersUnhealthy')
+      add(found.message, nextByReason[found.reason]);
+  }
+  for (const { name: member, reason, dbSize = 0, quota } of members) {
+    const isFenced = status.fencedMembers?.includes(member);
+    if (reason)
+      add(
+        `${member}: ${reason}`,
+        isFenced ? undefined : typed(call, 'describe pod', podName(member)),
+      );
+    if (quota && dbSize > quota * nearlyFull)
+      add(`the database of ${member} is near its quota`, plugin('top'));
+  }
+  for (const warning of status.warnings) add(warning);
+  if (lacksSchedule) add('no backups are scheduled: create an EtcdBackupSchedule');
+  return findings;
+}

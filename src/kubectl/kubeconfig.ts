@@ -1,0 +1,60 @@
+/** Finds the API server, the credentials and the namespace by kubectl's rules. */
+import { existsSync, statSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { delimiter, join } from 'node:path';
+import { KubeConfig } from '@kubernetes/client-node';
+import { messageOf } from '../base/error-text.ts';
+import type { FlagValues } from '../command-line/flag-values.ts';
+import type { Environment } from '../ctl/session/global-flags.ts';
+import { KubernetesClient } from '../operator/kubernetes-client/kubernetes-client.ts';
+import type { Kubernetes } from './command.ts';
+import { forwardPort } from './port-forward.ts';
+
+export function openKubernetes(flags: FlagValues, environment: Environment): Kubernetes {
+  const config = loadConfig(flags.text('kubeconfig'), environment);
+  const context = flags.text('context') || config.currentContext;
+  if (!context) throw new Error('no context is set: give --context, --kubeconfig or KUBECONFIG');
+  const found = config.getContextObject(context);
+  if (found === null) throw new Error(`the kubeconfig has no context "${context}"`);
+  config.setCurrentContext(context);
+  const impersonateUser = flags.text('as');
+  if (impersonateUser !== '') {
+    config.users = [{ ...config.getCurrentUser(), name: found.user, impersonateUser }];
+  }
+  const namespace = flags.text('namespace') || found.namespace || 'default';
+  if (!/^[a-z0-9][-a-z0-9]*$/.test(namespace))
+    throw new Error(`"${namespace}" is no name of a namespace`);
+  return {
+    context,
+    namespace,
+    api: new KubernetesClient(config, undefined, 'kubectl-etcd'),
+    forward: (name, port, onError) => forwardPort(config, { namespace, name }, port, onError),
+  };
+}
+
+/**
+ * Among several files the first entry of a name wins, and so does the first current context. The
+ * library's own merge takes the last, and would aim a command at another cluster than kubectl's.
+ */
+function loadConfig(given: string, environment: Environment): KubeConfig {
+  const usual = (environment['KUBECONFIG'] || join(homedir(), '.kube', 'config')).split(delimiter);
+  const files = given
+    ? [given]
+    : usual.filter((file) => existsSync(file) && statSync(file).size > 0);
+  const config = new KubeConfig();
+  if (files.length === 0 && environment['KUBERNETES_SERVICE_HOST']) config.loadFromCluster();
+  for (const file of files) {
+    const one = new KubeConfig();
+    try {
+      one.loadFromFile(file, { onInvalidEntry: 'filter' });
+    } catch (error) {
+      // The further lines of a syntax error quote the file, which holds credentials.
+      throw new Error(`the kubeconfig ${file} cannot be read: ${messageOf(error).split('\n')[0]}`);
+    }
+    config.clusters.push(...one.clusters);
+    config.users.push(...one.users);
+    config.contexts.push(...one.contexts);
+    config.currentContext ||= one.currentContext;
+  }
+  return config;
+}

@@ -1,0 +1,88 @@
+/** Connects to members as root, through the API server. Credentials stay in this process's memory. */
+import { messageOf } from '../base/error-text.ts';
+import { type ClientTls, grpcTlsContext } from '../base/net/grpc-client.ts';
+import { keepAliveMsMin, type Method } from '../client/channel.ts';
+import { Connection } from '../client/connection.ts';
+import { parseEndpoint } from '../client/endpoint.ts';
+import type { FoundCluster } from '../ctl/session/session.ts';
+import type { MemberStatus } from '../operator/api/etcd-cluster.ts';
+import { serverSecretName, tlsFiles } from '../operator/features/tls/names.ts';
+import { rootUser } from '../operator/features/users/spec.ts';
+import { rootSecret } from '../operator/features/users/wanted-access.ts';
+import { podHost, ports } from '../operator/resources/names.ts';
+import { type Cluster, isReady, podsOf, readSecret } from './cluster.ts';
+import type { Call } from './command.ts';
+
+export type RunningMember = MemberStatus & { readonly url: string; readonly isReady: boolean };
+
+export type Members = Omit<FoundCluster, 'endpoints'> & {
+  readonly running: readonly RunningMember[];
+  /** Why the tunnel to a member has failed, by its name. The etcd client sees only a closed port. */
+  readonly failures: ReadonlyMap<string, string>;
+};
+
+export async function reachMembers(call: Call, cluster: Cluster): Promise<Members> {
+  const [pods, tls, login] = await Promise.all([
+    podsOf(call, cluster),
+    tlsOf(call, cluster),
+    loginOf(call, cluster),
+  ]);
+  const tunnels = new Map<string, string>();
+  const failures = new Map<string, string>();
+  const running: RunningMember[] = [];
+  for (const member of cluster.status.members) {
+    const { name, clientURL: url = `${podHost(cluster, name)}:${ports.client}` } = member;
+    const pod = pods.get(name);
+    if (pod?.status?.phase !== 'Running') continue;
+    const local = await call.forward(pod.metadata?.name ?? '', ports.client, (why) =>
+      failures.set(name, why),
+    );
+    tunnels.set(parseEndpoint(url).target, local);
+    running.push({ ...member, url, isReady: isReady(pod) });
+  }
+  return { tls, login, tunnels, running, failures };
+}
+
+async function tlsOf(call: Call, cluster: Cluster): Promise<ClientTls | undefined> {
+  const { secret } = cluster.status.endpoints;
+  if (secret === undefined) return undefined;
+  let files = await readSecret(call, secret);
+  // Not every provider gives clients a certificate. Backups use that of the members too.
+  if (!(tlsFiles.key in files)) files = await readSecret(call, serverSecretName(cluster));
+  const {
+    [tlsFiles.caBundle]: authorities,
+    [tlsFiles.certificate]: certificate,
+    [tlsFiles.key]: key,
+  } = files;
+  if (authorities === undefined) throw new Error(`Secret ${secret} has no ${tlsFiles.caBundle}`);
+  return { context: grpcTlsContext({ authorities, certificate, key }) };
+}
+
+async function loginOf(call: Call, cluster: Cluster): Promise<Members['login']> {
+  if (cluster.spec.auth === undefined) return undefined;
+  const { name, key } = rootSecret(cluster);
+  const password = (await readSecret(call, name))[key]?.toString();
+  return password === undefined ? undefined : { user: rootUser, password };
+}
+
+export type Ask = <Q, R>(method: Method<Q, R>, request: NoInfer<Q>) => Promise<R>;
+
+/** Logs in at one member. Its connection lasts as long as the program; `limitMs` bounds each call. */
+export async function logIn(
+  { clock }: Call,
+  members: Members,
+  { name, url }: RunningMember,
+  limitMs: number,
+): Promise<Ask> {
+  const connection = new Connection({
+    ...{ ...members, endpoints: [url], token: undefined, dialTimeoutMs: limitMs },
+    ...{ keepAliveMs: keepAliveMsMin, keepAliveTimeoutMs: limitMs },
+    ...{ sendBytesMax: 1 << 20, receiveBytesMax: -1 },
+  });
+  const explain = (error: unknown): never => {
+    throw new Error(members.failures.get(name) ?? `${name}: ${messageOf(error)}`);
+  };
+  await connection.login().catch(explain);
+  return (method, request) =>
+    connection.call(method, request, clock.wallMs() + limitMs).catch(explain);
+}

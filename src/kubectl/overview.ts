@@ -1,0 +1,132 @@
+/** What `status` shows. It needs only the EtcdCluster; every other source adds to it if it can. */
+import { messageOf } from '../base/error-text.ts';
+import { methods } from '../etcd/proto/generated/descriptors.ts';
+import { conditionIn, isoSeconds } from '../operator/api/conditions.ts';
+import { readEtcdBackup } from '../operator/features/backup/etcd-backup.ts';
+import { readEtcdBackupSchedule } from '../operator/features/backup/etcd-backup-schedule.ts';
+import { replaceAnnotation } from '../operator/features/replacement/feature.ts';
+import { readCertificates } from '../operator/features/tls/certificate-text.ts';
+import { tlsFiles } from '../operator/features/tls/names.ts';
+import { mountedSecrets, securedSurfaces } from '../operator/features/tls/secret-names.ts';
+import { resources } from '../operator/kubernetes-client/resources.ts';
+import { type Cluster, declaredFor, isReady, podsOf, readSecret } from './cluster.ts';
+import type { Call } from './command.ts';
+import { findingsOf } from './findings.ts';
+import { logIn, reachMembers } from './members.ts';
+
+/** A member that takes longer is shown as the operator last saw it. */
+const ANSWER_MS = 5_000;
+
+export type Overview = Awaited<ReturnType<typeof overviewOf>>;
+
+export async function overviewOf(call: Call, cluster: Cluster) {
+  const { name, status, metadata, spec } = cluster;
+  const unread = new Set<string>();
+  const skip = (error: unknown): undefined => void unread.add(messageOf(error));
+  const [members, certificates = [], schedules, backups = []] = await Promise.all([
+    membersOf(call, cluster, skip),
+    certificatesOf(call, cluster).catch(skip),
+    schedulesOf(call, cluster).catch(skip),
+    declaredFor(call, cluster, resources.etcdBackup).catch(skip),
+  ]);
+  const step = conditionIn(status, 'Progressing');
+  const underWay = [
+    ...(step?.status === 'True' ? [`${step.reason}: ${step.message}`] : []),
+    ...members
+      .filter(({ id }) => id === metadata.annotations[replaceAnnotation])
+      .map((one) => `${one.name} is being replaced`),
+    ...backups.map(readEtcdBackup).flatMap((one) => {
+      const phase = one.status?.phase ?? 'Pending';
+      return phase === 'Pending' || phase === 'Running'
+        ? [`EtcdBackup ${one.metadata.name} is ${phase}`]
+        : [];
+    }),
+  ];
+  return {
+    ...{ name, namespace: metadata.namespace, phase: status.phase, ready: status.ready },
+    ...{ clusterID: status.clusterID, endpoint: status.endpoints.client },
+    image: status.lastGoodTemplate?.image,
+    authentication: conditionIn(status, 'AuthReady')?.reason,
+    ...{ members, certificates, schedules, backup: status.backup, underWay },
+    hasTls: spec.tls !== undefined,
+    findings: findingsOf(call, cluster, members, schedules?.length === 0),
+    unread: [...unread],
+  };
+}
+
+async function membersOf(call: Call, cluster: Cluster, skip: (error: unknown) => undefined) {
+  const [pods, reached] = await Promise.all([
+    podsOf(call, cluster).catch(skip),
+    reachMembers(call, cluster).catch(skip),
+  ]);
+  // All log in first, so that the indexes are of one moment and their difference is the lag.
+  const askers = await Promise.all(
+    cluster.status.members.map(async ({ name }) => {
+      const member = reached?.running.find((one) => one.name === name && one.isReady);
+      return reached && member && (await logIn(call, reached, member, ANSWER_MS).catch(skip));
+    }),
+  );
+  const answers = await Promise.all(
+    askers.map(async (ask) => await ask?.(methods.Maintenance.Status, {}).catch(skip)),
+  );
+  const leaderId =
+    answers.find((one) => one?.leader)?.leader.toString(16) ?? cluster.status.leaderID;
+  return cluster.status.members.map((recorded, at) => {
+    const { name, id, node, zone, reason } = recorded;
+    const live = answers[at];
+    const { version, raftIndex, raftAppliedIndex, dbSize, dbSizeInUse } = live ?? recorded;
+    const peers = live ? answers : cluster.status.members;
+    const lag =
+      Math.max(...peers.map((one) => Number(one?.raftIndex ?? 0))) - Number(raftAppliedIndex);
+    const revision = live?.header?.revision ?? recorded.revision;
+    const figures = {
+      version,
+      revision,
+      lag: Math.max(0, lag),
+      dbSize,
+      dbSizeInUse,
+      quota: live?.dbSizeQuota,
+    };
+    const isStale = recorded.phase === 'Ready' && pods !== undefined && !isReady(pods.get(name));
+    const isVoting = recorded.role === 'leader' || recorded.role === 'follower';
+    return {
+      ...{ name, id, node, zone, isLive: live !== undefined },
+      role: isVoting ? (id === leaderId ? 'leader' : 'follower') : recorded.role,
+      phase: isStale ? 'Unhealthy' : recorded.phase,
+      reason: isStale ? 'its pod is not ready, which the operator has not reported yet' : reason,
+      ...(raftIndex > 0 && figures),
+    };
+  });
+}
+
+async function certificatesOf(call: Call, cluster: Cluster) {
+  const secrets = securedSurfaces(cluster).flatMap(([surface]) => mountedSecrets(cluster, surface));
+  const reads = secrets.map(async ({ name: secret }) => {
+    const files = await readSecret(call, secret);
+    const endsOf = (file: string) =>
+      readCertificates(files[file]?.toString() ?? '').map(({ validTo }) =>
+        isoSeconds(Date.parse(validTo)),
+      );
+    return {
+      secret,
+      notAfter: endsOf(tlsFiles.certificate)[0],
+      caNotAfter: endsOf(tlsFiles.caBundle).sort().at(-1),
+    };
+  });
+  return await Promise.all(reads);
+}
+
+async function schedulesOf(call: Call, cluster: Cluster) {
+  const all = await declaredFor(call, cluster, resources.etcdBackupSchedule);
+  return all.map((stored) => {
+    const { metadata, status, schedule, timeZone } = readEtcdBackupSchedule(stored);
+    const restorable = status?.continuous?.restorable.at(-1);
+    return {
+      name: metadata.name,
+      schedule,
+      timeZone,
+      isSuspended: stored.spec?.['suspend'] === true,
+      restorable,
+    };
+  });
+}

@@ -1,0 +1,305 @@
+import assert from 'node:assert/strict';
+import { mkdtempDisposableSync, readFileSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { gunzipSync } from 'node:zlib';
+import { ManualClock } from '../../test/support/manual-clock.ts';
+import { FakeApiServer } from '../../test/support/operator/fake-api-server.ts';
+import { clusterOf, startMs } from '../../test/support/operator/operator-fixtures.ts';
+import { formed, run } from '../../test/support/operator/reconcile-rows.ts';
+import { readFlags } from '../command-line/read-flags.ts';
+import { processInput } from '../ctl/terminal/input.ts';
+import { KubernetesError } from '../operator/kubernetes-client/kubernetes-client.ts';
+import { resources } from '../operator/kubernetes-client/resources.ts';
+import type { Stored } from './cluster.ts';
+import { openKubernetes } from './kubeconfig.ts';
+import { withDashes } from './passed-arguments.ts';
+import { runPluginIn } from './plugin.ts';
+
+const main = { namespace: 'db', name: 'main' };
+const healthy = run(clusterOf({}, formed), { 'main-0': {}, 'main-1': {}, 'main-2': {} }).status;
+const destination = { pvc: { claimName: 'backups' } };
+const quorumLoss = {
+  phase: 'WaitingForConfirmation',
+  confirmation: 'abc',
+  survivor: 'main-1',
+  revision: 7,
+  lostMembers: ['main-0'],
+};
+const stalled = (reason: string) => ({
+  conditions: [{ type: 'Stalled', status: 'True', reason, message: 'it is broken' }],
+});
+const refuse = (code: number) => () => {
+  throw new KubernetesError(code, '', `answer ${code}`);
+};
+
+/** A namespace with one cluster and one backup, and no operator. Waiting takes no time. */
+function world(spec: object = {}, status: object = {}, annotations = {}) {
+  const api = Object.assign(new FakeApiServer(), {
+    log: async (_pod: object, _query: Record<string, string>) => '',
+  });
+  const put = (kind: keyof typeof resources, name: string, fields: object, metadata = {}) =>
+    api.store(resources[kind], { metadata: { ...main, name, ...metadata }, ...fields });
+  put('etcdCluster', 'main', { spec, status: { ...healthy, ...status } }, { annotations });
+  put('etcdBackup', 'good', {
+    spec: { clusterRef: 'main', destination },
+    status: { phase: 'Completed' },
+  });
+  const specOf = async (kind: keyof typeof resources = 'etcdCluster', name = 'main') =>
+    (await api.get<Stored>(resources[kind], { ...main, name }))?.spec;
+  /** Resolves to the exit code and all output. With an `answer` there is a terminal. */
+  const plugin = async (line: string, answer?: string): Promise<string> => {
+    const said: unknown[] = [];
+    const clock = new ManualClock(startMs);
+    clock.after = async (ms) => clock.advance(ms);
+    const write = (text: unknown) => void said.push(text);
+    const output = {
+      lines: (all: Iterable<unknown>) => void said.push(...all),
+      raw: write,
+      complaint: write,
+    };
+    const input = { ...processInput, line: () => answer };
+    const terminal = { output, input, clock, environment: {}, isInteractive: answer !== undefined };
+    const open = async () => ({ api, namespace: 'db', context: 'lab', forward: refuse(403) });
+    return `${await runPluginIn(terminal, open, line.split(' '))} ${said.join('\n')}`;
+  };
+  return { api, put, plugin, specOf };
+}
+
+test('what loses data needs the typed name or --yes', async () => {
+  for (const [line, name] of [
+    ['restore --backup good', 'main'],
+    ['recover', 'main'],
+    ['replace main-1-0', 'main-1'],
+  ]) {
+    const { api, plugin } = world({}, { recovery: { quorumLoss } });
+    assert.match(await plugin(`${line}`), /^1 In namespace db of lab.*confirm with --yes/s);
+    assert.match(await plugin(`${line}`, 'y'), /^1 .*nothing was changed/s);
+    assert.equal(api.writes.length, 0);
+    assert.match(await plugin(`${line} --wait=false`, name), /^0 /);
+    assert.match(await plugin(`${line} --wait=false --yes`), /^0 /);
+    assert.equal(api.writes.length, 2);
+  }
+});
+
+test('a request that cannot be met names the cause and writes nothing', async () => {
+  const two = world();
+  two.put('etcdCluster', 'other', {});
+  for (const [line, cause, { api, plugin } = world()] of [
+    ['hibernate', /several EtcdClusters; name one of main, other/, two],
+    ['hibernate mian', /no EtcdCluster "mian", only main/],
+    ['hibernate ', /no EtcdCluster ""/],
+    ['hibernate main other', /usage: kubectl etcd hibernate/],
+    ['stauts', /Did you mean this\?\s+status/],
+    ['replace', /usage: .* MEMBER/],
+    ['replace main -y', /no member "main", only main-0/],
+    ['replace main-1 -y', /is fenced/, world({ fencedMembers: ['main-1'] })],
+    ['replace main-1 -y', /without a quorum/, world({}, { leaderID: '' })],
+    [
+      'replace main-1 -y',
+      /main-0 is still being/,
+      world({}, {}, { 'etcd-ts.dev/replace-member': '1' }),
+    ],
+    ['move-leader main-1', /its pod is not ready/],
+    ['restart', /is paused/, world({}, {}, { 'etcd-ts.dev/reconcile': 'disabled' })],
+    [
+      'ctl get a --context x',
+      /kubectl etcd wake main -n db --context=x/,
+      world({ hibernate: true }),
+    ],
+    ['recover -y', /offers no recovery/],
+    ['restore -y', /give one of --backup/],
+    ['restore -y --backup good --latest', /give one of --backup/],
+    ['restore -y --backup=', /no EtcdBackup "", only good/],
+    ['restore -y --latest', /has no EtcdBackupSchedule/],
+    ['backup --to /tmp', /--to must be pvc/],
+  ] as const) {
+    assert.match(await plugin(line), new RegExp(`^1 .*${cause.source}`, 's'));
+    assert.deepEqual(api.writes, []);
+  }
+});
+
+test('a status from before the request is not taken for its success', async () => {
+  for (const line of [
+    'restart',
+    'hibernate',
+    'replace main-1 -y',
+    'restore --backup good -y',
+    'backup',
+  ]) {
+    assert.match(
+      await world().plugin(`${line} --timeout 3s`),
+      /^1 .*not done within --timeout \(waiting for the operator/s,
+    );
+  }
+});
+
+test('a wait ends at a stall or a refusal, and outlasts a busy API server', async () => {
+  const { api, plugin } = world({}, stalled('WriteRefused'));
+  assert.match(await plugin('restart'), /^1 .*is stalled: it is broken/s);
+  api.refuseGet = refuse(403);
+  assert.equal(await plugin('wake'), '1 Error: answer 403');
+  api.refuseGet = () => {
+    api.refuseGet = undefined;
+    refuse(503)();
+  };
+  assert.match(await plugin('wake'), /^0 .*answer 503\nmain is awake/);
+});
+
+test('a restore keeps no field of an earlier one, and a failed trial withdraws it', async () => {
+  const { plugin, put, specOf } = world(
+    { restore: { replaces: 'a', backupRef: { name: 'old' } } },
+    stalled('Restoring'),
+  );
+  put('etcdBackupSchedule', 'nightly', { spec: { clusterRef: 'main', template: { destination } } });
+  assert.match(await plugin('restore --to-time noon -y'), /^1 .*a time with a zone/);
+  await plugin('restore --to-revision 7 -y --wait=false');
+  assert.deepEqual(await specOf(), { restore: { destination, toRevision: 7, replaces: 'c1' } });
+  assert.match(
+    await plugin('restore --backup good -y'),
+    /^1 .*it is broken\nThe request is withdrawn/s,
+  );
+  assert.deepEqual(await specOf(), {});
+});
+
+test("a backup has its schedule's encryption, but not its retention", async () => {
+  const { plugin, put, specOf } = world();
+  const kept = { destination, encryption: { recipients: ['age1x'] } };
+  put('etcdBackupSchedule', 'nightly', {
+    spec: { clusterRef: 'main', template: { ...kept, retention: { keep: 1 } } },
+  });
+  await plugin('backup --name now --wait=false');
+  assert.deepEqual(await specOf('etcdBackup', 'now'), { ...kept, clusterRef: 'main' });
+});
+
+test('status works without Secrets, doubts a status that the pods contradict, and escapes text', async () => {
+  const members = healthy.members.map((one, at) => ({
+    ...one,
+    zone: 'west',
+    raftIndex: 90,
+    raftAppliedIndex: 90 - at * 7,
+  }));
+  const { plugin, api } = world({ auth: { enabled: true } }, { members, warnings: ['\x1b[2J'] });
+  api.refuseGet = refuse(403);
+  const screen = await plugin('status');
+  assert.match(screen, /main-2\* +follower +Unhealthy +\S+ +west +\S+ +14 /);
+  assert.match(
+    screen,
+    /^0 .*kubectl describe pod main-2-0 -n db.*\\u001b\[2J.*Not read\n {2}answer 403/s,
+  );
+});
+
+test('a report holds no planted secret, wherever it is repeated', async () => {
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'report-'));
+  const env = [
+    { name: 'A', value: 'PLANTED "env"' },
+    { name: 'B', valueFrom: { secretKeyRef: { name: 'token', key: 'k' } } },
+  ];
+  const annotations = { 'example.com/note': 'PLANTED-note' };
+  const etcdOptions = ['--discovery-password=PLANTED-option', '--snapshot-count=5000'];
+  const spec = { etcdOptions, podTemplate: { metadata: { annotations }, spec: { env } } };
+  const echo = JSON.stringify([
+    'PLANTED "env"',
+    'PLANTED-note PLANTED-token PLANTED-root',
+    btoa('PLANTED-root'),
+    'http://a:PLANTED@proxy',
+  ]);
+  const template = JSON.stringify({ env: [{ name: 'OLD', value: 'PLANTED-old' }] });
+  const applied = {
+    'kubectl.kubernetes.io/last-applied-configuration': '{"spec":"PLANTED"}',
+    'etcd-ts.dev/template': template,
+  };
+  const { api, put, plugin } = world(
+    spec,
+    { lastGoodTemplate: { template }, warnings: [echo] },
+    applied,
+  );
+  const httpGet = { httpHeaders: [{ name: 'Authorization', value: 'PLANTED-header' }] };
+  const containers = [
+    { name: 'etcd', env, args: etcdOptions },
+    { name: 'side', args: ['PLANTED-arg'], livenessProbe: { httpGet } },
+  ];
+  const containerStatuses = containers.map(({ name }) => ({
+    name,
+    restartCount: 1,
+    lastState: { terminated: { message: 'PLANTED-end' } },
+  }));
+  put(
+    'pod',
+    'main-0-0',
+    { spec: { containers }, status: { containerStatuses } },
+    { annotations, labels: { 'etcd-ts.dev/cluster': 'main' } },
+  );
+  put('secret', 'token', { data: { k: btoa('PLANTED-token\n') } });
+  put('secret', 'main-root', { data: { password: btoa('PLANTED-root') } });
+  put('event', 'ours', {
+    involvedObject: { kind: 'Pod', name: 'main-0-0' },
+    message: `happened ${echo}`,
+  });
+  put('event', 'foreign', {
+    involvedObject: { kind: 'Pod', name: 'app' },
+    message: 'PLANTED-foreign',
+  });
+  api.log = async (_, { container }) => (container === 'etcd' ? `logged ${echo}` : 'PLANTED-side');
+  const archive = async (name: string): Promise<string> => {
+    assert.match(await plugin(`report -f ${folder.path}/${name}`), /^0 /);
+    return gunzipSync(readFileSync(join(folder.path, name))).toString();
+  };
+  const text = await archive('a');
+  assert.deepEqual(text.match(new RegExp(`.*(PLANTED|${btoa('PLANTE')}).*`, 'g')), null);
+  for (const kept of [
+    'logged',
+    'happened',
+    'etcd-previous.log',
+    '--snapshot-count=5000',
+    'db/main: Healthy',
+  ])
+    assert.ok(text.includes(kept), kept);
+  assert.match(await plugin(`report -f ${folder.path}/a`), /^1 .*already exists/s);
+  api.refuseGet = refuse(403);
+  assert.deepEqual((await archive('b')).match(/logged|Left out the logs/g), ['Left out the logs']);
+});
+
+test("etcdctl's words need no dashes", () => {
+  for (const [typed, sorted] of [
+    ['ctl get a --prefix -n db', 'ctl -n db -- get a --prefix'],
+    ['-ndb ctl main -w json get a', 'ctl main -ndb -- -w json get a'],
+    ['ctl put -- -n 1', 'ctl -- put -- -n 1'],
+    ['ctl user del a', 'ctl -- user del a'],
+    ['ctl user --namespace=db -- del a', 'ctl user --namespace=db -- del a'],
+    ['top auth --once', 'top auth -- --once'],
+  ] as const) {
+    assert.equal(
+      withDashes([{ name: 'namespace', short: 'n', type: 'text' }], typed.split(' ')).join(' '),
+      sorted,
+    );
+  }
+});
+
+test('the first kubeconfig wins, as with kubectl', () => {
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'kubeconfig-'));
+  for (const file of ['a', 'b']) {
+    const contexts = [file, 'both'].map((name) => ({
+      name,
+      context: { cluster: 'c', namespace: file },
+    }));
+    writeFileSync(join(folder.path, file), JSON.stringify({ 'current-context': file, contexts }));
+  }
+  const KUBECONFIG = ['missing', 'a', 'b'].map((name) => join(folder.path, name)).join(':');
+  const known = ['namespace', 'context', 'kubeconfig', 'as'].map(
+    (name) => ({ name, type: 'text' }) as const,
+  );
+  const namespace = (...argv: string[]) =>
+    openKubernetes(readFlags(known, argv).flags, { KUBECONFIG }).namespace;
+  assert.deepEqual(
+    [
+      namespace(),
+      namespace('--context=both'),
+      namespace('--context=b'),
+      namespace('--namespace=n'),
+    ],
+    ['a', 'a', 'b', 'n'],
+  );
+  assert.throws(() => namespace('--context=x'), /no context "x"/);
+});

@@ -1,0 +1,82 @@
+/** `kubectl etcd COMMAND [CLUSTER] …`: the table of commands, and how one is chosen and run. */
+import { isatty } from 'node:tty';
+import { systemClock } from '../base/clock.ts';
+import { messageOf } from '../base/error-text.ts';
+import { printableLines } from '../base/printable.ts';
+import { flagsOf, readCommandLine } from '../command-line/command-line.ts';
+import type { FlagValues } from '../command-line/flag-values.ts';
+import { helpText, misreadText } from '../command-line/help.ts';
+import type { Environment } from '../ctl/session/global-flags.ts';
+import { processInput } from '../ctl/terminal/input.ts';
+import { processOutput } from '../ctl/terminal/output.ts';
+import { rawArguments } from '../ctl/terminal/raw-arguments.ts';
+import { etcdTsVersion } from '../version.ts';
+import type { Command, Kubernetes, Terminal } from './command.ts';
+import { backup } from './commands/backup.ts';
+import { ctl } from './commands/ctl.ts';
+import { hibernate, wake } from './commands/hibernate.ts';
+import { moveLeader } from './commands/move-leader.ts';
+import { recover } from './commands/recover.ts';
+import { replace } from './commands/replace.ts';
+import { report } from './commands/report.ts';
+import { restart } from './commands/restart.ts';
+import { restore } from './commands/restore.ts';
+import { status } from './commands/status.ts';
+import { withDashes } from './passed-arguments.ts';
+
+const commands: readonly Command[] = [
+  ...[status, ctl, report],
+  ...[backup, restore, recover],
+  ...[restart, moveLeader, replace, hibernate, wake],
+];
+
+const root: Command = {
+  name: 'kubectl etcd',
+  about: `Works with the EtcdClusters of etcd-ts ${etcdTsVersion}. CLUSTER may be left out where the namespace has one.`,
+  flags: [
+    { name: 'namespace', short: 'n', type: 'text', about: 'Default: that of the context' },
+    { name: 'context', type: 'text', about: 'Context of the kubeconfig' },
+    { name: 'kubeconfig', type: 'text', about: 'Default: KUBECONFIG, or ~/.kube/config' },
+    { name: 'as', type: 'text', about: 'Kubernetes user to impersonate' },
+  ],
+  commands,
+};
+
+/** Returns the exit code. */
+export function runPlugin(argv: readonly string[], environment: Environment): Promise<number> {
+  const streams = { output: processOutput, input: processInput, isInteractive: isatty(0) };
+  const terminal = { ...streams, environment, clock: systemClock };
+  // The client library is slow to load, and the help does not need it.
+  const open = async (flags: FlagValues) =>
+    (await import('./kubeconfig.ts')).openKubernetes(flags, environment);
+  return runPluginIn(terminal, open, rawArguments(argv));
+}
+
+export async function runPluginIn(
+  terminal: Terminal,
+  open: (flags: FlagValues) => Promise<Kubernetes>,
+  argv: readonly string[],
+): Promise<number> {
+  const words = argv[0] === 'help' ? [...argv.slice(1), '--help'] : argv;
+  const { path } = readCommandLine(root, words);
+  const { takes = 0, run, name, usage } = commands.find((one) => one === path[1]) ?? root;
+  const read = readCommandLine(root, takes === 'passed' ? withDashes(flagsOf(path), words) : words);
+  if (read.kind === 'misread') {
+    terminal.output.complaint(misreadText(read));
+    return 1;
+  }
+  if (read.wantsHelp || run === undefined) {
+    terminal.output.raw(helpText(path));
+    return 0;
+  }
+  try {
+    const { flags, behindDashes = [] } = read;
+    const names = read.args.length - (takes === 'passed' ? behindDashes.length : takes);
+    if (names < 0 || names > 1) throw new Error(`usage: kubectl etcd ${name} ${usage} [flags]`);
+    const given = { clusterName: read.args[names - 1], args: read.args.slice(names), flags };
+    return (await run({ ...terminal, ...(await open(flags)), ...given })) ?? 0;
+  } catch (error) {
+    terminal.output.complaint(`Error: ${printableLines(messageOf(error))}`);
+    return 1;
+  }
+}

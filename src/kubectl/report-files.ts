@@ -1,0 +1,160 @@
+/** Collects the files of a report. What cannot be read is listed, and stops nothing else. */
+import type { CoreV1Event, V1Pod } from '@kubernetes/client-node';
+import { stringify } from 'yaml';
+import { messageOf } from '../base/error-text.ts';
+import { httpGet } from '../base/net/http-get.ts';
+import { printable } from '../base/printable.ts';
+import { backupLabel } from '../operator/features/backup/backup-pod.ts';
+import { operatorSecret, rootSecret } from '../operator/features/users/wanted-access.ts';
+import { nameOf } from '../operator/kubernetes-client/kubernetes-client.ts';
+import { resources } from '../operator/kubernetes-client/resources.ts';
+import { clusterSelectorText, labelKeys } from '../operator/resources/labels.ts';
+import { ports } from '../operator/resources/names.ts';
+import { etcdTsVersion } from '../version.ts';
+import { type Cluster, declaredFor, readSecret, type Stored } from './cluster.ts';
+import type { Call } from './command.ts';
+import { overviewOf } from './overview.ts';
+import { ownContainers, Redaction } from './redaction.ts';
+import { screenOf } from './screen.ts';
+
+const FILE_BYTES_MAX = 8 << 20;
+const METRICS_MS = 10_000;
+const logBounds = { tailLines: '5000', limitBytes: String(FILE_BYTES_MAX) };
+
+type Attempt = <T>(what: string, work: Promise<T>) => Promise<T | undefined>;
+
+export async function reportFiles(call: Call, cluster: Cluster) {
+  const failures: string[] = [];
+  const attempt: Attempt = (what, work) =>
+    work.catch((error: unknown) => void failures.push(`Left out ${what}: ${messageOf(error)}`));
+  call.output.complaint('Reading objects and events');
+  const objects = await objectsOf(call, cluster, attempt);
+  const redaction = new Redaction();
+  const stripped = objects.map((one) => redaction.strip(one) as Stored);
+  const names = new Set([
+    rootSecret(cluster).name,
+    operatorSecret(cluster).name,
+    ...redaction.secretNames,
+  ]);
+  const reads = [...names].map(async (name) => redaction.learn(await readSecret(call, name)));
+  await Promise.allSettled(reads);
+  const knowsSecrets = await attempt(
+    'the logs, which cannot be searched for secrets',
+    Promise.all(reads),
+  );
+  const hasLogs = call.flags.isOn('logs') && knowsSecrets !== undefined;
+
+  const files = new Map<string, string>();
+  for (const [kind, all] of Map.groupBy(stripped, (one) => one.kind)) {
+    files.set(
+      `objects/${kind}.yaml`,
+      all.map((one) => stringify(redaction.scrub(one))).join('---\n'),
+    );
+  }
+  const add = async (name: string, work: Promise<string>): Promise<void> => {
+    const text = await attempt(name, work);
+    if (text !== undefined) files.set(name, redaction.scrub(text));
+  };
+  call.output.complaint('Reading status, metrics and logs');
+  const screen = overviewOf(call, cluster).then((seen) =>
+    screenOf(redaction.scrub(seen), call.clock.wallMs()),
+  );
+  await add('status.txt', screen.then(textOf));
+  for (const pod of objects.filter(({ kind }) => kind === 'Pod') as unknown as V1Pod[]) {
+    const { name } = nameOf(pod);
+    const isMember = pod.metadata?.labels?.[labelKeys.member] && pod.status?.phase === 'Running';
+    if (isMember) await add(`metrics/${name}.txt`, metricsOf(call, name));
+    for (const query of hasLogs ? logQueries(pod) : []) {
+      const suffix = query.previous === 'true' ? '-previous' : '';
+      const file = `logs/${name}/${query.container}${suffix}.log`;
+      await add(file, call.api.log(nameOf(pod), { ...query, ...logBounds }));
+    }
+  }
+  if (hasLogs && call.flags.text('operator-namespace'))
+    await add('logs/operator.log', operatorLog(call, cluster));
+  const gaps = redaction.scrub(failures);
+  files.set('about.txt', textOf([`kubectl etcd ${etcdTsVersion}`, ...gaps]));
+  return { files, gaps };
+}
+
+function textOf(lines: readonly string[]): string {
+  return lines.map((line) => `${printable(line)}\n`).join('');
+}
+
+async function objectsOf(
+  call: Call,
+  cluster: Cluster,
+  attempt: Attempt,
+): Promise<readonly Stored[]> {
+  const { api, namespace } = call;
+  const declared = (['etcdBackup', 'etcdBackupSchedule', 'etcdUser', 'etcdRole'] as const).map(
+    (kind) => attempt(resources[kind].plural, declaredFor(call, cluster, resources[kind])),
+  );
+  const list = (selector: string, ...kinds: readonly (keyof typeof resources)[]) =>
+    kinds.map(
+      async (kind) =>
+        (
+          await attempt(
+            resources[kind].plural,
+            api.list<Stored>(resources[kind], namespace, selector),
+          )
+        )?.items,
+    );
+  const lists = await Promise.all([
+    ...declared,
+    ...list(
+      clusterSelectorText(cluster),
+      'statefulSet',
+      'pod',
+      'volumeClaim',
+      'service',
+      'disruptionBudget',
+      'networkPolicy',
+    ),
+    ...list(`${backupLabel}=${cluster.name}`, 'cronJob', 'job', 'deployment', 'pod'),
+  ]);
+  const objects = [cluster.stored, ...lists.flatMap((one) => one ?? [])];
+  const subjects = new Set(objects.map(({ kind, metadata }) => `${kind} ${metadata?.name}`));
+  const isOurs = ({ involvedObject: regarding }: CoreV1Event) =>
+    subjects.has(`${regarding?.kind} ${regarding?.name}`);
+  // In older Kubernetes, a namespace's admin may read events only in the core group.
+  const events = await attempt(
+    'events',
+    api.list<CoreV1Event>({ ...resources.event, apiVersion: 'v1' }, namespace, ''),
+  );
+  return [...objects, ...(events?.items.filter(isOurs) ?? [])];
+}
+
+/** Sidecars are left out, because nothing is known about what they print. */
+function logQueries({ status }: V1Pod) {
+  return [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])]
+    .filter(({ name }) => ownContainers.includes(name))
+    .flatMap(({ name: container, restartCount }) => [
+      { container, previous: 'false' },
+      ...(restartCount > 0 ? [{ container, previous: 'true' }] : []),
+    ]);
+}
+
+async function metricsOf({ forward, clock }: Call, pod: string): Promise<string> {
+  let failure: string | undefined;
+  const address = await forward(pod, ports.metrics, (why) => (failure = why));
+  try {
+    return (await httpGet(`http://${address}/metrics`, clock.timeout(METRICS_MS), FILE_BYTES_MAX))
+      .text;
+  } catch (error) {
+    throw new Error(failure ?? messageOf(error));
+  }
+}
+
+/** The lines about other clusters are not this report's to pass on. */
+async function operatorLog({ api, flags, namespace }: Call, { name }: Cluster): Promise<string> {
+  const home = flags.text('operator-namespace');
+  const { items } = await api.list(resources.pod, home, 'app.kubernetes.io/name=etcd-operator');
+  if (items.length === 0) throw new Error(`namespace ${home} has no pod of the operator`);
+  const logs = await Promise.all(items.map((pod) => api.log(nameOf(pod), logBounds)));
+  return textOf(
+    logs
+      .flatMap((log) => log.split('\n'))
+      .filter((line) => line.includes(`"${namespace}/${name}"`)),
+  );
+}

@@ -1,0 +1,110 @@
+/** The overview as one screen of text. */
+import { humanBytes } from '../base/human-bytes.ts';
+import { durationText } from '../base/page/format.ts';
+import type { Overview } from './overview.ts';
+
+type Row = readonly (string | undefined)[];
+
+export function screenOf(overview: Overview, nowMs: number): readonly string[] {
+  const { namespace, name, phase, ready, members, certificates, findings } = overview;
+  const revision = Math.max(0, ...members.map((one) => one.revision ?? 0));
+  const facts = [
+    ['Endpoint', overview.endpoint],
+    ['Cluster ID', overview.clusterID],
+    ['Revision', revision > 0 ? String(revision) : ''],
+    ['Image', overview.image],
+    ['Authentication', overview.authentication],
+  ];
+  const lifetimes = certificates.map(({ secret, notAfter, caNotAfter }) => [
+    secret,
+    notAfter && `valid until ${notAfter.slice(0, 10)} (${distance(notAfter, nowMs)})`,
+    caNotAfter && `CA until ${caNotAfter.slice(0, 10)}`,
+  ]);
+  return [
+    `${namespace}/${name}: ${phase}${ready && `, ${ready} members ready`}`,
+    ...indented(columns(facts.filter(([, value]) => value))),
+    ...section('Members', memberLines(overview)),
+    ...section('Certificates', overview.hasTls ? columns(lifetimes) : ['none: TLS is off']),
+    ...section('Backups', columns(backupRows(overview, nowMs))),
+    ...section('Under way', overview.underWay),
+    ...section(
+      'Needs attention',
+      findings.flatMap(({ what, next }) => [`- ${what}`, ...(next ? [`    ${next}`] : [])]),
+    ),
+    ...section('Not read', overview.unread),
+  ];
+}
+
+function memberLines({ members }: Overview): readonly string[] {
+  if (members.length === 0) return [];
+  const isRecorded = (one: (typeof members)[number]) => !one.isLive && one.lag !== undefined;
+  const rows = members.map((one) => [
+    `${one.name}${isRecorded(one) ? '*' : ''}`,
+    ...[one.role, one.phase, one.node, one.zone, one.version, one.lag?.toString()],
+    ...[one.dbSizeInUse, one.dbSize].map((bytes) => (bytes ? humanBytes(bytes) : '')),
+    one.quota
+      ? `${Math.round(((one.dbSize ?? 0) * 100) / one.quota)}% of ${humanBytes(one.quota)}`
+      : '',
+  ]);
+  const head = [
+    'NAME',
+    'ROLE',
+    'STATE',
+    'NODE',
+    'ZONE',
+    'VERSION',
+    'LAG',
+    'IN USE',
+    'SIZE',
+    'QUOTA',
+  ];
+  return [
+    ...columns([head, ...rows]),
+    ...(members.some(isRecorded) ? ['* as the operator last saw it'] : []),
+  ];
+}
+
+function backupRows({ backup, schedules = [] }: Overview, nowMs: number): readonly Row[] {
+  const { lastSuccessful: last, lastVerified: verified } = backup ?? {};
+  const told = ({ name, time, revision }: NonNullable<typeof last>) =>
+    `${name}, ${distance(time, nowMs)}, revision ${revision}`;
+  const isVerified = verified?.name === last?.name;
+  return [
+    ['Newest', last ? `${told(last)}, ${isVerified ? '' : 'not '}verified` : 'none'],
+    ...(verified && !isVerified ? [['Verified', told(verified)]] : []),
+    ...schedules.flatMap(({ name, schedule, timeZone, isSuspended, restorable }) => [
+      [
+        'Schedule',
+        [name, schedule, timeZone, isSuspended && 'suspended'].filter(Boolean).join(', '),
+      ],
+      ...(restorable
+        ? [['Restorable', `any time from ${restorable.fromTime} to ${restorable.toTime}`]]
+        : []),
+    ]),
+  ];
+}
+
+function distance(time: string, nowMs: number): string {
+  const ms = Date.parse(time) - nowMs;
+  const text = durationText(Math.abs(ms)) || 'under a minute';
+  return ms > 0 ? `in ${text}` : `${text} ago`;
+}
+
+function section(title: string, lines: readonly string[]): readonly string[] {
+  return lines.length === 0 ? [] : ['', title, ...indented(lines)];
+}
+
+function indented(lines: readonly string[]): readonly string[] {
+  return lines.map((line) => `  ${line}`);
+}
+
+/** Aligns cells as `kubectl get` does. */
+function columns(rows: readonly Row[]): readonly string[] {
+  const widthAt = (at: number): number => Math.max(...rows.map((row) => row[at]?.length ?? 0));
+  return rows.map((row) =>
+    row
+      .map((cell, at) => (cell || '-').padEnd(widthAt(at)))
+      .join('  ')
+      .trimEnd(),
+  );
+}

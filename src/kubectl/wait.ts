@@ -1,0 +1,91 @@
+/** Waits for the operator, with a line for each step and a bound. */
+import { messageOf } from '../base/error-text.ts';
+import { printable } from '../base/printable.ts';
+import type { Flag } from '../command-line/flag-values.ts';
+import { conditionIn } from '../operator/api/conditions.ts';
+import type { Condition } from '../operator/api/etcd-cluster.ts';
+import { KubernetesError } from '../operator/kubernetes-client/kubernetes-client.ts';
+import { resources } from '../operator/kubernetes-client/resources.ts';
+import { type Cluster, clusterOf, type Stored, typed } from './cluster.ts';
+import { type Call, say } from './command.ts';
+
+const POLL_MS = 1_000;
+/** A stall must last this long, because the status may be older than the request. */
+const STALL_MS = 10_000;
+
+export const waitFlags: readonly Flag[] = [
+  { name: 'wait', type: 'bool', initial: 'true', about: 'Wait until it is done' },
+  { name: 'timeout', type: 'duration', initial: '30m', about: 'How long to wait' },
+];
+
+export type Progress = { readonly kind: 'done' | 'going' | 'failed'; readonly text: string };
+
+export const done = (text: string): Progress => ({ kind: 'done', text });
+export const failed = (text: string): Progress => ({ kind: 'failed', text });
+export const going = (text: string): Progress => ({ kind: 'going', text });
+
+export async function follow(
+  call: Call,
+  { name }: Cluster,
+  look: () => Promise<Progress>,
+): Promise<void> {
+  const { clock, flags, output } = call;
+  const later = `to follow it: ${typed(call, 'etcd status', name)}`;
+  if (!flags.isOn('wait')) return say(call, `The operator has been asked; ${later}`);
+  const startedMs = clock.monotonicMs();
+  for (let last = ''; ; await clock.after(POLL_MS)) {
+    const { kind, text } = await look().catch(outlast);
+    if (kind === 'done') return say(call, text);
+    if (kind === 'failed') throw new Error(text);
+    const waitedMs = clock.monotonicMs() - startedMs;
+    if (text !== last)
+      output.complaint(`${(waitedMs / 1_000).toFixed().padStart(4)}s  ${printable(text)}`);
+    last = text;
+    if (waitedMs >= flags.number('timeout')) {
+      throw new Error(`not done within --timeout (${text}). The request stands; ${later}`);
+    }
+  }
+}
+
+/** A wait outlasts an API server that restarts or is busy, but not one that refuses. */
+function outlast(error: unknown): Progress {
+  const isRefusal = error instanceof KubernetesError && error.status < 500 && error.status !== 429;
+  return (isRefusal ? failed : going)(messageOf(error));
+}
+
+/** Follows the status until `judge` has a verdict, or the cluster needs a person. */
+export function followCluster(
+  call: Call,
+  cluster: Cluster,
+  judge: (now: Cluster) => Progress | false | Promise<Progress | false>,
+  { outlastsQuorumLoss = false } = {},
+): Promise<void> {
+  let movingMs = call.clock.monotonicMs();
+  return follow(call, cluster, async () => {
+    const stored = await call.api.get<Stored>(resources.etcdCluster, cluster.metadata);
+    if (stored?.metadata?.uid !== cluster.metadata.uid)
+      return failed(`${cluster.name} was deleted`);
+    const now = clusterOf(stored);
+    const { status, metadata } = now;
+    const isCurrent = status.observedGeneration === metadata.generation;
+    const verdict = isCurrent && (await judge(now));
+    if (verdict) return verdict;
+    const stall = isCurrent ? stallOf(now) : undefined;
+    const isExpected = outlastsQuorumLoss && stall?.reason === status.recovery?.quorumLoss?.phase;
+    if (stall === undefined || isExpected) movingMs = call.clock.monotonicMs();
+    else if (call.clock.monotonicMs() - movingMs >= STALL_MS) {
+      return failed(`the request stands, but ${now.name} is stalled: ${stall.message}`);
+    }
+    const step = conditionIn(status, 'Progressing');
+    const isIdle = !isCurrent || step === undefined || step.reason === 'ClusterStable';
+    return going(
+      isIdle
+        ? 'waiting for the operator'
+        : `${status.ready} ready, ${step.reason}: ${step.message}`,
+    );
+  });
+}
+
+export function stallOf({ status }: Cluster): Condition | undefined {
+  return status.conditions.find((one) => one.type === 'Stalled' && one.status === 'True');
+}
