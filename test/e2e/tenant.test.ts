@@ -69,7 +69,7 @@ step('the refused pods of a backup and of a stream are named', async () => {
   const schedule = { schedule: '0 0 29 2 *', continuous: {}, template };
   await cluster.declare('EtcdBackupSchedule', 'always', schedule);
   for (const object of ['etcdbackup/refused', 'etcdbackupschedule/always']) {
-    await tells(object, 'Ready', /^False .*serviceaccount "ectd" not found/);
+    await tells(object, 'Stalled', /^True .*serviceaccount "ectd" not found/);
   }
   await here('delete', 'etcdbackup/refused');
 });
@@ -84,6 +84,7 @@ step('all five resources become Ready, backups with a sidecar too', async () => 
   const objects = (await here('get', kinds, '-o=name')).trim().split('\n');
   assert.equal(new Set(objects.map((object) => object.split('/')[0])).size, 5);
   for (const object of objects) await tells(object, 'Ready', /^True/);
+  await tells('etcdbackupschedule/always', 'Streaming', /^True/);
 });
 
 step("the certificate follows a load balancer, and another controller's mark stays", async () => {
