@@ -12,6 +12,7 @@ const usage = `usage: etcd-ts <command> [flags]
   up         runs an EtcdCluster manifest on this machine: etcd-ts up -f FILE [--dir DIR]
   down       stops what "etcd-ts up -d" runs; its data stays
   status     one screen about a cluster: etcd-ts status --endpoints HOST:PORT
+  top        who uses a cluster, and what fills it: etcd-ts top --cluster
   ctl        etcdctl's commands: etcd-ts ctl get KEY; etcd-ts ctl --help
   backup     saves a cluster's data and brings it back; etcd-ts backup --help
   db         work on a stopped member's data: snapshots, copies, figures; etcd-ts db --help
@@ -55,6 +56,10 @@ async function runCommand(name: string | undefined, argv: readonly string[]): Pr
     case 'status': {
       const { runStatus } = await import('./ctl/status/status.ts');
       return await runStatus(argv, process.env);
+    }
+    case 'top': {
+      const { runTop } = await import('./ctl/top/top.ts');
+      return await runTop(argv, process.env);
     }
     case 'ctl': {
       const { runCtl } = await import('./ctl/ctl.ts');

@@ -1,4 +1,5 @@
 /** One run: faults under load, then calm under load, then quiet, in which everything is compared. */
+
 import { utf8Bytes } from '../../src/base/bytes.ts';
 import { noProgress } from '../../src/base/progress.ts';
 import { checkTables } from '../../src/etcd/db/check-tables.ts';
@@ -13,6 +14,7 @@ import { checkExport, download, recordsOf } from './exports.ts';
 import { simulate as simulateFailover } from './failover.ts';
 import { injectFaults } from './faults.ts';
 import { drawPlan } from './plan.ts';
+import { checkScans, keepScanning } from './scans.ts';
 import { Workload } from './workload.ts';
 import { World } from './world.ts';
 
@@ -29,15 +31,20 @@ export async function simulate(seed: number): Promise<World> {
     const chores = new Chores(cluster);
     const working = workload.run();
     const doing = chores.run();
+    // Calls take another path while `top` counts them, so half of the seeds go without it.
+    const isWatched = seed % 2 === 1;
+    const scanning = isWatched ? keepScanning(cluster, chores) : undefined;
     await injectFaults(cluster, workload);
     chores.isRunning = false;
     await doing;
+    if (scanning !== undefined) await scanning;
     await catchUp(cluster, workload, chores);
     workload.isRunning = false;
     await working;
     if (world.chance(0.8)) await sweep(cluster);
     await settle(cluster, workload);
     await compare(cluster);
+    if (isWatched) await within(cluster, 30_000, () => checkScans(cluster));
   });
   return world;
 }

@@ -91,6 +91,7 @@ export class Session {
       await connection.login();
       return connection;
     } catch (error) {
+      connection.close();
       throw new Failure(exitCodes.badConnection, (error as Error).message, true, error);
     }
   }

@@ -62,6 +62,11 @@ export class JwtTokens {
     throw invalid('token is expired');
   }
 
+  /** The user of a token that was verified before, even if it has just expired. */
+  ownerOf(token: string): string | undefined {
+    return this.#verified.get(token)?.info.username;
+  }
+
   async #verify(token: string, nowMs: number): Promise<AuthInfo> {
     let claims: Record<string, unknown>;
     try {

@@ -64,6 +64,11 @@ export class SimpleTokens {
     return held.username;
   }
 
+  /** The user that a remembered token was given to, even if it has just expired. */
+  ownerOf(token: string): string | undefined {
+    return this.#tokens.get(token)?.username;
+  }
+
   invalidateUser(username: string): void {
     for (const [token, held] of this.#tokens) {
       if (held.username === username) this.#tokens.delete(token);

@@ -1,3 +1,4 @@
+import { type AuditSettings, readAuditSettings } from './audit-settings.ts';
 import { type AuthSettings, authAdvice, readAuthSettings } from './auth-settings.ts';
 import { advertiseDefaultHost } from './default-host.ts';
 import {
@@ -103,6 +104,7 @@ export type Config = {
   readonly http: HttpSettings;
   readonly auth: AuthSettings;
   readonly log: LogSettings;
+  readonly audit: AuditSettings | undefined;
 };
 
 /** Keepalive settings, in milliseconds, which tell idle client connections from dead ones. */
@@ -383,6 +385,7 @@ function freeze(
     commandLine: ['etcd-ts', 'server', ...argv],
     security: readSecurity(settings),
     http: readHttp(settings, log.level),
+    audit: readAuditSettings(settings),
     auth,
     log,
   } satisfies Config);

@@ -102,6 +102,7 @@ test("the defaults match etcd's", () => {
       servesGateway: true,
       servesProfiles: false,
     },
+    audit: undefined,
     auth: { token: { kind: 'simple' }, simpleTokenTtlMs: 300_000, bcryptCost: 10 },
     log: { level: 'info', format: 'json', outputs: ['stderr'], rotation: undefined },
   });

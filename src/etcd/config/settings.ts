@@ -1,4 +1,5 @@
 import { assert } from '../../base/assert.ts';
+import { auditFlags } from './audit-settings.ts';
 import { availabilityFlags } from './availability-flags.ts';
 import { parseGates } from './feature-gates.ts';
 import type { Flag, FlagKind } from './flag.ts';
@@ -74,7 +75,7 @@ export class Settings {
 }
 
 export const flagsByName: ReadonlyMap<string, Flag> = new Map(
-  [...flagTable, ...availabilityFlags].map((flag) => [flag.name, flag]),
+  [...flagTable, ...availabilityFlags, ...auditFlags].map((flag) => [flag.name, flag]),
 );
 
 /** etcd accepts this setting only in the configuration file. */

@@ -70,7 +70,7 @@ function openPath(
 
 const { O_WRONLY, O_RDWR, O_APPEND, O_CREAT, O_NONBLOCK, O_NOCTTY } = constants;
 
-function openToWrite(path: string): number {
+export function openToWrite(path: string): number {
   try {
     return openSync(path, O_WRONLY | O_APPEND | O_CREAT | O_NONBLOCK | O_NOCTTY, 0o666);
   } catch (error) {
@@ -86,7 +86,7 @@ function openToWrite(path: string): number {
  * writers, such as the parent shell, expect theirs to keep blocking. If it cannot be reopened (a
  * socket, another user's pipe), the shared descriptor is changed, as Node does for its own streams.
  */
-function withoutBlocking(fd: 1 | 2): number {
+export function withoutBlocking(fd: 1 | 2): number {
   if (fstatSync(fd).isFile()) return fd;
   try {
     return openSync(`/proc/self/fd/${fd}`, O_WRONLY | O_APPEND | O_NONBLOCK | O_NOCTTY);

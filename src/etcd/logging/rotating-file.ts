@@ -2,6 +2,7 @@ import {
   closeSync,
   createReadStream,
   createWriteStream,
+  existsSync,
   fstatSync,
   mkdirSync,
   openSync,
@@ -9,10 +10,12 @@ import {
   renameSync,
   rmSync,
   statSync,
+  write,
   writeSync,
 } from 'node:fs';
 import { basename, dirname, extname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
+import { promisify } from 'node:util';
 import { createGzip } from 'node:zlib';
 import type { Clock } from '../../base/clock.ts';
 import type { LogRotation } from '../config/log-settings.ts';
@@ -53,12 +56,20 @@ export class RotatingFile {
   /** A disk that is full must not stop the server: lines are lost until there is room again. */
   write(line: string): void {
     const bytes = Buffer.from(line);
-    if (this.#bytes > 0 && this.#bytes + bytes.length > this.#bytesMax) this.#rotate();
+    this.#makeRoom(bytes);
     try {
       this.#bytes += writeSync(this.#fd, bytes);
     } catch {
       // The caller could do nothing about this failure.
     }
+  }
+
+  /** Writes off the event loop, one call at a time. Resolves with the number of bytes written. */
+  async append(bytes: Buffer, startsLine: boolean): Promise<number> {
+    if (startsLine) this.#makeRoom(bytes);
+    const { bytesWritten } = await promisify(write)(this.#fd, bytes);
+    this.#bytes += bytesWritten;
+    return bytesWritten;
   }
 
   /** Resolves when old files are compressed and removed. */
@@ -70,12 +81,18 @@ export class RotatingFile {
     closeSync(this.#fd);
   }
 
+  #makeRoom({ length }: Buffer): void {
+    if (this.#bytes > 0 && this.#bytes + length > this.#bytesMax) this.#rotate();
+  }
+
   /** A directory that went read-only must not stop the server: the file then goes on growing. */
   #rotate(): void {
     const { mode } = fstatSync(this.#fd);
     let fd: number;
     try {
-      renameSync(this.#path, backupPath(this.#path, this.#clock.wallMs(), this.#rotation));
+      const backup = backupPath(this.#path, this.#clock.wallMs(), this.#rotation);
+      // A file that was deleted or moved must be let go too, or it would grow without end.
+      if (existsSync(this.#path)) renameSync(this.#path, backup);
       fd = openSync(this.#path, 'a', mode);
     } catch {
       return;

@@ -1,6 +1,7 @@
 import { readContainerLimits } from '../../base/container-limits.ts';
 import type { Log } from '../../base/log.ts';
 import { plainRandom, type Random, systemRandom } from '../../base/random.ts';
+import { checkAuditOutput } from '../audit/audit-output.ts';
 import { PasswordHasher, type PasswordHasherOptions } from '../auth/password-hasher.ts';
 import { DataDir } from '../bootstrap/data-dir.ts';
 import { checkDataDirKind } from '../bootstrap/data-dir-kind.ts';
@@ -85,6 +86,7 @@ async function claim(config: Config, log: Log): Promise<Claim> {
   await openAuth(config.auth, systemEnvironment);
   const lock = await dir.lock(disk);
   try {
+    checkAuditOutput(config.audit, clock);
     const security = await openSecurity(config, log);
     const { electionTimeoutMs, quotaBytes, holdsClusterVersion, learnersMax } = config;
     const takeover = { dir, disk, clock, log: log.child('takeover'), learnersMax };

@@ -6,6 +6,8 @@ import type { HealthSource } from '../api/http/health.ts';
 import { HttpServer } from '../api/http/server.ts';
 import type { VersionSource } from '../api/http/version.ts';
 import { meteredRpcs } from '../api/metered-rpcs.ts';
+import { AuditLog } from '../audit/audit-log.ts';
+import { openAuditOutput } from '../audit/audit-output.ts';
 import { type Config, requestTimeoutMs } from '../config/config.ts';
 import { limits } from '../config/limits.ts';
 import type { TlsSettings } from '../config/tls-settings.ts';
@@ -42,7 +44,8 @@ export async function openClientPorts(parts: MemberPortsParts): Promise<ClientPo
   const { access, page } = parts.services;
   const log = parts.log.child('api');
   const telemetry = await openTelemetry(parts);
-  const metered = memberRpcs(parts);
+  const audit = openAuditLog(parts);
+  const metered = memberRpcs(parts, audit);
   const rpcs = telemetry === undefined ? metered : telemetry.traced(metered);
   const receiveBytesMax = config.requestBytesMax + limits.requestOverheadBytes;
   const common = {
@@ -76,6 +79,7 @@ export async function openClientPorts(parts: MemberPortsParts): Promise<ClientPo
     log,
     stopped: async () => {
       page.close();
+      await audit?.close();
       await telemetry?.stop();
     },
     grpc,
@@ -97,7 +101,7 @@ export async function openClientPorts(parts: MemberPortsParts): Promise<ClientPo
 }
 
 /** Every method of a member, counted and timed. */
-export function memberRpcs(parts: MemberPortsParts): RpcTable {
+export function memberRpcs(parts: MemberPortsParts, audit?: AuditLog): RpcTable {
   const { config, consensus, metrics, clock } = parts;
   const table = rpcTable(parts.services, {
     consensus,
@@ -105,8 +109,17 @@ export function memberRpcs(parts: MemberPortsParts): RpcTable {
     electionTimeoutMs: config.electionTimeoutMs,
     requestBytesMax: config.requestBytesMax,
     countRequest: requestCounter(metrics),
+    audit,
   });
   return meteredRpcs(table, metrics.rpcs, parts.timing);
+}
+
+function openAuditLog({ config, clock, log, metrics }: MemberPortsParts): AuditLog | undefined {
+  if (config.audit === undefined) return undefined;
+  const output = openAuditOutput(config.audit, clock);
+  log.info('writing an audit log', { path: config.audit.path });
+  const countLost = (): void => metrics.server.auditLinesLost.inc();
+  return new AuditLog({ member: config.name, output, clock, log: log.child('api'), countLost });
 }
 
 type Telemetry = {

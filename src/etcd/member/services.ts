@@ -42,6 +42,7 @@ import type { Machine } from '../state/machine.ts';
 import type { StorageWarning } from '../storage/storage-warnings.ts';
 import { SampledLog } from '../timing/sampled-log.ts';
 import { pageTiming, type RequestTiming } from '../timing/timing.ts';
+import { TopService } from '../top/top.ts';
 import { WatchHub } from '../watch/watch-hub.ts';
 import type { MemberAuth } from './auth.ts';
 
@@ -152,6 +153,7 @@ export function createRpcServices(parts: ServiceParts, peers: PeerRequests): Rpc
       drain: new Drain(config.shutdownDelayMs, clock, parts.log),
     }),
     origin: () => ({ body: encodeOriginResponse(parts.origin), revision: currentRevision() }),
+    top: createTopService(parts),
     auth: createAuthService(parts, access),
     access,
     serving,
@@ -178,6 +180,18 @@ async function loaded({ state, clock, config }: ServiceParts): Promise<void> {
     throw new LoadingError();
   });
   await Promise.race([state.loading, late]).finally(() => over.abort());
+}
+
+function createTopService({ config, state, hub, clock, turns, log }: ServiceParts): TopService {
+  return new TopService({
+    name: config.name,
+    store: () => state.current.store,
+    lessor: () => state.current.lessor,
+    hub,
+    clock,
+    yieldToLoop: turns.yieldToLoop,
+    log,
+  });
 }
 
 function createAccess(parts: ServiceParts): Access {

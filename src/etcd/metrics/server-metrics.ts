@@ -34,6 +34,10 @@ function leadershipMetrics(make: Instruments) {
       'etcd_ts_leader_patience_seconds',
       'The silence after which this member suspects its leader; 0 if silence does not count.',
     ),
+    auditLinesLost: make.counter(
+      'etcd_ts_audit_lines_lost_total',
+      'Lines of the audit log that were dropped because its output was too slow or full.',
+    ),
     learnerPromoteSuccesses: make.counter(
       'etcd_server_learner_promote_successes',
       'Learners promoted while this member led.',

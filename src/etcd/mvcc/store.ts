@@ -226,9 +226,10 @@ export class MvccStore {
   }
 
   /** Counts one slice of keys. Throws Stopped if the store is closed. */
-  advanceCensus(census: Census): void {
+  advanceCensus(census: Pick<Census, 'step'>): void {
     this.#checkOpen();
-    this.#backend.read((txn) => census.step(txn, this.#index, limits.readSlice.keysMax));
+    const { keysMax } = (this.#options.limits ?? limits).readSlice;
+    this.#backend.read((txn) => census.step(txn, this.#index, keysMax));
   }
 
   /**

@@ -10,13 +10,11 @@ import {
   decodeWatchResponse,
   encodeAlarmRequest,
   encodeAuthenticateRequest,
-  encodeAuthUserAddRequest,
   encodeLeaseTimeToLiveRequest,
   encodeMemberListRequest,
   encodePutRequest,
   encodeRangeRequest,
   encodeWatchRequest,
-  type InternalRaftRequestInit,
 } from '../proto/generated/etcdserverpb.ts';
 import { encodeForgetLeaderRequest, encodeObserveRequest } from '../proto/generated/etcdtspb.ts';
 
@@ -26,19 +24,7 @@ const kv = '/etcdserverpb.KV';
 /** A member with auth on: root, and ann who may read and write b to d. */
 async function enabled(): Promise<RpcMember> {
   const member = new RpcMember();
-  for (const name of ['root', 'ann']) {
-    const request = encodeAuthUserAddRequest({ name, password: 'p' });
-    await member.call('/etcdserverpb.Auth/UserAdd', request, () => 'ok');
-  }
-  const perm = { permType: 2, key: b('b'), rangeEnd: b('d') };
-  const changes: readonly InternalRaftRequestInit[] = [
-    { authUserGrantRole: { user: 'root', role: 'root' } },
-    { authRoleAdd: { name: 'r' } },
-    { authRoleGrantPermission: { name: 'r', perm } },
-    { authUserGrantRole: { user: 'ann', role: 'r' } },
-    { authEnable: {} },
-  ];
-  for (const change of changes) await member.consensus.propose(change);
+  await member.enableUsers('p');
   return member;
 }
 

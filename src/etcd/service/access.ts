@@ -63,6 +63,8 @@ const gatewayMarks = ['grpcgateway-accept', 'x-forwarded-host'];
 /** Identifies clients and checks their rights. With authentication disabled, all is allowed. */
 export class Access {
   readonly #options: AccessOptions;
+  /** The users of calls whose token had to be waited for or verified. */
+  readonly #lateUsers = new WeakMap<ServiceCall, string>();
   #waits = 0;
 
   constructor(options: AccessOptions) {
@@ -87,10 +89,31 @@ export class Access {
     if (token === undefined) return this.#bySubject(call);
     try {
       const info = this.#byToken(token, call);
-      return info instanceof Promise ? info.catch((error) => this.#refuse(token, error)) : info;
+      if (!(info instanceof Promise)) return info;
+      const remember = (late: AuthInfo): AuthInfo => {
+        this.#lateUsers.set(call, late.username);
+        return late;
+      };
+      return info.then(remember, (error) => this.#refuse(token, error));
     } catch (error) {
       return this.#refuse(token, error);
     }
+  }
+
+  /**
+   * The user to name in reports, as far as it is known by now; never a ground for rights. It logs
+   * nothing and prolongs no token. A certificate counts even while authentication is disabled.
+   */
+  userOf(call: ServiceCall): string | undefined {
+    const token = this.isEnabled ? tokenOf(call) : undefined;
+    if (token === undefined) {
+      const { certificateSubject, viaGateway } = call;
+      const isOwn = certificateSubject !== undefined && !viaGateway && !isForwarded(call);
+      return isOwn ? certificateSubject : undefined;
+    }
+    const { tokens } = this.#options;
+    const owner = tokens.kind === 'none' ? undefined : tokens.tokens.ownerOf(token);
+    return owner ?? this.#lateUsers.get(call);
   }
 
   /** Logs a digest of the token, never the token: it may be valid on another member. */
@@ -199,7 +222,7 @@ export class Access {
   #bySubject(call: ServiceCall): Identified {
     const { viaGateway, certificateSubject } = call;
     if (certificateSubject === undefined || viaGateway) return undefined;
-    if (gatewayMarks.some((mark) => call.metadata(mark) !== undefined)) {
+    if (isForwarded(call)) {
       this.#options.log.warn('ignoring common name in gRPC-gateway proxy request', () => ({
         'common-name': certificateSubject,
       }));
@@ -278,6 +301,10 @@ class UnderSameRules<T> implements Caller<T> {
   waitsFor(work: Cancelable): void {
     this.#caller.waitsFor(work);
   }
+}
+
+function isForwarded(call: ServiceCall): boolean {
+  return gatewayMarks.some((mark) => call.metadata(mark) !== undefined);
 }
 
 function inNameOf(info: Identified, request: InternalRaftRequestInit): InternalRaftRequestInit {

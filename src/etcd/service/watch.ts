@@ -1,4 +1,4 @@
-import { EtcdError, statusText } from '../errors.ts';
+import { EtcdError } from '../errors.ts';
 import type { WatchHub } from '../watch/watch-hub.ts';
 import type { WatchCreate, WatchSink, WatchStream } from '../watch/watch-stream.ts';
 
@@ -24,14 +24,14 @@ export class WatchService {
   }
 
   /**
-   * Returns etcd's message if the caller may not watch the range, otherwise undefined. An
+   * Returns etcd's error if the caller may not watch the range, otherwise undefined. An
    * open-ended range needs an open-ended permission. An accepted watch continues even if its user
    * later loses the permission.
    */
   async refusalOf(
     range: { readonly key: Uint8Array; readonly rangeEnd: Uint8Array },
     call: ServiceCall,
-  ): Promise<string | undefined> {
+  ): Promise<EtcdError | undefined> {
     try {
       const { auth, info } = await this.#access.asking(call);
       const key = range.key.length === 0 ? smallestKey : range.key;
@@ -39,7 +39,7 @@ export class WatchService {
       return undefined;
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
-      return statusText(error.code, error.message);
+      return error;
     }
   }
 

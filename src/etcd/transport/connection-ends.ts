@@ -7,9 +7,18 @@ export type ConnectionEnds = {
   readonly remote: string | undefined;
 };
 
+const bridged = new WeakMap<Duplex, ConnectionEnds>();
+
+/** Gives a stream within this process the addresses of the connection that it stands for. */
+export function lendEnds(stream: Duplex, ends: ConnectionEnds): void {
+  bridged.set(stream, ends);
+}
+
 /** The addresses are undefined if the stream is not a socket or is closed. */
 export function connectionEnds(socket: Duplex): ConnectionEnds {
-  if (!(socket instanceof Socket)) return { local: undefined, remote: undefined };
+  if (!(socket instanceof Socket)) {
+    return bridged.get(socket) ?? { local: undefined, remote: undefined };
+  }
   const { localAddress, localPort, remoteAddress, remotePort } = socket;
   return { local: joined(localAddress, localPort), remote: joined(remoteAddress, remotePort) };
 }

@@ -64,6 +64,10 @@ export class WatchHub {
     return { streams: this.#streams.size, synced: this.#synced.size, catchingUp };
   }
 
+  get streams(): readonly WatchStream[] {
+    return [...this.#streams];
+  }
+
   openStream(sink: WatchSink): WatchStream {
     const stream = new WatchStream(this, sink, this.#options.streamLimits);
     this.#streams.add(stream);

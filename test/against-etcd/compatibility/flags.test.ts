@@ -75,6 +75,9 @@ const otherNotation: ReadonlySet<string> = new Set([
 
 /** Flags that etcd does not have; docs/compatibility.md names them. */
 const oursAlone = [
+  'audit-log-path',
+  'audit-log-maxsize',
+  'audit-log-maxbackup',
   'hold-cluster-version',
   'fast-failover',
   'shutdown-delay',

@@ -32,3 +32,19 @@ test('the page shows three members, and says when one is dead', async (t) => {
     }
   }
 });
+
+test('the page asks who uses the member only when unfolded, and shows keys as text', async (t) => {
+  if (program === undefined) return t.skip(noChromium);
+  const cluster = await ProcessCluster.start({ size: 1 });
+  t.after(() => cluster.close());
+  await cluster.client(cluster.member(0)).put('<img src=x>\u202e/k', 'SECRET');
+  await using browser = new Chromium(program);
+  const page = await browser.open(cluster.member(0).clientUrl, views[0] as View);
+  await page.says('Who uses this member');
+  assert.ok(!page.requests.some((url) => url.endsWith('top.json')));
+  await page.value(`document.querySelector('summary').click()`);
+  await page.says('<img src=x>\\u202e/k');
+  assert.doesNotMatch(await page.value(`document.querySelector('main').innerHTML`), /<img|SECRET/);
+  assert.equal(await page.value('document.documentElement.scrollWidth'), 360);
+  assert.deepEqual(page.errors, []);
+});

@@ -10,6 +10,7 @@ import { seededRandom, systemRandom } from '../../../src/base/random.ts';
 import { type RpcServices, rpcTable } from '../../../src/etcd/api/grpc/rpcs.ts';
 import { PasswordHasher } from '../../../src/etcd/auth/password-hasher.ts';
 import { noOrigin } from '../../../src/etcd/bootstrap/origin.ts';
+import type { CallObserver } from '../../../src/etcd/calls/observer.ts';
 import type { Config } from '../../../src/etcd/config/config.ts';
 import { limits } from '../../../src/etcd/config/limits.ts';
 import type { Caller } from '../../../src/etcd/consensus/caller.ts';
@@ -24,6 +25,7 @@ import { EtcdError } from '../../../src/etcd/errors.ts';
 import { createRpcServices } from '../../../src/etcd/member/services.ts';
 import type { Member } from '../../../src/etcd/membership/member.ts';
 import { EtcdMetrics } from '../../../src/etcd/metrics/etcd-metrics.ts';
+import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
 import {
   decodeCompactionResponse,
   decodePutResponse,
@@ -161,6 +163,7 @@ export type RpcMemberOptions = StateMachineOptions & {
   /** Additional server flags. */
   readonly flags?: readonly string[];
   readonly memoryLimitBytes?: number;
+  readonly audit?: CallObserver;
 };
 
 export class RpcMember {
@@ -197,6 +200,7 @@ export class RpcMember {
       electionTimeoutMs: config.electionTimeoutMs,
       requestBytesMax: config.requestBytesMax,
       countRequest: (_type: 'unary' | 'stream', version: string) => this.counted.push(version),
+      audit: options.audit,
     };
     this.services = this.#createServices(config, options);
     this.rpcs = rpcTable(this.services, rpcOptions);
@@ -217,6 +221,34 @@ export class RpcMember {
       const { code, message } = statusOf(error);
       return `${code} ${message}`;
     }
+  }
+
+  /** Like `call` with a generated method, but throws the code and message of an error. */
+  async ask<Q, R extends object>(
+    method: {
+      path: string;
+      encodeRequest(request: Q): Uint8Array;
+      decodeResponse(bytes: Uint8Array): R;
+    },
+    request: NoInfer<Q>,
+    metadata: Readonly<Record<string, string>> = {},
+  ): Promise<R> {
+    const { path, encodeRequest, decodeResponse } = method;
+    const answer = await this.call(path, encodeRequest(request), decodeResponse, metadata);
+    if (typeof answer === 'string') throw new Error(answer);
+    return answer;
+  }
+
+  /** Switches authentication on, with root and with ann, who may use the keys from b to d. */
+  async enableUsers(password: string): Promise<void> {
+    const { Auth } = methods;
+    for (const name of ['root', 'ann']) await this.ask(Auth.UserAdd, { name, password });
+    const perm = { permType: 2, key: utf8Bytes('b'), rangeEnd: utf8Bytes('d') };
+    await this.ask(Auth.UserGrantRole, { user: 'root', role: 'root' });
+    await this.ask(Auth.RoleAdd, { name: 'r' });
+    await this.ask(Auth.RoleGrantPermission, { name: 'r', perm });
+    await this.ask(Auth.UserGrantRole, { user: 'ann', role: 'r' });
+    await this.ask(Auth.AuthEnable, {});
   }
 
   open(path: string, metadata: Readonly<Record<string, string>> = {}): TestStream {
@@ -396,7 +428,7 @@ export class TestStream implements RpcStream {
   }
 }
 
-/** `:certificate` stands for the common name of the client's certificate. */
+/** `:certificate` is the common name of the client's certificate; `:address` is its own. */
 export function testCall(
   metadata: Readonly<Record<string, string>> = {},
   signal: AbortSignal = new AbortController().signal,
@@ -406,6 +438,7 @@ export function testCall(
     signal,
     viaGateway: false,
     certificateSubject: metadata[':certificate'],
+    remoteAddress: metadata[':address'],
     deadlineMs: Number.POSITIVE_INFINITY,
   };
 }

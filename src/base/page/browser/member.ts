@@ -16,6 +16,7 @@ import { Headline } from './headline.ts';
 import { Login } from './login.ts';
 import { poll } from './polling.ts';
 import { row, state, table } from './table.ts';
+import { topSection } from './top.ts';
 
 /** A member's page: renders a MemberPicture, with the most important information first. */
 
@@ -47,6 +48,7 @@ const details = element(
     { class: 'charts', 'aria-label': 'The last minutes of this member' },
     ...Object.values(charts).map(({ node }) => node),
   ),
+  topSection(() => login.headers),
   element(
     'div',
     { class: 'columns' },

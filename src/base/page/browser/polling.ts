@@ -11,6 +11,7 @@ export function poll<T>(
   path: string,
   show: (polled: Polled<T>) => void,
   headers: () => Readonly<Record<string, string>> = () => ({}),
+  isWanted: () => boolean = () => true,
 ): () => void {
   let answeredMs = Date.now();
   let isAsking = false;
@@ -28,7 +29,7 @@ export function poll<T>(
     }
   };
   const askNow = (): void => {
-    if (isAsking || (document.hidden && hasAsked)) return;
+    if (isAsking || !isWanted() || (document.hidden && hasAsked)) return;
     isAsking = true;
     hasAsked = true;
     void ask()

@@ -7,6 +7,7 @@ import { DecodeError } from '../../proto/wire.ts';
 import type { Access } from '../../service/access.ts';
 import type { Call, Reply, Rpc, RpcStream, StreamRpc, UnaryRpc } from '../../transport/rpc.ts';
 import { ForwardedStream } from '../forwarded-stream.ts';
+import { type ObservedCalls, ObservedStream } from '../observed-calls.ts';
 import type { ResponseHeader } from './response-header.ts';
 
 /** The rights that a method requires while authentication is enabled. */
@@ -72,6 +73,9 @@ export type InterceptorOptions = {
   readonly countRequest: (type: 'unary' | 'stream', clientApiVersion: string) => void;
 };
 
+/** These are observed through the calls that they make, which name the real keys and revisions. */
+const madeOfOtherCalls = /^\/v3(lock|election)pb\./;
+
 /** Streams that require a leader end after this many election timeouts in a row without one. */
 const CHECKS_WITHOUT_LEADER_MAX = 3;
 
@@ -83,11 +87,18 @@ export class Interceptors {
   readonly #options: InterceptorOptions;
   readonly #access: Access;
   readonly #header: ResponseHeader;
+  readonly #observed: ObservedCalls;
   readonly #needLeader = new Set<LeaderBoundStream>();
   #checksWithoutLeader = 0;
   #stopChecking: (() => void) | undefined;
 
-  constructor(options: InterceptorOptions, access: Access, header: ResponseHeader) {
+  constructor(
+    options: InterceptorOptions,
+    access: Access,
+    header: ResponseHeader,
+    observed: ObservedCalls,
+  ) {
+    this.#observed = observed;
     this.#options = options;
     this.#access = access;
     this.#header = header;
@@ -113,18 +124,24 @@ export class Interceptors {
     });
   }
 
-  unary<T>({ path, decodeRequest }: MethodDescriptor<T>, row: UnaryRow<T>): UnaryRpc {
+  unary<T>({ name, path, decodeRequest }: MethodDescriptor<T>, row: UnaryRow<T>): UnaryRpc {
     const { consensus } = this.#options;
     const serve = this.#guarded(row);
     const encode = (response: Response): Uint8Array =>
       response instanceof Uint8Array ? response : this.#header.prepend(response);
-    const handle: UnaryRpc['handle'] = (bytes, call, reply) => {
-      const request = decodeRequest(bytes);
+    const answer = (request: T, call: Call, reply: Reply): ReturnType<UnaryRpc['handle']> => {
       if (consensus.isLearner && row.onLearner?.(request) !== true) throw notForLearners();
       this.#checkMetadata('unary', call);
       const response = serve(request, call, reply);
       if (response === undefined) return undefined;
       return response instanceof Promise ? response.then(encode) : encode(response);
+    };
+    const observed = this.#observed;
+    const isObserved = !madeOfOtherCalls.test(path);
+    const handle: UnaryRpc['handle'] = (bytes, call, reply) => {
+      const request = decodeRequest(bytes);
+      if (!observed.isOn || !isObserved) return answer(request, call, reply);
+      return observed.unary(name, request, bytes.length, call, reply, answer);
     };
     return { kind: 'unary', path, handle };
   }
@@ -167,7 +184,14 @@ export class Interceptors {
       // The request is copied because the stream outlives the buffer that it arrived in.
       const request = decodeMessage(method.decodeRequest, bytes.slice());
       const check = this.#checkRights(row.rights, call);
-      if (check !== undefined) await check;
+      const observed = new ObservedStream(this.#observed, method.name, call);
+      try {
+        if (check !== undefined) await check;
+      } catch (error) {
+        observed.asked(request, error);
+        throw error;
+      }
+      if (row.rights === 'root') observed.asked(request);
       await row.serve(request, call, stream);
     };
     const open: StreamRpc['open'] = (stream, call) => {
@@ -214,10 +238,10 @@ export class Interceptors {
     call.signal.addEventListener('abort', () => this.#forget(bound), { once: true });
     if (!call.signal.aborted) this.#remember(bound);
     const signal = AbortSignal.any([call.signal, controller.signal]);
-    const { viaGateway, deadlineMs, certificateSubject } = call;
+    const { viaGateway, deadlineMs, certificateSubject, remoteAddress } = call;
     const metadata = (name: string): string | undefined => call.metadata(name);
     const boundCall = { metadata, signal, viaGateway, deadlineMs, certificateSubject };
-    return { stream: bound, call: boundCall };
+    return { stream: bound, call: { ...boundCall, remoteAddress } };
   }
 
   #remember(stream: LeaderBoundStream): void {

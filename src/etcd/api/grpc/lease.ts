@@ -4,6 +4,7 @@ import { FIELD_BYTES_MAX, writeBigField, writeNumberField } from '../../proto/fi
 import { decodeLeaseKeepAliveRequest } from '../../proto/generated/etcdserverpb.ts';
 import type { LeaseService } from '../../service/lease.ts';
 import type { Call, RpcStream } from '../../transport/rpc.ts';
+import type { ObservedStream } from '../observed-calls.ts';
 import { decodeMessage } from './interceptors.ts';
 import { HEADER_BYTES_MAX, type ResponseHeader } from './response-header.ts';
 
@@ -19,16 +20,24 @@ export class KeepAliveStream {
   readonly #call: Call;
   readonly #header: ResponseHeader;
   readonly #lease: LeaseService;
+  readonly #observed: ObservedStream;
   #queue: bigint[] = [];
   #isWorking = false;
   #isHalfClosed = false;
   #isOver = false;
 
-  constructor(stream: RpcStream, call: Call, header: ResponseHeader, lease: LeaseService) {
+  constructor(
+    stream: RpcStream,
+    call: Call,
+    header: ResponseHeader,
+    lease: LeaseService,
+    observed: ObservedStream,
+  ) {
     this.#stream = stream;
     this.#call = call;
     this.#header = header;
     this.#lease = lease;
+    this.#observed = observed;
   }
 
   start(): void {
@@ -61,6 +70,7 @@ export class KeepAliveStream {
   #answerAtOnce(id: bigint): boolean {
     const ttlSeconds = this.#lease.keepAliveAtOnce(id);
     if (ttlSeconds === undefined) return false;
+    this.#observed.asked({ ID: id });
     let at = this.#header.begin(scratch, this.#lease.currentRevision);
     at = writeBigField(scratch, at, ID_TAG, id);
     at = writeNumberField(scratch, at, TTL_TAG, ttlSeconds);
@@ -88,12 +98,14 @@ export class KeepAliveStream {
   async #answer(id: bigint): Promise<void> {
     if (this.#isOver || this.#call.signal.aborted) return;
     const answer = await this.#lease.keepAlive({ ID: id }, this.#call);
+    this.#observed.asked({ ID: id });
     if (!this.#stream.write(this.#header.prepend(answer))) await this.#stream.drained();
   }
 
   #fail(error: unknown): void {
     if (this.#isOver) return;
     this.#isOver = true;
+    this.#observed.asked(undefined, error);
     this.#stream.fail(error);
   }
 

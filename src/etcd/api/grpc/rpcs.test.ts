@@ -175,7 +175,7 @@ for (const [claim, path, request, refusal] of rows) {
   });
 }
 
-test('a learner serves status, serializable ranges, snapshots and failover only', async () => {
+test('a learner serves status, serializable ranges, snapshots, failover and top only', async () => {
   const member = new RpcMember();
   member.consensus.become({ isLearner: true, role: 'follower' });
   const serving: string[] = [];
@@ -195,6 +195,8 @@ test('a learner serves status, serializable ranges, snapshots and failover only'
     '/etcdts.v1.Data/Origin',
     '/etcdts.v1.Failover/ForgetLeader',
     '/etcdts.v1.Failover/Observe',
+    '/etcdts.v1.Top/Space',
+    '/etcdts.v1.Top/Traffic',
   ]);
   const linearizable = await member.call(`${kv}/Range`, range({ key: a }), () => 'served');
   assert.equal(linearizable, '9 etcdserver: rpc not supported for learner');

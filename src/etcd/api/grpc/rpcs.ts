@@ -3,6 +3,7 @@
  * answers it. A method without a row, or a row without `rights`, does not compile. The columns are
  * defined in interceptors.ts.
  */
+import type { CallObserver } from '../../calls/observer.ts';
 import type { Answer } from '../../consensus/consensus.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
 import {
@@ -28,7 +29,9 @@ import type { MaintenanceService } from '../../service/maintenance.ts';
 import { lock, unlock } from '../../service/mutex.ts';
 import type { ServingStatus } from '../../service/serving-status.ts';
 import type { WatchService } from '../../service/watch.ts';
+import type { TopService } from '../../top/top.ts';
 import type { Call, Rpc, RpcTable } from '../../transport/rpc.ts';
+import { ObservedCalls, ObservedStream } from '../observed-calls.ts';
 import { serveObserve } from './failover.ts';
 import { checkHealth, listHealth, watchHealth } from './health.ts';
 import { type InterceptorOptions, Interceptors, type RowOf } from './interceptors.ts';
@@ -49,6 +52,7 @@ export type RpcServices = {
   readonly downgrade: DowngradeService;
   readonly failover: FailoverService;
   readonly origin: () => Answer;
+  readonly top: TopService;
   readonly auth: AuthService;
   readonly access: Access;
   readonly serving: ServingStatus;
@@ -57,6 +61,7 @@ export type RpcServices = {
 type RpcOptions = InterceptorOptions & {
   /** `--max-request-bytes`, which is also the target size of one page of a RangeStream. */
   readonly requestBytesMax: number;
+  readonly audit?: CallObserver | undefined;
 };
 
 type Methods = typeof methods;
@@ -67,20 +72,30 @@ type Rows = {
 /** Binds every row to its generated descriptor, which supplies path, kind and decoder. */
 export function rpcTable(services: RpcServices, options: RpcOptions): RpcTable {
   const header = new ResponseHeader(options.consensus);
-  const interceptors = new Interceptors(options, services.access, header);
+  const { access, top } = services;
+  const observed = new ObservedCalls(top.traffic, options.audit, access, options.clock);
+  const interceptors = new Interceptors(options, access, header, observed);
   const table = new Map<string, Rpc>();
   const rows: Rows = {
     KV: kvRows(services, header, interceptors, options.requestBytesMax),
-    Watch: watchRows(services, header),
-    Lease: leaseRows(services, header),
+    Watch: watchRows(services, header, observed),
+    Lease: leaseRows(services, header, observed),
     Cluster: clusterRows(services),
-    Maintenance: maintenanceRows(services),
+    Maintenance: maintenanceRows(services, observed),
     Auth: authRows(services),
     Lock: lockRows(table),
     Election: electionRows(table),
     Health: healthRows(services),
     Failover: failoverRows(services, header),
     Data: { Origin: { rights: 'root', onLearner: () => true, serve: services.origin } },
+    Top: {
+      Traffic: {
+        rights: 'root',
+        onLearner: () => true,
+        serve: (asked) => top.answerTraffic(asked),
+      },
+      Space: { rights: 'root', onLearner: () => true, serve: (asked) => top.answerSpace(asked) },
+    },
   };
   for (const service of Object.keys(methods) as (keyof Methods)[]) {
     for (const rpc of interceptors.bind(methods[service], rows[service])) table.set(rpc.path, rpc);
@@ -131,14 +146,26 @@ function kvRows(
   };
 }
 
-function watchRows({ watch }: RpcServices, header: ResponseHeader): Rows['Watch'] {
+function watchRows(
+  { watch }: RpcServices,
+  header: ResponseHeader,
+  observed: ObservedCalls,
+): Rows['Watch'] {
   return {
-    Watch: { rights: 'per-key', open: (stream, call) => serveWatch(stream, call, header, watch) },
+    Watch: {
+      rights: 'per-key',
+      open: (stream, call) =>
+        serveWatch(stream, call, header, watch, new ObservedStream(observed, 'Watch', call)),
+    },
   };
 }
 
 /** Beyond these rights, a user needs permission for the keys that are attached to a lease. */
-function leaseRows({ lease }: RpcServices, header: ResponseHeader): Rows['Lease'] {
+function leaseRows(
+  { lease }: RpcServices,
+  header: ResponseHeader,
+  observed: ObservedCalls,
+): Rows['Lease'] {
   return {
     LeaseGrant: {
       before: () => lease.beforeGrant(),
@@ -148,7 +175,10 @@ function leaseRows({ lease }: RpcServices, header: ResponseHeader): Rows['Lease'
     LeaseRevoke: { rights: 'user', serve: (request, call) => lease.revoke(request, call) },
     LeaseKeepAlive: {
       rights: 'per-key',
-      open: (stream, call) => new KeepAliveStream(stream, call, header, lease).start(),
+      open: (stream, call) => {
+        const renewals = new ObservedStream(observed, 'LeaseKeepAlive', call);
+        new KeepAliveStream(stream, call, header, lease, renewals).start();
+      },
     },
     LeaseTimeToLive: { rights: 'user', serve: (request, call) => lease.timeToLive(request, call) },
     LeaseLeases: { rights: 'user', serve: (request, call) => lease.leases(request, call) },
@@ -176,7 +206,10 @@ function clusterRows({ cluster }: RpcServices): Rows['Cluster'] {
   };
 }
 
-function maintenanceRows({ maintenance, downgrade }: RpcServices): Rows['Maintenance'] {
+function maintenanceRows(
+  { maintenance, downgrade }: RpcServices,
+  observed: ObservedCalls,
+): Rows['Maintenance'] {
   return {
     Status: { rights: 'user', onLearner: () => true, serve: () => maintenance.status() },
     Alarm: {
@@ -192,8 +225,10 @@ function maintenanceRows({ maintenance, downgrade }: RpcServices): Rows['Mainten
       rights: 'root',
       onLearner: () => true,
       serve: async (_request, call, stream) => {
+        const download = new ObservedStream(observed, 'Snapshot', call);
         for await (const { head, blob } of maintenance.snapshot()) {
           call.signal.throwIfAborted();
+          download.sent(blob.length);
           if (!stream.writeParts(head, head.length, blob)) await stream.drained();
         }
         stream.end();

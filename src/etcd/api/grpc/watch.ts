@@ -1,5 +1,5 @@
 import { limits } from '../../config/limits.ts';
-import { EtcdError } from '../../errors.ts';
+import { EtcdError, statusText } from '../../errors.ts';
 import { FIELD_BYTES_MAX } from '../../proto/fields.ts';
 import {
   decodeWatchRequest,
@@ -9,6 +9,7 @@ import {
 } from '../../proto/generated/etcdserverpb.ts';
 import type { WatchCreate, WatchService, WatchStream } from '../../service/watch.ts';
 import type { Call, RpcStream } from '../../transport/rpc.ts';
+import type { ObservedStream } from '../observed-calls.ts';
 import { decodeMessage } from './interceptors.ts';
 import { HEADER_BYTES_MAX, type ResponseHeader } from './response-header.ts';
 
@@ -24,11 +25,13 @@ export function serveWatch(
   call: Call,
   header: ResponseHeader,
   service: WatchService,
+  observed: ObservedStream,
 ): void {
   const watches = service.open({
     send: (revision, start, rest) => {
       let at = header.begin(scratch, revision);
       for (let i = 0; i < start.length; i += 1) scratch[at++] = start[i] as number;
+      observed.sent(at + rest.length);
       const hasRoom = stream.writeParts(scratch, at, rest);
       if (!hasRoom) stream.pause();
       return hasRoom;
@@ -39,7 +42,7 @@ export function serveWatch(
   const onAbort = (): void => watches.fail(call.signal.reason as Error);
   if (call.signal.aborted) return onAbort();
   call.signal.addEventListener('abort', onAbort, { once: true });
-  const requests = new WatchRequests(watches, service, call);
+  const requests = new WatchRequests(watches, service, call, observed);
   stream.onMessage = (bytes) => {
     try {
       requests.take(decodeMessage(decodeWatchRequest, bytes));
@@ -59,13 +62,15 @@ class WatchRequests {
   readonly #watches: WatchStream;
   readonly #service: WatchService;
   readonly #call: Call;
+  readonly #observed: ObservedStream;
   #waiting: WatchRequest[] = [];
   #isAsking = false;
 
-  constructor(watches: WatchStream, service: WatchService, call: Call) {
+  constructor(watches: WatchStream, service: WatchService, call: Call, observed: ObservedStream) {
     this.#watches = watches;
     this.#service = service;
     this.#call = call;
+    this.#observed = observed;
   }
 
   take(request: WatchRequest): void {
@@ -97,11 +102,18 @@ class WatchRequests {
   }
 
   /** A request without content is ignored, as etcd does. */
-  #handle(request: WatchRequest, refusal?: string): void {
+  #handle(request: WatchRequest, refusal?: EtcdError): void {
     const { createRequest, cancelRequest, progressRequest } = request;
-    if (createRequest !== undefined) this.#watches.create(watchCreate(createRequest), refusal);
+    if (createRequest !== undefined) this.#create(createRequest, refusal);
     else if (cancelRequest !== undefined) this.#watches.cancel(cancelRequest.watchId);
     else if (progressRequest !== undefined) this.#watches.requestProgress();
+  }
+
+  #create(request: WatchCreateRequest, refusal: EtcdError | undefined): void {
+    this.#observed.watches(this.#watches);
+    this.#observed.asked(request, refusal);
+    const reason = refusal && statusText(refusal.code, refusal.message);
+    this.#watches.create(watchCreate(request), reason);
   }
 }
 

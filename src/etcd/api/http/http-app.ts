@@ -19,6 +19,7 @@ import type { OpenCalls } from './open-calls.ts';
 import { registerPage } from './page.ts';
 import { notFound, refuse, send } from './plain-answer.ts';
 import { registerProfiles } from './profiles.ts';
+import { registerTopData } from './top-data.ts';
 import { registerVersion } from './version.ts';
 import { asksForWebSocket, GatewayRequest } from './web-sockets.ts';
 
@@ -102,6 +103,7 @@ function registerRoutes(app: FastifyInstance, options: HttpServerOptions, calls:
   if (!client.servesGateway) return;
   registerOpenApi(app);
   registerPage(app, client.page, health);
+  registerTopData(app, client.rpcs, options.clock);
   registerGateway(app, { ...client, calls, clock, log });
 }
 

@@ -1,7 +1,7 @@
 // Made by tools/gen-proto.ts from proto/. Do not edit.
 import type { EnumDescriptor, MessageDescriptor, ServiceDescriptor } from '../descriptor.ts';
 import { decodeAlarmRequest, decodeAlarmResponse, decodeAuthDisableRequest, decodeAuthDisableResponse, decodeAuthEnableRequest, decodeAuthEnableResponse, decodeAuthRoleAddRequest, decodeAuthRoleAddResponse, decodeAuthRoleDeleteRequest, decodeAuthRoleDeleteResponse, decodeAuthRoleGetRequest, decodeAuthRoleGetResponse, decodeAuthRoleGrantPermissionRequest, decodeAuthRoleGrantPermissionResponse, decodeAuthRoleListRequest, decodeAuthRoleListResponse, decodeAuthRoleRevokePermissionRequest, decodeAuthRoleRevokePermissionResponse, decodeAuthStatusRequest, decodeAuthStatusResponse, decodeAuthUserAddRequest, decodeAuthUserAddResponse, decodeAuthUserChangePasswordRequest, decodeAuthUserChangePasswordResponse, decodeAuthUserDeleteRequest, decodeAuthUserDeleteResponse, decodeAuthUserGetRequest, decodeAuthUserGetResponse, decodeAuthUserGrantRoleRequest, decodeAuthUserGrantRoleResponse, decodeAuthUserListRequest, decodeAuthUserListResponse, decodeAuthUserRevokeRoleRequest, decodeAuthUserRevokeRoleResponse, decodeAuthenticateRequest, decodeAuthenticateResponse, decodeCompactionRequest, decodeCompactionResponse, decodeDefragmentRequest, decodeDefragmentResponse, decodeDeleteRangeRequest, decodeDeleteRangeResponse, decodeDowngradeRequest, decodeDowngradeResponse, decodeHashKVRequest, decodeHashKVResponse, decodeHashRequest, decodeHashResponse, decodeLeaseGrantRequest, decodeLeaseGrantResponse, decodeLeaseKeepAliveRequest, decodeLeaseKeepAliveResponse, decodeLeaseLeasesRequest, decodeLeaseLeasesResponse, decodeLeaseRevokeRequest, decodeLeaseRevokeResponse, decodeLeaseTimeToLiveRequest, decodeLeaseTimeToLiveResponse, decodeMemberAddRequest, decodeMemberAddResponse, decodeMemberListRequest, decodeMemberListResponse, decodeMemberPromoteRequest, decodeMemberPromoteResponse, decodeMemberRemoveRequest, decodeMemberRemoveResponse, decodeMemberUpdateRequest, decodeMemberUpdateResponse, decodeMoveLeaderRequest, decodeMoveLeaderResponse, decodePutRequest, decodePutResponse, decodeRangeRequest, decodeRangeResponse, decodeRangeStreamResponse, decodeSnapshotRequest, decodeSnapshotResponse, decodeStatusRequest, decodeStatusResponse, decodeTxnRequest, decodeTxnResponse, decodeWatchRequest, decodeWatchResponse, encodeAlarmRequest, encodeAuthDisableRequest, encodeAuthEnableRequest, encodeAuthRoleAddRequest, encodeAuthRoleDeleteRequest, encodeAuthRoleGetRequest, encodeAuthRoleGrantPermissionRequest, encodeAuthRoleListRequest, encodeAuthRoleRevokePermissionRequest, encodeAuthStatusRequest, encodeAuthUserAddRequest, encodeAuthUserChangePasswordRequest, encodeAuthUserDeleteRequest, encodeAuthUserGetRequest, encodeAuthUserGrantRoleRequest, encodeAuthUserListRequest, encodeAuthUserRevokeRoleRequest, encodeAuthenticateRequest, encodeCompactionRequest, encodeDefragmentRequest, encodeDeleteRangeRequest, encodeDowngradeRequest, encodeHashKVRequest, encodeHashRequest, encodeLeaseGrantRequest, encodeLeaseKeepAliveRequest, encodeLeaseLeasesRequest, encodeLeaseRevokeRequest, encodeLeaseTimeToLiveRequest, encodeMemberAddRequest, encodeMemberListRequest, encodeMemberPromoteRequest, encodeMemberRemoveRequest, encodeMemberUpdateRequest, encodeMoveLeaderRequest, encodePutRequest, encodeRangeRequest, encodeSnapshotRequest, encodeStatusRequest, encodeTxnRequest, encodeWatchRequest } from './etcdserverpb.ts';
-import { decodeDrainRequest, decodeDrainResponse, decodeForgetLeaderRequest, decodeForgetLeaderResponse, decodeObserveRequest, decodeObserveResponse, decodeOriginRequest, decodeOriginResponse, encodeDrainRequest, encodeForgetLeaderRequest, encodeObserveRequest, encodeOriginRequest } from './etcdtspb.ts';
+import { decodeDrainRequest, decodeDrainResponse, decodeForgetLeaderRequest, decodeForgetLeaderResponse, decodeObserveRequest, decodeObserveResponse, decodeOriginRequest, decodeOriginResponse, decodeSpaceRequest, decodeSpaceResponse, decodeTrafficRequest, decodeTrafficResponse, encodeDrainRequest, encodeForgetLeaderRequest, encodeObserveRequest, encodeOriginRequest, encodeSpaceRequest, encodeTrafficRequest } from './etcdtspb.ts';
 import { decodeHealthCheckRequest, decodeHealthCheckResponse, decodeHealthListRequest, decodeHealthListResponse, encodeHealthCheckRequest, encodeHealthListRequest } from './healthpb.ts';
 import { decodeCampaignRequest, decodeCampaignResponse, decodeLeaderRequest, decodeLeaderResponse, decodeProclaimRequest, decodeProclaimResponse, decodeResignRequest, decodeResignResponse, encodeCampaignRequest, encodeLeaderRequest, encodeProclaimRequest, encodeResignRequest } from './v3electionpb.ts';
 import { decodeLockRequest, decodeLockResponse, decodeUnlockRequest, decodeUnlockResponse, encodeLockRequest, encodeUnlockRequest } from './v3lockpb.ts';
@@ -526,6 +526,67 @@ export const messages: Readonly<Record<string, MessageDescriptor>> = {
     { name: 'source', jsonName: 'source', number: 4, type: 'string', repeated: false },
     { name: 'revision', jsonName: 'revision', number: 5, type: 'int64', repeated: false },
     { name: 'bumped_revision', jsonName: 'bumpedRevision', number: 6, type: 'int64', repeated: false },
+  ],
+  'etcdts.v1.TrafficRequest': [
+    { name: 'prefix', jsonName: 'prefix', number: 1, type: 'bytes', repeated: false },
+    { name: 'depth', jsonName: 'depth', number: 2, type: 'uint32', repeated: false },
+    { name: 'window_seconds', jsonName: 'windowSeconds', number: 3, type: 'uint32', repeated: false },
+  ],
+  'etcdts.v1.TrafficResponse': [
+    { name: 'header', jsonName: 'header', number: 1, type: 'message', repeated: false, typeName: 'etcdserverpb.ResponseHeader' },
+    { name: 'member', jsonName: 'member', number: 2, type: 'string', repeated: false },
+    { name: 'window_ms', jsonName: 'windowMs', number: 3, type: 'int64', repeated: false },
+    { name: 'total', jsonName: 'total', number: 4, type: 'message', repeated: false, typeName: 'etcdts.v1.Usage' },
+    { name: 'users', jsonName: 'users', number: 5, type: 'message', repeated: true, typeName: 'etcdts.v1.Usage' },
+    { name: 'clients', jsonName: 'clients', number: 6, type: 'message', repeated: true, typeName: 'etcdts.v1.Usage' },
+    { name: 'connections', jsonName: 'connections', number: 7, type: 'message', repeated: true, typeName: 'etcdts.v1.Usage' },
+    { name: 'prefixes', jsonName: 'prefixes', number: 8, type: 'message', repeated: true, typeName: 'etcdts.v1.Usage' },
+    { name: 'keys', jsonName: 'keys', number: 9, type: 'message', repeated: true, typeName: 'etcdts.v1.Usage' },
+    { name: 'ranges', jsonName: 'ranges', number: 10, type: 'message', repeated: true, typeName: 'etcdts.v1.Usage' },
+    { name: 'holders', jsonName: 'holders', number: 11, type: 'message', repeated: true, typeName: 'etcdts.v1.Holder' },
+  ],
+  'etcdts.v1.Usage': [
+    { name: 'name', jsonName: 'name', number: 1, type: 'string', repeated: false },
+    { name: 'client', jsonName: 'client', number: 2, type: 'string', repeated: false },
+    { name: 'requests', jsonName: 'requests', number: 3, type: 'int64', repeated: false },
+    { name: 'writes', jsonName: 'writes', number: 4, type: 'int64', repeated: false },
+    { name: 'errors', jsonName: 'errors', number: 5, type: 'int64', repeated: false },
+    { name: 'bytes_in', jsonName: 'bytesIn', number: 6, type: 'int64', repeated: false },
+    { name: 'bytes_out', jsonName: 'bytesOut', number: 7, type: 'int64', repeated: false },
+    { name: 'micros', jsonName: 'micros', number: 8, type: 'int64', repeated: false },
+  ],
+  'etcdts.v1.Holder': [
+    { name: 'name', jsonName: 'name', number: 1, type: 'string', repeated: false },
+    { name: 'watchers', jsonName: 'watchers', number: 2, type: 'int64', repeated: false },
+    { name: 'slow_watchers', jsonName: 'slowWatchers', number: 3, type: 'int64', repeated: false },
+    { name: 'revisions_behind', jsonName: 'revisionsBehind', number: 4, type: 'int64', repeated: false },
+    { name: 'held_leases', jsonName: 'heldLeases', number: 5, type: 'int64', repeated: false },
+    { name: 'late_leases', jsonName: 'lateLeases', number: 6, type: 'int64', repeated: false },
+  ],
+  'etcdts.v1.SpaceRequest': [
+    { name: 'prefix', jsonName: 'prefix', number: 1, type: 'bytes', repeated: false },
+    { name: 'depth', jsonName: 'depth', number: 2, type: 'uint32', repeated: false },
+    { name: 'fresh', jsonName: 'fresh', number: 3, type: 'bool', repeated: false },
+  ],
+  'etcdts.v1.SpaceResponse': [
+    { name: 'header', jsonName: 'header', number: 1, type: 'message', repeated: false, typeName: 'etcdserverpb.ResponseHeader' },
+    { name: 'is_scanning', jsonName: 'isScanning', number: 2, type: 'bool', repeated: false },
+    { name: 'scanned_keys', jsonName: 'scannedKeys', number: 3, type: 'int64', repeated: false },
+    { name: 'report', jsonName: 'report', number: 4, type: 'message', repeated: false, typeName: 'etcdts.v1.SpaceReport' },
+  ],
+  'etcdts.v1.SpaceReport': [
+    { name: 'first_revision', jsonName: 'firstRevision', number: 1, type: 'int64', repeated: false },
+    { name: 'last_revision', jsonName: 'lastRevision', number: 2, type: 'int64', repeated: false },
+    { name: 'total', jsonName: 'total', number: 3, type: 'message', repeated: false, typeName: 'etcdts.v1.SpaceUsage' },
+    { name: 'prefixes', jsonName: 'prefixes', number: 4, type: 'message', repeated: true, typeName: 'etcdts.v1.SpaceUsage' },
+    { name: 'keys', jsonName: 'keys', number: 5, type: 'message', repeated: true, typeName: 'etcdts.v1.SpaceUsage' },
+  ],
+  'etcdts.v1.SpaceUsage': [
+    { name: 'name', jsonName: 'name', number: 1, type: 'string', repeated: false },
+    { name: 'live_keys', jsonName: 'liveKeys', number: 2, type: 'int64', repeated: false },
+    { name: 'live_bytes', jsonName: 'liveBytes', number: 3, type: 'int64', repeated: false },
+    { name: 'history_versions', jsonName: 'historyVersions', number: 4, type: 'int64', repeated: false },
+    { name: 'history_bytes', jsonName: 'historyBytes', number: 5, type: 'int64', repeated: false },
   ],
   'grpc.health.v1.HealthCheckRequest': [
     { name: 'service', jsonName: 'service', number: 1, type: 'string', repeated: false },
@@ -1254,6 +1315,30 @@ export const methods = {
       decodeResponse: decodeOriginResponse,
     },
   },
+  Top: {
+    Traffic: {
+      name: 'Traffic',
+      path: '/etcdts.v1.Top/Traffic',
+      kind: 'unary',
+      request: 'etcdts.v1.TrafficRequest',
+      response: 'etcdts.v1.TrafficResponse',
+      routes: [],
+      encodeRequest: encodeTrafficRequest,
+      decodeRequest: decodeTrafficRequest,
+      decodeResponse: decodeTrafficResponse,
+    },
+    Space: {
+      name: 'Space',
+      path: '/etcdts.v1.Top/Space',
+      kind: 'unary',
+      request: 'etcdts.v1.SpaceRequest',
+      response: 'etcdts.v1.SpaceResponse',
+      routes: [],
+      encodeRequest: encodeSpaceRequest,
+      decodeRequest: decodeSpaceRequest,
+      decodeResponse: decodeSpaceResponse,
+    },
+  },
   Health: {
     Check: {
       name: 'Check',
@@ -1381,6 +1466,7 @@ export const services: readonly ServiceDescriptor[] = [
   { name: 'etcdserverpb.Watch', methods: Object.values(methods.Watch) },
   { name: 'etcdts.v1.Failover', methods: Object.values(methods.Failover) },
   { name: 'etcdts.v1.Data', methods: Object.values(methods.Data) },
+  { name: 'etcdts.v1.Top', methods: Object.values(methods.Top) },
   { name: 'grpc.health.v1.Health', methods: Object.values(methods.Health) },
   { name: 'v3electionpb.Election', methods: Object.values(methods.Election) },
   { name: 'v3lockpb.Lock', methods: Object.values(methods.Lock) },

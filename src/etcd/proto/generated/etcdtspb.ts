@@ -1,4 +1,5 @@
 // Made by tools/gen-proto.ts from proto/. Do not edit.
+import { emptyBytes } from '../../../base/bytes.ts';
 import { type Draft, encodeWith, Reader, type Writer } from '../wire.ts';
 import { readResponseHeader, type ResponseHeader, type ResponseHeaderInit, writeResponseHeader } from './etcdserverpb.ts';
 
@@ -607,5 +608,821 @@ export function writeOriginResponse(w: Writer, m: OriginResponseInit): void {
     writeResponseHeader(w, m.header);
     w.uint(w.size() - end);
     w.byte(10);
+  }
+}
+
+export interface TrafficRequest {
+  /** Limits `prefixes`, `keys` and `ranges`. */
+  readonly prefix: Uint8Array;
+  /** Levels of prefixes below `prefix`; 0 means 3. */
+  readonly depth: number;
+  /** 0 means 60; at most 300 are kept. */
+  readonly windowSeconds: number;
+}
+export type TrafficRequestInit = {
+  readonly prefix?: Uint8Array | undefined;
+  readonly depth?: number | undefined;
+  readonly windowSeconds?: number | undefined;
+};
+
+export function encodeTrafficRequest(m: TrafficRequestInit): Uint8Array {
+  return encodeWith(writeTrafficRequest, m);
+}
+export function decodeTrafficRequest(bytes: Uint8Array): TrafficRequest {
+  return readTrafficRequest(new Reader(bytes), undefined);
+}
+
+function newTrafficRequest(): Draft<TrafficRequest> {
+  return {
+    prefix: emptyBytes,
+    depth: 0,
+    windowSeconds: 0,
+  };
+}
+
+export function readTrafficRequest(r: Reader, into: TrafficRequest | undefined): TrafficRequest {
+  const m = (into as Draft<TrafficRequest> | undefined) ?? newTrafficRequest();
+  while (r.pos < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: {
+        m.prefix = r.bytes();
+        break;
+      }
+      case 16: {
+        m.depth = r.uint32();
+        break;
+      }
+      case 24: {
+        m.windowSeconds = r.uint32();
+        break;
+      }
+      default:
+        r.skip(tag);
+    }
+  }
+  return m;
+}
+
+export function writeTrafficRequest(w: Writer, m: TrafficRequestInit): void {
+  if (m.windowSeconds !== undefined && m.windowSeconds !== 0) {
+    w.uint(m.windowSeconds); w.byte(24);
+  }
+  if (m.depth !== undefined && m.depth !== 0) {
+    w.uint(m.depth); w.byte(16);
+  }
+  if (m.prefix !== undefined && m.prefix.length !== 0) {
+    w.bytes(m.prefix); w.byte(10);
+  }
+}
+
+export interface TrafficResponse {
+  readonly header: ResponseHeader | undefined;
+  readonly member: string;
+  /** The time that the counts cover. */
+  readonly windowMs: number;
+  readonly total: Usage | undefined;
+  readonly users: readonly Usage[];
+  readonly clients: readonly Usage[];
+  readonly connections: readonly Usage[];
+  readonly prefixes: readonly Usage[];
+  readonly keys: readonly Usage[];
+  readonly ranges: readonly Usage[];
+  readonly holders: readonly Holder[];
+}
+export type TrafficResponseInit = {
+  readonly header?: ResponseHeaderInit | undefined;
+  readonly member?: string | undefined;
+  readonly windowMs?: number | undefined;
+  readonly total?: UsageInit | undefined;
+  readonly users?: readonly UsageInit[] | undefined;
+  readonly clients?: readonly UsageInit[] | undefined;
+  readonly connections?: readonly UsageInit[] | undefined;
+  readonly prefixes?: readonly UsageInit[] | undefined;
+  readonly keys?: readonly UsageInit[] | undefined;
+  readonly ranges?: readonly UsageInit[] | undefined;
+  readonly holders?: readonly HolderInit[] | undefined;
+};
+
+export function encodeTrafficResponse(m: TrafficResponseInit): Uint8Array {
+  return encodeWith(writeTrafficResponse, m);
+}
+export function decodeTrafficResponse(bytes: Uint8Array): TrafficResponse {
+  return readTrafficResponse(new Reader(bytes), undefined);
+}
+
+function newTrafficResponse(): Draft<TrafficResponse> {
+  return {
+    header: undefined,
+    member: '',
+    windowMs: 0,
+    total: undefined,
+    users: [],
+    clients: [],
+    connections: [],
+    prefixes: [],
+    keys: [],
+    ranges: [],
+    holders: [],
+  };
+}
+
+export function readTrafficResponse(r: Reader, into: TrafficResponse | undefined): TrafficResponse {
+  const m = (into as Draft<TrafficResponse> | undefined) ?? newTrafficResponse();
+  while (r.pos < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: {
+        const outer = r.enter();
+        m.header = readResponseHeader(r, m.header);
+        r.leave(outer);
+        break;
+      }
+      case 18: {
+        m.member = r.string();
+        break;
+      }
+      case 24: {
+        m.windowMs = r.int64Clamped();
+        break;
+      }
+      case 34: {
+        const outer = r.enter();
+        m.total = readUsage(r, m.total);
+        r.leave(outer);
+        break;
+      }
+      case 42: {
+        const outer = r.enter();
+        m.users.push(readUsage(r, undefined));
+        r.leave(outer);
+        break;
+      }
+      case 50: {
+        const outer = r.enter();
+        m.clients.push(readUsage(r, undefined));
+        r.leave(outer);
+        break;
+      }
+      case 58: {
+        const outer = r.enter();
+        m.connections.push(readUsage(r, undefined));
+        r.leave(outer);
+        break;
+      }
+      case 66: {
+        const outer = r.enter();
+        m.prefixes.push(readUsage(r, undefined));
+        r.leave(outer);
+        break;
+      }
+      case 74: {
+        const outer = r.enter();
+        m.keys.push(readUsage(r, undefined));
+        r.leave(outer);
+        break;
+      }
+      case 82: {
+        const outer = r.enter();
+        m.ranges.push(readUsage(r, undefined));
+        r.leave(outer);
+        break;
+      }
+      case 90: {
+        const outer = r.enter();
+        m.holders.push(readHolder(r, undefined));
+        r.leave(outer);
+        break;
+      }
+      default:
+        r.skip(tag);
+    }
+  }
+  return m;
+}
+
+export function writeTrafficResponse(w: Writer, m: TrafficResponseInit): void {
+  if (m.holders !== undefined) {
+    for (let i = m.holders.length - 1; i >= 0; i--) {
+      const item = m.holders[i] as HolderInit;
+      const end = w.size();
+      writeHolder(w, item);
+      w.uint(w.size() - end);
+      w.byte(90);
+    }
+  }
+  if (m.ranges !== undefined) {
+    for (let i = m.ranges.length - 1; i >= 0; i--) {
+      const item = m.ranges[i] as UsageInit;
+      const end = w.size();
+      writeUsage(w, item);
+      w.uint(w.size() - end);
+      w.byte(82);
+    }
+  }
+  if (m.keys !== undefined) {
+    for (let i = m.keys.length - 1; i >= 0; i--) {
+      const item = m.keys[i] as UsageInit;
+      const end = w.size();
+      writeUsage(w, item);
+      w.uint(w.size() - end);
+      w.byte(74);
+    }
+  }
+  if (m.prefixes !== undefined) {
+    for (let i = m.prefixes.length - 1; i >= 0; i--) {
+      const item = m.prefixes[i] as UsageInit;
+      const end = w.size();
+      writeUsage(w, item);
+      w.uint(w.size() - end);
+      w.byte(66);
+    }
+  }
+  if (m.connections !== undefined) {
+    for (let i = m.connections.length - 1; i >= 0; i--) {
+      const item = m.connections[i] as UsageInit;
+      const end = w.size();
+      writeUsage(w, item);
+      w.uint(w.size() - end);
+      w.byte(58);
+    }
+  }
+  if (m.clients !== undefined) {
+    for (let i = m.clients.length - 1; i >= 0; i--) {
+      const item = m.clients[i] as UsageInit;
+      const end = w.size();
+      writeUsage(w, item);
+      w.uint(w.size() - end);
+      w.byte(50);
+    }
+  }
+  if (m.users !== undefined) {
+    for (let i = m.users.length - 1; i >= 0; i--) {
+      const item = m.users[i] as UsageInit;
+      const end = w.size();
+      writeUsage(w, item);
+      w.uint(w.size() - end);
+      w.byte(42);
+    }
+  }
+  if (m.total !== undefined) {
+    const end = w.size();
+    writeUsage(w, m.total);
+    w.uint(w.size() - end);
+    w.byte(34);
+  }
+  if (m.windowMs !== undefined && m.windowMs !== 0) {
+    w.int(m.windowMs); w.byte(24);
+  }
+  if (m.member !== undefined && m.member !== '') {
+    w.string(m.member); w.byte(18);
+  }
+  if (m.header !== undefined) {
+    const end = w.size();
+    writeResponseHeader(w, m.header);
+    w.uint(w.size() - end);
+    w.byte(10);
+  }
+}
+
+export interface Usage {
+  readonly name: string;
+  /** The client of the latest request. */
+  readonly client: string;
+  readonly requests: number;
+  readonly writes: number;
+  readonly errors: number;
+  readonly bytesIn: number;
+  readonly bytesOut: number;
+  /** From arrival to answer, summed. */
+  readonly micros: number;
+}
+export type UsageInit = {
+  readonly name?: string | undefined;
+  readonly client?: string | undefined;
+  readonly requests?: number | undefined;
+  readonly writes?: number | undefined;
+  readonly errors?: number | undefined;
+  readonly bytesIn?: number | undefined;
+  readonly bytesOut?: number | undefined;
+  readonly micros?: number | undefined;
+};
+
+export function encodeUsage(m: UsageInit): Uint8Array {
+  return encodeWith(writeUsage, m);
+}
+export function decodeUsage(bytes: Uint8Array): Usage {
+  return readUsage(new Reader(bytes), undefined);
+}
+
+function newUsage(): Draft<Usage> {
+  return {
+    name: '',
+    client: '',
+    requests: 0,
+    writes: 0,
+    errors: 0,
+    bytesIn: 0,
+    bytesOut: 0,
+    micros: 0,
+  };
+}
+
+export function readUsage(r: Reader, into: Usage | undefined): Usage {
+  const m = (into as Draft<Usage> | undefined) ?? newUsage();
+  while (r.pos < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: {
+        m.name = r.string();
+        break;
+      }
+      case 18: {
+        m.client = r.string();
+        break;
+      }
+      case 24: {
+        m.requests = r.int64Clamped();
+        break;
+      }
+      case 32: {
+        m.writes = r.int64Clamped();
+        break;
+      }
+      case 40: {
+        m.errors = r.int64Clamped();
+        break;
+      }
+      case 48: {
+        m.bytesIn = r.int64Clamped();
+        break;
+      }
+      case 56: {
+        m.bytesOut = r.int64Clamped();
+        break;
+      }
+      case 64: {
+        m.micros = r.int64Clamped();
+        break;
+      }
+      default:
+        r.skip(tag);
+    }
+  }
+  return m;
+}
+
+export function writeUsage(w: Writer, m: UsageInit): void {
+  if (m.micros !== undefined && m.micros !== 0) {
+    w.int(m.micros); w.byte(64);
+  }
+  if (m.bytesOut !== undefined && m.bytesOut !== 0) {
+    w.int(m.bytesOut); w.byte(56);
+  }
+  if (m.bytesIn !== undefined && m.bytesIn !== 0) {
+    w.int(m.bytesIn); w.byte(48);
+  }
+  if (m.errors !== undefined && m.errors !== 0) {
+    w.int(m.errors); w.byte(40);
+  }
+  if (m.writes !== undefined && m.writes !== 0) {
+    w.int(m.writes); w.byte(32);
+  }
+  if (m.requests !== undefined && m.requests !== 0) {
+    w.int(m.requests); w.byte(24);
+  }
+  if (m.client !== undefined && m.client !== '') {
+    w.string(m.client); w.byte(18);
+  }
+  if (m.name !== undefined && m.name !== '') {
+    w.string(m.name); w.byte(10);
+  }
+}
+
+/** The watchers and leases of one client. */
+export interface Holder {
+  readonly name: string;
+  readonly watchers: number;
+  readonly slowWatchers: number;
+  /** Of the slowest watcher. */
+  readonly revisionsBehind: number;
+  readonly heldLeases: number;
+  readonly lateLeases: number;
+}
+export type HolderInit = {
+  readonly name?: string | undefined;
+  readonly watchers?: number | undefined;
+  readonly slowWatchers?: number | undefined;
+  readonly revisionsBehind?: number | undefined;
+  readonly heldLeases?: number | undefined;
+  readonly lateLeases?: number | undefined;
+};
+
+export function encodeHolder(m: HolderInit): Uint8Array {
+  return encodeWith(writeHolder, m);
+}
+export function decodeHolder(bytes: Uint8Array): Holder {
+  return readHolder(new Reader(bytes), undefined);
+}
+
+function newHolder(): Draft<Holder> {
+  return {
+    name: '',
+    watchers: 0,
+    slowWatchers: 0,
+    revisionsBehind: 0,
+    heldLeases: 0,
+    lateLeases: 0,
+  };
+}
+
+export function readHolder(r: Reader, into: Holder | undefined): Holder {
+  const m = (into as Draft<Holder> | undefined) ?? newHolder();
+  while (r.pos < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: {
+        m.name = r.string();
+        break;
+      }
+      case 16: {
+        m.watchers = r.int64Clamped();
+        break;
+      }
+      case 24: {
+        m.slowWatchers = r.int64Clamped();
+        break;
+      }
+      case 32: {
+        m.revisionsBehind = r.int64Clamped();
+        break;
+      }
+      case 40: {
+        m.heldLeases = r.int64Clamped();
+        break;
+      }
+      case 48: {
+        m.lateLeases = r.int64Clamped();
+        break;
+      }
+      default:
+        r.skip(tag);
+    }
+  }
+  return m;
+}
+
+export function writeHolder(w: Writer, m: HolderInit): void {
+  if (m.lateLeases !== undefined && m.lateLeases !== 0) {
+    w.int(m.lateLeases); w.byte(48);
+  }
+  if (m.heldLeases !== undefined && m.heldLeases !== 0) {
+    w.int(m.heldLeases); w.byte(40);
+  }
+  if (m.revisionsBehind !== undefined && m.revisionsBehind !== 0) {
+    w.int(m.revisionsBehind); w.byte(32);
+  }
+  if (m.slowWatchers !== undefined && m.slowWatchers !== 0) {
+    w.int(m.slowWatchers); w.byte(24);
+  }
+  if (m.watchers !== undefined && m.watchers !== 0) {
+    w.int(m.watchers); w.byte(16);
+  }
+  if (m.name !== undefined && m.name !== '') {
+    w.string(m.name); w.byte(10);
+  }
+}
+
+export interface SpaceRequest {
+  readonly prefix: Uint8Array;
+  /** Levels of prefixes below `prefix`; 0 means 3. */
+  readonly depth: number;
+  /** Scans again if the store has changed, however recent the last scan is. */
+  readonly fresh: boolean;
+}
+export type SpaceRequestInit = {
+  readonly prefix?: Uint8Array | undefined;
+  readonly depth?: number | undefined;
+  readonly fresh?: boolean | undefined;
+};
+
+export function encodeSpaceRequest(m: SpaceRequestInit): Uint8Array {
+  return encodeWith(writeSpaceRequest, m);
+}
+export function decodeSpaceRequest(bytes: Uint8Array): SpaceRequest {
+  return readSpaceRequest(new Reader(bytes), undefined);
+}
+
+function newSpaceRequest(): Draft<SpaceRequest> {
+  return {
+    prefix: emptyBytes,
+    depth: 0,
+    fresh: false,
+  };
+}
+
+export function readSpaceRequest(r: Reader, into: SpaceRequest | undefined): SpaceRequest {
+  const m = (into as Draft<SpaceRequest> | undefined) ?? newSpaceRequest();
+  while (r.pos < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: {
+        m.prefix = r.bytes();
+        break;
+      }
+      case 16: {
+        m.depth = r.uint32();
+        break;
+      }
+      case 24: {
+        m.fresh = r.bool();
+        break;
+      }
+      default:
+        r.skip(tag);
+    }
+  }
+  return m;
+}
+
+export function writeSpaceRequest(w: Writer, m: SpaceRequestInit): void {
+  if (m.fresh !== undefined && m.fresh !== false) {
+    w.bool(m.fresh); w.byte(24);
+  }
+  if (m.depth !== undefined && m.depth !== 0) {
+    w.uint(m.depth); w.byte(16);
+  }
+  if (m.prefix !== undefined && m.prefix.length !== 0) {
+    w.bytes(m.prefix); w.byte(10);
+  }
+}
+
+export interface SpaceResponse {
+  readonly header: ResponseHeader | undefined;
+  readonly isScanning: boolean;
+  readonly scannedKeys: number;
+  /** Absent until the first scan has ended. */
+  readonly report: SpaceReport | undefined;
+}
+export type SpaceResponseInit = {
+  readonly header?: ResponseHeaderInit | undefined;
+  readonly isScanning?: boolean | undefined;
+  readonly scannedKeys?: number | undefined;
+  readonly report?: SpaceReportInit | undefined;
+};
+
+export function encodeSpaceResponse(m: SpaceResponseInit): Uint8Array {
+  return encodeWith(writeSpaceResponse, m);
+}
+export function decodeSpaceResponse(bytes: Uint8Array): SpaceResponse {
+  return readSpaceResponse(new Reader(bytes), undefined);
+}
+
+function newSpaceResponse(): Draft<SpaceResponse> {
+  return {
+    header: undefined,
+    isScanning: false,
+    scannedKeys: 0,
+    report: undefined,
+  };
+}
+
+export function readSpaceResponse(r: Reader, into: SpaceResponse | undefined): SpaceResponse {
+  const m = (into as Draft<SpaceResponse> | undefined) ?? newSpaceResponse();
+  while (r.pos < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: {
+        const outer = r.enter();
+        m.header = readResponseHeader(r, m.header);
+        r.leave(outer);
+        break;
+      }
+      case 16: {
+        m.isScanning = r.bool();
+        break;
+      }
+      case 24: {
+        m.scannedKeys = r.int64Clamped();
+        break;
+      }
+      case 34: {
+        const outer = r.enter();
+        m.report = readSpaceReport(r, m.report);
+        r.leave(outer);
+        break;
+      }
+      default:
+        r.skip(tag);
+    }
+  }
+  return m;
+}
+
+export function writeSpaceResponse(w: Writer, m: SpaceResponseInit): void {
+  if (m.report !== undefined) {
+    const end = w.size();
+    writeSpaceReport(w, m.report);
+    w.uint(w.size() - end);
+    w.byte(34);
+  }
+  if (m.scannedKeys !== undefined && m.scannedKeys !== 0) {
+    w.int(m.scannedKeys); w.byte(24);
+  }
+  if (m.isScanning !== undefined && m.isScanning !== false) {
+    w.bool(m.isScanning); w.byte(16);
+  }
+  if (m.header !== undefined) {
+    const end = w.size();
+    writeResponseHeader(w, m.header);
+    w.uint(w.size() - end);
+    w.byte(10);
+  }
+}
+
+export interface SpaceReport {
+  /** Each key was measured at some revision from this one to `last_revision`. */
+  readonly firstRevision: number;
+  readonly lastRevision: number;
+  readonly total: SpaceUsage | undefined;
+  readonly prefixes: readonly SpaceUsage[];
+  readonly keys: readonly SpaceUsage[];
+}
+export type SpaceReportInit = {
+  readonly firstRevision?: number | undefined;
+  readonly lastRevision?: number | undefined;
+  readonly total?: SpaceUsageInit | undefined;
+  readonly prefixes?: readonly SpaceUsageInit[] | undefined;
+  readonly keys?: readonly SpaceUsageInit[] | undefined;
+};
+
+export function encodeSpaceReport(m: SpaceReportInit): Uint8Array {
+  return encodeWith(writeSpaceReport, m);
+}
+export function decodeSpaceReport(bytes: Uint8Array): SpaceReport {
+  return readSpaceReport(new Reader(bytes), undefined);
+}
+
+function newSpaceReport(): Draft<SpaceReport> {
+  return {
+    firstRevision: 0,
+    lastRevision: 0,
+    total: undefined,
+    prefixes: [],
+    keys: [],
+  };
+}
+
+export function readSpaceReport(r: Reader, into: SpaceReport | undefined): SpaceReport {
+  const m = (into as Draft<SpaceReport> | undefined) ?? newSpaceReport();
+  while (r.pos < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: {
+        m.firstRevision = r.int64Clamped();
+        break;
+      }
+      case 16: {
+        m.lastRevision = r.int64Clamped();
+        break;
+      }
+      case 26: {
+        const outer = r.enter();
+        m.total = readSpaceUsage(r, m.total);
+        r.leave(outer);
+        break;
+      }
+      case 34: {
+        const outer = r.enter();
+        m.prefixes.push(readSpaceUsage(r, undefined));
+        r.leave(outer);
+        break;
+      }
+      case 42: {
+        const outer = r.enter();
+        m.keys.push(readSpaceUsage(r, undefined));
+        r.leave(outer);
+        break;
+      }
+      default:
+        r.skip(tag);
+    }
+  }
+  return m;
+}
+
+export function writeSpaceReport(w: Writer, m: SpaceReportInit): void {
+  if (m.keys !== undefined) {
+    for (let i = m.keys.length - 1; i >= 0; i--) {
+      const item = m.keys[i] as SpaceUsageInit;
+      const end = w.size();
+      writeSpaceUsage(w, item);
+      w.uint(w.size() - end);
+      w.byte(42);
+    }
+  }
+  if (m.prefixes !== undefined) {
+    for (let i = m.prefixes.length - 1; i >= 0; i--) {
+      const item = m.prefixes[i] as SpaceUsageInit;
+      const end = w.size();
+      writeSpaceUsage(w, item);
+      w.uint(w.size() - end);
+      w.byte(34);
+    }
+  }
+  if (m.total !== undefined) {
+    const end = w.size();
+    writeSpaceUsage(w, m.total);
+    w.uint(w.size() - end);
+    w.byte(26);
+  }
+  if (m.lastRevision !== undefined && m.lastRevision !== 0) {
+    w.int(m.lastRevision); w.byte(16);
+  }
+  if (m.firstRevision !== undefined && m.firstRevision !== 0) {
+    w.int(m.firstRevision); w.byte(8);
+  }
+}
+
+export interface SpaceUsage {
+  readonly name: string;
+  readonly liveKeys: number;
+  readonly liveBytes: number;
+  /** Replaced versions and deletions, which a compaction would remove. */
+  readonly historyVersions: number;
+  readonly historyBytes: number;
+}
+export type SpaceUsageInit = {
+  readonly name?: string | undefined;
+  readonly liveKeys?: number | undefined;
+  readonly liveBytes?: number | undefined;
+  readonly historyVersions?: number | undefined;
+  readonly historyBytes?: number | undefined;
+};
+
+export function encodeSpaceUsage(m: SpaceUsageInit): Uint8Array {
+  return encodeWith(writeSpaceUsage, m);
+}
+export function decodeSpaceUsage(bytes: Uint8Array): SpaceUsage {
+  return readSpaceUsage(new Reader(bytes), undefined);
+}
+
+function newSpaceUsage(): Draft<SpaceUsage> {
+  return {
+    name: '',
+    liveKeys: 0,
+    liveBytes: 0,
+    historyVersions: 0,
+    historyBytes: 0,
+  };
+}
+
+export function readSpaceUsage(r: Reader, into: SpaceUsage | undefined): SpaceUsage {
+  const m = (into as Draft<SpaceUsage> | undefined) ?? newSpaceUsage();
+  while (r.pos < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: {
+        m.name = r.string();
+        break;
+      }
+      case 16: {
+        m.liveKeys = r.int64Clamped();
+        break;
+      }
+      case 24: {
+        m.liveBytes = r.int64Clamped();
+        break;
+      }
+      case 32: {
+        m.historyVersions = r.int64Clamped();
+        break;
+      }
+      case 40: {
+        m.historyBytes = r.int64Clamped();
+        break;
+      }
+      default:
+        r.skip(tag);
+    }
+  }
+  return m;
+}
+
+export function writeSpaceUsage(w: Writer, m: SpaceUsageInit): void {
+  if (m.historyBytes !== undefined && m.historyBytes !== 0) {
+    w.int(m.historyBytes); w.byte(40);
+  }
+  if (m.historyVersions !== undefined && m.historyVersions !== 0) {
+    w.int(m.historyVersions); w.byte(32);
+  }
+  if (m.liveBytes !== undefined && m.liveBytes !== 0) {
+    w.int(m.liveBytes); w.byte(24);
+  }
+  if (m.liveKeys !== undefined && m.liveKeys !== 0) {
+    w.int(m.liveKeys); w.byte(16);
+  }
+  if (m.name !== undefined && m.name !== '') {
+    w.string(m.name); w.byte(10);
   }
 }

@@ -3,6 +3,7 @@ import { type Duplex, duplexPair } from 'node:stream';
 import { type Clock, systemClock } from '../../../base/clock.ts';
 import { request as httpRequest } from '../../../base/node-http.ts';
 import { limits } from '../../config/limits.ts';
+import { lendEnds } from '../connection-ends.ts';
 import { ErrorCode } from './errors.ts';
 import type { RequestFields } from './request-fields.ts';
 import type { Http2Stream, StreamReader } from './stream.ts';
@@ -50,6 +51,7 @@ class BridgedRequest implements StreamReader {
     this.#stream = stream;
     this.#clock = clock;
     const [ours, theirs] = duplexPair();
+    lendEnds(theirs, stream.ends);
     serve(theirs);
     this.#request = httpRequest({
       createConnection: () => ours,

@@ -1,0 +1,57 @@
+import { mergeTraffic, type Order, orders, type TopAnswer } from '../top-picture.ts';
+import { type TopTable, topSummary, topTables } from '../top-tables.ts';
+import { element, fill } from './elements.ts';
+import { poll } from './polling.ts';
+import { row, table } from './table.ts';
+
+const rowsMax = 6;
+
+/** The tables of `etcd-ts top`. The member counts and scans only while they are unfolded. */
+export function topSection(headers: () => Readonly<Record<string, string>>): HTMLElement {
+  const summary = element('div');
+  const tables = element('div', { class: 'tables' });
+  const choices = ['default', ...orders].map((name) => element('option', {}, name));
+  const select = element('select', {}, ...choices);
+  const sorting = element('label', { hidden: '' }, 'Sort traffic by', select);
+  const node = element(
+    'details',
+    { class: 'usage' },
+    element('summary', {}, 'Who uses this member, and what fills it'),
+    element('div', { class: 'about' }, summary, sorting),
+    tables,
+  );
+  const ask = poll<TopAnswer>(
+    'top.json',
+    (polled) => {
+      if (polled.kind === 'silence') return;
+      const order = orders.find((one) => one === select.value);
+      const [lines, shown] = contentOf(polled.value, order);
+      sorting.hidden = shown.length === 0;
+      fill(summary, lines, () => lines.map((line) => element('p', {}, line)));
+      fill(tables, shown, () => shown.map(tableNode));
+    },
+    headers,
+    () => node.open && node.closest('[hidden]') === null,
+  );
+  node.addEventListener('toggle', ask);
+  select.addEventListener('change', ask);
+  return node;
+}
+
+function contentOf(answer: TopAnswer, order: Order | undefined): [string[], TopTable[]] {
+  if (answer.kind === 'refused') return [[answer.reason], []];
+  const traffic = mergeTraffic([answer.traffic], order);
+  return [topSummary(traffic, answer.space), topTables(traffic, answer.space, order)];
+}
+
+function tableNode({ columns, rows }: TopTable): HTMLElement {
+  const nodes = rows.slice(0, rowsMax).map(({ cells: [name = '', ...cells], isMarked }) => {
+    const node = row(name, ...cells);
+    node.classList.toggle('look', isMarked);
+    return node;
+  });
+  const body = element('tbody', {}, ...(nodes.length > 0 ? nodes : [row('None')]));
+  // On a narrow screen it scrolls sideways, also by keyboard.
+  const attributes = { tabindex: '0', 'aria-label': columns[0] ?? '' };
+  return element('section', attributes, table(columns, body));
+}

@@ -1,0 +1,139 @@
+import type { MemberTraffic, Space } from '../../base/page/top-picture.ts';
+import { CallError, hasWords } from '../../client/call-error.ts';
+import type { Method } from '../../client/channel.ts';
+import type { Connection } from '../../client/connection.ts';
+import { Code } from '../../etcd/errors.ts';
+import { methods } from '../../etcd/proto/generated/descriptors.ts';
+import type { TrafficRequestInit, TrafficResponse } from '../../etcd/proto/generated/etcdtspb.ts';
+import { Failure } from '../failure.ts';
+import type { Session } from '../session/session.ts';
+
+/** What the members have said last. */
+export type Look = {
+  readonly traffic: readonly MemberTraffic[];
+  readonly space: Space | undefined;
+  readonly problems: readonly string[];
+};
+
+/** Asks every endpoint for its traffic, and one for the space, which is the same on all. */
+export class Members {
+  readonly #session: Session;
+  readonly #question: TrafficRequestInit;
+  readonly #endpoints: Set<string>;
+  readonly #connections = new Map<string, Connection>();
+  readonly #answers = new Map<string, TrafficResponse | Error>();
+  readonly #asking = new Map<string, Promise<void>>();
+  #listProblem: string | undefined;
+  #scanner: string | undefined;
+  #space: Space | Error | undefined;
+
+  constructor(session: Session, endpoints: readonly string[], question: TrafficRequestInit) {
+    this.#session = session;
+    this.#endpoints = new Set(endpoints);
+    this.#question = question;
+  }
+
+  get look(): Look {
+    const problems = this.#listProblem === undefined ? [] : [this.#listProblem];
+    for (const [endpoint, answer] of this.#answers) {
+      if (answer instanceof Error) problems.push(`${endpoint}: ${answer.message}`);
+      else if (!this.#isOurs(answer)) problems.push(`${endpoint}: it is of another cluster`);
+    }
+    const space = this.#space;
+    if (space instanceof Error) problems.push(`no member reports its space: ${space.message}`);
+    const traffic = this.#answering().map(([, answer]) => answer);
+    return { traffic, space: space instanceof Error ? undefined : space, problems };
+  }
+
+  /** An endpoint that still owes an answer is not asked again, and holds up no other. */
+  async askTraffic(): Promise<void> {
+    const ask = (endpoint: string): Promise<void> =>
+      this.#alone(endpoint, async () => {
+        const answer = await this.#call(endpoint, methods.Top.Traffic, this.#question);
+        this.#answers.set(endpoint, answer);
+      });
+    await Promise.all(Array.from(this.#endpoints, ask));
+  }
+
+  /** Stays with one member as long as it answers, so that only that one scans. */
+  askSpace(): Promise<void> {
+    return this.#alone('the space', async () => {
+      const others = this.#answering().map(([endpoint]) => endpoint);
+      for (const endpoint of new Set([
+        ...others.filter((one) => one === this.#scanner),
+        ...others,
+      ])) {
+        const request = { ...this.#question, fresh: endpoint !== this.#scanner };
+        this.#space = await this.#call(endpoint, methods.Top.Space, request);
+        this.#scanner = endpoint;
+        if (!(this.#space instanceof Error)) return;
+      }
+    });
+  }
+
+  /** Adds the members that no endpoint has answered for. The list needs no quorum. */
+  async findOthers(): Promise<void> {
+    const known = this.#answering();
+    const ids = known.map(([, { header }]) => header?.memberId);
+    for (const endpoint of new Set([...known.map(([one]) => one), ...this.#endpoints])) {
+      const list = await this.#call(endpoint, methods.Cluster.MemberList, { linearizable: false });
+      this.#listProblem = list instanceof Error ? `no list of members: ${list.message}` : undefined;
+      if (list instanceof Error) continue;
+      for (const { ID, clientURLs } of list.members) {
+        const isNew = !ids.includes(ID) && ID !== list.header?.memberId;
+        if (isNew && clientURLs[0] !== undefined) this.#endpoints.add(clientURLs[0]);
+      }
+      return await this.askTraffic();
+    }
+  }
+
+  /** One endpoint for each member: two names of a member must not count it twice. */
+  #answering(): [string, TrafficResponse][] {
+    const ours = this.#answered().filter(([, answer]) => this.#isOurs(answer));
+    return [...new Map(ours.map((one) => [one[1].header?.memberId, one])).values()];
+  }
+
+  #answered(): [string, TrafficResponse][] {
+    return [...this.#endpoints].flatMap((endpoint): [string, TrafficResponse][] => {
+      const answer = this.#answers.get(endpoint);
+      return answer === undefined || answer instanceof Error ? [] : [[endpoint, answer]];
+    });
+  }
+
+  #isOurs({ header }: TrafficResponse): boolean {
+    return header?.clusterId === this.#answered()[0]?.[1].header?.clusterId;
+  }
+
+  #alone(name: string, work: () => Promise<void>): Promise<void> {
+    const running = this.#asking.get(name) ?? work().finally(() => this.#asking.delete(name));
+    this.#asking.set(name, running);
+    return running;
+  }
+
+  async #call<Q, R>(endpoint: string, method: Method<Q, R>, request: NoInfer<Q>) {
+    try {
+      const connection =
+        this.#connections.get(endpoint) ?? (await this.#session.connect([endpoint]));
+      this.#connections.set(endpoint, connection);
+      return await connection.call(method, request, this.#session.deadlineFromNow());
+    } catch (error) {
+      // A connection whose new login has failed has no token, and would never get one.
+      if (hasWords(error, 'UserEmpty')) {
+        this.#connections.get(endpoint)?.close();
+        this.#connections.delete(endpoint);
+      }
+      return new Error(reasonOf(error instanceof Failure ? (error.cause ?? error) : error));
+    }
+  }
+}
+
+function reasonOf(error: unknown): string {
+  if (!(error instanceof CallError)) return (error as Error).message;
+  if (error.code === Code.unimplemented) {
+    return 'this server cannot answer top: it is Go etcd, a proxy or an older etcd-ts';
+  }
+  if (hasWords(error, 'UserEmpty') || hasWords(error, 'PermissionDenied')) {
+    return 'top needs a user with the root role: give --user=root or its certificate';
+  }
+  return error.hint?.replace(/^.*?: /, '') ?? error.message;
+}

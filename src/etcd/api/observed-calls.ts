@@ -1,0 +1,227 @@
+/** Tells `top` and the audit log of calls. While neither listens, a call costs one check. */
+import { emptyBytes, sizeOf } from '../../base/bytes.ts';
+import type { Clock } from '../../base/clock.ts';
+import { type Client, clientOf } from '../calls/client.ts';
+import {
+  type KeyOperation,
+  numberIn,
+  operationsOf,
+  type Plan,
+  planOf,
+} from '../calls/key-operations.ts';
+import type { CallObserver, EndedCall } from '../calls/observer.ts';
+import type { Access } from '../service/access.ts';
+import type { WatchStream } from '../service/watch.ts';
+import type { Traffic } from '../top/traffic.ts';
+import { type Call, REPLY_ROOM_BYTES, type Reply, type UnaryRpc } from '../transport/rpc.ts';
+
+type Result = ReturnType<UnaryRpc['handle']>;
+
+/** ResponseHeader.revision */
+const REVISION_TAG = 0x18;
+
+export class ObservedCalls {
+  readonly traffic: Traffic;
+  readonly audit: CallObserver | undefined;
+  readonly clock: Clock;
+  readonly #access: Access;
+  /** Calls come in runs from one connection. */
+  #last = clientOf(undefined);
+  #lastUser: string | undefined;
+
+  constructor(traffic: Traffic, audit: CallObserver | undefined, access: Access, clock: Clock) {
+    this.traffic = traffic;
+    this.audit = audit;
+    this.clock = clock;
+    this.#access = access;
+  }
+
+  get isOn(): boolean {
+    return this.traffic.isOn || this.audit !== undefined;
+  }
+
+  clientOf(call: Call): Client {
+    const user = this.#access.userOf(call);
+    const { remoteAddress } = call;
+    if (user !== this.#lastUser || remoteAddress !== this.#last.address) {
+      this.#last = clientOf(user, remoteAddress);
+      this.#lastUser = user;
+    }
+    return this.#last;
+  }
+
+  /** Runs a unary call, and reports its end before the client gets the answer. */
+  unary<T>(
+    method: string,
+    request: T,
+    bytesIn: number,
+    call: Call,
+    reply: Reply,
+    serve: (request: T, call: Call, reply: Reply) => Result,
+  ): Result {
+    const observed = new ObservedReply(this, method, request, bytesIn, call, reply);
+    try {
+      const result = serve(request, call, observed);
+      if (result === undefined) return undefined;
+      if (result instanceof Uint8Array) return observed.returned(result);
+      return result.then(
+        (response) => observed.returned(response),
+        (error: unknown) => observed.threw(error),
+      );
+    } catch (error) {
+      return observed.threw(error);
+    }
+  }
+
+  ended(call: EndedCall): void {
+    if (this.traffic.isOn) this.traffic.ended(call);
+    this.audit?.ended(call);
+  }
+}
+
+class ObservedReply implements Reply, EndedCall {
+  readonly method: string;
+  readonly request: unknown;
+  readonly bytesIn: number;
+  client: Client;
+  operations: readonly KeyOperation[] = [];
+  bytesOut = 0;
+  tookMs = 0;
+  error: unknown;
+  response = emptyBytes;
+  /** The response's header field is at `#headerAt` of this. */
+  #head = emptyBytes;
+  #headerAt = 0;
+  readonly #plan: Plan;
+  readonly #startedMs: number;
+  readonly #calls: ObservedCalls;
+  readonly #call: Call;
+  readonly #reply: Reply;
+
+  constructor(
+    calls: ObservedCalls,
+    method: string,
+    request: unknown,
+    bytesIn: number,
+    call: Call,
+    reply: Reply,
+  ) {
+    this.method = method;
+    this.#plan = planOf(method, request);
+    this.request = this.#plan === undefined ? request : undefined;
+    this.bytesIn = bytesIn;
+    // Asked now, because the call itself may end its token, as a change of the password does.
+    this.client = calls.clientOf(call);
+    this.#startedMs = calls.clock.monotonicMs();
+    this.#calls = calls;
+    this.#call = call;
+    this.#reply = reply;
+  }
+
+  get viaGateway(): boolean {
+    return this.#call.viaGateway;
+  }
+
+  get revision(): number {
+    const start = this.#headerAt + 2;
+    return numberIn(this.#head.subarray(start, start + (this.#head[start - 1] ?? 0)), REVISION_TAG);
+  }
+
+  answer(head: Uint8Array, headEnd: number, body: Uint8Array): void {
+    this.#answered(head, REPLY_ROOM_BYTES, body, headEnd + body.length);
+    this.#reply.answer(head, headEnd, body);
+  }
+
+  answerInChunks(head: Uint8Array, headEnd: number, chunks: readonly Uint8Array[]): void {
+    const first = chunks.find(({ length }) => length > 0) ?? emptyBytes;
+    this.#answered(head, REPLY_ROOM_BYTES, first, headEnd + sizeOf(chunks));
+    this.#reply.answerInChunks(head, headEnd, chunks);
+  }
+
+  fail(error: unknown): void {
+    this.#end(error);
+    this.#reply.fail(error);
+  }
+
+  returned(response: Uint8Array): Uint8Array {
+    this.#answered(response, 0, response, response.length);
+    return response;
+  }
+
+  threw(error: unknown): never {
+    this.#end(error);
+    throw error;
+  }
+
+  #answered(head: Uint8Array, headerAt: number, response: Uint8Array, end: number): void {
+    this.#head = head;
+    this.#headerAt = headerAt;
+    this.response = response;
+    this.bytesOut = end - headerAt;
+    this.#end(undefined);
+  }
+
+  #end(error: unknown): void {
+    this.error = error;
+    this.operations = operationsOf(this.#plan, error === undefined ? this.response : undefined);
+    this.tookMs = this.#calls.clock.monotonicMs() - this.#startedMs;
+    // A token that was new to this member has been verified by now.
+    if (this.client.user === '') this.client = this.#calls.clientOf(this.#call);
+    this.#calls.ended(this);
+  }
+}
+
+/** What the handler of one stream reports. */
+export class ObservedStream {
+  readonly #calls: ObservedCalls;
+  readonly #method: string;
+  readonly #call: Call;
+  #client: Client | undefined;
+
+  constructor(calls: ObservedCalls, method: string, call: Call) {
+    this.#calls = calls;
+    this.#method = method;
+    this.#call = call;
+  }
+
+  /** A user is remembered, because a stream may outlive its token. */
+  get client(): Client {
+    return this.#client ?? this.#identify();
+  }
+
+  /** A request on the stream was accepted, or failed with `error`. */
+  asked(request: unknown, error?: unknown): void {
+    if (!this.#calls.isOn) return;
+    const plan = planOf(this.#method, request);
+    this.#calls.ended({
+      method: this.#method,
+      client: this.#identify(),
+      viaGateway: this.#call.viaGateway,
+      request: plan === undefined ? request : undefined,
+      operations: operationsOf(plan, undefined),
+      bytesIn: 0,
+      bytesOut: 0,
+      tookMs: 0,
+      error,
+      response: emptyBytes,
+      revision: 0,
+    });
+  }
+
+  sent(bytes: number): void {
+    const { traffic } = this.#calls;
+    if (traffic.isOn) traffic.sent(this.client, bytes);
+  }
+
+  /** Noted even while nothing is counted, because most watches are older than a look at them. */
+  watches(stream: WatchStream): void {
+    this.#calls.traffic.holders.watches(stream, this.#identify());
+  }
+
+  #identify(): Client {
+    if (this.#client === undefined || this.#client.user === '') {
+      this.#client = this.#calls.clientOf(this.#call);
+    }
+    return this.#client;
+  }
+}

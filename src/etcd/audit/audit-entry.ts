@@ -1,0 +1,156 @@
+/** Decides which calls the audit log has, and what it says of them. */
+import { messageOf } from '../../base/error-text.ts';
+import { isWrite, type KeyOperation, numberIn } from '../calls/key-operations.ts';
+import { shownKey, shownName } from '../calls/names.ts';
+import type { EndedCall } from '../calls/observer.ts';
+import { Code, EtcdError, isEtcdError, StatusError } from '../errors.ts';
+import type { methods } from '../proto/generated/descriptors.ts';
+import {
+  AlarmRequest_AlarmAction as AlarmAction,
+  type AlarmRequest,
+  decodeLeaseGrantResponse,
+} from '../proto/generated/etcdserverpb.ts';
+import { formatId, formatPaddedId } from '../proto/ids.ts';
+
+type Methods = typeof methods;
+type Audited = Methods['Auth'] &
+  Methods['Cluster'] &
+  Methods['Lease'] &
+  Methods['Maintenance'] &
+  Methods['Failover'] &
+  Pick<Methods['KV'], 'Compact'>;
+type Describe<Request> = (request: Request, response: Uint8Array) => object;
+
+/** Twice what a transaction has by default. Further operations are only counted. */
+const operationsMax = 256;
+const urlsMax = 16;
+/** DeleteRangeResponse.deleted */
+const DELETED_TAG = 0x10;
+
+const nothing = (): object => ({});
+const user = ({ name }: { readonly name: string }): object => ({ user: shownName(name) });
+const member = ({ ID }: { readonly ID: bigint }): object => ({ member: formatId(ID) });
+const urls = (all: readonly string[]): string[] => all.slice(0, urlsMax).map(shownName);
+
+/**
+ * The fields that are logged of each method without keys; a `read` is logged only if it is refused.
+ * Each field is named here, so no password gets in by default, and a new method does not compile
+ * without its row.
+ */
+const targets: {
+  readonly [M in keyof Audited]: 'read' | Describe<ReturnType<Audited[M]['decodeRequest']>>;
+} = {
+  Compact: ({ revision }) => ({ revision }),
+  LeaseGrant: ({ ID, TTL }, response) => ({
+    lease: formatPaddedId(ID || decodeLeaseGrantResponse(response).ID),
+    ttl: TTL,
+  }),
+  LeaseRevoke: ({ ID }) => ({ lease: formatPaddedId(ID) }),
+  LeaseKeepAlive: 'read',
+  LeaseTimeToLive: 'read',
+  LeaseLeases: 'read',
+  Authenticate: user,
+  AuthEnable: nothing,
+  AuthDisable: nothing,
+  AuthStatus: 'read',
+  UserAdd: user,
+  UserDelete: user,
+  UserChangePassword: user,
+  UserGrantRole: (asked) => ({ user: shownName(asked.user), role: shownName(asked.role) }),
+  UserRevokeRole: (asked) => ({ ...user(asked), role: shownName(asked.role) }),
+  UserGet: 'read',
+  UserList: 'read',
+  RoleAdd: ({ name }) => ({ role: shownName(name) }),
+  RoleDelete: ({ role }) => ({ role: shownName(role) }),
+  RoleGrantPermission: ({ name, perm }) => ({
+    role: shownName(name),
+    permission: perm && ['read', 'write', 'readwrite'][perm.permType],
+    key: perm && shownName(perm.key),
+    rangeEnd: perm && shownName(perm.rangeEnd),
+  }),
+  RoleRevokePermission: ({ role, key, rangeEnd }) => ({
+    role: shownName(role),
+    key: shownName(key),
+    rangeEnd: shownName(rangeEnd),
+  }),
+  RoleGet: 'read',
+  RoleList: 'read',
+  MemberAdd: ({ peerURLs, isLearner }) => ({ peerURLs: urls(peerURLs), isLearner }),
+  MemberUpdate: (asked) => ({ ...member(asked), peerURLs: urls(asked.peerURLs) }),
+  MemberRemove: member,
+  MemberPromote: member,
+  MemberList: 'read',
+  Alarm: ({ action, alarm, memberID }) => ({
+    action: ['get', 'activate', 'deactivate'][action],
+    alarm: ['NONE', 'NOSPACE', 'CORRUPT'][alarm],
+    member: formatId(memberID),
+  }),
+  Defragment: nothing,
+  Downgrade: ({ action, version }) => ({
+    action: ['validate', 'enable', 'cancel'][action],
+    version: shownName(version),
+  }),
+  MoveLeader: ({ targetID }) => member({ ID: targetID }),
+  // It changes nothing, but takes away a copy of everything.
+  Snapshot: nothing,
+  Hash: 'read',
+  HashKV: 'read',
+  Status: 'read',
+  ForgetLeader: ({ leaderId }) => member({ ID: leaderId }),
+  Drain: nothing,
+  Observe: 'read',
+};
+
+/** Undefined for a call that is not logged. */
+export function auditEntry(call: EndedCall): object | undefined {
+  const { method, client, error, request, response } = call;
+  const row = (targets as Record<string, 'read' | Describe<never>>)[method] ?? 'read';
+  const isAlarmList = method === 'Alarm' && (request as AlarmRequest).action === AlarmAction.GET;
+  const isChange = (row !== 'read' && !isAlarmList) || call.operations.some(isWrite);
+  const outcome = outcomeOf(call);
+  if (!isChange && outcome !== 'denied') return undefined;
+  const operations = outcome === 'denied' ? call.operations : call.operations.filter(isWrite);
+  const isDeletion = method === 'DeleteRange' && outcome === 'ok';
+  return {
+    user: client.user,
+    address: client.address,
+    via: call.viaGateway ? 'http' : 'grpc',
+    method,
+    outcome,
+    error: error === undefined ? undefined : shownName(messageOf(error)),
+    revision: call.revision || undefined,
+    target: row === 'read' ? undefined : row(request as never, response),
+    keys: operations.length > 0 ? operations.slice(0, operationsMax).map(keyEntry) : undefined,
+    moreKeys: operations.length > operationsMax ? operations.length - operationsMax : undefined,
+    deleted: isDeletion ? numberIn(response, DELETED_TAG) : undefined,
+  };
+}
+
+function keyEntry({ kind, key, rangeEnd, lease }: KeyOperation): object {
+  return {
+    op: kind,
+    key: shownKey(key),
+    rangeEnd: rangeEnd === '' ? undefined : shownKey(rangeEnd),
+    lease: lease === 0n ? undefined : formatPaddedId(lease),
+  };
+}
+
+/** After any other code, such as a timeout's or a full store's, the change may have been made. */
+const rejections: readonly number[] = [
+  Code.invalidArgument,
+  Code.failedPrecondition,
+  Code.notFound,
+  Code.outOfRange,
+];
+
+function outcomeOf({ error, method }: EndedCall): 'ok' | 'denied' | 'failed' | 'unknown' {
+  if (error === undefined) return 'ok';
+  const isDenied =
+    isEtcdError(error, 'PermissionDenied', 'UserEmpty', 'InvalidAuthToken', 'AuthOldRevision') ||
+    isEtcdError(error, 'AuthFailed', 'NoPasswordUser') ||
+    // Unless the request names a user, the missing one is the sender, named by a certificate.
+    (isEtcdError(error, 'UserNotFound') && !/^User(?!Add|List)/.test(method));
+  if (isDenied) return 'denied';
+  const hasCode = error instanceof EtcdError || error instanceof StatusError;
+  return hasCode && rejections.includes(error.code) ? 'failed' : 'unknown';
+}

@@ -1,0 +1,107 @@
+import type { Clock } from '../../base/clock.ts';
+import type { Client } from '../calls/client.ts';
+import type { EndedCall } from '../calls/observer.ts';
+import type { Lessor } from '../lease/lessor.ts';
+import {
+  decodeLeaseGrantResponse,
+  type LeaseKeepAliveRequest,
+} from '../proto/generated/etcdserverpb.ts';
+import type { Holder } from '../proto/generated/etcdtspb.ts';
+import type { WatchHub } from '../watch/watch-hub.ts';
+import type { WatchStream } from '../watch/watch-stream.ts';
+import { HeavyHitters, largest } from './heavy-hitters.ts';
+
+type HolderParts = {
+  readonly hub: WatchHub;
+  readonly lessor: () => Lessor;
+  readonly clock: Clock;
+  readonly yieldToLoop: () => Promise<void>;
+};
+
+/** Further leases are not attributed until some of these have ended. */
+const leasesMax = 20_000;
+const rowsMax = 1_024;
+const visitsPerTurn = 5_000;
+/** A slow watcher or a late lease keeps its row among this many others. */
+const troubleWeight = 1_000;
+/** Clients renew after a third of the time to live. */
+const lateShare = 2 / 3;
+
+type Row = { -readonly [Field in keyof Holder]: Holder[Field] };
+type Held = { readonly name: string; readonly seenMs: number; readonly isRenewed: boolean };
+
+/** Knows which client has each watch stream, and which one granted or last renewed each lease. */
+export class Holders {
+  readonly #parts: HolderParts;
+  readonly #streams = new WeakMap<WatchStream, string>();
+  readonly #leases = new Map<bigint, Held>();
+
+  constructor(parts: HolderParts) {
+    this.#parts = parts;
+  }
+
+  watches(stream: WatchStream, { name }: Client): void {
+    this.#streams.set(stream, name);
+  }
+
+  ended({ method, client, request, response, error }: EndedCall): void {
+    const isRenewed = method === 'LeaseKeepAlive';
+    if (error !== undefined || (!isRenewed && method !== 'LeaseGrant')) return;
+    const { ID } = isRenewed
+      ? (request as LeaseKeepAliveRequest)
+      : decodeLeaseGrantResponse(response);
+    if (this.#leases.size >= leasesMax && !this.#leases.has(ID)) return;
+    this.#leases.set(ID, { name: client.name, seenMs: this.#parts.clock.monotonicMs(), isRenewed });
+  }
+
+  forgetLeases(): void {
+    this.#leases.clear();
+  }
+
+  async report(): Promise<Holder[]> {
+    const table = new HeavyHitters(rowsMax, (name): Row => {
+      const watched = { watchers: 0, slowWatchers: 0, revisionsBehind: 0 };
+      return { name, ...watched, heldLeases: 0, lateLeases: 0 };
+    });
+    await this.#countWatchers(table);
+    this.#countLeases(table);
+    return largest(
+      table.rows,
+      (row) => row.watchers + row.heldLeases,
+      (row) => row.slowWatchers + row.lateLeases,
+    );
+  }
+
+  async #countWatchers(table: HeavyHitters<Row>): Promise<void> {
+    const { hub, yieldToLoop } = this.#parts;
+    let visits = 0;
+    for (const stream of hub.streams) {
+      const name = this.#streams.get(stream) ?? '';
+      for (const { state, nextRevision } of stream.watchers) {
+        const behind = state === 'synced' ? 0 : hub.revision + 1 - nextRevision;
+        const row = table.hit(name, behind > 0 ? troubleWeight : 1);
+        row.watchers += 1;
+        if (behind > 0) row.slowWatchers += 1;
+        row.revisionsBehind = Math.max(row.revisionsBehind, behind);
+        if (++visits % visitsPerTurn === 0) await yieldToLoop();
+      }
+    }
+  }
+
+  #countLeases(table: HeavyHitters<Row>): void {
+    const nowMs = this.#parts.clock.monotonicMs();
+    const lessor = this.#parts.lessor();
+    for (const [id, { name, seenMs, isRenewed }] of this.#leases) {
+      const ttlMs = (lessor.status(id, nowMs)?.ttlSeconds ?? 0) * 1_000;
+      // It has ended, or it lives on because another member gets its renewals.
+      if (nowMs - seenMs >= ttlMs) {
+        this.#leases.delete(id);
+        continue;
+      }
+      const isLate = isRenewed && nowMs - seenMs > ttlMs * lateShare;
+      const row = table.hit(name, isLate ? troubleWeight : 1);
+      row.heldLeases += 1;
+      if (isLate) row.lateLeases += 1;
+    }
+  }
+}

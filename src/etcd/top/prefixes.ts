@@ -1,0 +1,34 @@
+/** How kept keys (calls/names.ts) are grouped. */
+import { nameBytesMax, shownKey } from '../calls/names.ts';
+
+export const depthByDefault = 3;
+
+const SLASH = 0x2f;
+const COLON = 0x3a;
+
+/**
+ * The first `depth` prefixes of a key that are longer than `from`, shortest first. A prefix ends
+ * with `/` or `:`, but a key's first byte ends none.
+ */
+export function prefixesOf(key: string, depth: number, from = 0): string[] {
+  const prefixes: string[] = [];
+  for (let at = Math.max(from, 1); at < key.length && prefixes.length < depth; at++) {
+    const code = key.charCodeAt(at);
+    if (code === SLASH || code === COLON) prefixes.push(key.slice(0, at + 1));
+  }
+  return prefixes;
+}
+
+export function shownPrefix(prefix: string): string {
+  return prefix === '' ? '(no prefix)' : shownKey(prefix);
+}
+
+/** Names a range. The pages of a list begin at different keys, and all get the list's name. */
+export function rangeName(key: string, rangeEnd: string): string {
+  if (rangeEnd === '') return key;
+  if (rangeEnd === '\0') return key === '\0' ? '*' : `${key} ..`;
+  const last = rangeEnd.length - 1;
+  const prefix = rangeEnd.slice(0, last) + String.fromCharCode(rangeEnd.charCodeAt(last) - 1);
+  if (key.startsWith(prefix)) return `${prefix}*`;
+  return key.length > nameBytesMax ? key : `${key} .. ${rangeEnd}`;
+}

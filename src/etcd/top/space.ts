@@ -1,0 +1,134 @@
+import type { Clock } from '../../base/clock.ts';
+import { Pace } from '../../base/pace.ts';
+import { keptKey, nameBytesMax } from '../calls/names.ts';
+import { Code, EtcdError, LoadingError, StatusError } from '../errors.ts';
+import type { MvccStore } from '../mvcc/store.ts';
+import type { SpaceReport, SpaceRequest, SpaceResponseInit } from '../proto/generated/etcdtspb.ts';
+import { depthByDefault } from './prefixes.ts';
+import { SpaceCensus } from './space-census.ts';
+import { watchedMs } from './traffic.ts';
+
+type SpaceParts = {
+  /** The current store; a snapshot from the leader replaces it. */
+  readonly store: () => MvccStore;
+  readonly clock: Clock;
+  readonly yieldToLoop: () => Promise<void>;
+};
+
+/** Different questions whose answers are kept. One more is refused while all are being scanned. */
+const questionsMax = 8;
+const stepMs = 1;
+/** A scan leaves three quarters of the time to clients that write. */
+const pacing = { restPerWork: 3, restMsMax: 50 };
+/** A screen that stays open scans for a twentieth of the time at most. */
+const pausePerScan = 19;
+const pauseMsMin = 10_000;
+
+type Question = {
+  askedMs: number;
+  /** Set while a scan waits or runs. */
+  census?: SpaceCensus | undefined;
+  failure?: Error | undefined;
+  last?: { readonly report: SpaceReport; readonly compacted: number; readonly dueMs: number };
+};
+
+/** Runs the scans that are asked for, one at a time, and keeps their results. */
+export class Space {
+  readonly #parts: SpaceParts;
+  /** Least recently asked first. */
+  readonly #questions = new Map<string, Question>();
+  #scans: Promise<void> = Promise.resolve();
+
+  constructor(parts: SpaceParts) {
+    this.#parts = parts;
+  }
+
+  /** Throws the error of a failed scan once; the next call starts another. */
+  report({ prefix, depth: asked, fresh }: SpaceRequest): SpaceResponseInit {
+    if (prefix.length > nameBytesMax) {
+      throw new StatusError(Code.invalidArgument, `a prefix has at most ${nameBytesMax} bytes`);
+    }
+    if (this.#parts.store().isLoading) throw new LoadingError();
+    const depth = asked || depthByDefault;
+    const question = this.#ask(`${depth} ${keptKey(prefix)}`);
+    const { failure } = question;
+    question.failure = undefined;
+    if (failure !== undefined) throw failure;
+    if (question.census === undefined && this.#isDue(question, fresh)) {
+      const census = new SpaceCensus(Uint8Array.from(prefix), depth);
+      question.census = census;
+      this.#scans = this.#scans.then(async () => {
+        await this.#scan(question, census).catch((error: unknown) => {
+          if (!(error instanceof LoadingError)) question.failure = error as Error;
+        });
+        question.census = undefined;
+      });
+    }
+    return {
+      isScanning: question.census !== undefined,
+      scannedKeys: question.census?.total.liveKeys ?? 0,
+      ...(question.last && { report: question.last.report }),
+    };
+  }
+
+  #ask(name: string): Question {
+    const questions = this.#questions;
+    const question = questions.get(name) ?? { askedMs: 0 };
+    if (!questions.delete(name) && questions.size >= questionsMax) {
+      const idle = [...questions].find(([, { census }]) => census === undefined);
+      if (idle === undefined) throw new EtcdError('RequestTooManyRequests');
+      questions.delete(idle[0]);
+    }
+    questions.set(name, question);
+    question.askedMs = this.#parts.clock.monotonicMs();
+    return question;
+  }
+
+  #isDue(question: Question, isFresh: boolean): boolean {
+    const { last, askedMs } = question;
+    if (last === undefined) return true;
+    const { currentRevision, compactRevision } = this.#parts.store();
+    const isSame =
+      last.report.firstRevision === currentRevision && last.compacted === compactRevision;
+    if (isSame || (!isFresh && askedMs < last.dueMs)) return false;
+    // It stays due if the scan is cut short.
+    question.last = { ...last, dueMs: 0 };
+    return true;
+  }
+
+  async #scan(question: Question, census: SpaceCensus): Promise<void> {
+    const { store, clock, yieldToLoop } = this.#parts;
+    const writes = (): number => store().currentRevision;
+    const pace = new Pace({ clock, yieldToLoop, writes, ...pacing });
+    const startMs = clock.monotonicMs();
+    const { currentRevision: firstRevision, compactRevision: compacted } = store();
+    while (!census.isComplete) {
+      await pace.rest();
+      if (clock.monotonicMs() - question.askedMs > watchedMs) return;
+      if (store().ahead.isWorth) await store().ahead.query(census);
+      this.#step(census);
+    }
+    const endMs = clock.monotonicMs();
+    question.last = {
+      report: { firstRevision, lastRevision: writes(), ...census.result },
+      compacted,
+      dueMs: endMs + Math.max(pauseMsMin, (endMs - startMs) * pausePerScan),
+    };
+  }
+
+  #step(census: SpaceCensus): void {
+    const { clock } = this.#parts;
+    const store = this.#parts.store();
+    let records = 0;
+    // The time runs from the first record, so that a slow seek does not use up every step.
+    let endMs: number | undefined;
+    store.advanceCensus({
+      step: (txn, index, recordsMax) =>
+        census.step(txn, index, store.compactRevision, () => {
+          const nowMs = clock.monotonicMs();
+          endMs ??= nowMs + stepMs;
+          return ++records >= recordsMax || nowMs > endMs;
+        }),
+    });
+  }
+}

@@ -1,0 +1,52 @@
+import type { Clock } from '../../base/clock.ts';
+import type { Log } from '../../base/log.ts';
+import { shownName } from '../calls/names.ts';
+import type { Answer } from '../consensus/consensus.ts';
+import type { Lessor } from '../lease/lessor.ts';
+import type { MvccStore } from '../mvcc/store.ts';
+import {
+  encodeSpaceResponse,
+  encodeTrafficResponse,
+  type SpaceRequest,
+  type TrafficRequest,
+} from '../proto/generated/etcdtspb.ts';
+import type { WatchHub } from '../watch/watch-hub.ts';
+import { Holders } from './holders.ts';
+import { Space } from './space.ts';
+import { Traffic } from './traffic.ts';
+
+type TopParts = {
+  readonly name: string;
+  readonly store: () => MvccStore;
+  readonly lessor: () => Lessor;
+  readonly hub: WatchHub;
+  readonly clock: Clock;
+  readonly yieldToLoop: () => Promise<void>;
+  readonly log: Log;
+};
+
+/** Answers `etcd-ts top` from this member alone. It has no way to the log, and needs no quorum. */
+export class TopService {
+  readonly traffic: Traffic;
+  readonly #space: Space;
+  readonly #parts: TopParts;
+
+  constructor(parts: TopParts) {
+    this.traffic = new Traffic(new Holders(parts), parts.clock, parts.log);
+    this.#space = new Space(parts);
+    this.#parts = parts;
+  }
+
+  async answerTraffic(request: TrafficRequest): Promise<Answer> {
+    const report = await this.traffic.report(request);
+    return this.#answer(encodeTrafficResponse({ member: shownName(this.#parts.name), ...report }));
+  }
+
+  answerSpace(request: SpaceRequest): Answer {
+    return this.#answer(encodeSpaceResponse(this.#space.report(request)));
+  }
+
+  #answer(body: Uint8Array): Answer {
+    return { body, revision: this.#parts.store().currentRevision };
+  }
+}
