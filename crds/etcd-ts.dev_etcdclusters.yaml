@@ -3091,6 +3091,89 @@ spec:
                     maxLength: 63
                   maxItems: 9
                   x-kubernetes-list-type: atomic
+                monitoring:
+                  type: object
+                  description: PodMonitors, alert rules and a Grafana dashboard for this cluster.
+                  properties:
+                    enabled:
+                      type: boolean
+                      description: Whether there are any.
+                      default: true
+                    alerts:
+                      type: boolean
+                      description: Whether there is a PrometheusRule.
+                    dashboard:
+                      type: boolean
+                      description: Whether there is a ConfigMap for Grafana's sidecar.
+                    interval:
+                      type: string
+                      description: The scrape interval, from 1s to 1m.
+                      pattern: ^(([1-9]|[1-5][0-9]|60)s|1m)$
+                    labels:
+                      type: object
+                      description: Labels to add to these objects, such as those that Prometheus selects by.
+                      additionalProperties:
+                        type: string
+                        maxLength: 63
+                        pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$
+                      maxProperties: 64
+                      x-kubernetes-validations:
+                        - rule: "!self.exists(key,
+                            key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
+                            o/(name|instance|managed-by)$'))"
+                          message: keys under etcd-ts.dev and the app.kubernetes.io name, instance and managed-by belong to
+                            the operator
+                    annotations:
+                      type: object
+                      description: Annotations to add to them.
+                      additionalProperties:
+                        type: string
+                      maxProperties: 64
+                      x-kubernetes-validations:
+                        - rule: "!self.exists(key,
+                            key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
+                            o/(name|instance|managed-by)$'))"
+                          message: keys under etcd-ts.dev and the app.kubernetes.io name, instance and managed-by belong to
+                            the operator
+                    disabledAlerts:
+                      type: array
+                      description: Alerts to leave out.
+                      items:
+                        type: string
+                        enum:
+                          - EtcdQuorumLost
+                          - EtcdQuorumAtRisk
+                          - EtcdMemberDown
+                          - EtcdNoLeader
+                          - EtcdFrequentElections
+                          - EtcdMetricsMissing
+                          - EtcdSlowDisk
+                          - EtcdQuotaFilling
+                          - EtcdQuotaAlmostFull
+                          - EtcdQuotaExceeded
+                          - EtcdMembersDiffer
+                          - EtcdCertificateExpiring
+                          - EtcdCertificatesNotReady
+                          - EtcdBackupLate
+                          - EtcdBackupsFailing
+                          - EtcdNotFaultTolerant
+                          - EtcdMemberFenced
+                          - EtcdDataLossPossible
+                          - EtcdOperationStalled
+                          - EtcdOperationSlow
+                          - EtcdOperatorAbsent
+                      maxItems: 64
+                      x-kubernetes-list-type: atomic
+                    backupMaxAge:
+                      type: string
+                      description: The age at which the last backup of a cluster with a schedule is late.
+                      maxLength: 32
+                      pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$
+                    runbookUrl:
+                      type: string
+                      description: The page that alerts link to, with their name in lower case as the anchor.
+                      maxLength: 512
+                      pattern: ^https?:\/\/[!$-z~]+$
                 placement:
                   type: object
                   description: Where members run, and what happens when their nodes fail.
@@ -3234,7 +3317,7 @@ spec:
                       x-kubernetes-list-type: atomic
                     metrics:
                       type: array
-                      description: "Sources for port 2381. Default: none."
+                      description: "Sources for port 2381. Default: Prometheus with spec.monitoring, else none."
                       items:
                         type: object
                         properties:
@@ -3324,7 +3407,8 @@ spec:
                         type: string
                         description: What the condition is about. One of Available, Progressing, Degraded, StorageHealthy,
                           TLSReady, AuthReady, QuorumLost, DataLossPossible, BackupReady,
-                          Hibernated, Fenced, FaultTolerant, Ready, Reconciling, Stalled.
+                          Hibernated, Fenced, MonitoringReady, FaultTolerant, Ready, Reconciling,
+                          Stalled.
                       status:
                         type: string
                         description: Whether the condition holds.
@@ -3742,6 +3826,34 @@ spec:
                   description: The members whose fence is in effect.
                   items:
                     type: string
+                monitoring:
+                  type: object
+                  description: Present while monitoring is on, and until its objects are deleted.
+                  properties:
+                    objects:
+                      type: array
+                      description: The objects that exist, by kind and name.
+                      items:
+                        type: string
+                    backupDueTime:
+                      type: string
+                      description: When the next good backup is late.
+                      format: date-time
+                    certificate:
+                      type: object
+                      description: The certificate in use that is overdue first.
+                      properties:
+                        secret:
+                          type: string
+                          description: Its Secret.
+                        expiryTime:
+                          type: string
+                          description: When it expires.
+                          format: date-time
+                        overdueTime:
+                          type: string
+                          description: When it should long have been renewed.
+                          format: date-time
                 placement:
                   type: object
                   description: The moves that were made since the members were last spread well.

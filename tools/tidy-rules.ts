@@ -27,7 +27,7 @@ const kubernetes = '@kubernetes/client-node';
 const ctlCommand = 'ctl/failure.ts ctl/terminal ctl/session etcd/config/go-values.ts';
 const operatorFeatures =
   'membership rollout failover storage tls users backup restore recovery maintenance hibernation ' +
-  'placement admission network adoption';
+  'placement admission network adoption monitoring';
 const features = operatorFeatures.split(' ').map((name) => `features/${name}`);
 
 const outer = rules('src', '', {

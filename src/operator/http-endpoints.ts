@@ -3,7 +3,7 @@ import type { ListenAddress } from './config.ts';
 
 export type Endpoint = (asked: Asked) => Promise<EndpointAnswer | undefined>;
 
-export type Asked = { readonly accept: string | undefined };
+export type Asked = { readonly accept: string | undefined; readonly query?: URLSearchParams };
 
 /** The response of an endpoint. */
 export type EndpointAnswer = {
@@ -38,7 +38,8 @@ export async function serveEndpoints(
       response.writeHead(status, { 'content-type': contentType, ...headers }).end(body);
     };
     if (endpoint === undefined) return answer(notFound);
-    endpoint({ accept: request.headers.accept }).then(
+    const query = new URLSearchParams(request.url?.slice(path.length));
+    endpoint({ accept: request.headers.accept, query }).then(
       (found) => answer(found ?? notFound),
       (error: unknown) =>
         answer({ status: 500, contentType: 'text/plain', body: `${String(error)}\n` }),

@@ -102,6 +102,7 @@ class Operator {
       queueDepth: () => this.#controller.queueDepth,
       phases: () => this.#controller.phases(),
       isLeading: () => this.#isLeading(),
+      clusters: () => this.#controller.clusters,
       backups: () => backupSamples(this.#controller.clusters, clock.wallMs()),
     });
     this.#metrics = metrics;
@@ -225,10 +226,10 @@ class Operator {
     });
     const metrics: EndpointTable = {
       ...page,
-      '/metrics': async () => ({
+      '/metrics': async ({ query }) => ({
         status: 200,
         contentType: this.#metrics.contentType,
-        body: await this.#metrics.text(),
+        body: await this.#metrics.text(query?.get('cluster') ?? undefined),
       }),
     };
     const health: EndpointTable = {

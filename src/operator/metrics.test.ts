@@ -1,9 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { clusterOf } from '../../test/support/operator/operator-fixtures.ts';
+import type { Condition } from './api/etcd-cluster.ts';
 import { OperatorMetrics } from './metrics.ts';
 
-async function linesOf(metrics: OperatorMetrics): Promise<readonly string[]> {
-  return (await metrics.text()).split('\n').filter((line) => line !== '' && !line.startsWith('#'));
+async function linesOf(metrics: OperatorMetrics, only?: string): Promise<readonly string[]> {
+  return (await metrics.text(only))
+    .split('\n')
+    .filter((line) => line !== '' && !line.startsWith('#'));
 }
 
 test('gauges are read when they are scraped', async () => {
@@ -35,4 +39,21 @@ test('passes, actions and failovers are counted by outcome', async () => {
   ]) {
     assert.ok(lines.includes(line), line);
   }
+});
+
+test('a scrape for one cluster has its status and nothing else', async () => {
+  const conditions = [{ type: 'Stalled', status: 'True', reason: 'PodRefused' } as Condition];
+  const one = clusterOf({}, { status: { conditions } });
+  const clusters = () => [one, { ...one, metadata: { ...one.metadata, namespace: 'other' } }];
+  const metrics = new OperatorMetrics({
+    queueDepth: () => 0,
+    phases: () => [],
+    isLeading: () => true,
+    clusters,
+  });
+  const line =
+    'etcd_ts_operator_cluster_condition{namespace="db",name="main",' +
+    'type="Stalled",status="True",reason="PodRefused"} 1';
+  assert.deepEqual(await linesOf(metrics, 'db/main'), [line]);
+  assert.ok((await linesOf(metrics)).includes(line));
 });

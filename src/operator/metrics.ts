@@ -1,5 +1,6 @@
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
-import { clusterPhases } from './api/etcd-cluster.ts';
+import { clusterPhases, type EtcdCluster } from './api/etcd-cluster.ts';
+import { clusterMetrics } from './cluster-metrics.ts';
 import type { BackupSample } from './features/backup/backup-samples.ts';
 
 /** The values that gauges read when they are scraped. */
@@ -7,6 +8,7 @@ export type MetricsSource = {
   readonly queueDepth: () => number;
   readonly phases: () => readonly string[];
   readonly isLeading: () => boolean;
+  readonly clusters?: () => readonly EtcdCluster[];
   /** One sample for each cluster that has backups configured. */
   readonly backups?: () => readonly BackupSample[];
 };
@@ -14,6 +16,7 @@ export type MetricsSource = {
 /** The operator's own metrics. Members export theirs separately. */
 export class OperatorMetrics {
   readonly #registry = new Registry();
+  readonly #source: MetricsSource;
   readonly #passes: Counter<'outcome'>;
   readonly #passSeconds: Histogram;
   readonly #actions: Counter<'kind' | 'outcome'>;
@@ -21,6 +24,7 @@ export class OperatorMetrics {
   readonly #failoverSeconds: Histogram;
 
   constructor(source: MetricsSource) {
+    this.#source = source;
     const registers = [this.#registry];
     this.#passes = new Counter({
       name: 'etcd_ts_operator_passes_total',
@@ -72,8 +76,14 @@ export class OperatorMetrics {
     this.#failoverSeconds.observe(seconds);
   }
 
-  text(): Promise<string> {
-    return this.#registry.metrics();
+  /** With `only`, as `namespace/name`, the text has nothing but that cluster's status. */
+  async text(only?: string): Promise<string> {
+    const all = this.#source.clusters?.() ?? [];
+    if (only === undefined)
+      return `${await this.#registry.metrics()}\n${await clusterMetrics(all)}`;
+    return await clusterMetrics(
+      all.filter(({ metadata }) => `${metadata.namespace}/${metadata.name}` === only),
+    );
   }
 
   get contentType(): string {

@@ -25,6 +25,7 @@ import { BackupReconciler } from './features/backup/io/backup-reconciler.ts';
 import { ScheduleReconciler } from './features/backup/io/schedule-reconciler.ts';
 import { disruptionBudget } from './features/membership/disruption-budget.ts';
 import { clientService } from './features/membership/services.ts';
+import { MonitoringWriter } from './features/monitoring/io/monitoring-writer.ts';
 import { networkPolicy } from './features/network/network-policy.ts';
 import { VolumeAffinities } from './features/placement/io/volume-affinities.ts';
 import { memberVolumePlan } from './features/storage/claim.ts';
@@ -99,7 +100,9 @@ async function rightsUsed(t: TestContext): Promise<Rights> {
   backups.start(abort.signal);
   const watched = Object.values(resources).filter(
     ({ plural }) =>
-      !/^(events|leases|secrets|certificates|deployments|persistentvolumes)$/.test(plural),
+      !/^(events|leases|secrets|certificates|deployments|persistentvolumes|configmaps|podmonitors|prometheusrules)$/.test(
+        plural,
+      ),
   );
   await until('a watch of everything', () =>
     watched.every(({ plural }) => [...used].some((right) => right.endsWith(`/${plural} watch`))),
@@ -149,6 +152,7 @@ async function rightsUsed(t: TestContext): Promise<Rights> {
   await podRefusalOf(client, {});
   await keepUsers(client, events);
   await keepBackups(client, backups, events);
+  await monitor(client);
   await lead(client, abort.signal);
   return used;
 
@@ -260,6 +264,20 @@ async function keepBackups(
   });
   await reconciler.pass('db', 'often');
   await new BackupReconciler(edge).pass('db', 'often-first');
+}
+
+/** Switches monitoring on and off. */
+async function monitor(client: KubernetesClient): Promise<void> {
+  const options = { client, clock: systemClock, operatorNamespace: 'system', mayAct: () => true };
+  for (const enabled of [true, false]) {
+    const cluster = clusterOf(
+      { monitoring: { enabled } },
+      { status: { monitoring: { objects: [] } } },
+    );
+    await new Promise<void>((onChange) =>
+      new MonitoringWriter({ ...options, onChange }).follow(cluster),
+    );
+  }
 }
 
 /** Takes a lease that is not there yet, renews it and gives it back. */

@@ -1,5 +1,6 @@
 /** What suites need to have built. Each is built once, before the first suite begins. */
 import { execFileSync, spawnSync } from 'node:child_process';
+import { existsSync, globSync, mkdirSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { installBundle } from '../support/processes/installed-bundle.ts';
 import { repositoryRoot } from '../support/processes/peers.ts';
@@ -27,6 +28,7 @@ export const tools = {
   chromium: (env) => (env['CHROMIUM'] === undefined ? install(env, 'chromium', 'chromium') : {}),
   h2load: (env) => install(env, 'h2load', 'nghttp2-client'),
   mmdebstrap: (env) => install(env, 'mmdebstrap', 'mmdebstrap'),
+  prometheus: unpackPrometheus,
   age: (env) => install(env, 'age', 'age'),
   zstd: (env) => install(env, 'zstd', 'zstd'),
   ip: (env) => install(env, 'ip', 'iproute2'),
@@ -55,6 +57,23 @@ function install(env: Env, program: string, debianPackage: string): Env {
   const quietly = { ...env, DEBIAN_FRONTEND: 'noninteractive' };
   run(quietly, 'apt-get', '-qq', 'update');
   return run(quietly, 'apt-get', '-qq', 'install', '--no-install-recommends', debianPackage);
+}
+
+/** Debian's package is only unpacked, because installing it would start a service. */
+function unpackPrometheus(env: Env): Env {
+  const programs = ['prometheus', 'promtool'];
+  if (programs.every(hasProgram) || !hasProgram('apt-get')) return {};
+  const cwd = join(repositoryRoot, '.cache/prometheus');
+  mkdirSync(cwd, { recursive: true });
+  // Newer releases of Debian have promtool in a package of its own.
+  for (const name of programs) {
+    if (existsSync(join(cwd, 'usr/bin', name))) continue;
+    if (process.getuid?.() === 0) run(env, 'apt-get', '-qq', 'update');
+    execFileSync('apt-get', ['-qq', 'download', name], { cwd, env, stdio: 'inherit' });
+    for (const file of globSync(`${name}_*.deb`, { cwd }))
+      run(env, 'dpkg-deb', '-x', join(cwd, file), cwd);
+  }
+  return { PATH: `${env['PATH']}${delimiter}${join(cwd, 'usr/bin')}` };
 }
 
 function run(env: Env, program: string, ...args: readonly string[]): Env {

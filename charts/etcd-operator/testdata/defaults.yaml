@@ -149,6 +149,13 @@ rules:
   - apiGroups: [cert-manager.io]
     resources: [certificates]
     verbs: [get, list, create, patch]
+  # For clusters with spec.monitoring. These are read by name and never listed.
+  - apiGroups: [monitoring.coreos.com]
+    resources: [podmonitors, prometheusrules]
+    verbs: [get, create, patch, delete]
+  - apiGroups: [""]
+    resources: [configmaps]
+    verbs: [get, create, patch, delete]
   # List: only events say why a pod or a volume is refused.
   - apiGroups: [events.k8s.io]
     resources: [events]

@@ -9,6 +9,7 @@ import { failoverFields } from '../features/failover/spec.ts';
 import { hibernationFields, needsDisks } from '../features/hibernation/spec.ts';
 import { maintenanceFields } from '../features/maintenance/spec.ts';
 import { membershipFields } from '../features/membership/spec.ts';
+import { monitoringFields } from '../features/monitoring/spec.ts';
 import { networkFields } from '../features/network/spec.ts';
 import { placementFields } from '../features/placement/spec.ts';
 import { recoveryFields } from '../features/recovery/spec.ts';
@@ -39,6 +40,7 @@ const features = [
   recoveryFields,
   maintenanceFields,
   hibernationFields,
+  monitoringFields,
   placementFields,
   networkFields,
 ] as const;
@@ -71,6 +73,7 @@ export const clusterSpec = checked(
 const common = commonStatus([
   ...(['Available', 'Progressing', 'Degraded', 'StorageHealthy', 'TLSReady', 'AuthReady'] as const),
   ...(['QuorumLost', 'DataLossPossible', 'BackupReady', 'Hibernated', 'Fenced'] as const),
+  'MonitoringReady',
   'FaultTolerant',
   ...standings,
 ]);

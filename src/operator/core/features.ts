@@ -18,6 +18,7 @@ import {
   removeLeftovers,
   resetReplicas,
 } from '../features/membership/workloads.ts';
+import { monitoring } from '../features/monitoring/feature.ts';
 import { ensureNetworkPolicy } from '../features/network/network-policy.ts';
 import { network } from '../features/network/service.ts';
 import { leaveCordonedNode, placement } from '../features/placement/feature.ts';
@@ -59,6 +60,7 @@ import { awaitHealth, awaitQuorum, standStill } from './waits.ts';
 export const features: readonly Feature[] = [
   ...[membership, rollout, failover, replacement, placement, storage, tls, users],
   ...[backup, recovery, restore, maintenance, hibernation, network],
+  monitoring,
   // These two judge what the others have decided.
   ...[admission, readiness],
 ];

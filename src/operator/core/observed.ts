@@ -4,6 +4,7 @@ import type { RefusedWrite } from '../features/admission/observed.ts';
 import type { EtcdBackup } from '../features/backup/etcd-backup.ts';
 import type { ObservedBackups } from '../features/backup/observed.ts';
 import type { FailoverRecord, ObservedStream } from '../features/failover/observed.ts';
+import type { ObservedMonitoring } from '../features/monitoring/observed.ts';
 import type { ObservedPlacement } from '../features/placement/observed.ts';
 import type { ObservedTrial, ReplacedVolume } from '../features/restore/observed.ts';
 import type { KeptVolume, ObservedVolume } from '../features/storage/observed.ts';
@@ -51,6 +52,7 @@ export type Observed = ObservedPlacement & {
   readonly tls?: ObservedTls | undefined;
   /** Absent if no users are declared or managed. */
   readonly access?: ObservedAccess | undefined;
+  readonly monitoring?: ObservedMonitoring | undefined;
   /** Absent where backups are not managed. */
   readonly backups?: ObservedBackups | undefined;
   /** All EtcdBackups in the namespace that a restore could name, of any cluster. */

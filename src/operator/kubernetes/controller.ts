@@ -6,6 +6,7 @@ import { parseEtcdCluster } from '../api/parse.ts';
 import type { ReconcileSettings } from '../core/step.ts';
 import { BackupController } from '../features/backup/io/backup-controller.ts';
 import type { BackupClient } from '../features/backup/io/backup-reconciler.ts';
+import { MonitoringWriter } from '../features/monitoring/io/monitoring-writer.ts';
 import { AccessReconciler } from '../features/users/io/access-reconciler.ts';
 import { resources } from '../kubernetes-client/resources.ts';
 import type { OperatorMetrics } from '../metrics.ts';
@@ -163,11 +164,19 @@ export class Controller {
     const known = this.#runners.get(key);
     if (known?.cluster.metadata.uid === cluster.metadata.uid) return known;
     known?.close();
-    const platform = new KubernetesPlatform(key, this.#parts);
-    const runner = new Runner(cluster, {
+    const onChange = (): void => this.#queue.add(key);
+    const monitoring = new MonitoringWriter({
+      ...this.#options,
+      operatorNamespace: this.#options.settings.operatorNamespace ?? '',
+      mayAct: (one): boolean => platform.mayAct(one),
+      onChange,
+    });
+    const platform = new KubernetesPlatform(key, this.#parts, monitoring);
+    const runner: Runner = new Runner(cluster, {
       ...this.#options,
       platform,
-      onChange: () => this.#queue.add(key),
+      onChange,
+      onResult: () => monitoring.follow(runner.cluster),
     });
     this.#runners.set(key, runner);
     return runner;

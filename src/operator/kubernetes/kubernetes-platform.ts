@@ -12,6 +12,7 @@ import { withRefusals } from '../features/admission/io/read-refusals.ts';
 import { RefusedWrites } from '../features/admission/io/refused-writes.ts';
 import { adoptRestored } from '../features/adoption/io/adopt-restored.ts';
 import type { BackupController } from '../features/backup/io/backup-controller.ts';
+import type { MonitoringWriter } from '../features/monitoring/io/monitoring-writer.ts';
 import { VolumeAffinities } from '../features/placement/io/volume-affinities.ts';
 import type { DeclaredAccess } from '../features/users/io/access-observer.ts';
 import { resources } from '../kubernetes-client/resources.ts';
@@ -48,12 +49,14 @@ export class KubernetesPlatform implements Platform {
   readonly #actions: KubernetesActions;
   readonly #affinities: VolumeAffinities;
   readonly #refusals: RefusedWrites;
+  readonly #monitoring: MonitoringWriter | undefined;
   #statusWrittenMs = -Infinity;
   readonly objects: Platform['objects'];
 
-  constructor(key: string, parts: KubernetesParts) {
+  constructor(key: string, parts: KubernetesParts, monitoring?: MonitoringWriter) {
     this.#key = key;
     this.#parts = parts;
+    this.#monitoring = monitoring;
     this.#actions = new KubernetesActions(parts.client, parts.caches);
     this.#affinities = new VolumeAffinities(parts.client, parts.clock);
     this.#refusals = new RefusedWrites(parts.clock);
@@ -107,6 +110,7 @@ export class KubernetesPlatform implements Platform {
       ...explained,
       volumeAffinities,
       refusedWrites,
+      monitoring: this.#monitoring?.observed,
       ...(await backups.observe(cluster)),
     };
   }

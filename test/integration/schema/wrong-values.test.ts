@@ -62,6 +62,12 @@ const samples: Readonly<Record<string, readonly object[]>> = {
       },
     },
     {
+      monitoring: {
+        ...{ enabled: true, alerts: true, dashboard: true, interval: '15s', backupMaxAge: '8d' },
+        ...{ disabledAlerts: ['EtcdSlowDisk'], runbookUrl: 'https://wiki.example', ...podMetadata },
+      },
+    },
+    {
       podTemplate: {
         metadata: podMetadata,
         spec: {

@@ -7,9 +7,10 @@ import { childMetadata, clusterSelector } from '../../resources/labels.ts';
 import { ports } from '../../resources/names.ts';
 import { recentRefusals } from '../admission/observed.ts';
 import { backupLabel } from '../backup/backup-pod.ts';
+import { scrapersOf } from '../monitoring/scrapers.ts';
 
 /** The chart gives the operator's pods this label, whatever the release is named. */
-const operatorLabels = { 'etcd-ts.dev/operator': 'true' };
+export const operatorLabels = { 'etcd-ts.dev/operator': 'true' };
 
 /** Creates the policy before any member, and deletes it when the manifest no longer asks for it. */
 export const ensureNetworkPolicy = step({ needs: [], modes: alsoInRecovery }, (input) => {
@@ -31,7 +32,8 @@ export const ensureNetworkPolicy = step({ needs: [], modes: alsoInRecovery }, (i
 /** Restricts only what comes in. A node's kubelet always reaches its pods. */
 export function networkPolicy(cluster: EtcdCluster, operatorNamespace: string): V1NetworkPolicy {
   const { name } = cluster.metadata;
-  const { clients = [{ podSelector: {} }], metrics = [] } = cluster.spec.networkPolicy ?? {};
+  const { clients = [{ podSelector: {} }], metrics = scrapersOf(cluster) } =
+    cluster.spec.networkPolicy ?? {};
   const members = { matchLabels: clusterSelector(cluster) };
   const operator = {
     namespaceSelector: { matchLabels: { 'kubernetes.io/metadata.name': operatorNamespace } },

@@ -46,7 +46,7 @@ const networkPolicy = object(
   {
     enabled: flag('Whether there is one.').default(true),
     clients: peers("Sources for port 2379, as in a policy's from. Default: this namespace's pods."),
-    metrics: peers('Sources for port 2381. Default: none.'),
+    metrics: peers('Sources for port 2381. Default: Prometheus with spec.monitoring, else none.'),
   },
 );
 

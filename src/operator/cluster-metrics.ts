@@ -1,0 +1,42 @@
+import { Gauge, Registry } from 'prom-client';
+import type { EtcdCluster } from './api/etcd-cluster.ts';
+import { clusterMetricNames } from './features/monitoring/series.ts';
+
+/** What the statuses of these clusters say, in Prometheus' text format. */
+export function clusterMetrics(clusters: readonly EtcdCluster[]): Promise<string> {
+  const registry = new Registry();
+  const gauge = (
+    which: keyof typeof clusterMetricNames,
+    help: string,
+    ...more: readonly string[]
+  ) =>
+    new Gauge({
+      name: clusterMetricNames[which],
+      help,
+      labelNames: ['namespace', 'name', ...more],
+      registers: [registry],
+    });
+  const condition = gauge(
+    'condition',
+    '1 for each condition of a cluster.',
+    'type',
+    'status',
+    'reason',
+  );
+  const due = gauge('backupDue', 'When the next good backup is late.');
+  const expiry = gauge('certificateExpiry', 'When the certificate that is overdue first expires.');
+  const overdue = gauge('certificateOverdue', 'When a certificate should long have been renewed.');
+  for (const cluster of clusters) {
+    const { namespace, name } = cluster.metadata;
+    const { conditions = [], monitoring } = cluster.status ?? {};
+    for (const { type, status, reason } of conditions)
+      condition.set({ namespace, name, type, status, reason }, 1);
+    const setTime = (metric: Gauge, time: string | undefined): void => {
+      if (time !== undefined) metric.set({ namespace, name }, Date.parse(time) / 1_000);
+    };
+    setTime(due, monitoring?.backupDueTime);
+    setTime(expiry, monitoring?.certificate?.expiryTime);
+    setTime(overdue, monitoring?.certificate?.overdueTime);
+  }
+  return registry.metrics();
+}

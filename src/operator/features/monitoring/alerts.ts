@@ -1,0 +1,233 @@
+import { conditionIn } from '../../api/conditions.ts';
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import { clusterMetricNames, type Series, seriesOf } from './series.ts';
+import { type AlertName, alertNames, type MonitoringSpec } from './spec.ts';
+
+type Alert = {
+  readonly expr: string;
+  readonly for: string;
+  readonly severity: 'critical' | 'warning';
+  /** Continues "EtcdCluster NAMESPACE/NAME". */
+  readonly says: string;
+};
+
+type Alerts = Partial<Record<AlertName, Alert>>;
+
+/** A hibernated cluster keeps only these, so that it stays quiet without an operator too. */
+const whileHibernated: readonly AlertName[] = [
+  'EtcdDataLossPossible',
+  'EtcdOperationStalled',
+  'EtcdOperatorAbsent',
+];
+
+/** The `spec` of the cluster's PrometheusRule, which is also a Prometheus rule file. */
+export function alertRules(cluster: EtcdCluster, spec: MonitoringSpec) {
+  const { namespace, name } = cluster.metadata;
+  const series = seriesOf(cluster);
+  const all: Record<AlertName, Alert> = {
+    ...quorumAlerts(series, cluster),
+    ...leaderAlerts(series),
+    ...storeAlerts(series),
+    ...deadlineAlerts(series),
+    ...operatorAlerts(series),
+  };
+  const isAsleep = conditionIn(cluster.status, 'Hibernated')?.status === 'True';
+  const rules = alertNames
+    .filter((alert) => !spec.disabledAlerts?.includes(alert))
+    .filter((alert) => !isAsleep || whileHibernated.includes(alert))
+    .map((alert) => ({
+      alert,
+      expr: all[alert].expr,
+      for: all[alert].for,
+      labels: { severity: all[alert].severity, namespace, name },
+      annotations: {
+        summary: `EtcdCluster ${namespace}/${name} ${all[alert].says}`,
+        description: `Begin with: kubectl etcd status ${name} -n ${namespace}`,
+        runbook_url: `${spec.runbookUrl}#${alert.toLowerCase()}`,
+      },
+    }));
+  return { groups: [{ name: `etcd/${namespace}/${name}`, rules }] };
+}
+
+/** These rest on the members' own metrics, because an outage may take the operator with it. */
+function quorumAlerts(
+  { member, operator, condition, healthyVoters }: Series,
+  { spec, status }: EtcdCluster,
+) {
+  const leading = `${member('etcd_server_is_leader')} == 1`;
+  // Members of 0.2.0 and earlier do not list the voters.
+  const listed = `count by (instance) (${member('etcd_ts_voter')} and on (instance) ${leading})`;
+  const quorum = `floor((max(${listed}) or vector(${spec.size})) / 2) + 1`;
+  const short = `(${healthyVoters} < ${spec.size - (status?.fencedMembers?.length ?? 0)})`;
+  // Not bridged: the last word of an operator that died with the members must not hide the outage.
+  const available = (matcher: string) =>
+    `max(${operator(clusterMetricNames.condition, 'type="Available"', matcher)})`;
+  const unseen = `${available('status="True"')} unless max(${member('up')} == 1)`;
+  const isMeant = available('reason=~"NotFormed|Hibernating|Hibernated|Waking"');
+  return {
+    EtcdQuorumLost: {
+      expr: `absent(${healthyVoters}) unless ${isMeant} unless (${unseen})`,
+      for: '2m',
+      severity: 'critical',
+      says: 'has no quorum and takes no writes',
+    },
+    EtcdQuorumAtRisk: {
+      expr: `${short} <= ${quorum}`,
+      for: '5m',
+      severity: 'critical',
+      says: `has {{ $value }} of ${spec.size} voters; one more failure stops it`,
+    },
+    EtcdMemberDown: {
+      expr: `${short} > ${quorum}`,
+      for: '15m',
+      severity: 'warning',
+      says: `has {{ $value }} of ${spec.size} voters`,
+    },
+    EtcdMetricsMissing: {
+      expr: unseen,
+      for: '5m',
+      severity: 'warning',
+      says: 'is available, but Prometheus reaches none of its members',
+    },
+    EtcdNotFaultTolerant: {
+      expr: condition('FaultTolerant', 'False', 'reason!="TooFewMembers"'),
+      for: '30m',
+      severity: 'warning',
+      says: 'would stop with the failure of one node or zone',
+    },
+    EtcdMemberFenced: {
+      expr: condition('Fenced', 'True'),
+      for: '2h',
+      severity: 'warning',
+      says: 'still has a fenced member',
+    },
+  } satisfies Alerts;
+}
+
+function leaderAlerts({ member, operator, voting }: Series) {
+  const changes = `max(increase(${member('etcd_server_leader_changes_seen_total')}[15m]))`;
+  const rolling = operator(
+    clusterMetricNames.condition,
+    'type="Progressing"',
+    'reason=~"RollingOut|ChangingTls"',
+  );
+  return {
+    EtcdNoLeader: {
+      expr: `max by (member) (${member('etcd_server_has_leader')} and ${voting}) == 0`,
+      for: '2m',
+      severity: 'warning',
+      says: 'has a member without a leader: {{ $labels.member }}',
+    },
+    EtcdFrequentElections: {
+      expr: `round(${changes}) >= 4 unless max(last_over_time(${rolling}[15m]))`,
+      for: '5m',
+      severity: 'warning',
+      says: 'changed its leader {{ $value }} times in 15 minutes',
+    },
+  } satisfies Alerts;
+}
+
+function storeAlerts({ member, quota, used, p99 }: Series) {
+  const alarm = (type: string) => member('etcd_debugging_server_alarms', `alarm_type="${type}"`);
+  const spread = (metric: string) => `max(${member(metric)}) - min(${member(metric)})`;
+  const diverged =
+    `${spread('etcd_debugging_mvcc_current_revision')} > 0 ` +
+    `and ${spread('etcd_server_proposals_applied_total')} == 0 ` +
+    `unless max(${member('etcd_server_snapshot_apply_in_progress_total')}) > 0`;
+  // Usage rises and falls between compactions, so the growth is that of the hourly peak.
+  const peak = (offset: string) => `max_over_time(${used}[1h:1m]${offset})`;
+  const growth = `(${peak('')} - ${peak(' offset 1h')}) / 3600 > 0`;
+  return {
+    EtcdSlowDisk: {
+      expr: `${p99('etcd_disk_wal_fsync_duration_seconds')} > 0.25`,
+      for: '10m',
+      severity: 'warning',
+      says: 'has a slow disk: syncs of {{ $labels.member }} take {{ $value | humanizeDuration }}',
+    },
+    EtcdQuotaFilling: {
+      expr: `(${quota} - ${used} > 0) / (${growth}) < 86400 and ${used} / ${quota} > 0.25`,
+      for: '15m',
+      severity: 'warning',
+      says: 'reaches its quota in {{ $value | humanizeDuration }}',
+    },
+    EtcdQuotaAlmostFull: {
+      expr: `${used} / ${quota} > 0.9`,
+      for: '5m',
+      severity: 'critical',
+      says: 'uses {{ $value | humanizePercentage }} of its quota',
+    },
+    EtcdQuotaExceeded: {
+      expr: `max(${alarm('NOSPACE')}) > 0`,
+      for: '1m',
+      severity: 'critical',
+      says: 'has reached its quota and takes no writes',
+    },
+    EtcdMembersDiffer: {
+      // The operator soon disarms the alarm, but a person should hear of it.
+      expr: `max(max_over_time(${alarm('CORRUPT')}[15m])) > 0 or (${diverged})`,
+      for: '2m',
+      severity: 'critical',
+      says: 'has members whose data differ',
+    },
+  } satisfies Alerts;
+}
+
+function deadlineAlerts({ condition, timestamp }: Series) {
+  const left = `clamp_min(${timestamp('certificateExpiry')} - time(), 0)`;
+  return {
+    EtcdCertificateExpiring: {
+      expr: `${left} and ${timestamp('certificateOverdue')} < time()`,
+      for: '5m',
+      severity: 'critical',
+      says: 'has a certificate that was not renewed, with {{ $value | humanizeDuration }} left',
+    },
+    EtcdCertificatesNotReady: {
+      expr: condition('TLSReady', 'False', 'reason!="Changing"'),
+      for: '15m',
+      severity: 'warning',
+      says: 'has a certificate or CA that is unusable, or cannot be renewed',
+    },
+    EtcdBackupLate: {
+      expr: `time() - ${timestamp('backupDue')} > 0`,
+      for: '5m',
+      severity: 'critical',
+      says: 'should have had a good backup {{ $value | humanizeDuration }} ago',
+    },
+    EtcdBackupsFailing: {
+      expr: condition('BackupReady', 'False'),
+      for: '15m',
+      severity: 'warning',
+      says: 'has a backup, schedule or stream that fails',
+    },
+  } satisfies Alerts;
+}
+
+function operatorAlerts({ condition, anyCondition }: Series) {
+  return {
+    EtcdDataLossPossible: {
+      expr: condition('DataLossPossible', 'True'),
+      for: '1m',
+      severity: 'warning',
+      says: 'may have lost writes in a recovery',
+    },
+    EtcdOperationStalled: {
+      expr: condition('Stalled', 'True'),
+      for: '15m',
+      severity: 'warning',
+      says: 'cannot reach its spec until a person acts',
+    },
+    EtcdOperationSlow: {
+      expr: `${condition('Reconciling', 'True')} unless ${condition('Fenced', 'True')}`,
+      for: '1h',
+      severity: 'warning',
+      says: 'has not reached its spec for an hour',
+    },
+    EtcdOperatorAbsent: {
+      // Only the replica with the lease reports on clusters.
+      expr: `absent(${anyCondition})`,
+      for: '5m',
+      severity: 'warning',
+      says: 'has no operator that looks after it',
+    },
+  } satisfies Alerts;
+}

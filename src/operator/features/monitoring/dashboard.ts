@@ -1,0 +1,173 @@
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import { contentHash } from '../../resources/content-hash.ts';
+import { clusterMetricNames, type Series, seriesOf } from './series.ts';
+import type { MonitoringSpec } from './spec.ts';
+
+/** The queries are keyed by their legend. A tile with the unit `name` shows that, not a value. */
+type Panel = readonly [title: string, unit: string, queries: Readonly<Record<string, string>>];
+
+const datasource = { type: 'prometheus', uid: '$datasource' };
+const window = '$__rate_interval';
+/** Grafana's grid has 24 columns. */
+const grid = { columns: 24, tileHeight: 4, chart: { w: 8, h: 8 } };
+
+/** The cluster's dashboard in Grafana's JSON model. */
+export function dashboard(cluster: EtcdCluster, { interval, runbookUrl }: MonitoringSpec) {
+  const { namespace, name } = cluster.metadata;
+  const series = seriesOf(cluster);
+  const tiles = tilesOf(series, cluster);
+  const edge = (at: number) => Math.round((at * grid.columns) / tiles.length);
+  const { w, h } = grid.chart;
+  const panel = ([title, unit, queries]: Panel, instant: boolean) => ({
+    title,
+    datasource,
+    fieldConfig: {
+      defaults: {
+        unit: unit === 'name' ? 'none' : unit,
+        ...(instant ? { noValue: 'none' } : { min: 0 }),
+      },
+      overrides: [],
+    },
+    targets: Object.entries(queries).map(([legendFormat, expr], at) => ({
+      ...{ refId: 'ABCD'.charAt(at), datasource, expr, legendFormat },
+      ...{ interval, instant, range: !instant },
+    })),
+  });
+  const panels = [
+    ...tiles.map((one, at) => ({
+      ...panel(one, true),
+      type: 'stat',
+      gridPos: { x: edge(at), y: 0, w: edge(at + 1) - edge(at), h: grid.tileHeight },
+      options: {
+        textMode: one[1] === 'name' ? 'name' : 'value',
+        colorMode: 'none',
+        graphMode: 'none',
+      },
+    })),
+    ...chartsOf(series).map((one, at) => ({
+      ...panel(one, false),
+      type: 'timeseries',
+      gridPos: {
+        x: (at * w) % grid.columns,
+        y: grid.tileHeight + h * Math.floor((at * w) / grid.columns),
+        w,
+        h,
+      },
+      options: { tooltip: { mode: 'multi', sort: 'desc' } },
+    })),
+  ];
+  return {
+    // A uid has at most 40 characters.
+    uid: `etcd-ts-${contentHash([namespace, name])}`,
+    title: `etcd ${namespace}/${name}`,
+    tags: ['etcd-ts'],
+    schemaVersion: 39,
+    graphTooltip: 1,
+    refresh: '30s',
+    time: { from: 'now-3h', to: 'now' },
+    links: [
+      {
+        type: 'dashboards',
+        title: 'Clusters',
+        tags: ['etcd-ts'],
+        asDropdown: true,
+        keepTime: true,
+      },
+      { type: 'link', title: 'Runbook', url: runbookUrl, targetBlank: true },
+    ],
+    templating: {
+      list: [{ name: 'datasource', label: 'Data source', type: 'datasource', query: 'prometheus' }],
+    },
+    panels: panels.map((one, at) => ({ id: at + 1, ...one })),
+  };
+}
+
+function tilesOf(series: Series, { spec, status }: EtcdCluster): readonly Panel[] {
+  const { member, operator, healthyVoters, used, quota, timestamp } = series;
+  const ready = operator(clusterMetricNames.condition, 'type="Ready"');
+  const tiles: Panel[] = [
+    ['State', 'name', { '{{reason}}': `max by (reason) (${ready})` }],
+    [
+      'Leader',
+      'name',
+      { '{{member}}': `max by (member) (${member('etcd_server_is_leader')}) == 1` },
+    ],
+    [`Healthy voters of ${spec.size}`, 'none', { voters: healthyVoters }],
+    ['Quota used', 'percentunit', { used: `${used} / ${quota}` }],
+  ];
+  if (status?.monitoring?.certificate)
+    tiles.push([
+      'Certificate expires in',
+      's',
+      { left: `${timestamp('certificateExpiry')} - time()` },
+    ]);
+  if (status?.monitoring?.backupDueTime)
+    tiles.push(['Backup due within', 's', { left: `${timestamp('backupDue')} - time()` }]);
+  return tiles;
+}
+
+/** Three to a row: requests, raft, disk, contents, network and process. */
+function chartsOf({ member, quota, p99 }: Series): readonly Panel[] {
+  const rate = (...selector: Parameters<typeof member>) =>
+    `rate(${member(...selector)}[${window}])`;
+  const gauge = (metric: string, legend = '') => ({
+    [`{{member}}${legend}`]: `max by (member) (${member(metric)})`,
+  });
+  const counter = (metric: string, legend = '') => ({
+    [`{{member}}${legend}`]: `sum by (member) (${rate(metric)})`,
+  });
+  const latency = (metric: string, by = 'member') => ({ [`{{${by}}}`]: p99(metric, by, window) });
+  const faults =
+    'grpc_code=~"Unknown|Internal|Unavailable|ResourceExhausted|DeadlineExceeded|DataLoss"';
+  const failed = rate('grpc_server_handled_total', 'grpc_type="unary"', faults);
+  const unapplied =
+    `${member('etcd_server_proposals_committed_total')} - ` +
+    `${member('etcd_server_proposals_applied_total')}`;
+  const traffic = (prefix: string) => ({
+    ...counter(`${prefix}_received_bytes_total`, ' in'),
+    ...counter(`${prefix}_sent_bytes_total`, ' out'),
+  });
+  return [
+    [
+      'Requests',
+      'reqps',
+      { '{{grpc_method}}': `sum by (grpc_method) (${rate('grpc_server_started_total')}) > 0` },
+    ],
+    ['Request latency, p99', 's', latency('etcd_server_request_duration_seconds', 'type')],
+    ['Failed requests', 'reqps', { '{{grpc_code}}': `sum by (grpc_code) (${failed})` }],
+    ['Leadership', 'none', gauge('etcd_server_is_leader')],
+    ['Pending proposals', 'short', gauge('etcd_server_proposals_pending')],
+    [
+      'Committed entries not yet applied',
+      'short',
+      { '{{member}}': `max by (member) (${unapplied})` },
+    ],
+    [
+      'Database',
+      'bytes',
+      {
+        ...gauge('etcd_mvcc_db_total_size_in_use_in_bytes', ' in use'),
+        ...gauge('etcd_mvcc_db_total_size_in_bytes', ' file'),
+        quota,
+      },
+    ],
+    ['WAL sync, p99', 's', latency('etcd_disk_wal_fsync_duration_seconds')],
+    ['WAL writes', 'Bps', counter('etcd_disk_wal_write_bytes_total')],
+    ['Keys', 'short', gauge('etcd_debugging_mvcc_keys_total')],
+    [
+      'Watchers',
+      'short',
+      {
+        ...gauge('etcd_debugging_mvcc_watcher_total'),
+        ...gauge('etcd_debugging_mvcc_slow_watcher_total', ' slow'),
+      },
+    ],
+    ['Expired leases', 'ops', counter('etcd_debugging_server_lease_expired_total')],
+    ['Client traffic', 'Bps', traffic('etcd_network_client_grpc')],
+    ['Peer traffic', 'Bps', traffic('etcd_network_peer')],
+    ['Peer round trip, p99', 's', latency('etcd_network_peer_round_trip_time_seconds')],
+    ['CPU cores', 'short', counter('process_cpu_seconds_total')],
+    ['Memory that counts against the limit', 'bytes', gauge('etcd_ts_memory_anonymous_bytes')],
+    ['Event loop delay, p99', 's', gauge('nodejs_eventloop_lag_p99_seconds')],
+  ];
+}

@@ -1,0 +1,50 @@
+import { isoSeconds } from '../../api/conditions.ts';
+import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
+import { given, toMs } from '../../api/schema.ts';
+import type { StepInput } from '../../core/step.ts';
+import { readCertificates } from '../tls/certificate-text.ts';
+import { mountedSecrets, securedSurfaces } from '../tls/secret-names.ts';
+
+/** An alert that comes earlier than this before an expiry is not urgent. */
+const overdueMsMax = toMs('14d');
+/** Keeps any backupMaxAge within the years that a status can hold. */
+const backupAgeMsMax = toMs('100y');
+
+/** The times that alerts compare the clock with. They pass even if the operator does nothing. */
+export function deadlinesOf(input: StepInput, soFar: EtcdClusterStatus) {
+  return given({ backupDueTime: backupDueTime(input, soFar), certificate: firstOverdue(input) });
+}
+
+/** Only a schedule promises backups. A suspended one counts, because it may be forgotten. */
+function backupDueTime(
+  { cluster, observed }: StepInput,
+  soFar: EtcdClusterStatus,
+): string | undefined {
+  // An operator that has just started has not listed the schedules yet.
+  if (observed.backups === undefined) return cluster.status?.monitoring?.backupDueTime;
+  const { monitoring } = cluster.spec;
+  const [scheduled] = observed.backups.schedules.map(({ metadata }) => metadata.createdAt).sort();
+  if (scheduled === undefined || monitoring === undefined) return undefined;
+  const sinceMs = Date.parse(soFar.backup?.lastSuccessful.time ?? scheduled) || 0;
+  return isoSeconds(sinceMs + Math.min(toMs(monitoring.backupMaxAge), backupAgeMsMax));
+}
+
+function firstOverdue({ cluster, observed }: StepInput) {
+  const all = securedSurfaces(cluster).flatMap(([surface, { renewBeforeMs }]) =>
+    mountedSecrets(cluster, surface).flatMap(({ name: secret }) => {
+      const pem = observed.tls?.secrets.find(({ name }) => name === secret)?.data['tls.crt'];
+      const [found] = readCertificates(pem ?? '');
+      // TLSReady reports one that is missing or unreadable.
+      if (found === undefined) return [];
+      const endMs = found.validToDate.getTime();
+      // An issuer may give a shorter life than was asked for.
+      const earlyMs = Math.min(
+        (endMs - found.validFromDate.getTime()) / 6,
+        renewBeforeMs / 2,
+        overdueMsMax,
+      );
+      return [{ secret, expiryTime: isoSeconds(endMs), overdueTime: isoSeconds(endMs - earlyMs) }];
+    }),
+  );
+  return all.toSorted((a, b) => Date.parse(a.overdueTime) - Date.parse(b.overdueTime))[0];
+}

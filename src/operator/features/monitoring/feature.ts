@@ -1,0 +1,62 @@
+import { conditionIn, type Verdict } from '../../api/conditions.ts';
+import { event } from '../../core/action.ts';
+import type { Feature } from '../../core/step.ts';
+import { deadlinesOf } from './deadlines.ts';
+import type { ObservedMonitoring } from './observed.ts';
+
+const type = 'MonitoringReady';
+const pending: Verdict = {
+  type,
+  status: 'Unknown',
+  reason: 'Pending',
+  message: 'the objects are not written yet',
+};
+
+/** Only reports. It has no step, so that no trouble with monitoring can hold up a repair. */
+export const monitoring: Feature = {
+  report: (input, _, soFar) => {
+    const { cluster, observed, settings } = input;
+    const isEnabled = cluster.spec.monitoring?.enabled === true;
+    const record = cluster.status?.monitoring;
+    if (!isEnabled && record === undefined) return {};
+    if (settings.operatorNamespace === undefined) {
+      return {
+        warnings: [
+          "spec.monitoring has no effect outside Kubernetes: scrape /metrics on each member's client URL",
+        ],
+      };
+    }
+    const result =
+      observed.monitoring?.generation === cluster.metadata.generation
+        ? observed.monitoring
+        : undefined;
+    if (!isEnabled && result?.problems.length === 0) {
+      return {
+        events: [
+          event('Normal', 'MonitoringRemoved', 'monitoring is off, and its objects are gone'),
+        ],
+      };
+    }
+    const before = conditionIn(cluster.status, type);
+    const verdict = result === undefined ? (before ?? pending) : verdictOf(result);
+    const isNews = result !== undefined && verdict.reason !== before?.reason;
+    const notice =
+      verdict.status === 'True'
+        ? event('Normal', 'MonitoringApplied', verdict.message)
+        : event('Warning', 'MonitoringNotReady', verdict.message);
+    const objects = (observed.monitoring ?? record)?.objects ?? [];
+    return {
+      status: { monitoring: { objects, ...deadlinesOf(input, soFar) } },
+      conditions: [verdict],
+      events: isNews ? [notice] : [],
+    };
+  },
+};
+
+function verdictOf({ objects, problems }: ObservedMonitoring): Verdict {
+  const [first] = problems;
+  if (first === undefined)
+    return { type, status: 'True', reason: 'Applied', message: objects.join(', ') };
+  const message = [...new Set(problems.map((one) => one.message))].join('; ');
+  return { type, status: 'False', reason: first.reason, message };
+}

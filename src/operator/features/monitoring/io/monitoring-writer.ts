@@ -1,0 +1,127 @@
+import type { KubernetesObject } from '@kubernetes/client-node';
+import type { Clock } from '../../../../base/clock.ts';
+import { messageOf } from '../../../../base/error-text.ts';
+import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
+import { standstillOf } from '../../../core/state.ts';
+import { type ApiVerbs, hasStatus } from '../../../kubernetes-client/kubernetes-client.ts';
+import { maybeResourceOf, type Resource } from '../../../kubernetes-client/resources.ts';
+import { driftOf } from '../../../resources/content-drift.ts';
+import { annotationKeys, belongsTo } from '../../../resources/labels.ts';
+import { childAdoption } from '../../adoption/restored-objects.ts';
+import { type MonitoringObject, monitoringObjects } from '../objects.ts';
+import type { MonitoringProblem, ObservedMonitoring } from '../observed.ts';
+
+export type MonitoringWriterOptions = {
+  readonly client: ApiVerbs<'get' | 'apply' | 'delete'>;
+  readonly clock: Clock;
+  readonly operatorNamespace: string;
+  readonly mayAct: (cluster: EtcdCluster) => boolean;
+  /** `observed` has changed, so a pass is due. */
+  readonly onChange: () => void;
+};
+
+/** How often unchanged objects are read. Their kinds may not exist, so they are not watched. */
+const RECHECK_MS = 30_000;
+
+type Outcome = { readonly object?: string; readonly problem?: MonitoringProblem };
+
+/**
+ * Writes and deletes one cluster's monitoring objects beside its passes. A PrometheusRule goes
+ * through an admission webhook, which may hang during the very outage that a pass must repair.
+ */
+export class MonitoringWriter {
+  readonly #options: MonitoringWriterOptions;
+  #isBusy = false;
+  #last = { plan: '', startedMs: -Infinity };
+  observed: ObservedMonitoring | undefined;
+
+  constructor(options: MonitoringWriterOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Starts a round if one is due. The cluster's status must be stored already: after a crash,
+   * `status.monitoring` is all that says that there may be objects to delete.
+   */
+  follow(cluster: EtcdCluster): void {
+    if (cluster.status?.monitoring === undefined || standstillOf(cluster) || this.#isBusy) return;
+    const { clock, operatorNamespace, onChange } = this.#options;
+    const { generation } = cluster.metadata;
+    const all = monitoringObjects(cluster, operatorNamespace);
+    const plan = [
+      generation,
+      ...all.map(({ wanted }) => wanted?.metadata?.annotations?.[annotationKeys.hash]),
+    ].join();
+    const startedMs = clock.monotonicMs();
+    if (plan === this.#last.plan && startedMs - this.#last.startedMs < RECHECK_MS) return;
+    this.#last = { plan, startedMs };
+    this.#isBusy = true;
+    const attempts = all.map((one) =>
+      this.#write(cluster, one).catch((error: unknown) => failure(cluster, one, error)),
+    );
+    void Promise.all(attempts).then((outcomes) => {
+      const before = JSON.stringify(this.observed);
+      const objects = outcomes.flatMap(({ object }) => object ?? []);
+      this.observed = {
+        generation,
+        objects,
+        problems: outcomes.flatMap(({ problem }) => problem ?? []),
+      };
+      this.#isBusy = false;
+      if (JSON.stringify(this.observed) !== before) onChange();
+    });
+  }
+
+  async #write(cluster: EtcdCluster, { kind, name, wanted }: MonitoringObject): Promise<Outcome> {
+    const { client, mayAct } = this.#options;
+    const resource = maybeResourceOf(kind) as Resource;
+    const at = { namespace: cluster.metadata.namespace, name };
+    const object = `${kind} ${name}`;
+    const present = await client.get(resource, at);
+    if (present !== undefined && !isOurs(cluster, present)) {
+      const message = `${object} does not belong to this cluster and is left alone; delete it`;
+      return wanted ? { problem: { reason: 'NameTaken', message } } : {};
+    }
+    if (!mayAct(cluster)) throw new Error('the operator may no longer act');
+    const uid = present?.metadata?.uid;
+    if (wanted === undefined) {
+      if (uid !== undefined) await client.delete(resource, at, { uid });
+      return {};
+    }
+    if (driftOf(present, wanted) !== undefined) {
+      const metadata = Object.assign({}, wanted.metadata, uid === undefined ? {} : { uid });
+      await client.apply(resource, { ...wanted, metadata });
+    }
+    return { object };
+  }
+}
+
+/** Also one whose labels were removed, or that a tool like Velero has restored. */
+function isOurs(cluster: EtcdCluster, object: KubernetesObject): boolean {
+  return (
+    belongsTo(cluster, object) ||
+    object.metadata?.ownerReferences?.some(({ uid }) => uid === cluster.metadata.uid) === true ||
+    childAdoption(cluster, '', object).length > 0
+  );
+}
+
+function failure(
+  { status }: EtcdCluster,
+  { kind, name, wanted }: MonitoringObject,
+  error: unknown,
+): Outcome {
+  if (hasStatus(error, 404) && kind !== 'ConfigMap') {
+    const message = `the kind ${kind} does not exist until the Prometheus operator's CRDs are installed`;
+    return { problem: { reason: 'PrometheusOperatorMissing', message } };
+  }
+  const object = `${kind} ${name}`;
+  const wasThere = status?.monitoring?.objects.includes(object) === true;
+  const isForbidden = hasStatus(error, 403);
+  // What was never permitted leaves nothing to delete.
+  if (isForbidden && wanted === undefined && !wasThere) return {};
+  const message = `${object} cannot be ${wanted ? 'written' : 'deleted'}: ${messageOf(error)}`;
+  return {
+    ...(wasThere && { object }),
+    problem: { reason: isForbidden ? 'NotPermitted' : 'WriteFailed', message },
+  };
+}

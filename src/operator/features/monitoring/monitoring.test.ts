@@ -1,0 +1,111 @@
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { CertificateWorld } from '../../../../test/support/operator/certificate-world.ts';
+import {
+  clusterOf,
+  inputOf,
+  observedOf,
+  startMs,
+} from '../../../../test/support/operator/operator-fixtures.ts';
+import { formed, run } from '../../../../test/support/operator/reconcile-rows.ts';
+import { repositoryRoot } from '../../../../test/support/processes/peers.ts';
+import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
+import { toMs } from '../../api/schema.ts';
+import type { Observed } from '../../core/observed.ts';
+import type { EtcdBackupSchedule } from '../backup/etcd-backup-schedule.ts';
+import { networkPolicy } from '../network/network-policy.ts';
+import { alertRules } from './alerts.ts';
+import { dashboard } from './dashboard.ts';
+import { deadlinesOf } from './deadlines.ts';
+import { monitoringObjects } from './objects.ts';
+import { alertNames } from './spec.ts';
+
+function rendered(namespace: string, monitoring: object = {}) {
+  const plain = clusterOf({ monitoring });
+  const cluster = { ...plain, metadata: { ...plain.metadata, namespace } };
+  assert.ok(cluster.spec.monitoring);
+  const rules = alertRules(cluster, cluster.spec.monitoring).groups.flatMap((group) => group.rules);
+  const map = monitoringObjects(cluster, 'system').at(-1)?.wanted as { data: object };
+  return {
+    rules,
+    file: Object.keys(map.data).join(),
+    ...dashboard(cluster, cluster.spec.monitoring),
+  };
+}
+
+test('clusters of one name in two namespaces share no series and no dashboard', () => {
+  const [one, other] = [rendered('a'), rendered('b')];
+  for (const key of ['file', 'uid', 'title'] as const) assert.notEqual(one[key], other[key]);
+  for (const { expr } of [...one.rules, ...one.panels.flatMap(({ targets }) => targets)]) {
+    assert.doesNotMatch(
+      expr,
+      /\b(up|(etcd|grpc_server|process|nodejs)_\w+)\b(?!\{namespace="a",(job="a\/main-members"|name="main"))/,
+    );
+  }
+});
+
+test('every alert has a section of the manual with a command', () => {
+  const sections = readFileSync(join(repositoryRoot, 'docs/monitoring.md'), 'utf8').split('\n### ');
+  const found = sections.slice(1).filter((text) => /^ {4}kubectl /m.test(text));
+  assert.deepEqual(
+    found.map((text) => text.split('\n')[0]),
+    alertNames,
+  );
+});
+
+test('an alert can be left out, and wrong settings are refused by name', () => {
+  const { rules } = rendered('a', { disabledAlerts: alertNames.slice(1) });
+  assert.deepEqual(
+    rules.map(({ alert }) => alert),
+    ['EtcdQuorumLost'],
+  );
+  const wrong = { disabledAlerts: ['EtcdSlowDisc'], interval: '5m', runbookUrl: 'https://a/{{.}}' };
+  for (const [field, value] of Object.entries(wrong))
+    assert.throws(() => rendered('a', { [field]: value }), new RegExp(`monitoring.${field}`));
+});
+
+test('the NetworkPolicy admits Prometheus, unless it names its own sources', () => {
+  const admits = (spec: object) =>
+    JSON.stringify(networkPolicy(clusterOf(spec), 'system')).includes('prometheus');
+  assert.ok(admits({ monitoring: {}, networkPolicy: {} }));
+  assert.ok(!admits({ monitoring: { enabled: false }, networkPolicy: {} }));
+  assert.ok(!admits({ monitoring: {}, networkPolicy: { metrics: [] } }));
+});
+
+test('outside Kubernetes the field is only a warning', () => {
+  const { status } = run(clusterOf({ size: 1, monitoring: {} }, formed), { 'main-0': {} });
+  assert.match(status.warnings.join(), /spec.monitoring has no effect/);
+  assert.deepEqual([status.phase, status.monitoring], ['Healthy', undefined]);
+});
+
+function deadlines(spec: object, more: Partial<Observed>, status: object = {}) {
+  const cluster = clusterOf({ monitoring: {}, ...spec });
+  return deadlinesOf(
+    inputOf(cluster, { ...observedOf(cluster, {}), ...more }),
+    status as EtcdClusterStatus,
+  );
+}
+
+test('a backup is due only with a schedule, also if none ever succeeded', () => {
+  const schedule = { metadata: { createdAt: '2026-01-01T00:00:00Z' } } as EtcdBackupSchedule;
+  const saved = { backup: { lastSuccessful: { time: '2026-02-01T00:00:00Z' } } };
+  const due = (schedules: EtcdBackupSchedule[], status: object) =>
+    deadlines({}, { backups: { backups: [], schedules } }, status).backupDueTime;
+  assert.equal(due([], saved), undefined);
+  assert.equal(due([schedule], {}), '2026-01-02T02:00:00Z');
+  assert.equal(due([schedule], saved), '2026-02-02T02:00:00Z');
+});
+
+test('the shortest certificate is overdue halfway between its renewal and its end', () => {
+  const tls = { client: {}, peer: { auto: { duration: '30d', renewBefore: '2d' } } };
+  const world = new CertificateWorld(clusterOf({ tls }));
+  for (let passes = 0; passes < 3; passes += 1) world.pass();
+  const { certificate } = deadlines(
+    { tls },
+    { tls: { secrets: [...world.secrets.values()], managed: [] } },
+  );
+  assert.equal(certificate?.secret, 'main-peer-tls');
+  assert.equal(Date.parse(certificate.overdueTime), startMs + toMs('29d'));
+});

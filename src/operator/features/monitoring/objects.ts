@@ -1,0 +1,107 @@
+import type { KubernetesObject } from '@kubernetes/client-node';
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import { contentHash } from '../../resources/content-hash.ts';
+import {
+  annotationKeys,
+  childMetadata,
+  clusterSelector,
+  labelKeys,
+} from '../../resources/labels.ts';
+import { containerName } from '../../resources/names.ts';
+import { operatorLabels } from '../network/network-policy.ts';
+import { alertRules } from './alerts.ts';
+import { dashboard } from './dashboard.ts';
+import { membersMonitorName } from './series.ts';
+import type { MonitoringSpec } from './spec.ts';
+
+export type MonitoringObject = {
+  readonly kind: 'PodMonitor' | 'PrometheusRule' | 'ConfigMap';
+  readonly name: string;
+  /** undefined if the object must not exist. */
+  readonly wanted: KubernetesObject | undefined;
+};
+
+/** Every object that monitoring can have. None of them touches a member's pod. */
+export function monitoringObjects(
+  cluster: EtcdCluster,
+  operatorNamespace: string,
+): readonly MonitoringObject[] {
+  const { namespace, name } = cluster.metadata;
+  // Grafana's sidecar writes the keys of all namespaces' ConfigMaps into one folder.
+  const file = `etcd_${namespace}_${name}.json`;
+  return [
+    child(cluster, 'PodMonitor', membersMonitorName(cluster), (spec) => ({
+      spec: membersMonitor(cluster, spec),
+    })),
+    child(cluster, 'PodMonitor', `${name}-operator`, (spec) => ({
+      spec: operatorMonitor(cluster, spec, operatorNamespace),
+    })),
+    child(
+      cluster,
+      'PrometheusRule',
+      `${name}-alerts`,
+      (spec) => spec.alerts && { spec: alertRules(cluster, spec) },
+    ),
+    child(
+      cluster,
+      'ConfigMap',
+      `${name}-dashboard`,
+      (spec) => spec.dashboard && { data: { [file]: JSON.stringify(dashboard(cluster, spec)) } },
+    ),
+  ];
+}
+
+function child(
+  cluster: EtcdCluster,
+  kind: MonitoringObject['kind'],
+  name: string,
+  render: (spec: MonitoringSpec) => object | false,
+): MonitoringObject {
+  const spec = cluster.spec.monitoring;
+  const content = spec?.enabled === true && render(spec);
+  if (content === false) return { kind, name, wanted: undefined };
+  const own = childMetadata(cluster, name);
+  const isDashboard = kind === 'ConfigMap';
+  const labels = { ...(isDashboard && { grafana_dashboard: '1' }), ...spec?.labels, ...own.labels };
+  const hash = contentHash([content, labels, spec?.annotations]);
+  const metadata = {
+    ...own,
+    labels,
+    annotations: { ...spec?.annotations, [annotationKeys.hash]: hash },
+  };
+  const apiVersion = isDashboard ? 'v1' : 'monitoring.coreos.com/v1';
+  return { kind, name, wanted: { apiVersion, kind, metadata, ...content } };
+}
+
+/** The metrics port is plain HTTP without a login, whatever the client port demands. */
+function membersMonitor(cluster: EtcdCluster, { interval }: MonitoringSpec) {
+  const memberLabel = `__meta_kubernetes_pod_label_${labelKeys.member.replace(/\W/g, '_')}`;
+  const relabelings = [
+    // A sidecar may have a port of the same name.
+    {
+      action: 'keep',
+      sourceLabels: ['__meta_kubernetes_pod_container_name'],
+      regex: containerName,
+    },
+    { action: 'replace', sourceLabels: [memberLabel], targetLabel: 'member' },
+  ];
+  return {
+    selector: { matchLabels: clusterSelector(cluster) },
+    podMetricsEndpoints: [{ port: 'metrics', interval, relabelings }],
+  };
+}
+
+/** Asks the operator about this cluster alone, so that no chart value has to be set. */
+function operatorMonitor(
+  { metadata }: EtcdCluster,
+  { interval }: MonitoringSpec,
+  operatorNamespace: string,
+) {
+  const params = { cluster: [`${metadata.namespace}/${metadata.name}`] };
+  return {
+    namespaceSelector: { matchNames: [operatorNamespace] },
+    selector: { matchLabels: operatorLabels },
+    // Without honorLabels the operator's namespace would replace the cluster's.
+    podMetricsEndpoints: [{ port: 'metrics', interval, params, honorLabels: true }],
+  };
+}

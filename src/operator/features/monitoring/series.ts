@@ -1,0 +1,55 @@
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+
+export const clusterMetricNames = Object.freeze({
+  condition: 'etcd_ts_operator_cluster_condition',
+  backupDue: 'etcd_ts_operator_cluster_backup_due_timestamp_seconds',
+  certificateExpiry: 'etcd_ts_operator_cluster_certificate_expiry_timestamp_seconds',
+  certificateOverdue: 'etcd_ts_operator_cluster_certificate_overdue_timestamp_seconds',
+});
+
+export function membersMonitorName({ metadata }: EtcdCluster): string {
+  return `${metadata.name}-members`;
+}
+
+export type Series = ReturnType<typeof seriesOf>;
+
+/** The PromQL that alerts and dashboard share. Every selector names namespace and cluster. */
+export function seriesOf(cluster: EtcdCluster) {
+  const { namespace, name } = cluster.metadata;
+  const selector =
+    (own: string) =>
+    (metric: string, ...more: readonly string[]) =>
+      `${metric}{${[`namespace="${namespace}"`, own, ...more].join(',')}}`;
+  // The Prometheus operator names the job so. A second scrape of the same pods is not counted.
+  const member = selector(`job="${namespace}/${membersMonitorName(cluster)}"`);
+  // These may come twice: the chart's ServiceMonitor has them too. So they are never summed.
+  const operator = selector(`name="${name}"`);
+  const anyCondition = operator(clusterMetricNames.condition);
+  /** The last value stands in while the lease changes hands, or every `for` would start again. */
+  const bridged = (series: string) =>
+    `max(${series} or (last_over_time(${series}[10m]) unless on () ${anyCondition}))`;
+  const following = `${member('etcd_server_has_leader')} == 1`;
+  const voting = `${member('etcd_server_is_learner')} == 0`;
+  return {
+    member,
+    operator,
+    anyCondition,
+    voting,
+    /** One value without labels while the condition has this status. */
+    condition: (type: string, status: 'True' | 'False', ...more: readonly string[]) =>
+      bridged(
+        operator(clusterMetricNames.condition, `type="${type}"`, `status="${status}"`, ...more),
+      ),
+    timestamp: (which: Exclude<keyof typeof clusterMetricNames, 'condition'>) =>
+      bridged(operator(clusterMetricNames[which])),
+    /** Voters that follow a leader or lead; no value if there are none. */
+    healthyVoters: `count(max by (member) (${following} and ${voting}))`,
+    /** No value if the quota is off. */
+    quota: `min(${member('etcd_server_quota_backend_bytes')} > 0)`,
+    /** What counts against the quota. */
+    used: `max(${member('etcd_mvcc_db_total_size_in_use_in_bytes')})`,
+    p99: (histogram: string, by = 'member', window = '5m') =>
+      `histogram_quantile(0.99, sum by (${by}, le) ` +
+      `(rate(${member(`${histogram}_bucket`)}[${window}])))`,
+  };
+}

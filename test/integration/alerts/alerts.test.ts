@@ -1,0 +1,308 @@
+/**
+ * The real promtool runs the alert rules. Each row names all that fire, and the others must not.
+ * A healthy cluster of the same name in another namespace is always there, and stays quiet.
+ */
+import assert from 'node:assert/strict';
+import { mkdtempDisposableSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import type { Condition, EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
+import { alertRules } from '../../../src/operator/features/monitoring/alerts.ts';
+import { clusterMetricNames } from '../../../src/operator/features/monitoring/series.ts';
+import { type AlertName, alertNames } from '../../../src/operator/features/monitoring/spec.ts';
+import { hasProgram } from '../../run/tools.ts';
+import { clusterOf } from '../../support/operator/operator-fixtures.ts';
+import { RunningCommand } from '../../support/processes/running-command.ts';
+import { always, condition, inputSeries, type Scene } from './scene.ts';
+
+type Given = Scene & { readonly status?: Partial<EtcdClusterStatus> };
+/** The end of each firing alert's summary. */
+type Firing = Partial<Record<AlertName, string>>;
+type Row = readonly [claim: string, minute: number, given: Given, firing: Firing];
+
+const runbookUrl = 'https://example.com/runbook';
+const noPods = { 0: 'gone', 1: 'gone', 2: 'gone' } as const;
+const leaderless = { etcd_server_has_leader: always(0), etcd_server_is_leader: always(0) };
+const unavailable = (reason: string) => ({
+  ...condition('Available', 'True', 'Any', ''),
+  ...condition('Available', 'False', reason),
+});
+const hibernated = { conditions: [{ type: 'Hibernated', status: 'True' } as Condition] };
+const fenced = {
+  status: { fencedMembers: ['main-2'] },
+  operator: { ...condition('Fenced', 'True'), ...condition('Reconciling', 'True') },
+};
+const usage = (values: string) => ({ all: { etcd_mvcc_db_total_size_in_use_in_bytes: values } });
+const alarm = (type: string, values: string) => ({
+  all: { [`etcd_debugging_server_alarms{alarm_type="${type}"}`]: values },
+});
+const quickSyncs = (values: string) => ({
+  members: { 1: { 'etcd_disk_wal_fsync_duration_seconds_bucket{le="0.01"}': values } },
+});
+const elections = { etcd_server_leader_changes_seen_total: '0+1x30' };
+const behind = { etcd_debugging_mvcc_current_revision: always(49) };
+const certificate = {
+  operator: {
+    [clusterMetricNames.certificateOverdue]: always(600),
+    [clusterMetricNames.certificateExpiry]: always(8_400),
+  },
+};
+const backup = { operator: { [clusterMetricNames.backupDue]: always(600) } };
+const gap = '1x8 stale _ 1x20';
+
+const lost = { EtcdQuorumLost: 'has no quorum and takes no writes' };
+const atRisk = (count: string) => ({
+  EtcdQuorumAtRisk: `has ${count} voters; one more failure stops it`,
+});
+const noLeader = { EtcdNoLeader: 'has a member without a leader: main-1' };
+const absent = { EtcdOperatorAbsent: 'has no operator that looks after it' };
+const differ = { EtcdMembersDiffer: 'has members whose data differ' };
+
+const rows: readonly Row[] = [
+  ['a healthy cluster is quiet', 130, {}, {}],
+  [
+    'a cluster of one is quiet',
+    40,
+    { size: 1, operator: condition('FaultTolerant', 'False', 'TooFewMembers') },
+    {},
+  ],
+  [
+    'two of three are down, whatever the status says',
+    3,
+    { members: { 0: 'down', 1: leaderless, 2: 'gone' } },
+    { ...lost, ...noLeader },
+  ],
+  ['all pods are gone', 3, { members: noPods, operator: unavailable('QuorumLost') }, lost],
+  [
+    'the operator dies with the members',
+    8,
+    { members: noPods, operator: condition('Available', 'True', 'Any', '1 1 stale') },
+    { ...lost, ...absent },
+  ],
+  ['an election is no outage', 3, { all: { etcd_server_has_leader: '1 1 1 0 1' } }, {}],
+  [
+    'blocked scrapes are no outage',
+    6,
+    { members: { 0: 'down', 1: 'down', 2: 'down' } },
+    { EtcdMetricsMissing: 'is available, but Prometheus reaches none of its members' },
+  ],
+  ['a bootstrap is no outage', 20, { members: noPods, operator: unavailable('NotFormed') }, {}],
+  [
+    'a hibernation is quiet before the rules change',
+    20,
+    { members: noPods, operator: unavailable('Hibernated') },
+    {},
+  ],
+  [
+    'a hibernation without an operator is no outage',
+    20,
+    { members: noPods, operator: 'gone', status: hibernated },
+    absent,
+  ],
+  ['one of three has no pod', 20, { members: { 2: 'gone' } }, atRisk('2 of 3')],
+  ['a restart is too short for an alert', 4, { members: { 2: 'down' } }, {}],
+  [
+    'one of three is cut off',
+    6,
+    { members: { 1: leaderless } },
+    { ...atRisk('2 of 3'), ...noLeader },
+  ],
+  ['a learner is no voter', 6, { voters: 2 }, atRisk('2 of 3')],
+  ['a learner needs no leader', 6, { voters: 2, members: { 2: leaderless } }, atRisk('2 of 3')],
+  ['three that grow to five are not at risk', 10, { size: 5, voters: 3 }, {}],
+  [
+    'members that list no voters are counted',
+    6,
+    { voters: 0, all: { etcd_server_is_learner: always(0) }, members: { 2: 'down' } },
+    atRisk('2 of 3'),
+  ],
+  [
+    'one of five is down',
+    20,
+    { size: 5, members: { 4: 'down' } },
+    { EtcdMemberDown: 'has 4 of 5 voters' },
+  ],
+  ['two of five are down', 20, { size: 5, members: { 3: 'gone', 4: 'down' } }, atRisk('3 of 5')],
+  ['a fence is quiet at first', 70, { ...fenced, members: { 2: 'gone' } }, {}],
+  [
+    'a fence is forgotten',
+    125,
+    { ...fenced, members: { 2: 'gone' } },
+    { EtcdMemberFenced: 'still has a fenced member' },
+  ],
+  [
+    'a fence hides no failure',
+    6,
+    { ...fenced, size: 5, members: { 2: 'gone', 3: 'down' } },
+    atRisk('3 of 5'),
+  ],
+  [
+    'one node has a majority',
+    31,
+    { operator: condition('FaultTolerant', 'False', 'TooFewNodes') },
+    { EtcdNotFaultTolerant: 'would stop with the failure of one node or zone' },
+  ],
+  [
+    'the leader keeps changing',
+    20,
+    { all: elections },
+    { EtcdFrequentElections: 'changed its leader 15 times in 15 minutes' },
+  ],
+  [
+    'a rollout changes leaders',
+    20,
+    { all: elections, operator: condition('Progressing', 'True', 'RollingOut', '1x10 stale') },
+    {},
+  ],
+  [
+    'one disk is slow',
+    15,
+    quickSyncs('0+98x30'),
+    { EtcdSlowDisk: 'has a slow disk: syncs of main-1 take 510ms' },
+  ],
+  ['a disk was slow once', 15, quickSyncs('0+100x10 1050+100x10'), {}],
+  [
+    'the store grows',
+    80,
+    usage('2000+15x90'),
+    { EtcdQuotaFilling: 'reaches its quota in 7h 33m 20s' },
+  ],
+  ['the store grows slowly', 80, usage('5000+1x90'), {}],
+  ['compactions keep up', 145, usage('3000+50x49 3000+50x49 3000+50x49'), {}],
+  [
+    'the store is almost full',
+    6,
+    usage(always(9_500)),
+    { EtcdQuotaAlmostFull: 'uses 95% of its quota' },
+  ],
+  [
+    'there is no quota',
+    80,
+    { all: { ...usage('2000+15x90').all, etcd_server_quota_backend_bytes: always(-1) } },
+    {},
+  ],
+  [
+    'the store is full',
+    2,
+    alarm('NOSPACE', always(1)),
+    { EtcdQuotaExceeded: 'has reached its quota and takes no writes' },
+  ],
+  ['a corrupt member was replaced', 5, alarm('CORRUPT', '1 stale'), differ],
+  ['the same entries gave another revision', 5, { members: { 1: behind } }, differ],
+  [
+    'a member only lags',
+    5,
+    { members: { 1: { ...behind, etcd_server_proposals_applied_total: always(69) } } },
+    {},
+  ],
+  ['a certificate has time', 9, certificate, {}],
+  [
+    'a certificate is overdue',
+    20,
+    certificate,
+    { EtcdCertificateExpiring: 'has a certificate that was not renewed, with 2h 0m 0s left' },
+  ],
+  [
+    'a CA expires',
+    16,
+    { operator: condition('TLSReady', 'False', 'Expiring') },
+    { EtcdCertificatesNotReady: 'has a certificate or CA that is unusable, or cannot be renewed' },
+  ],
+  ['TLS is being turned on', 16, { operator: condition('TLSReady', 'False', 'Changing') }, {}],
+  ['a backup has time', 9, backup, {}],
+  ['a backup is late', 20, backup, { EtcdBackupLate: 'should have had a good backup 10m 0s ago' }],
+  ['a hibernated cluster needs no backup', 20, { ...backup, status: hibernated }, {}],
+  [
+    'backups fail',
+    16,
+    { operator: condition('BackupReady', 'False') },
+    { EtcdBackupsFailing: 'has a backup, schedule or stream that fails' },
+  ],
+  [
+    'a recovery is not acknowledged',
+    2,
+    { operator: condition('DataLossPossible', 'True') },
+    { EtcdDataLossPossible: 'may have lost writes in a recovery' },
+  ],
+  [
+    'a stall outlasts a change of the lease',
+    16,
+    {
+      operator: {
+        ...condition('Available', 'True', 'Any', gap),
+        ...condition('Stalled', 'True', 'Any', gap),
+      },
+    },
+    { EtcdOperationStalled: 'cannot reach its spec until a person acts' },
+  ],
+  [
+    'a stall has just ended',
+    18,
+    { operator: condition('Stalled', 'True', 'Any', '1x17 stale') },
+    {},
+  ],
+  [
+    'work goes on under changing reasons',
+    61,
+    {
+      operator: {
+        ...condition('Reconciling', 'True', 'A', '1x30 stale'),
+        ...condition('Reconciling', 'True', 'B', '_x31 1x40'),
+      },
+    },
+    { EtcdOperationSlow: 'has not reached its spec for an hour' },
+  ],
+  ['only another namespace has an operator', 6, { operator: 'gone' }, absent],
+];
+
+test('every alert fires in some row', () => {
+  assert.deepEqual(new Set(rows.flatMap((row) => Object.keys(row[3]))), new Set(alertNames));
+});
+
+const skip = !hasProgram('promtool') && 'needs promtool';
+
+for (const [claim, minute, given, firing] of rows) {
+  test(claim, { skip }, async () => {
+    using folder = mkdtempDisposableSync(join(tmpdir(), 'alerts-'));
+    const groups = [...groupsOf('db', given), ...groupsOf('other', {})];
+    const one = {
+      interval: '1m',
+      input_series: [...inputSeries('db', given), ...inputSeries('other', {})],
+      alert_rule_test: (groups[1]?.rules ?? []).map(({ alert, labels }) => ({
+        eval_time: `${minute}m`,
+        alertname: alert,
+        exp_alerts: expected(alert, labels.severity, firing[alert]),
+      })),
+    };
+    writeFileSync(join(folder.path, 'rules'), JSON.stringify({ groups }));
+    writeFileSync(
+      join(folder.path, 'test'),
+      JSON.stringify({ rule_files: ['rules'], tests: [one] }),
+    );
+    await using promtool = new RunningCommand('promtool', ['test', 'rules', 'test'], {
+      cwd: folder.path,
+    });
+    assert.equal(await promtool.ended(), 0, promtool.output);
+  });
+}
+
+function groupsOf(namespace: string, { size = 3, status = {} }: Given) {
+  const cluster = clusterOf({ size, monitoring: { runbookUrl } }, { status });
+  assert.ok(cluster.spec.monitoring);
+  return alertRules(
+    { ...cluster, metadata: { ...cluster.metadata, namespace } },
+    cluster.spec.monitoring,
+  ).groups;
+}
+
+function expected(alert: AlertName, severity: string, says: string | undefined): readonly object[] {
+  if (says === undefined) return [];
+  const exp_labels = { severity, namespace: 'db', name: 'main', member: /main-\d/.exec(says)?.[0] };
+  const exp_annotations = {
+    summary: `EtcdCluster db/main ${says}`,
+    description: 'Begin with: kubectl etcd status main -n db',
+    runbook_url: `${runbookUrl}#${alert.toLowerCase()}`,
+  };
+  return [{ exp_labels, exp_annotations }];
+}
