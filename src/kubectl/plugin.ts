@@ -13,7 +13,7 @@ import { rawArguments } from '../ctl/terminal/raw-arguments.ts';
 import { etcdTsVersion } from '../version.ts';
 import type { Command, Kubernetes, Terminal } from './command.ts';
 import { backup } from './commands/backup.ts';
-import { ctl } from './commands/ctl.ts';
+import { ctl, top } from './commands/ctl.ts';
 import { hibernate, wake } from './commands/hibernate.ts';
 import { moveLeader } from './commands/move-leader.ts';
 import { recover } from './commands/recover.ts';
@@ -25,7 +25,7 @@ import { status } from './commands/status.ts';
 import { withDashes } from './passed-arguments.ts';
 
 const commands: readonly Command[] = [
-  ...[status, ctl, report],
+  ...[status, top, ctl, report],
   ...[backup, restore, recover],
   ...[restart, moveLeader, replace, hibernate, wake],
 ];

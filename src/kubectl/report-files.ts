@@ -64,7 +64,7 @@ export async function reportFiles(call: Call, cluster: Cluster) {
     const { name } = nameOf(pod);
     const isMember = pod.metadata?.labels?.[labelKeys.member] && pod.status?.phase === 'Running';
     if (isMember) await add(`metrics/${name}.txt`, metricsOf(call, name));
-    for (const query of hasLogs ? logQueries(pod) : []) {
+    for (const query of hasLogs ? logQueries(pod, ownContainers) : []) {
       const suffix = query.previous === 'true' ? '-previous' : '';
       const file = `logs/${name}/${query.container}${suffix}.log`;
       await add(file, call.api.log(nameOf(pod), { ...query, ...logBounds }));
@@ -126,12 +126,12 @@ async function objectsOf(
 }
 
 /** Sidecars are left out, because nothing is known about what they print. */
-function logQueries({ status }: V1Pod) {
+function logQueries({ status }: V1Pod, containers: readonly (string | undefined)[]) {
   return [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])]
-    .filter(({ name }) => ownContainers.includes(name))
+    .filter(({ name }) => containers.includes(name))
     .flatMap(({ name: container, restartCount }) => [
-      { container, previous: 'false' },
       ...(restartCount > 0 ? [{ container, previous: 'true' }] : []),
+      { container, previous: 'false' },
     ]);
 }
 
@@ -149,9 +149,18 @@ async function metricsOf({ forward, clock }: Call, pod: string): Promise<string>
 /** The lines about other clusters are not this report's to pass on. */
 async function operatorLog({ api, flags, namespace }: Call, { name }: Cluster): Promise<string> {
   const home = flags.text('operator-namespace');
-  const { items } = await api.list(resources.pod, home, 'app.kubernetes.io/name=etcd-operator');
+  const { items } = await api.list<V1Pod>(
+    resources.pod,
+    home,
+    'app.kubernetes.io/name=etcd-operator',
+  );
   if (items.length === 0) throw new Error(`namespace ${home} has no pod of the operator`);
-  const logs = await Promise.all(items.map((pod) => api.log(nameOf(pod), logBounds)));
+  const reads = items.flatMap((pod) =>
+    logQueries(pod, [pod.spec?.containers[0]?.name]).map((query) =>
+      api.log(nameOf(pod), { ...query, ...logBounds }),
+    ),
+  );
+  const logs = await Promise.all(reads);
   return textOf(
     logs
       .flatMap((log) => log.split('\n'))

@@ -172,6 +172,12 @@ step(
   },
 );
 
+step('top merges all members, and names the largest key', async () => {
+  const { traffic, space } = JSON.parse(await admin('etcd top --duration 0s -w json'));
+  assert.equal(traffic.members.length, 3);
+  assert.match(JSON.stringify(space), /"large"/);
+});
+
 step('backup waits for a verified backup', async () => {
   assert.match(
     await admin('etcd backup --to pvc://backups --name good'),

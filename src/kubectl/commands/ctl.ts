@@ -1,6 +1,7 @@
 import { printable } from '../../base/printable.ts';
 import type { Flag } from '../../command-line/flag-values.ts';
 import { runCtlIn } from '../../ctl/ctl.ts';
+import { runTopIn } from '../../ctl/top/top.ts';
 import { findAwakeCluster, findMember, typed } from '../cluster.ts';
 import type { Call, Command } from '../command.ts';
 import { reachMembers } from '../members.ts';
@@ -16,6 +17,17 @@ and root's password: kubectl etcd ctl get /app/ --prefix. "kubectl etcd ctl help
   flags,
   takes: 'passed',
   run: (call) => runClient(call, runCtlIn),
+};
+
+export const top: Command = {
+  name: 'top',
+  usage: '[CLUSTER]',
+  about: 'Shows who uses the cluster, and what fills it',
+  details: `Shows requests by client, user and prefix, and space by prefix, for all members. It
+takes the flags of "etcd-ts top", such as --once and -w json: "kubectl etcd top -- --help".`,
+  flags,
+  takes: 'passed',
+  run: (call) => runClient(call, runTopIn),
 };
 
 /** The shell's settings for another etcd. Only flags may choose other credentials. */
@@ -38,6 +50,10 @@ async function runClient(call: Call, client: typeof runCtlIn): Promise<number> {
   // Requests go to members that can serve them, but `endpoint health` must not overlook the others.
   const serving = running.filter(({ isReady }) => isReady || args[0] === 'endpoint');
   const urls = (serving.length > 0 ? serving : running).map(({ url }) => url);
+  for (const { name } of only ? [] : cluster.status.members) {
+    const isAsked = running.some((one) => one.name === name && urls.includes(one.url));
+    if (!isAsked) output.complaint(printable(`warning: ${name} is not ready, and is not asked`));
+  }
   const endpoints = args[0] === 'snapshot' ? urls.slice(0, 1) : urls;
   const environment = Object.fromEntries(
     Object.entries(call.environment).filter(([name]) => !foreignVariable.test(name)),
