@@ -3569,6 +3569,10 @@ spec:
                         type: string
                         description: When its phase last changed.
                         format: date-time
+                      strandedSince:
+                        type: string
+                        description: Since when its node has been silent, or no ready node could reach its volume.
+                        format: date-time
                       defragmentedTime:
                         type: string
                         description: When the operator last defragmented it.

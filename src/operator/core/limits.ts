@@ -12,8 +12,10 @@ export const reconcileLimits = Object.freeze({
   ordinalsMax: 1_000,
   /** Restarts on an empty disk before the data counts as lost; kubelet takes about 30 s. */
   emptyStartsMin: 2,
-  /** Kubelet's back-off after three consecutive crashes, when the cause counts as permanent. */
-  backOffSecondsMin: 40,
+  /** Restarts in a row after which the cause of a crash counts as permanent. */
+  crashRestartsMin: 3,
+  /** Kubelet waits 20 s before the third of those restarts, and 40 s before the next. */
+  backOffMsMin: 35_000,
   /** How long past its grace period a process may be stopping before its node is named. */
   nodeSilenceMs: 60_000,
   /** The time that watchers get to read the last write before a NOSPACE alarm. */

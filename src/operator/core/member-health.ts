@@ -236,13 +236,14 @@ export function troublesOf(
 }
 
 /**
- * Detects repeated crashes from kubelet's back-off, which starts at 10 s and doubles with each
- * consecutive crash.
+ * Detects repeated crashes. The restart count includes those of long ago, but kubelet's pause
+ * before the next start grows only with crashes in a row.
  */
-export function endsAgainAndAgain({ container, message }: ObservedInstance): boolean {
+export function endsAgainAndAgain(instance: ObservedInstance, nowMs: number): boolean {
+  const { container, restartCount, endedMs = nowMs } = instance;
   if (container.state !== 'waiting' || container.reason !== 'CrashLoopBackOff') return false;
-  const [, minutes = 0, seconds = 0] = /back-off (?:(\d+)m)?(?:(\d+)s)?/.exec(message) ?? [];
-  return Number(minutes) * 60 + Number(seconds) >= reconcileLimits.backOffSecondsMin;
+  const { crashRestartsMin, backOffMsMin } = reconcileLimits;
+  return restartCount >= crashRestartsMin && nowMs - endedMs >= backOffMsMin;
 }
 
 /** Whether the container is down and will not start soon, so that replacing it loses nothing. */

@@ -141,6 +141,8 @@ export type ObservedInstance = {
   readonly lastOutput: string;
   /** How it last ended, such as `OOMKilled (exit code 137)`; '' when it never did. */
   readonly lastEnd: string;
+  /** When that was, by its node's clock. */
+  readonly endedMs?: number;
   /** When the restore before its first start began; undefined unless that is unfinished. */
   readonly restoringSinceMs?: number | undefined;
   /** What was restored before its first start; undefined until that is done. */
@@ -257,5 +259,5 @@ export function reportsIn({ views }: Observed): readonly MemberReport[] {
 }
 
 export function isLoginRefused(observed: Observed): boolean {
-  return reportsIn(observed).some((report) => report.isLoginRefused);
+  return [observed.access, ...reportsIn(observed)].some((one) => one?.isLoginRefused);
 }

@@ -223,6 +223,7 @@ export function readInstance(pod: V1Pod, isNodeGone: boolean): ObservedInstance 
     restartCount: status?.restartCount ?? 0,
     lastOutput: ended?.message ?? '',
     lastEnd: ended === undefined ? '' : `${ended.reason} (exit code ${ended.exitCode})`,
+    ...(ended?.finishedAt && { endedMs: toMs(ended.finishedAt) }),
     ...(before && !restored && { restoringSinceMs: toMs(pod.metadata?.creationTimestamp) }),
     ...(restored && { restored: withClaimLocation(readRestored(restored.message), pod) }),
     isFounder: pod.metadata?.annotations?.[annotationKeys.initialClusterState] === 'new',

@@ -1,4 +1,5 @@
 import type {
+  V1Affinity,
   V1Container,
   V1EnvVar,
   V1PodSpec,
@@ -63,8 +64,9 @@ function podSpec(cluster: EtcdCluster, plan: MemberPlan): V1PodSpec {
     initialClusterState,
     dataDirectory,
   );
+  const affinity = affinityOf(cluster, plan);
   const pod = {
-    ...(spec.affinity && { affinity: spec.affinity }),
+    ...(affinity && { affinity }),
     ...(spec.nodeSelector && { nodeSelector: { ...spec.nodeSelector } }),
     ...(spec.tolerations && { tolerations: [...spec.tolerations] }),
     topologySpreadConstraints: topologySpread(cluster, plan),
@@ -156,6 +158,25 @@ function dataVolume(plan: MemberPlan): V1Volume {
   return {
     name: dataVolumeName,
     persistentVolumeClaim: { claimName: plan.claimName ?? claimName(plan.name) },
+  };
+}
+
+/**
+ * The scheduler ignores every spread constraint on a node that lacks the label of one, as nodes
+ * without a zone do. An anti-affinity works there too. With these weights, sharing a node is worse
+ * than being the third member in a zone, and better than being the fourth.
+ */
+function affinityOf(cluster: EtcdCluster, plan: MemberPlan): V1Affinity | undefined {
+  const { affinity, topologySpreadConstraints } = plan.podTemplate.spec;
+  if (topologySpreadConstraints !== undefined) return affinity;
+  const avoid = (topologyKey: string, weight: number) => ({
+    weight,
+    podAffinityTerm: { topologyKey, labelSelector: { matchLabels: clusterSelector(cluster) } },
+  });
+  const terms = [avoid('kubernetes.io/hostname', 100), avoid('topology.kubernetes.io/zone', 60)];
+  return {
+    podAntiAffinity: { preferredDuringSchedulingIgnoredDuringExecution: terms },
+    ...affinity,
   };
 }
 

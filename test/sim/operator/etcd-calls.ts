@@ -5,6 +5,7 @@ import { ForgetLeaderResponse_Outcome } from '../../../src/etcd/proto/generated/
 import { plainUrl } from '../../../src/operator/core/member-plan.ts';
 import { addressOf } from '../../support/operator/operator-fixtures.ts';
 import { quorum } from './objects.ts';
+import { judgeReplacement } from './placement.ts';
 import { type Handler, on, refuse } from './rpc.ts';
 import type { World } from './world.ts';
 
@@ -73,7 +74,10 @@ function remove(world: World, member: World['members'][number]): void {
   const rest = world.voters().filter((one) => one !== member);
   if (!member.isLearner) {
     if (member.id === world.leader) world.accuse(`removes the leader ${member.name}`);
-    if (rest.filter(({ id }) => world.runs(id)).length < quorum(rest.length)) refuse('Unhealthy');
+    if (rest.filter(({ id }) => world.runs(id)).length < quorum(rest.length)) {
+      world.accuse(`removes ${member.name}, although the others are no quorum`);
+    }
+    judgeReplacement(world, member.name);
   }
   world.members = world.members.filter((one) => one !== member);
   world.ourDown.delete(member.name);

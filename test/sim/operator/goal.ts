@@ -4,6 +4,7 @@ import { conditionIn } from '../../../src/operator/api/conditions.ts';
 import type { ReconcileResult } from '../../../src/operator/core/reconcile.ts';
 import { ownMembers } from '../../../src/operator/core/state.ts';
 import { checkAccess } from './access.ts';
+import { hasNeedlessMajority } from './placement.ts';
 import type { World } from './world.ts';
 
 /** Returns whether the manifest keeps members stopped, and checks that they are, with their data. */
@@ -15,7 +16,8 @@ export function checkStopped({
 }: World): boolean {
   const fenced = spec.fencedMembers ?? [];
   const stopped = spec.hibernate ? members.map(({ name }) => name) : (status?.fencedMembers ?? []);
-  for (const name of stopped) assert.ok(!instances.has(name), `${name} is not stopped`);
+  for (const name of stopped)
+    assert.ok(!instances.has(name) || instances.get(name)?.endsByMs, `${name} is not stopped`);
   if (spec.hibernate) assert.equal(status?.phase, 'Hibernated');
   for (const name of spec.hibernate ? [] : fenced) {
     const isRefused = conditionIn(status, 'Fenced')?.message.includes(`${name} is not fenced: `);
@@ -31,9 +33,12 @@ export function checkGoal(world: World, { state }: ReconcileResult, asked: numbe
   const done = ownMembers(state).filter(
     (one) => one.health.isHealthy && one.isUpdated && !one.isLearner,
   );
-  const used = [...world.volumes.values()].filter(({ retained }) => !retained);
+  // The pod of a removed member stays on a dead node, and so does its volume.
+  const isHeld = (name: string): boolean => world.instances.get(name)?.endsByMs !== undefined;
+  const used = [...world.volumes].filter(([name, { retained }]) => !retained && !isHeld(name));
+  const present = state.members.filter(({ name }) => !isHeld(name));
   assert.deepEqual(
-    [done.length, state.members.length, world.members.length, world.workloads.size, used.length],
+    [done.length, present.length, world.members.length, world.workloads.size, used.length],
     [size, size, size, size, size],
   );
   assert.deepEqual(
@@ -45,9 +50,11 @@ export function checkGoal(world: World, { state }: ReconcileResult, asked: numbe
   }
   const told = status?.recovery?.dataLoss;
   if (told !== undefined) assert.ok(world.recoveries.has(told.confirmation), 'no such recovery');
+  assert.ok(!(spec.placement.rebalance && hasNeedlessMajority(world)), 'a needless majority');
   checkTls(world);
   checkAccess(world);
   checkBackups(world, asked);
+  assert.equal(conditionIn(status, 'Ready')?.status, 'True', 'Ready');
 }
 
 function checkTls({ cluster: { spec, status }, members, workloads }: World): void {

@@ -83,7 +83,8 @@ export class WorldMembers implements Members {
     const { instances, workloads, clock, leader, term, ledMs } = this.#world;
     const nowMs = clock.wallMs();
     for (const [memberName, known] of this.#streams) {
-      const state = { kind: 'broken', sinceMs: nowMs, isRefused: true } as const;
+      const isRefused = instances.get(memberName)?.stale === undefined;
+      const state = { kind: 'broken', sinceMs: nowMs, isRefused } as const;
       if (!workloads.has(memberName)) this.#streams.delete(memberName);
       else if (known.state.kind !== 'broken') this.#streams.set(memberName, { ...known, state });
     }
@@ -210,6 +211,9 @@ export class WorldMembers implements Members {
   async #view(memberName: string): Promise<MemberView> {
     const instance = this.#world.instances.get(memberName);
     const silent = { kind: 'unreachable', memberName, reason: 'connection refused' } as const;
+    // A new operator whose read of its certificate has failed can ask no member with TLS.
+    const isUnasked = instance?.tls?.client === 'tls' && !this.#options.credentials(memberName).tls;
+    if (isUnasked) this.#world.unanswered.add(memberName);
     if (instance === undefined || !this.#isReachable(memberName)) return silent;
     if (this.#reach.isUnanswered()) {
       this.#world.trace.push(`  ${memberName} does not answer`);

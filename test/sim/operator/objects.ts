@@ -1,5 +1,6 @@
 /** The objects of the model in world.ts. */
 
+import type { V1PodTemplateSpec, V1StatefulSet } from '@kubernetes/client-node';
 import { bytesOf } from '../../../src/operator/api/quantity.ts';
 import {
   type MemberAddress,
@@ -11,6 +12,7 @@ import {
 } from '../../../src/operator/core/member-plan.ts';
 import type { ListedMember, ObservedInstance } from '../../../src/operator/core/observed.ts';
 import type { RestoreSource } from '../../../src/operator/features/restore/spec.ts';
+import { readWorkload } from '../../../src/operator/kubernetes/read-objects.ts';
 
 export type Workload = {
   uid: string;
@@ -24,10 +26,14 @@ export type Workload = {
   tls: MemberTls | undefined;
   recovery: string | undefined;
   restore: RestoreSource | undefined;
-  deleting: boolean;
   volumeBytes: number | undefined;
   /** The template's revision; a change restarts the process. */
   revision: string;
+  /** The pod as admission has stored it. */
+  pod: V1PodTemplateSpec;
+  isAltered: boolean;
+  /** Why its last pod was refused. */
+  refusal?: string | undefined;
 };
 export type Volume = {
   id: string;
@@ -50,10 +56,25 @@ export type Volume = {
   recovery: string | undefined;
   /** The id of the cluster that this volume's restore replaces. */
   replaces: string | undefined;
-  lostNode?: string;
+  isOwned?: boolean;
+  className?: string | undefined;
+  /** Set once the claim is bound. */
+  selectedNode?: string;
+  /** The label of the nodes that reach it; without one, all do. */
+  affinity?: { readonly key: string; readonly value: string };
+  /** Whether the server refuses to start on it. */
+  isDamaged?: boolean;
+  /** Since when its pod has had no running node. */
+  strandedSinceMs?: number | undefined;
+  /** Whether its member was replaced while it had data. */
+  isOwedRetention?: boolean;
+  retainedMs?: number;
+  keptUntilMs?: number;
 };
 export type Instance = {
   uid: string;
+  /** Its workload's UID. */
+  owner: string;
   recovery: string | undefined;
   tls: MemberTls | undefined;
   hash: string;
@@ -61,7 +82,13 @@ export type Instance = {
   gated: boolean;
   ticksToRun: number;
   stopping: number;
-  stoppedByOperator: boolean;
+  pod: V1PodTemplateSpec;
+  /** '' until the pod is scheduled. */
+  nodeName: string;
+  /** What kubelet last reported, while its node is down. */
+  stale?: { readonly container: ObservedInstance['container']; isReady: boolean } | undefined;
+  /** The end of the grace period of a pod that no kubelet stops. */
+  endsByMs?: number;
   memberId: bigint;
   exited: boolean;
   restarts: number;
@@ -91,6 +118,7 @@ export function emptyVolume(id: string, sizeRequest = ''): Volume {
 
 export function isOutdated(instance: Instance, workload: Workload): boolean {
   return (
+    instance.owner !== workload.uid ||
     instance.revision !== workload.revision ||
     (workload.bootstrap.initialClusterState === 'new' && instance.restore !== workload.restore) ||
     (workload.recovery !== undefined && instance.recovery !== workload.recovery)
@@ -108,16 +136,18 @@ export function askForMore(volume: Volume, sizeRequest: string): boolean {
   return isMore;
 }
 
-export function workloadOf(plan: MemberPlan, uid: string): Workload {
+export function workloadOf(plan: MemberPlan, uid: string, stored: V1StatefulSet): Workload {
   const { ordinal, bootstrap, templateHash, image, volumeId, tls, recovery, restore } = plan;
   const { volumeBytes, quotaBytes } = plan;
   const given = { ordinal, bootstrap, templateHash, image, volumeId, tls, recovery, restore };
   const revision = `${templateHash} ${quotaBytes}`;
   const records = {
     template: templateIn(plan),
+    pod: stored.spec?.template ?? {},
+    isAltered: readWorkload(stored).isAltered,
     address: { peerUrl: plan.peerUrl, clientUrl: plan.clientUrl },
   };
-  return { uid, ...given, ...records, volumeBytes, revision, deleting: false };
+  return { uid, ...given, ...records, volumeBytes, revision };
 }
 
 export function listOf(members: readonly Listed[]): readonly ListedMember[] {
@@ -126,7 +156,11 @@ export function listOf(members: readonly Listed[]): readonly ListedMember[] {
   });
 }
 
-export function containerOf({ exited, memberId, lastOutput }: Instance) {
+export function containerOf(instance: Instance): ObservedInstance['container'] {
+  const { exited, memberId, lastOutput, stale, nodeName, gated } = instance;
+  if (stale !== undefined) return stale.container;
+  if (nodeName === '')
+    return { state: 'waiting', reason: gated ? 'SchedulingGated' : 'Unschedulable' };
   if (exited) return { state: 'terminated', reason: 'Error', exitCode: 1 } as const;
   if (memberId !== 0n) return { state: 'running', startedMs: 0 } as const;
   const reason = lastOutput === '' ? 'ContainerCreating' : stuckReason;

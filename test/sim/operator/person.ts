@@ -40,10 +40,49 @@ const commands: readonly Command[] = [
     pattern: /\(etcdctl compact REVISION\).* then: etcdctl alarm disarm/,
     run: ({ hasQuorum, store }) => hasQuorum && [store.compact(), store.disarm()],
   },
+  {
+    name: 'raise the quota',
+    pattern: /exceeded quota: (\w+)/,
+    run: ({ admission }, kind) => (admission.quota[kind === 'pods' ? 'pods' : 'claims'] = Infinity),
+  },
+  {
+    name: 'label the pods',
+    pattern: /policy: pods need the label team=/,
+    run: (world) => world.set('podTemplate.metadata.labels.team', world.admission.policy?.team),
+  },
+  {
+    name: 'correct the account',
+    pattern: /serviceaccount "missing" not found/,
+    run: (world) => world.set('podTemplate.spec.serviceAccountName', undefined),
+  },
+  {
+    name: 'correct the class',
+    pattern: /storageclass "missing" not found/,
+    run: (world) => world.set('storageSpec.storageClassName', 'network'),
+  },
+  {
+    name: 'correct the Service',
+    pattern: /policy: no load balancers/,
+    run: (world) => world.set('service', undefined),
+  },
 ];
 
-/** These end what the manifest has asked for, so a person does not type them at first sight. */
+/** These end what the manifest has asked for, or give a node up, so a person waits with them. */
 const resumptions: readonly Command[] = [
+  {
+    name: 'delete node',
+    pattern: /kubectl delete node ([\w-]+)/,
+    run: ({ nodes }, name = '') => {
+      const node = nodes.all.get(name);
+      return node?.off?.untilMs === Infinity && nodes.delete(node);
+    },
+  },
+  {
+    name: 'replace anyway',
+    pattern: /to replace it anyway: kubectl delete pvc -n db data-([\w-]+)/,
+    run: ({ volumes, hasQuorum }, name = '') =>
+      hasQuorum && Object.assign(volumes.get(name) ?? {}, { deleting: true }),
+  },
   {
     name: 'wake',
     pattern: /set spec\.hibernate to false/,
@@ -59,7 +98,7 @@ const resumptions: readonly Command[] = [
   },
 ];
 
-/** Types what the conditions of the cluster and of its users say, and knows nothing else. */
+/** Types what the status of the cluster and of its users say, and knows nothing else. */
 export class Person {
   /** The names of the commands that were typed. */
   readonly typed = new Set<string>();
@@ -74,6 +113,7 @@ export class Person {
     const world = this.#world;
     const text = [world.cluster, ...world.api.declared().users]
       .flatMap(({ status }) => status?.conditions.map(({ message }) => message) ?? [])
+      .concat(world.cluster.status?.warnings ?? [])
       .join('\n');
     const named = [...commands, ...(isResuming ? resumptions : [])].filter(
       ({ name, pattern, run }) => {

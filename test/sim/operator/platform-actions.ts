@@ -1,30 +1,39 @@
 /** What the operator's writes to Kubernetes do in the world. A refused write throws. */
+import type { KubernetesObject } from '@kubernetes/client-node';
 import type { PlatformAction } from '../../../src/operator/core/action.ts';
 import type { MemberPlan } from '../../../src/operator/core/member-plan.ts';
+import { recoveryByDefault } from '../../../src/operator/features/recovery/spec.ts';
 import { secretOf } from '../../../src/operator/features/tls/io/secret-of.ts';
-import { askForMore, emptyVolume, quorum, workloadOf } from './objects.ts';
+import { askForMore, emptyVolume, quorum, type Volume, workloadOf } from './objects.ts';
+import { judgeReplacement } from './placement.ts';
 import type { World } from './world.ts';
 
-export function execute(world: World, action: PlatformAction): void {
+/** `stored` is what admission has made of the object that the action applies. */
+export function execute(world: World, action: PlatformAction, stored: KubernetesObject = {}): void {
   if ('volumeName' in action) return changeVolume(world, action);
   if ('workloadName' in action) return changeWorkload(world, action);
   switch (action.kind) {
     case 'delete-network-policy':
       return;
-    case 'apply-object': {
-      const { kind = '', metadata: { name = '' } = {} } = action.object;
-      return void world.objects.set(`${kind}/${name}`, { kind, name, hash: action.hash });
-    }
+    case 'apply-object':
+      return void world.objects.set(`${stored.kind}/${stored.metadata?.name}`, stored);
     case 'write-secret':
       return void world.api.apply(secretOf(world.cluster, action.secret));
     case 'ensure-volume': {
-      const { memberName, replaces, sizeRequest } = action.volume;
+      const {
+        memberName,
+        replaces,
+        sizeRequest,
+        isOwned,
+        storageClassName: className,
+      } = action.volume;
       if (world.volumes.has(memberName)) return;
+      world.admission.admitClaim(world);
       const volume = emptyVolume(`disk-${world.nextId()}`, sizeRequest);
-      return void world.volumes.set(memberName, { ...volume, replaces });
+      return void world.volumes.set(memberName, { ...volume, replaces, isOwned, className });
     }
     case 'ensure-member':
-      return ensureMember(world, action.member);
+      return ensureMember(world, action.member, stored);
     case 'start-instance': {
       const instance = world.instances.get(action.memberName);
       if (instance?.uid !== action.instanceUid) return conflict();
@@ -55,16 +64,23 @@ function changeVolume(world: World, action: Extract<PlatformAction, { volumeName
       if (!askForMore(volume, action.sizeRequest)) world.accuse('shrinks a volume');
       return;
     case 'label-volume':
+      return;
     case 'own-volume':
+      volume.isOwned = action.isOwned;
       return;
     case 'adopt-volume':
       return void Object.assign(volume, { isEarlier: false, origin: 'earlier' });
     case 'retain-volume':
-      volume.retained = true;
+      if (action.until !== undefined) {
+        judgeReplacement(world, memberName);
+        volume.keptUntilMs = Date.parse(action.until);
+      }
+      Object.assign(volume, { retained: true, retainedMs: world.clock.wallMs() });
       return;
     case 'set-volume-aside': {
       const { clusterId } = action;
-      if (world.instances.has(memberName)) world.accuse(`takes the disk of ${memberName} away`);
+      const pod = world.instances.get(memberName);
+      if (pod && pod.endsByMs === undefined) world.accuse(`takes the disk of ${memberName} away`);
       world.aside.set(`${clusterId}/${memberName}`, { memberName, clusterId, volume });
       return void world.volumes.delete(memberName);
     }
@@ -73,10 +89,32 @@ function changeVolume(world: World, action: Extract<PlatformAction, { volumeName
       world.volumes.set(memberName, volume);
       return void world.aside.delete(action.volumeName);
     case 'delete-volume':
-      if (volume.retained) world.accuse(`deletes the kept volume of ${memberName}`);
-      if (world.isVoter(memberName)) world.accuse(`deletes the volume of voter ${memberName}`);
+      judgeDeletion(world, memberName, volume);
       volume.deleting = true;
   }
+}
+
+function judgeDeletion(world: World, name: string, volume: Volume): void {
+  const nowMs = world.clock.wallMs();
+  const {
+    retained,
+    retainedMs = nowMs,
+    keptUntilMs = Infinity,
+    isOwedRetention,
+    memberId,
+  } = volume;
+  const { keepDamagedVolumeMs } = world.cluster.spec.recovery ?? recoveryByDefault;
+  if (retained && keptUntilMs > nowMs) world.accuse(`deletes the kept volume of ${name}`);
+  if (isOwedRetention && memberId !== 0n && nowMs - retainedMs < keepDamagedVolumeMs) {
+    world.accuse(`deletes the data of ${name} at once`);
+  }
+  if (world.isVoter(name) && !isUnbound(world, name))
+    world.accuse(`deletes the volume of voter ${name}`);
+}
+
+/** Whether the member's claim has never had a volume. */
+function isUnbound(world: World, name: string): boolean {
+  return !world.isMemory() && world.volumes.has(name) && !world.volumes.get(name)?.selectedNode;
 }
 
 function changeWorkload(
@@ -98,16 +136,17 @@ function changeWorkload(
       return;
     case 'delete-member':
       judgeStop(world, name, workload.restore !== undefined);
-      workload.deleting = true;
+      // The deletion propagates in the background: the workload goes at once, and its pod later.
+      world.workloads.delete(name);
   }
 }
 
 function judgeStop(world: World, name: string, isRestoring: boolean): void {
-  if (!world.isVoter(name)) return;
+  if (!world.isVoter(name) || isUnbound(world, name)) return;
   // A restoring founder without data is not a voter yet.
   const isUnstarted = isRestoring && world.volumes.get(name)?.memberId === 0n;
   if (!world.isGivenUp() && !isUnstarted && !world.isQuorumGone()) return judgePause(world, name);
-  const isFirst = [...world.workloads.values()].every(({ deleting }) => !deleting);
+  const isFirst = world.voters().every((one) => world.workloads.has(one.name));
   const isServing = isFirst && world.leader !== 0n;
   if (isServing && world.isGivenUp() && !world.trials.isPassed(world.cluster)) {
     judgePause(world, name, ' for a backup that was not tried');
@@ -131,17 +170,16 @@ function judgePause(world: World, name: string, what = ''): void {
     world.accuse(`fences ${name} at the cost of the quorum`);
 }
 
-function ensureMember(world: World, plan: MemberPlan): void {
+function ensureMember(world: World, plan: MemberPlan, stored: KubernetesObject): void {
   const { name, bootstrap } = plan;
   const present = world.workloads.get(name);
-  if (present?.deleting === true) conflict();
   const hasServed =
     world.isFormed && world.members.some((one) => one.name === name && one.hasServed);
   const isNew = bootstrap.initialClusterState === 'new' && present === undefined;
   if (isNew && hasServed && bootstrap.initialClusterToken === world.token) {
     world.accuse(`bootstraps ${name} again`);
   }
-  const next = workloadOf(plan, present?.uid ?? `workload-${world.nextId()}`);
+  const next = workloadOf(plan, present?.uid ?? `workload-${world.nextId()}`, stored);
   if (present !== undefined && present.revision !== next.revision) judgeRestart(world, name);
   world.workloads.set(name, next);
 }
@@ -153,6 +191,8 @@ function judgeRestart(world: World, name: string): void {
   if (world.isQuorumGone() || !world.runs(listed.id)) return;
   const others = [...world.ourDown].filter((one) => one !== name && !world.isBack(one));
   if (others.length > 0) world.accuse(`restarts ${name} while ${others.join()} is down for it`);
+  const down = world.voters().find(({ id }) => !world.runs(id));
+  if (down && world.hasQuorum) world.accuse(`restarts ${name} while ${down.name} is down`);
   if (listed.id === world.leader && world.voters().length > 1)
     world.accuse(`restarts leader ${name}`);
   world.ourDown.add(name);

@@ -2,16 +2,27 @@
 import type { KubernetesObject } from '@kubernetes/client-node';
 import type { EtcdCluster, EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
 import type { PlatformAction } from '../../../src/operator/core/action.ts';
+import { readObject } from '../../../src/operator/core/apply-objects.ts';
 import type { ObservedInstance } from '../../../src/operator/core/observed.ts';
+import { RefusedWrites } from '../../../src/operator/features/admission/io/refused-writes.ts';
+import { readNode } from '../../../src/operator/features/placement/observed.ts';
 import { restoreHash } from '../../../src/operator/features/restore/founder-restore.ts';
 import type { ObservedVolume } from '../../../src/operator/features/storage/observed.ts';
+import {
+  KubernetesActions,
+  type ObjectWriter,
+} from '../../../src/operator/kubernetes/kubernetes-actions.ts';
+import { readWorkload } from '../../../src/operator/kubernetes/read-objects.ts';
 import type {
   EventNote,
   Platform,
   PlatformObserved,
   Snapshot,
 } from '../../../src/operator/runner/platform.ts';
+import { volumeRefusal } from './admission.ts';
+import { nodeObject } from './nodes.ts';
 import { containerOf, type Instance, type Volume } from './objects.ts';
+import { noteStranded } from './placement.ts';
 import { execute } from './platform-actions.ts';
 import { untruthsOf } from './truth.ts';
 import type { World } from './world.ts';
@@ -21,15 +32,19 @@ export type Wire = Readonly<
   Record<'read' | 'write', <T>(name: string, work: () => T) => Promise<T>>
 >;
 
+const noCache = { known: () => undefined, written: () => {}, deleted: () => {} };
+
 export class WorldPlatform implements Platform {
   readonly #world: World;
   readonly #wire: Wire;
+  readonly #refusals: RefusedWrites;
   readonly objects: Platform['objects'];
 
   constructor(world: World, wire: Wire) {
     const { api } = world;
     this.#world = world;
     this.#wire = wire;
+    this.#refusals = new RefusedWrites(world.clock);
     type Named = { readonly kind: string };
     this.objects = {
       get: ({ kind }: Named, { name }: { name: string }) =>
@@ -53,8 +68,9 @@ export class WorldPlatform implements Platform {
     return { ...observe(this.#world), targets };
   }
 
-  observe(): Promise<PlatformObserved> {
-    return this.#wire.read('observe', () => observe(this.#world));
+  observe(cluster: EtcdCluster): Promise<PlatformObserved> {
+    const refusedWrites = this.#refusals.of(cluster);
+    return this.#wire.read('observe', () => ({ ...observe(this.#world), refusedWrites }));
   }
 
   mayAct(): boolean {
@@ -66,12 +82,40 @@ export class WorldPlatform implements Platform {
     for (const untruth of untruthsOf(world, status)) world.accuse(untruth);
     return this.#wire.write('status', () => {
       world.cluster = { ...world.cluster, status };
+      noteStranded(world);
       return true;
     });
   }
 
-  execute(_: EtcdCluster, action: PlatformAction): Promise<void> {
-    return this.#wire.write(action.kind, () => execute(this.#world, action));
+  execute(cluster: EtcdCluster, action: PlatformAction): Promise<unknown> {
+    const write =
+      action.kind === 'ensure-member' || action.kind === 'apply-object'
+        ? new KubernetesActions(this.#writer(action), noCache).execute(cluster, action)
+        : this.#wire.write(action.kind, () => execute(this.#world, action));
+    return this.#refusals.watch(cluster, action, write);
+  }
+
+  /** The API server for one object, which the real code applies, and annotates if it was rewritten. */
+  #writer(action: PlatformAction): ObjectWriter {
+    const world = this.#world;
+    let stored: KubernetesObject = {};
+    return {
+      get: () => Promise.resolve(undefined),
+      apply: (_: unknown, object: KubernetesObject) =>
+        this.#wire.write(action.kind, () => {
+          stored = world.admission.admit(object);
+          execute(world, action, stored);
+          return stored;
+        }),
+      mergePatch: (_: unknown, __: unknown, { metadata }: KubernetesObject) =>
+        this.#wire.write('accept a rewrite', () => {
+          Object.assign(stored.metadata?.annotations ?? {}, metadata?.annotations);
+          const workload =
+            action.kind === 'ensure-member' && world.workloads.get(action.member.name);
+          if (workload) workload.isAltered = readWorkload(stored).isAltered;
+          return stored;
+        }),
+    } as unknown as ObjectWriter;
   }
 
   record(_: unknown, { reason }: EventNote): Promise<void> {
@@ -83,15 +127,12 @@ function observe(world: World): PlatformObserved {
   const earlier = [...world.volumes].filter(([, { isEarlier }]) => isEarlier);
   const ours = [...world.volumes].filter(([, { isEarlier }]) => !isEarlier);
   return {
-    objects: [...world.objects.values()].map((one) => {
-      return { ...one, uid: one.name, content: undefined, isBeingDeleted: false };
-    }),
-    workloads: [...world.workloads].map(([memberName, { deleting, restore, ...rest }]) => ({
+    objects: [...world.objects.values()].map(readObject),
+    workloads: [...world.workloads].map(([memberName, { restore, ...rest }]) => ({
       ...{ memberName, name: memberName, ...rest },
       restoreHash: restore && restoreHash(restore),
-      isAltered: false,
       replicas: 1,
-      isBeingDeleted: deleting,
+      isBeingDeleted: false,
     })),
     volumes: ours.map(([name, one]) => observedVolume(world, name, one)),
     instances: [...world.instances].map(([name, one]) => observedInstance(world, name, one)),
@@ -103,18 +144,12 @@ function observe(world: World): PlatformObserved {
     replacedVolumes: [...world.aside].map(([name, { memberName, clusterId, volume }]) => {
       return { memberName, name, id: volume.id, clusterId, removal: `rm ${clusterId}` };
     }),
-    nodes: new Map(),
+    nodes: new Map([...world.nodes.all].map(([name, one]) => [name, readNode(nodeObject(one))])),
     volumeAffinities: new Map(
-      ours.flatMap(([, { id, lostNode }]) =>
-        lostNode
-          ? [
-              [
-                id,
-                [{ matchFields: [{ key: 'metadata.name', operator: 'In', values: [lostNode] }] }],
-              ],
-            ]
-          : [],
-      ),
+      ours.flatMap(([, { id, selectedNode, affinity, retained }]) => {
+        const rule = affinity && { key: affinity.key, operator: 'In', values: [affinity.value] };
+        return selectedNode && !retained ? [[id, rule ? [{ matchExpressions: [rule] }] : []]] : [];
+      }),
     ),
     foreignObjects: [],
     backups: { backups: world.backups, schedules: [] },
@@ -124,18 +159,23 @@ function observe(world: World): PlatformObserved {
 
 function observedVolume(world: World, memberName: string, volume: Volume): ObservedVolume {
   const { id, retained, deleting, origin, replaces, sizeRequest, bytes } = volume;
+  const { selectedNode, className, keptUntilMs } = volume;
+  const isPending = !world.isMemory() && selectedNode === undefined;
+  const isEnding = world.isMemory() && (world.instances.get(memberName)?.stopping ?? 0) > 0;
   return {
     ...{ memberName, name: `data-${memberName}`, id, origin, replaces, sizeRequest },
-    state: deleting ? 'deleting' : 'bound',
+    state: deleting || isEnding ? 'deleting' : isPending ? 'pending' : 'bound',
+    selectedNode,
+    ...(isPending && { awaits: { className }, refusal: volumeRefusal(volume) }),
+    ...(keptUntilMs !== undefined && { keptUntilMs }),
     isRetained: retained,
-    isOwned: undefined,
+    isOwned: volume.isOwned,
     bytes: world.isMemory() ? undefined : bytes,
     refusedSize: undefined,
   };
 }
 
 function observedInstance(world: World, memberName: string, one: Instance): ObservedInstance {
-  const listed = world.members.find(({ id }) => id === one.memberId);
   return {
     memberName,
     uid: one.uid,
@@ -143,7 +183,7 @@ function observedInstance(world: World, memberName: string, one: Instance): Obse
     templateHash: one.hash,
     revision: one.revision,
     container: containerOf(one),
-    isReady: listed?.isLearner === false && world.leader !== 0n && one.stopping === 0,
+    isReady: world.isReady(one),
     message: '',
     restartCount: one.restarts,
     lastOutput: one.lastOutput,
@@ -152,9 +192,9 @@ function observedInstance(world: World, memberName: string, one: Instance): Obse
     isFounder: false,
     isGated: one.gated,
     isBeingDeleted: one.stopping > 0,
-    endsByMs: undefined,
-    nodeName: 'node-a',
-    isNodeGone: false,
+    endsByMs: one.endsByMs,
+    nodeName: one.nodeName,
+    isNodeGone: one.nodeName !== '' && !world.nodes.all.has(one.nodeName),
     ...one.symptoms,
   };
 }

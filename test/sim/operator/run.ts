@@ -1,8 +1,10 @@
 /**
- * One seed of the operator's simulation. It draws size, storage, TLS, users and backups, and
- * changes them among faults, failing calls and kills of the operator. The operator must never do
- * anything dangerous (world.ts) or say anything untrue (truth.ts). Once the faults stop, a person
- * who types what the status says (person.ts) must be enough to reach the goal (goal.ts).
+ * One seed of the operator's simulation. It draws size, storage, TLS, users, backups, nodes and
+ * admission, and changes them among faults, failing calls and kills of the operator.
+ *
+ * The operator must never do anything dangerous (world.ts) or say anything untrue (truth.ts). Once
+ * the faults stop, a person who types what the status says (person.ts) must be enough to reach the
+ * goal (goal.ts).
  */
 import { type Random, seededRandom } from '../../../src/base/random.ts';
 import { isoSeconds } from '../../../src/operator/api/conditions.ts';
@@ -11,13 +13,35 @@ import type { Step } from '../../../src/operator/core/step.ts';
 import { readEtcdBackup } from '../../../src/operator/features/backup/etcd-backup.ts';
 import { clusterOf } from '../../support/operator/operator-fixtures.ts';
 import { accessChanges } from './access.ts';
+import { admissionChanges } from './admission.ts';
+import { chance, pick } from './draw.ts';
 import { checkGoal, checkStopped } from './goal.ts';
 import { loginKinds } from './members.ts';
+import { drawNodes, nodeFault } from './node-faults.ts';
 import { type Moment, Operator } from './operator.ts';
 import { Person } from './person.ts';
+import { hasNeedlessMajority } from './placement.ts';
+import { storageClasses } from './scheduler.ts';
 import { World } from './world.ts';
 
+/** What a seed may have, in per cent of all seeds. */
+const traits = {
+  memory: 30,
+  tls: 35,
+  users: 50,
+  backups: 60,
+  retention: 20,
+  stops: 50,
+  memberFaults: 85,
+  nodeFaults: 65,
+  rules: 40,
+  rewrites: 30,
+};
+type Trait = keyof typeof traits;
+
 export type RunOptions = {
+  /** Gives every seed these traits and no others. */
+  readonly only?: readonly Trait[];
   /** Shuffles the steps that need a quorum. The goal is then not demanded. */
   readonly isShuffled?: boolean;
   /** Puts a fault into the operator's steps, to show that the checks find it. */
@@ -29,6 +53,7 @@ type Spec = {
   readonly etcdOptions: readonly string[];
   readonly storageSpec: object;
   readonly maintenance: object;
+  readonly placement: object;
   readonly tls?: object | undefined;
   readonly auth?: object | undefined;
   readonly hibernate?: boolean;
@@ -68,25 +93,29 @@ class Run {
   readonly operator: Operator;
   readonly person: Person;
   readonly #random: Random;
-  readonly #has: Readonly<
-    Record<'memory' | 'tls' | 'users' | 'backups' | 'retention' | 'stops', boolean>
-  >;
+  readonly #has: Readonly<Record<Trait, boolean>>;
   /** The clusters that a restore was requested for. */
   readonly #asked = new Set<string>();
   #isTroubled = true;
 
-  constructor(seed: number, { isShuffled, canary = (order) => order }: RunOptions) {
+  constructor(seed: number, { only, isShuffled, canary = (order) => order }: RunOptions) {
     this.#random = seededRandom(seed);
-    this.#has = {
-      ...{ memory: this.#chance(30), tls: this.#chance(35), users: this.#chance(50) },
-      ...{ backups: this.#chance(60), retention: this.#chance(20), stops: this.#chance(50) },
-    };
+    const drawn = Object.entries(traits).map(([name, percent]) => [
+      name,
+      only?.includes(name as Trait) ?? this.#chance(percent),
+    ]);
+    this.#has = Object.fromEntries(drawn) as Record<Trait, boolean>;
     const bootstrap = { restore: { destination, name: 'first' } };
     this.world = new World(clusterOf({}), this.#random);
     this.world.change({
       ...this.#drawSpec(),
+      podTemplate: { spec: drawNodes(this.world) },
+      recovery: { keepDamagedVolumeFor: this.#pick(['5m', '24h']) },
       ...(this.#has.backups && this.#chance(35) && { bootstrap }),
     });
+    this.world.isLoadUneven = this.#chance(50);
+    this.world.admission.rewrites = this.#has.rewrites;
+    if (this.#has.rules && this.#chance(40)) this.#changeAdmission();
     this.person = new Person(this.world);
     this.operator = new Operator(this.world, {
       order: canary(isShuffled ? shuffled(this.#random) : steps),
@@ -99,7 +128,11 @@ class Run {
   async trouble(): Promise<void> {
     const { world, operator } = this;
     for (let tick = 0; tick < troubledTicks; tick += 1) {
-      world.tick();
+      world.tick(this.#has.nodeFaults && this.#chance(12) ? 60_000 : undefined);
+      if (this.#has.nodeFaults && this.#chance(this.#isWhole ? 15 : 2))
+        nodeFault(world, this.#isWhole && world.hasSettled);
+      if (this.#has.rules && this.#chance(3)) this.#changeAdmission();
+      if (!this.#has.memory && this.#chance(2)) this.#killAny();
       if (this.#chance(5)) this.#changeSpec();
       if (this.#has.stops && !this.#has.memory && this.#chance(5)) this.#changeStops();
       if (this.#has.users && this.#chance(6)) this.#changeAccess();
@@ -121,10 +154,16 @@ class Run {
     const { world, operator } = this;
     this.#isTroubled = false;
     world.trace.push('the faults stop');
+    world.isLoadUneven = false;
+    world.nodes.calm();
     // No command corrects an unusable backup: the manifest must name another.
     if (this.#spec.restore?.name !== 'good') this.#correctRestore();
     for (let tick = 0, calm = 0; tick < quietTicksMax; tick += 1) {
-      world.tick();
+      // A move is due after a pause of up to a day.
+      const isCrowded = hasNeedlessMajority(world);
+      world.tick(
+        isCrowded && calm > 0 ? 6 * 3_600_000 : tick > 20 && calm === 0 ? 20_000 : undefined,
+      );
       await operator.pass();
       this.#check();
       const { result } = operator;
@@ -147,11 +186,11 @@ class Run {
   }
 
   #chance(percent: number): boolean {
-    return this.#random.below(1_000) < percent * 10;
+    return chance(this.#random, percent);
   }
 
   #pick<T>(all: readonly T[]): T {
-    return all[this.#random.below(all.length)] as T;
+    return pick(this.#random, all);
   }
 
   #mishap(moment: Moment): 'killed' | 'failed' | undefined {
@@ -172,7 +211,12 @@ class Run {
         defrag: { freeSpaceAbove: '9' },
       },
       etcdOptions: [`--snapshot-count=${this.#random.below(3)}`],
+      placement: {
+        replaceAfter: this.#pick(['30s', '2m', '10m', 'Never']),
+        rebalance: this.#chance(85),
+      },
       storageSpec: {
+        ...(!memory && { storageClassName: this.#pick(Object.keys(storageClasses)) }),
         medium: memory ? 'Memory' : '',
         volumeSizeRequest: memory ? '8Gi' : `${5 * (1 + this.#random.below(4))}Gi`,
         retentionPolicy: { whenScaled: retention ? 'Retain' : 'Delete', whenDeleted: 'Retain' },
@@ -201,13 +245,29 @@ class Run {
   #changeSpec(): void {
     if ((this.#spec.restore?.name ?? 'good') !== 'good' && this.#chance(50))
       return this.#correctRestore();
-    const { size, etcdOptions, tls, auth, storageSpec } = this.#drawSpec();
+    const { size, etcdOptions, tls, auth, storageSpec, placement } = this.#drawSpec();
     const changes: Partial<Spec>[] = [{ size }, { etcdOptions }];
+    if (this.#has.nodeFaults) changes.push({ placement });
     if (!this.#has.memory) changes.push({ storageSpec });
     if (this.#has.users) changes.push({ auth });
     // A cluster recreated on kept volumes needs certificates if they list https peer URLs.
     if (this.#has.tls && this.world.workloads.size > 0) changes.push({ tls }, { tls }, { tls });
     this.#edit(this.#pick(changes));
+  }
+
+  #changeAdmission(): void {
+    const name = this.#pick(Object.keys(admissionChanges));
+    this.world.trace.push(`admission: ${name}`);
+    admissionChanges[name]?.(this.world);
+  }
+
+  /** A pod on a claim may end at any time, also in a bootstrap, a rollout or a repair. */
+  #killAny(): void {
+    const { instances, hasLastingVolumes, trace } = this.world;
+    if (instances.size === 0 || !hasLastingVolumes) return;
+    const name = this.#pick([...instances.keys()]);
+    trace.push(`fault: kill ${name}`);
+    this.world.kill(name);
   }
 
   #changeAccess(): void {
@@ -249,13 +309,18 @@ class Run {
     this.#edit({ restore: isWithdrawn ? undefined : { ...restore, name: 'good' } });
   }
 
-  /** Injects one fault, and only into a cluster that has recovered from the last. */
-  #fault(): boolean {
+  /** Whether the cluster has recovered from the last fault, and no restore is replacing it. */
+  get #isWhole(): boolean {
     const { world } = this;
     const clusterId = world.cluster.status?.clusterID ?? '';
-    // A cluster that a restore is replacing gets no faults.
     if (clusterId === '' || this.#spec.restore?.replaces === clusterId) return false;
-    if (!world.allVotersRun() || !world.hasLastingVolumes) return false;
+    return world.allVotersRun() && world.hasLastingVolumes;
+  }
+
+  /** Injects one fault into a whole cluster, because two of these could destroy all data. */
+  #fault(): boolean {
+    const { world } = this;
+    if (!this.#has.memberFaults || !this.#isWhole) return false;
     const { name } = this.#pick(world.voters());
     const possible = Object.entries(this.#faults(name)).filter(([, fault]) => fault !== false);
     if (possible.length === 0) return false;
@@ -276,6 +341,7 @@ class Run {
       world.cluster.spec.tls?.peer !== undefined ||
       world.members.every(({ peerUrl }) => peerUrl.startsWith('http:'));
     const isRecorded = world.clusterId.toString(16) === world.cluster.status?.clusterID;
+    const isDraining = [...world.nodes.all.values()].some(({ cordon }) => cordon?.isDrain);
     const makeAgain = (): void => {
       world.makeAgain();
       // A backup may bring the object back with its status.
@@ -291,8 +357,9 @@ class Run {
       'delete workload': hasDisks && (() => world.deleteWorkload(victim)),
       'lose volume': count >= 3 && (() => world.loseVolume(victim)),
       'empty volume': count >= 3 && (() => world.emptyVolume(victim)),
+      'damage volume': count >= 3 && hasDisks && (() => world.damage(victim)),
       'black out': count >= 3 && isSettled && (() => world.blackOut(victim)),
-      'delete claims': count >= 3 && isSettled && (() => world.deleteClaims()),
+      'delete claims': count >= 3 && isSettled && !isDraining && (() => world.deleteClaims()),
       'make again': hasDisks && isAsTold && makeAgain,
       'lose quorum': count >= 2 && isSettled && loseQuorum,
       restore: this.#has.backups && isRecorded && world.hasSettled && (() => this.#askForRestore()),

@@ -8,7 +8,9 @@
  */
 import { conditionIn } from '../../../src/operator/api/conditions.ts';
 import type { EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
+import { volumeRefusal } from './admission.ts';
 import type { Listed } from './objects.ts';
+import { isFaultToleranceTrue, overdueNodes } from './placement.ts';
 import type { World } from './world.ts';
 
 export function untruthsOf(world: World, status: EtcdClusterStatus): readonly string[] {
@@ -31,13 +33,28 @@ export function untruthsOf(world: World, status: EtcdClusterStatus): readonly st
   const isAsleep =
     spec.hibernate === true && conditionIn(status, 'Hibernated')?.reason !== 'Waiting';
   const isWaking = before !== undefined && conditionIn(before, 'Hibernated') !== undefined;
+  // A restored founder that rejects the operator gives no list until the status has recorded it.
+  const isUnannounced =
+    world.auth.isEnabled &&
+    before?.restoring !== undefined &&
+    before.clusterID !== world.clusterId.toString(16);
   const isAsSpecified = voters.length === spec.size && world.members.length === spec.size;
   const claims: readonly (readonly [claim: string, isMade: boolean, isTrue: boolean])[] = [
     ['Available=True', available?.status === 'True', serves],
-    ['Available=False', available?.status !== 'True', !(serves && isSeen)],
+    ['Available=False', available?.status !== 'True', !(serves && isSeen) || isUnannounced],
     ['Degraded=False', degraded?.status === 'False', (isWhole && !isShort) || isAsleep],
     ['Degraded=True', degraded?.status === 'True', !isSeenWell || isShort || isBlocked],
-    ['Degraded=Unknown', degraded?.status === 'Unknown', !isFormed],
+    ['Degraded=Unknown', (degraded?.status ?? 'Unknown') === 'Unknown', !isFormed],
+    [
+      'Ready=True',
+      conditionIn(status, 'Ready')?.status === 'True',
+      (isWhole && !isShort) || isAsleep,
+    ],
+    [
+      `FaultTolerant: ${conditionIn(status, 'FaultTolerant')?.message}`,
+      true,
+      isFaultToleranceTrue(world, status),
+    ],
     ['Healthy', phase === 'Healthy', isWhole && isAsSpecified && degraded?.status === 'False'],
     ['Progressing', phase === 'Progressing', serves || isAsleep || isWaking],
     [
@@ -50,9 +67,32 @@ export function untruthsOf(world: World, status: EtcdClusterStatus): readonly st
     ['Creating', phase === 'Creating', !isFormed],
     ['Restoring', phase === 'Restoring', (spec.restore ?? before?.restoring) !== undefined],
   ];
-  return claims.flatMap(([claim, isMade, isTrue]) =>
+  const untruths = claims.flatMap(([claim, isMade, isTrue]) =>
     isMade && !isTrue
       ? [`says ${claim}, which is untrue (${phase}; ${available?.message}; ${degraded?.message})`]
       : [],
   );
+  const untold = isAsleep ? [] : newsOf(world).filter((one) => !textOf(status).includes(one));
+  return [...untruths, ...untold.map((one) => `does not mention ${one}`)];
+}
+
+/** What a status must mention: silent nodes, and what keeps an intact voter from starting. */
+function newsOf(world: World): readonly string[] {
+  const refusals = world.voters().flatMap(({ name }) => {
+    const [workload, volume] = [world.workloads.get(name), world.volumes.get(name)];
+    if (!workload || !volume || volume.deleting || volume.retained) return [];
+    if (world.cluster.spec.fencedMembers?.includes(name)) return [];
+    return (
+      (volume.memberId === 0n ? !workload.refusal && volumeRefusal(volume) : workload.refusal) || []
+    );
+  });
+  return [...overdueNodes(world), ...refusals];
+}
+
+function textOf({ conditions, warnings, members }: EtcdClusterStatus): string {
+  return [
+    ...conditions.map(({ message }) => message),
+    ...warnings,
+    ...members.map(({ reason }) => reason),
+  ].join('\n');
 }

@@ -11,10 +11,13 @@
  * - a restore that was not requested, or that runs beside the old cluster,
  * - a peer URL that its member does not serve, or that others cannot dial,
  * - a recovery that is needless, repeated, beside old members or not from the best log,
- * - the deletion of a retained volume,
+ * - the deletion of a retained volume before its time, or of a replaced member's data at once,
+ * - a replacement that is needless, early, or made while many nodes are silent (placement.ts),
+ * - a disruption budget that lets a drain take the quorum,
  * - a failover from a leader that runs,
  * - authentication that is turned on while it would lock the operator out.
  */
+import type { KubernetesObject } from '@kubernetes/client-node';
 import type { Random } from '../../../src/base/random.ts';
 import type { EtcdCluster } from '../../../src/operator/api/etcd-cluster.ts';
 import { bytesOf } from '../../../src/operator/api/quantity.ts';
@@ -22,9 +25,12 @@ import { type MemberBootstrap, plainUrl } from '../../../src/operator/core/membe
 import type { EtcdBackup } from '../../../src/operator/features/backup/etcd-backup.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { addressOf, clusterOf, startMs } from '../../support/operator/operator-fixtures.ts';
+import { Admission } from './admission.ts';
 import { ApiObjects } from './api-objects.ts';
 import { AuthModel } from './auth-model.ts';
+import { Nodes } from './nodes.ts';
 import {
+  containerOf,
   emptyVolume,
   type Instance,
   isOutdated,
@@ -33,6 +39,7 @@ import {
   type Volume,
   type Workload,
 } from './objects.ts';
+import { provision, schedule } from './scheduler.ts';
 import { StoreModel } from './store-model.ts';
 import { TrialModel } from './trial-model.ts';
 
@@ -48,7 +55,11 @@ export class World {
   readonly workloads = new Map<string, Workload>();
   readonly volumes = new Map<string, Volume>();
   readonly instances = new Map<string, Instance>();
-  readonly objects = new Map<string, { kind: string; name: string; hash: string }>();
+  readonly objects = new Map<string, KubernetesObject>();
+  readonly nodes = new Nodes(this);
+  readonly admission = new Admission();
+  /** Whether the nodes' load sometimes outweighs a pod's wish to be spread. */
+  isLoadUneven = false;
   members: Listed[] = [];
   leader = 0n;
   term = 1;
@@ -107,6 +118,19 @@ export class World {
     this.trace.push(`spec ${JSON.stringify(fields, (_, value: unknown) => value ?? null)}`);
   }
 
+  /** A user sets the field at this dotted path; undefined removes it. Returns whether it changed. */
+  set(path: string, value: unknown): boolean {
+    const put = (at: object | undefined, [key, ...rest]: readonly string[]): unknown =>
+      key === undefined
+        ? value
+        : { ...at, [key]: put((at as Record<string, object> | undefined)?.[key], rest) };
+    const text = JSON.stringify(put(this.manifest, path.split('.')));
+    if (text === JSON.stringify(this.manifest)) return false;
+    this.edit(JSON.parse(text) as object);
+    this.trace.push(`spec.${path} ${JSON.stringify(value)}`);
+    return true;
+  }
+
   annotate(key: string, value: string): void {
     const { metadata } = this.cluster;
     const annotations = { ...metadata.annotations, [key]: value };
@@ -117,9 +141,10 @@ export class World {
     return (this.#serial += 1);
   }
 
-  /** Advances Kubernetes and etcd by five seconds. */
-  tick(): void {
-    this.clock.advance(5_000);
+  /** Advances Kubernetes and etcd by one step. */
+  tick(ms = 5_000): void {
+    this.clock.advance(ms);
+    this.nodes.tick();
     this.#runWorkloads();
     this.#runInstances();
     this.#elect();
@@ -135,6 +160,20 @@ export class World {
     const instance = this.instances.get(name);
     if (instance === undefined) return;
     this.instances.delete(name);
+  }
+
+  /** The process ends, and no kubelet reports that. */
+  cutPower(name: string, instance: Instance): void {
+    instance.stale = { container: containerOf(instance), isReady: this.isReady(instance) };
+    Object.assign(instance, { memberId: 0n, ticksToRun: 2 });
+    if (!this.isMemory()) return;
+    Object.assign(this.volumes.get(name) ?? {}, { wiped: true, memberId: 0n, index: 0 });
+  }
+
+  /** The server cannot read its data any more. */
+  damage(name: string): void {
+    this.kill(name);
+    Object.assign(this.volumes.get(name) ?? {}, { isDamaged: true, isOfLast: false });
   }
 
   /** Pod and disk are gone for good. */
@@ -186,9 +225,9 @@ export class World {
     for (const { id } of this.voters()) Object.assign(this.volumeOf(id) ?? {}, { deleting: true });
   }
 
-  /** Whether no volume is being deleted. */
+  /** Whether no member's volume is being deleted. */
   get hasLastingVolumes(): boolean {
-    return [...this.volumes.values()].every(({ deleting }) => !deleting);
+    return this.members.every(({ name }) => this.volumes.get(name)?.deleting !== true);
   }
 
   /** A person labels the claim. */
@@ -231,17 +270,15 @@ export class World {
   #runWorkloads(): void {
     for (const [name, workload] of this.workloads) {
       const instance = this.instances.get(name);
-      if (workload.deleting) {
-        if (instance === undefined) this.workloads.delete(name);
-        else if (instance.stopping === 0) instance.stopping = 2;
-        continue;
-      }
       if (instance === undefined) {
+        workload.refusal = this.admission.podRefusal(this, workload.pod);
+        if (workload.refusal !== undefined) continue;
         this.#serial += 1;
         const isMemory = this.isMemory();
         const uid = `pod-${this.#serial}`;
         this.instances.set(name, {
           uid,
+          owner: workload.uid,
           tls: workload.tls,
           recovery: workload.recovery,
           hash: workload.templateHash,
@@ -249,7 +286,8 @@ export class World {
           gated: isMemory,
           ticksToRun: 1 + this.random.below(3),
           stopping: 0,
-          stoppedByOperator: false,
+          pod: workload.pod,
+          nodeName: '',
           memberId: 0n,
           exited: false,
           restarts: 0,
@@ -268,10 +306,15 @@ export class World {
 
   #runInstances(): void {
     for (const [name, instance] of this.instances) {
-      if (!this.workloads.has(name) && instance.stopping === 0) instance.stopping = 1;
+      if (this.workloads.get(name)?.uid !== instance.owner) instance.stopping ||= 2;
+      if (this.nodes.isDown(instance)) {
+        if (instance.stopping > 0) instance.endsByMs ??= this.clock.wallMs() + 30_000;
+        continue;
+      }
+      instance.stale = undefined;
       if (instance.stopping > 0) {
         instance.stopping -= 1;
-        if (instance.stopping === 0) this.#end(name);
+        if (instance.stopping === 0) this.endPod(name);
         continue;
       }
       if (instance.gated || instance.memberId !== 0n) continue;
@@ -280,25 +323,45 @@ export class World {
         if (instance.lastOutput !== '') instance.restarts += 1;
         continue;
       }
-      if (this.#hasDisk(name) && instance.ticksToRun > 0) instance.ticksToRun -= 1;
+      if (!this.#place(name, instance)) continue;
+      if (instance.ticksToRun > 0) instance.ticksToRun -= 1;
       if (instance.ticksToRun === 0) this.#start(name, instance);
     }
   }
 
-  #end(name: string): void {
+  endPod(name: string): void {
     this.instances.delete(name);
     if (this.isMemory()) this.volumes.delete(name);
   }
 
-  #hasDisk(name: string): boolean {
+  /** Returns whether the pod has a running node and its volume. */
+  #place(name: string, instance: Instance): boolean {
     const volume = this.volumes.get(name);
-    return volume !== undefined && (this.isMemory() || !volume.deleting);
+    if (volume === undefined || (volume.deleting && !this.isMemory())) return false;
+    if (instance.nodeName === '') {
+      instance.nodeName = schedule(this, instance, volume);
+      if (instance.nodeName !== '') this.trace.push(`  ${name} is on ${instance.nodeName}`);
+    }
+    const node = this.nodes.all.get(instance.nodeName);
+    if (node === undefined || node.off !== undefined) return false;
+    if (volume.selectedNode === undefined && !this.isMemory()) provision(volume, node);
+    return true;
+  }
+
+  /** The pod's Ready condition. */
+  isReady({ stale, memberId, stopping }: Instance): boolean {
+    if (stopping > 0) return false;
+    return (
+      stale?.isReady ?? (this.leader !== 0n && this.voters().some(({ id }) => id === memberId))
+    );
   }
 
   #start(name: string, instance: Instance): void {
     const volume = this.volumes.get(name);
     const workload = this.workloads.get(name);
     if (volume === undefined || workload === undefined) return;
+    if (volume.isDamaged)
+      return void Object.assign(instance, { exited: true, lastOutput: 'MDB_CORRUPTED' });
     const { restore } = instance;
     if (restore !== undefined && workload.bootstrap.initialClusterState === 'new') {
       // The init container keeps failing on a bad backup, unless the data is already there.
@@ -365,7 +428,7 @@ export class World {
   /** Too few voters have their data. */
   isQuorumGone(): boolean {
     const voters = this.voters();
-    const intact = voters.filter(({ id }) => this.volumeOf(id) !== undefined);
+    const intact = voters.filter(({ id }) => this.volumeOf(id) && !this.volumeOf(id)?.isDamaged);
     return intact.length < quorum(voters.length);
   }
 
@@ -390,6 +453,9 @@ export class World {
     Object.assign(this, { members: [], leader: 0n, isFormed: false, committed: 0 });
     this.clusterId += 1n;
     this.auth = this.savedAuth.copy();
+    // The restore gives root the password in its Secret.
+    const [root, password] = [this.auth.users.get('root'), this.api.passwordIn('main-root')];
+    if (root && password && this.cluster.spec.auth?.enabled) root.password = password;
     this.ourDown.clear();
   }
 
@@ -460,7 +526,7 @@ export class World {
   #collect(): void {
     for (const [name, volume] of this.volumes) {
       if (this.random.below(3) === 0) volume.bytes = bytesOf(volume.sizeRequest);
-      if (volume.deleting && !this.instances.has(name)) this.volumes.delete(name);
+      if (volume.deleting && !this.instances.get(name)?.nodeName) this.volumes.delete(name);
     }
     for (const name of this.ourDown) if (this.isBack(name)) this.ourDown.delete(name);
   }
@@ -474,7 +540,7 @@ export class World {
   /** Whether this member's process has ended, or Kubernetes is about to end it. */
   isLeaving(name: string): boolean {
     const [instance, workload] = [this.instances.get(name), this.workloads.get(name)];
-    return !instance || !workload || workload.deleting || isOutdated(instance, workload);
+    return !instance || !workload || isOutdated(instance, workload);
   }
 
   isMemory(): boolean {

@@ -1,7 +1,8 @@
 import type { KubernetesObject, V1Service } from '@kubernetes/client-node';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { planObjects } from '../../core/apply-objects.ts';
-import { voters } from '../../core/state.ts';
+import { wantedMembers } from '../../core/member-plans.ts';
+import { ownMembers, voters } from '../../core/state.ts';
 import { alsoInRecovery, type PlanInput, proceed, step } from '../../core/step.ts';
 import { childMetadata, clusterSelector } from '../../resources/labels.ts';
 import { clientServiceName, peerServiceName, ports } from '../../resources/names.ts';
@@ -24,7 +25,11 @@ export const ensureDisruptionBudget = step({ needs: [], modes: alsoInRecovery },
   if (state.hasFormed && state.list === undefined && hasBudget(input)) {
     return proceed;
   }
-  const count = Math.max(input.cluster.spec.size, voters(state).length);
+  // A healthy learner is about to vote, and the budget must be ready for that.
+  const own = ownMembers(state);
+  const isGrowing =
+    own.length <= wantedMembers(input) && own.some((one) => one.isLearner && one.health.isHealthy);
+  const count = Math.max(input.cluster.spec.size, voters(state).length + Number(isGrowing));
   return planObjects(input, [disruptionBudget(input.cluster, count)], 'DisruptionBudgetApplied');
 });
 

@@ -32,6 +32,9 @@ const member = reported('', {
   zone: text('The zone of that node; absent if it has none or cannot be read.').exactOptional(),
   reason: text('Why it is not Ready; empty when it is.'),
   lastTransitionTime: time('When its phase last changed.'),
+  strandedSince: time(
+    'Since when its node has been silent, or no ready node could reach its volume.',
+  ).exactOptional(),
   defragmentedTime: time('When the operator last defragmented it.').exactOptional(),
 });
 

@@ -2,7 +2,7 @@ import { isoSeconds } from '../../api/conditions.ts';
 import type { MemberFacts } from '../../core/member-health.ts';
 import type { Observed } from '../../core/observed.ts';
 import { canRemove } from '../../core/safety.ts';
-import { isInMemory, type MemberState } from '../../core/state.ts';
+import { hasQuorum, isInMemory, type MemberState } from '../../core/state.ts';
 import type { PlanInput, StepInput } from '../../core/step.ts';
 import type { ObservedNode } from './observed.ts';
 import { matches } from './scheduling.ts';
@@ -39,8 +39,8 @@ export function lossWithNode(
 
 export type NodeTrouble = {
   readonly why: string;
-  /** The silent node, if that is the cause. */
-  readonly node?: ObservedNode;
+  /** Its silent node, or the last to fall silent of those that reach its volume. */
+  readonly node: ObservedNode | undefined;
 };
 
 /** Why a member's node or volume keeps it from serving, until a node returns. */
@@ -65,11 +65,22 @@ export function nodeTroubleOf(
     instance.container.state === 'waiting' && instance.container.reason === 'Unschedulable';
   if (!isWaiting || someNode(observed, (one) => one.silentSinceMs === undefined && reaches(one)))
     return undefined;
-  return { why: `no ready node can reach its volume ${volume.name}` };
+  const [last] = [...observed.nodes.values()]
+    .filter(reaches)
+    .sort((a, b) => (b.silentSinceMs ?? 0) - (a.silentSinceMs ?? 0));
+  const cause = last === undefined ? '' : `: node ${last.name} does not respond`;
+  return { node: last, why: `no ready node can reach its volume ${volume.name}${cause}` };
 }
 
 function someNode({ nodes }: Observed, holds: (node: ObservedNode) => boolean): boolean {
   return [...(nodes?.values() ?? [])].some(holds);
+}
+
+/** When the operator first saw the member's present trouble, so a node's clock shortens no wait. */
+export function strandedSince({ cluster, nowMs }: StepInput, name: string): string {
+  return (
+    cluster.status?.members.find((one) => one.name === name)?.strandedSince ?? isoSeconds(nowMs)
+  );
 }
 
 /** What becomes of a member with such a trouble; undefined if it has none. */
@@ -78,9 +89,17 @@ export function fateOf(
   member: MemberState,
 ): { readonly isDue: boolean; readonly text: string } | undefined {
   const { cluster, observed, state, nowMs } = input;
-  const trouble = member.loss === undefined ? nodeTroubleOf(input, member) : undefined;
-  if (trouble === undefined || member.listed === undefined || member.identity === undefined)
+  const trouble = nodeTroubleOf(input, member);
+  if (trouble === undefined || member.identity === undefined) return undefined;
+  if (hasQuorum(state) && (member.listed === undefined || member.loss !== undefined))
     return undefined;
+  if (!hasQuorum(state) || !canRemove(state, member)) {
+    // Only the Node's deletion frees the pod and its volume, or shows that the volume is lost.
+    const advice = trouble.node
+      ? `; if the node is permanently lost: kubectl delete node ${trouble.node.name}`
+      : '';
+    return { isDue: false, text: `the others are no quorum without it${advice}` };
+  }
   const held = (why: string) => {
     const command = `kubectl delete pvc -n ${cluster.metadata.namespace} ${member.volume?.name}`;
     const advice = isInMemory(cluster) ? '' : `; to replace it anyway: ${command}`;
@@ -88,12 +107,8 @@ export function fateOf(
   };
   const { replaceAfterMs } = cluster.spec.placement;
   if (replaceAfterMs === Infinity) return held('spec.placement.replaceAfter is Never');
-  if (!canRemove(state, member))
-    return { isDue: false, text: 'the others are no quorum without it' };
-  // The status says since when it has been unhealthy, so a node's wrong clock shortens no wait.
-  const before = cluster.status?.members.find(({ name }) => name === member.name);
-  const illMs = before?.isHealthy === false ? Date.parse(before.lastTransitionTime) : nowMs;
-  const sinceMs = Math.max(illMs, trouble.node?.silentSinceMs ?? 0);
+  const seenMs = Date.parse(strandedSince(input, member.name));
+  const sinceMs = Math.max(seenMs, trouble.node?.silentSinceMs ?? 0);
   const all = [...(observed.nodes?.values() ?? [])];
   const atMs = trouble.node?.silentSinceMs ?? sinceMs;
   const silent = all.filter(

@@ -3,7 +3,7 @@ import { event } from '../../core/action.ts';
 import { planHandOver } from '../../core/safety.ts';
 import { hasQuorum, type MemberState, voters, withReason } from '../../core/state.ts';
 import { type Feature, type PlanInput, proceed, step } from '../../core/step.ts';
-import { fateOf } from './dead-nodes.ts';
+import { fateOf, nodeTroubleOf, strandedSince } from './dead-nodes.ts';
 import { isLeaving } from './scheduling.ts';
 import { movingMember, risksOf } from './spread.ts';
 
@@ -36,8 +36,14 @@ export const placement: Feature = {
     const isRisky =
       verdict?.reason === 'NeedlessMajority' ||
       (verdict?.reason === 'TooFewNodes' && (input.observed.nodes?.size ?? 0) > 1);
+    const members = soFar.members.map(({ strandedSince: ___, ...one }) => {
+      const isStranded = state.members.some(
+        (its) => its.name === one.name && nodeTroubleOf(input, its),
+      );
+      return isStranded ? { ...one, strandedSince: strandedSince(input, one.name) } : one;
+    });
     return {
-      status: { placement: hasQuorum(state) ? record : before },
+      status: { members, placement: hasQuorum(state) ? record : before },
       conditions: [verdict],
       warnings: [...fates, ...(isRisky ? [verdict.message] : [])],
       events: isNew
@@ -59,12 +65,14 @@ function faultTolerant(input: PlanInput): Verdict | undefined {
   if (observed.volumeAffinities === undefined) return undefined;
   const type = 'FaultTolerant';
   const all = voters(state);
-  if (!hasQuorum(state) || all.some(({ instance }) => !instance?.nodeName)) {
+  const isPlaced = (one: MemberState): boolean =>
+    Boolean(one.instance?.nodeName) && !one.instance?.isNodeGone && !nodeTroubleOf(input, one);
+  if (!hasQuorum(state) || !all.every(isPlaced)) {
     return {
       type,
       status: 'Unknown',
       reason: 'NotPlaced',
-      message: 'not every voter runs on a node',
+      message: 'not every voter runs on a ready node',
     };
   }
   if (all.length < 3) {

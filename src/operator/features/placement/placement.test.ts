@@ -41,7 +41,13 @@ function cluster(spec: object = {}, ill: readonly string[] = [], status: object 
   const lastTransitionTime = isoSeconds(startMs - 60 * minute);
   const members = names.map(
     (name) =>
-      ({ name, id: '', isHealthy: !ill.includes(name), lastTransitionTime }) as MemberStatus,
+      ({
+        name,
+        id: '',
+        isHealthy: !ill.includes(name),
+        lastTransitionTime,
+        ...(ill.includes(name) && { strandedSince: lastTransitionTime }),
+      }) as MemberStatus,
   );
   return clusterOf(spec, { status: { clusterID: 'c1', members, ...status } });
 }
@@ -160,6 +166,22 @@ testRows([
     { ...nodes('a1 c1'), ...pinned(zoneLabel, 'b') },
   ],
   [
+    'that wait begins with the trouble, however long the member was stopped before',
+    cluster({}, [], {
+      members: ill.status?.members.map((one) => ({ ...one, strandedSince: undefined })),
+    }),
+    pending,
+    unreachable,
+    { ...nodes('a1 c1'), ...pinned(zoneLabel, 'b') },
+  ],
+  [
+    'a pod that waits for one of many silent nodes is not replaced either',
+    ill,
+    pending,
+    `${unreachable}: node b2 does not respond`,
+    { ...nodes('a1 b1 b2 c1', { b1: silent(90), b2: silent(89) }), ...pinned(zoneLabel, 'b') },
+  ],
+  [
     'a full node is no dead one',
     ill,
     pending,
@@ -246,6 +268,12 @@ test('the moved member leaves when its successor votes, and a successor without 
       placement: { ...status.placement, lastMoveTime: isoSeconds(startMs - minutes * minute) },
     });
   assert.equal(doing(run(moving(1), on('a1 a1 c1 b1'), nodes('a1 b1 c1'))), 'remove-member main-1');
+  const caughtUp = on('a1 a1 c1 b1', { 'main-3': { listed: { isLearner: true } } });
+  assert.equal(
+    doing(run(moving(1), caughtUp, nodes('a1 b1 c1'))),
+    'apply-object PodDisruptionBudget main',
+    'the budget is for four voters before there are four',
+  );
   const stuck = on('a1 a1 c1 b1', {
     'main-3': { listed: { isLearner: true }, report: false, instance: unschedulable },
   });
@@ -269,6 +297,17 @@ for (const [placed, all, expected] of [
     assert.equal(`${status} ${reason}: ${message}`.slice(0, expected.length), expected);
   });
 }
+
+test('a cluster with a voter on a silent node is not called fault tolerant', () => {
+  const { status } = run(ill, dead, nodes('a1 b1 c1', { b1: silent(1) }));
+  assert.equal(conditionIn(status, 'FaultTolerant')?.reason, 'NotPlaced');
+});
+
+test('without a quorum the status names the command that declares a node lost', () => {
+  const members = on('a1 b1 b1', { 'main-1': { report: false }, 'main-2': { report: false } });
+  const more = { ...nodes('a1 b1', { b1: silent(1) }), isConfirmed: false, leader: 0n };
+  assert.match(run(ill, members, more).status.warnings.join(), /kubectl delete node b1/);
+});
 
 test('zones that wait for nodes are no lost quorum', () => {
   const waiting = { report: false, instance: unschedulable, volume: claim } as const;

@@ -15,8 +15,8 @@ import {
 
 export const recovery: Feature = {
   mode: (input) => (recoveryOf(input)?.loss.phase === 'Recovering' ? 'Recovering' : undefined),
-  intent: ({ state }, member) =>
-    member.isVolumeLost || isHopeless(state, member) ? 'replace' : undefined,
+  intent: (input, member) =>
+    member.isVolumeLost || isHopeless(input, member) ? 'replace' : undefined,
   report: (input, _, soFar) => {
     const status = recoveryStatusOf(input, isoSeconds(input.nowMs));
     const { quorumLoss, dataLoss } = status ?? {};

@@ -1,7 +1,7 @@
 import { type Action, event, volumeNamed } from '../../core/action.ts';
 import { endsAgainAndAgain, hasData, whyEnded } from '../../core/member-health.ts';
 import { healthyCount, planRemoval } from '../../core/safety.ts';
-import { type ClusterState, type MemberState, ownMembers, voters } from '../../core/state.ts';
+import { type MemberState, ownMembers, voters } from '../../core/state.ts';
 import { act, type PlanInput, proceed, step } from '../../core/step.ts';
 import { lossWithNode, nodeTroubleOf } from '../placement/dead-nodes.ts';
 import { isAskedToLeave } from '../replacement/feature.ts';
@@ -73,11 +73,14 @@ export const deleteExpiredVolume = step(
  * then its data, volume or node, and the others hold all its data. Running out of memory does not
  * count, because the limit is a setting.
  */
-export function isHopeless(state: ClusterState, member: MemberState): boolean {
+export function isHopeless(input: PlanInput, member: MemberState): boolean {
+  const { state, nowMs } = input;
   const { instance, isLearner, isUpdated } = member;
-  if (instance === undefined || isLearner || !isUpdated || !endsAgainAndAgain(instance))
+  if (instance === undefined || isLearner || !isUpdated || !endsAgainAndAgain(instance, nowMs))
     return false;
   if (instance.lastEnd.startsWith('OOMKilled')) return false;
+  // The pod status from a silent node is stale.
+  if (member.report !== undefined || nodeTroubleOf(input, member) !== undefined) return false;
   const others = voters(state).filter((one) => one !== member);
   return others.length > 1 && others.every((one) => one.health.isHealthy && one.isUpdated);
 }

@@ -43,13 +43,21 @@ const losses: Readonly<Record<string, Loss>> = {
     staying: 2,
     cause: (world) => {
       const container = waiting('CrashLoopBackOff');
-      stop(world, 'main-1', { container, restartCount: 3, message: 'back-off 40s restarting' });
+      stop(world, 'main-1', { container, restartCount: 3, endedMs: world.clock.wallMs() });
     },
   },
   'one store differs from the others': {
     staying: 2,
     cause: (world) => {
       world.store.corrupt = world.instances.get('main-1')?.memberId;
+    },
+  },
+  'a volume is gone, and both passwords were changed by hand': {
+    ...{ staying: 2, typed: ['auth disable'] },
+    cause: (world) => {
+      for (const [name, user] of world.auth.users)
+        world.auth.setUser(name, { ...user, password: 'other' });
+      world.loseVolume('main-1');
     },
   },
   'all claims are deleted': { staying: 0, cause: (world) => world.deleteClaims() },
@@ -98,7 +106,7 @@ const losses: Readonly<Record<string, Loss>> = {
 
 for (const [name, { size = 3, cause, staying, typed = [] }] of Object.entries(losses)) {
   test(`a cluster with TLS and users comes back when ${name}`, async () => {
-    // The kind of login matters only while the verdict on a lost quorum is due.
+    // The kind of login matters only while the operator cannot log in.
     for (const kind of typed.length > 0 ? loginKinds : loginKinds.slice(0, 1)) {
       const world = new World(clusterOf({ size, ...secured }), seededRandom(1));
       const operator = new Operator(world, { loginKind: kind });
@@ -142,5 +150,9 @@ function lose(world: World, ...names: readonly string[]): void {
 function stop(world: World, name: string, symptoms: Partial<ObservedInstance>, lostNode = '') {
   const instance = world.instances.get(name) ?? assert.fail('it has no pod');
   Object.assign(instance, { exited: true, memberId: 0n, symptoms });
-  Object.assign(world.volumes.get(name) ?? {}, { lostNode });
+  Object.assign(
+    world.volumes.get(name) ?? {},
+    { isDamaged: symptoms.restartCount !== undefined },
+    lostNode && { memberId: 0n, affinity: { key: 'kubernetes.io/hostname', value: lostNode } },
+  );
 }

@@ -54,12 +54,12 @@ const unreadable = (words: string): MemberOptions => ({
     lastOutput: `{"error":"${words}","msg":"failed to start"}\n`,
   },
 });
-const crashing = (backOff: string, more: Partial<ObservedInstance> = {}): MemberOptions => ({
+const crashing = (waitedSeconds: number, more: Partial<ObservedInstance> = {}): MemberOptions => ({
   report: false,
   instance: {
     ...{ isReady: false, restartCount: 5, lastOutput: 'Segmentation fault', ...more },
     container: { state: 'waiting', reason: 'CrashLoopBackOff' },
-    message: `back-off ${backOff} restarting failed container=etcd pod=main-1-0`,
+    endedMs: startMs - waitedSeconds * 1_000,
   },
 });
 const compared = (store: 'alone' | 'as-the-others'): MemberOptions => ({ report: { store } });
@@ -329,7 +329,7 @@ const rows: readonly Row[] = [
   [
     'a member that keeps crashing is removed if the others are healthy on its template',
     three,
-    { ...healthy3, 'main-1': crashing('1m20s') },
+    { ...healthy3, 'main-1': crashing(40) },
     'retain-volume main-1, remove-member main-1',
   ],
   [
@@ -341,7 +341,7 @@ const rows: readonly Row[] = [
   [
     'a damaged volume is not kept if the manifest says so',
     clusterOf({ size: 3, recovery: { keepDamagedVolumeFor: '0s' } }, formed),
-    { ...healthy3, 'main-1': crashing('1m20s') },
+    { ...healthy3, 'main-1': crashing(40) },
     'remove-member main-1',
   ],
   [
@@ -365,20 +365,26 @@ const rows: readonly Row[] = [
   [
     'a member that crashed twice may still recover',
     three,
-    { ...healthy3, 'main-1': crashing('20s') },
+    { ...healthy3, 'main-1': crashing(20) },
+    'wait: main-1: waiting: CrashLoopBackOff: Segmentation fault',
+  ],
+  [
+    'a late restart after a first crash is no crash loop',
+    three,
+    { ...healthy3, 'main-1': crashing(300, { restartCount: 1 }) },
     'wait: main-1: waiting: CrashLoopBackOff: Segmentation fault',
   ],
   [
     'a member that runs out of memory is not replaced',
     three,
-    { ...healthy3, 'main-1': crashing('5m0s', { lastEnd: 'OOMKilled (exit code 137)' }) },
+    { ...healthy3, 'main-1': crashing(300, { lastEnd: 'OOMKilled (exit code 137)' }) },
     'wait: main-1: waiting: CrashLoopBackOff: OOMKilled: it needs more than ' +
       'spec.podTemplate.spec.resources.limits.memory',
   ],
   [
     'a member is not given up while another one is down',
     clusterOf({ size: 5 }, formed),
-    { ...healthy3, 'main-1': crashing('5m0s'), 'main-3': down, 'main-4': {} },
+    { ...healthy3, 'main-1': crashing(300), 'main-3': down, 'main-4': {} },
     'wait: main-1: waiting: CrashLoopBackOff: Segmentation fault',
   ],
   [

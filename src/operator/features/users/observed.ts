@@ -9,6 +9,8 @@ export type ObservedAccess = {
   readonly passwords: ReadonlyMap<string, PasswordState>;
   /** undefined if no member answered, for lack of a quorum or because the operator is refused. */
   readonly found: FoundAccess | undefined;
+  /** Whether it was refused. Members still report to an operator with a client certificate. */
+  readonly isLoginRefused?: boolean;
   /** etcd's messages for recently refused changes, by `changeId`. */
   readonly refused: ReadonlyMap<string, string>;
 };

@@ -11,7 +11,7 @@ metadata:
     etcd-ts.dev/cluster-uid: uid-main
     etcd-ts.dev/member: main-0
   annotations:
-    etcd-ts.dev/template-hash: e19671cc9aaf1e99
+    etcd-ts.dev/template-hash: 9a05e15db4040df2
     etcd-ts.dev/template: '{"image":"registry.example/etcd-ts:v0.1.0","etcdOptions":[],"podTemplate":{"metadata":{"labels":{},"annotations":{}},"spec":{}},"memorySize":"8Gi"}'
     etcd-ts.dev/peer-url: http://main-0-0.main-peer.db.svc:2380
     etcd-ts.dev/client-url: http://main-0-0.main-peer.db.svc:2379
@@ -50,9 +50,24 @@ spec:
         etcd-ts.dev/cluster-uid: uid-main
         etcd-ts.dev/member: main-0
       annotations:
-        etcd-ts.dev/template-hash: e19671cc9aaf1e99
+        etcd-ts.dev/template-hash: 9a05e15db4040df2
         etcd-ts.dev/initial-cluster-state: new
     spec:
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels:
+                    etcd-ts.dev/cluster: main
+            - weight: 60
+              podAffinityTerm:
+                topologyKey: topology.kubernetes.io/zone
+                labelSelector:
+                  matchLabels:
+                    etcd-ts.dev/cluster: main
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: topology.kubernetes.io/zone

@@ -124,7 +124,7 @@ metadata:
     etcd-ts.dev/cluster-uid: uid-main
     etcd-ts.dev/member: main-1
   annotations:
-    etcd-ts.dev/template-hash: b466ccc8b9330513
+    etcd-ts.dev/template-hash: d5b5c35bbf72d421
     etcd-ts.dev/template: '{"image":"registry.example/etcd-ts:v0.1.0","etcdOptions":[],"podTemplate":{"metadata":{"labels":{},"annotations":{}},"spec":{}}}'
     etcd-ts.dev/peer-url: http://main-1-0.main-peer.db.svc:2380
     etcd-ts.dev/client-url: http://main-1-0.main-peer.db.svc:2379
@@ -163,9 +163,24 @@ spec:
         etcd-ts.dev/cluster-uid: uid-main
         etcd-ts.dev/member: main-1
       annotations:
-        etcd-ts.dev/template-hash: b466ccc8b9330513
+        etcd-ts.dev/template-hash: d5b5c35bbf72d421
         etcd-ts.dev/initial-cluster-state: new
     spec:
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels:
+                    etcd-ts.dev/cluster: main
+            - weight: 60
+              podAffinityTerm:
+                topologyKey: topology.kubernetes.io/zone
+                labelSelector:
+                  matchLabels:
+                    etcd-ts.dev/cluster: main
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: topology.kubernetes.io/zone

@@ -11,7 +11,7 @@ metadata:
     etcd-ts.dev/cluster-uid: uid-main
     etcd-ts.dev/member: main-0
   annotations:
-    etcd-ts.dev/template-hash: b466ccc8b9330513
+    etcd-ts.dev/template-hash: d5b5c35bbf72d421
     etcd-ts.dev/template: '{"image":"registry.example/etcd-ts:v0.1.0","etcdOptions":[],"podTemplate":{"metadata":{"labels":{},"annotations":{}},"spec":{}},"tls":{"peer":"both","client":"both","clientCertAuth":true}}'
     etcd-ts.dev/peer-url: http://main-0-0.main-peer.db.svc:2380
     etcd-ts.dev/client-url: http://main-0-0.main-peer.db.svc:2379
@@ -51,10 +51,25 @@ spec:
         etcd-ts.dev/cluster-uid: uid-main
         etcd-ts.dev/member: main-0
       annotations:
-        etcd-ts.dev/template-hash: b466ccc8b9330513
+        etcd-ts.dev/template-hash: d5b5c35bbf72d421
         etcd-ts.dev/initial-cluster-state: new
         etcd-ts.dev/tls: peer=both,client=both,certificates
     spec:
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels:
+                    etcd-ts.dev/cluster: main
+            - weight: 60
+              podAffinityTerm:
+                topologyKey: topology.kubernetes.io/zone
+                labelSelector:
+                  matchLabels:
+                    etcd-ts.dev/cluster: main
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: topology.kubernetes.io/zone
@@ -191,7 +206,7 @@ metadata:
     etcd-ts.dev/cluster-uid: uid-main
     etcd-ts.dev/member: main-0
   annotations:
-    etcd-ts.dev/template-hash: b466ccc8b9330513
+    etcd-ts.dev/template-hash: d5b5c35bbf72d421
     etcd-ts.dev/template: '{"image":"registry.example/etcd-ts:v0.1.0","etcdOptions":[],"podTemplate":{"metadata":{"labels":{},"annotations":{}},"spec":{}},"tls":{"peer":"tls","client":"tls","clientCertAuth":true}}'
     etcd-ts.dev/peer-url: http://main-0-0.main-peer.db.svc:2380
     etcd-ts.dev/client-url: http://main-0-0.main-peer.db.svc:2379
@@ -231,10 +246,25 @@ spec:
         etcd-ts.dev/cluster-uid: uid-main
         etcd-ts.dev/member: main-0
       annotations:
-        etcd-ts.dev/template-hash: b466ccc8b9330513
+        etcd-ts.dev/template-hash: d5b5c35bbf72d421
         etcd-ts.dev/initial-cluster-state: new
         etcd-ts.dev/tls: peer=tls,client=tls,certificates
     spec:
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels:
+                    etcd-ts.dev/cluster: main
+            - weight: 60
+              podAffinityTerm:
+                topologyKey: topology.kubernetes.io/zone
+                labelSelector:
+                  matchLabels:
+                    etcd-ts.dev/cluster: main
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: topology.kubernetes.io/zone

@@ -9,6 +9,7 @@ import type { Advice } from '../../../core/step.ts';
 import { type ApiVerbs, hasStatus } from '../../../kubernetes-client/kubernetes-client.ts';
 import { resources } from '../../../kubernetes-client/resources.ts';
 import type { ClientOf, MemberCalls } from '../../../member-client/member-client.ts';
+import { isAuthRefusal } from '../../../member-client/user-tokens.ts';
 import { contentHash } from '../../../resources/content-hash.ts';
 import { ownerReference } from '../../../resources/labels.ts';
 import type { Platform } from '../../../runner/platform.ts';
@@ -104,9 +105,10 @@ export class AccessReconciler {
     if (!isConcerned(cluster, declared)) return undefined;
     try {
       await access.ask(cluster, declared, ableMember(managed));
-    } catch {
-      // There is no quorum, or the call was refused; the members' views show which.
+    } catch (error) {
+      // There is no quorum, or the call was refused.
       access.etcd.lose();
+      return { ...access.observed(cluster, declared), isLoginRefused: isAuthRefusal(error) };
     }
     return access.observed(cluster, declared);
   }

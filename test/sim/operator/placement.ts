@@ -1,0 +1,104 @@
+/** The promises about nodes (docs/kubernetes.md), judged from the world alone. */
+import { conditionIn } from '../../../src/operator/api/conditions.ts';
+import type { EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
+import { hostLabel, type Node, zoneLabel } from './nodes.ts';
+import { quorum } from './objects.ts';
+import { reaches, takes } from './scheduler.ts';
+import type { World } from './world.ts';
+
+/** The nodes or zones without which the voters are no quorum. */
+function singlePoints(world: World, label: string): readonly string[] {
+  const places = world.voters().map(({ name }) => {
+    const nodeName = world.instances.get(name)?.nodeName ?? '';
+    return label === hostLabel ? nodeName : (world.nodes.all.get(nodeName)?.labels[label] ?? '');
+  });
+  return places.filter(
+    (place) => place !== '' && places.filter((one) => one !== place).length < quorum(places.length),
+  );
+}
+
+/** Whether one node or zone can stop the cluster, although an even spread would prevent that. */
+export function hasNeedlessMajority(world: World): boolean {
+  const { length } = world.voters();
+  const [workload] = world.workloads.values();
+  const open = [...world.nodes.all.values()].filter((one) => takes(one, workload?.pod.spec));
+  return [hostLabel, zoneLabel].some((label) => {
+    const places = new Set(open.flatMap(({ labels }) => labels[label] ?? [])).size;
+    const isAvoidable = length - Math.ceil(length / places) >= quorum(length);
+    return isAvoidable && singlePoints(world, label).length > 0;
+  });
+}
+
+export function isFaultToleranceTrue(world: World, status: EtcdClusterStatus): boolean {
+  const { status: verdict, reason, message = '' } = conditionIn(status, 'FaultTolerant') ?? {};
+  const voters = world.voters();
+  const points = [hostLabel, zoneLabel].flatMap((label) => singlePoints(world, label));
+  if (verdict === 'Unknown') return status.phase !== 'Healthy';
+  if (verdict === 'True') {
+    const nodes = voters.map(({ name }) =>
+      world.nodes.all.get(world.instances.get(name)?.nodeName ?? ''),
+    );
+    return points.length === 0 && nodes.every((one) => one && one.silentSinceMs === undefined);
+  }
+  if (reason === 'TooFewMembers') return voters.length < 3;
+  const isNamed = points.some((name) => message.includes(name));
+  return isNamed && (reason === 'NeedlessMajority') === hasNeedlessMajority(world);
+}
+
+/** The nodes that have been off for a minute with a member that could run. */
+export function overdueNodes(world: World): readonly string[] {
+  return world.voters().flatMap(({ name }) => {
+    const node = world.nodes.all.get(world.instances.get(name)?.nodeName ?? '');
+    const isOverdue = node?.off && world.clock.wallMs() - node.off.sinceMs >= 60_000;
+    const volume = world.volumes.get(name);
+    const isIntact =
+      volume && volume.memberId !== 0n && !volume.deleting && !volume.retained && !volume.isDamaged;
+    return isOverdue && world.workloads.has(name) && isIntact ? [node.name] : [];
+  });
+}
+
+/** The nodes that this pod waits for, which may be none; undefined if a running one can take it. */
+function awaitedNodes(
+  { nodes, instances, volumes }: World,
+  name: string,
+): readonly Node[] | undefined {
+  const instance = instances.get(name);
+  const able = [...nodes.all.values()].filter((one) =>
+    instance?.nodeName ? one.name === instance.nodeName : reaches(one, volumes.get(name)),
+  );
+  return instance && able.every(({ off }) => off !== undefined) ? able : undefined;
+}
+
+/** Called with each stored status, because the operator cannot know what happens between two. */
+export function noteStranded(world: World): void {
+  for (const [name, volume] of world.volumes) {
+    if (awaitedNodes(world, name) === undefined) volume.strandedSinceMs = undefined;
+    else volume.strandedSinceMs ??= world.clock.wallMs();
+  }
+}
+
+/** Judges the first write that gives a voter up: the retention of its claim, or its removal. */
+export function judgeReplacement(world: World, name: string): void {
+  const { size, placement } = world.cluster.spec;
+  const volume = world.volumes.get(name);
+  const nowMs = world.clock.wallMs();
+  if (!world.isVoter(name) || world.voters().length > size) return;
+  if (!volume || volume.memberId === 0n || volume.deleting || volume.retained) return;
+  volume.isOwedRetention = !world.isMemory();
+  const isBroken = volume.isDamaged || world.store.corrupt === volume.memberId;
+  if (isBroken || world.isMemory()) return;
+  const awaited = awaitedNodes(world, name);
+  if (awaited === undefined) return world.accuse(`replaces ${name}, which could run`);
+  // The status has whole seconds.
+  if (nowMs - (volume.strandedSinceMs ?? nowMs) + 1_000 < placement.replaceAfterMs) {
+    world.accuse(`replaces ${name} before its time`);
+  }
+  const lastMs = Math.max(...awaited.map(({ silentSinceMs = 0 }) => silentSinceMs));
+  const { length } = [...world.nodes.all.values()].filter(
+    ({ silentSinceMs }) => silentSinceMs && Math.abs(silentSinceMs - lastMs) <= 300_000,
+  );
+  if (length >= Math.max(2, world.nodes.all.size / 3)) {
+    world.accuse(`replaces ${name} while ${length} nodes are silent`);
+  }
+  world.events.push('replaced for its node');
+}
