@@ -87,6 +87,12 @@ const rows: readonly Row[] = [
     { members: { 0: 'down', 1: 'down', 2: 'down' } },
     { EtcdMetricsMissing: 'is available, but Prometheus reaches none of its members' },
   ],
+  [
+    'a takeover that waits is no outage',
+    3,
+    { members: noPods, operator: unavailable('AwaitingConfirmation') },
+    {},
+  ],
   ['a bootstrap is no outage', 20, { members: noPods, operator: unavailable('NotFormed') }, {}],
   [
     'a hibernation is quiet before the rules change',

@@ -63,7 +63,8 @@ function quorumAlerts(
   const available = (matcher: string) =>
     `max(${operator(clusterMetricNames.condition, 'type="Available"', matcher)})`;
   const unseen = `${available('status="True"')} unless max(${member('up')} == 1)`;
-  const isMeant = available('reason=~"NotFormed|Hibernating|Hibernated|Waking"');
+  // Any other reason says that no members should serve: they hibernate, or do not exist yet.
+  const isMeant = available('status="False",reason!~"QuorumLost|Electing|Alarm.+"');
   return {
     EtcdQuorumLost: {
       expr: `absent(${healthyVoters}) unless ${isMeant} unless (${unseen})`,
