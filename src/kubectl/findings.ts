@@ -24,6 +24,7 @@ const troubles: readonly (readonly [Condition['type'], Condition['status']])[] =
   ['TLSReady', 'False'],
   ['AuthReady', 'False'],
   ['BackupReady', 'False'],
+  ['MonitoringReady', 'False'],
   ['Fenced', 'False'],
   ['FaultTolerant', 'False'],
 ];

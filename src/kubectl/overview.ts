@@ -31,7 +31,9 @@ export async function overviewOf(call: Call, cluster: Cluster) {
   ]);
   const step = conditionIn(status, 'Progressing');
   const underWay = [
-    ...(step?.status === 'True' ? [`${step.reason}: ${step.message}`] : []),
+    ...(step?.status === 'True' || step?.reason === 'WaitingForWindow'
+      ? [`${step.reason}: ${step.message}`]
+      : []),
     ...members
       .filter(({ id }) => id === metadata.annotations[replaceAnnotation])
       .map((one) => `${one.name} is being replaced`),

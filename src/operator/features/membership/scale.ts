@@ -20,6 +20,7 @@ import {
   step,
   waitFor,
 } from '../../core/step.ts';
+import { isAskedToLeave } from '../replacement/feature.ts';
 
 /**
  * Scales by one member at a time. A new member is added as a learner, gets a volume and a process
@@ -48,13 +49,14 @@ function scaleOut(input: PlanInput): StepOutcome {
   ]);
 }
 
-/** Prefers a learner, a member whose claim was deleted, an unhealthy one, an outdated one. */
-function scaleIn({ cluster, state }: PlanInput, own: readonly MemberState[]): StepOutcome {
+/** Prefers a learner, a member that a user has given up, an unhealthy one, an outdated one. */
+function scaleIn(input: PlanInput, own: readonly MemberState[]): StepOutcome {
+  const { cluster, state } = input;
   const victim = firstBy(
     own.filter((member) => isMeantToRun(member) || member.intent === 'replace'),
     (member) =>
       Number(member.isLearner) * 8 +
-      Number(isOnLeavingVolume(member)) * 4 +
+      Number(isOnLeavingVolume(member) || isAskedToLeave(input, member)) * 4 +
       Number(!member.health.isHealthy) * 2 +
       Number(member.intent !== 'keep'),
   );
@@ -63,7 +65,9 @@ function scaleIn({ cluster, state }: PlanInput, own: readonly MemberState[]): St
   if (disturbed !== undefined && !victim.isLearner && victim.health.isHealthy) {
     return waitFor('RemovingMember', `waiting for ${disturbed.name} before removing a member`);
   }
-  const why = `the cluster is scaled to ${cluster.spec.size}`;
+  const why = isAskedToLeave(input, victim)
+    ? 'its replacement was asked for'
+    : `the cluster is scaled to ${cluster.spec.size}`;
   return planRemoval(state, victim, 'RemovingMember', why);
 }
 

@@ -33,6 +33,18 @@ testRows([
   ['the successor joins first', asking('2'), three, 'add-learner main-3'],
   ['it is promoted before the member leaves', asking('2'), learning, 'promote-member main-3'],
   ['then the named member leaves', asking('02'), four, 'remove-member main-1'],
+  [
+    'an outdated member does not leave in its place',
+    asking('2'),
+    { ...four, 'main-2': { workload: { isRestartAsked: true } } },
+    'remove-member main-1',
+  ],
+  [
+    'nor does one that is down',
+    asking('2'),
+    { ...four, 'main-2': down },
+    'wait: waiting for main-2 before removing a member',
+  ],
   ['a leader hands over first', asking('1'), four, 'move-leader main-0 to main-1'],
   [
     'the only member gets a successor too',
