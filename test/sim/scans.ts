@@ -1,19 +1,44 @@
 /** `etcd-ts top` looks at members, whatever happens to their stores meanwhile. */
+
+import { emptyBytes } from '../../src/base/bytes.ts';
 import { methods } from '../../src/etcd/proto/generated/descriptors.ts';
 import type { SpaceReport } from '../../src/etcd/proto/generated/etcdtspb.ts';
+import type { LiveState } from '../../src/etcd/state/live-state.ts';
+import { Space } from '../../src/etcd/top/space.ts';
 import { Client } from './client.ts';
-import type { Cluster, Node } from './cluster.ts';
+import type { Cluster, Life } from './cluster.ts';
+import type { Process } from './world.ts';
 
-const { Space, Traffic } = methods.Top;
+const { Top } = methods;
 
 export async function keepScanning(cluster: Cluster, until: { readonly isRunning: boolean }) {
   const { world, plan } = cluster;
   const client = new Client(cluster);
+  const scanners = new Map<Life, Space>();
   while (until.isRunning) {
-    await client.call(world.pick(cluster.nodes), Traffic, {});
-    await Promise.all(cluster.nodes.map((node) => scan(cluster, client, node)));
+    await client.call(world.pick(cluster.nodes), Top.Traffic, {});
+    for (const { name, life } of cluster.nodes) {
+      if (life?.state === undefined || life.rpcs === undefined || life.state.loading) continue;
+      const space = scanners.get(life) ?? slowScanner(cluster, life.process, life.state);
+      scanners.set(life, space);
+      const { report } = space.report({ prefix: emptyBytes, depth: 0, fresh: true });
+      if (report !== undefined) checkKeys(cluster, name, report as SpaceReport);
+    }
     await world.sleep(world.between(0, 1) * plan.electionMs);
   }
+}
+
+/** The member's own scans of so few keys end at once. These take as long as in a large store. */
+function slowScanner({ world, plan }: Cluster, process: Process, state: LiveState): Space {
+  const rest = async (): Promise<void> => {
+    const { store } = state.current;
+    const { compactRevision } = store;
+    await process.sleep(world.between(0, 0.5) * plan.electionMs);
+    if (store !== state.current.store) world.count('scan across a snapshot');
+    if (store.compactRevision !== compactRevision) world.count('scan across a compaction');
+  };
+  const clock = { ...process.clock, after: rest };
+  return new Space({ store: () => state.current.store, clock, yieldToLoop: rest });
 }
 
 /** At rest a scan must have the model's history too. Returns what is still lacking. */
@@ -24,7 +49,10 @@ export async function checkScans(cluster: Cluster): Promise<string | undefined> 
   const kept = live(model.compacted) + model.changes(model.compacted + 1).length;
   for (const node of cluster.nodes) {
     // The first call may only find out that it needs a login.
-    const report = (await scan(cluster, client, node)) ?? (await scan(cluster, client, node));
+    await client.call(node, Top.Space, { fresh: true });
+    const answer = await client.call(node, Top.Space, { fresh: true });
+    const report = answer instanceof Error ? undefined : answer.report;
+    if (report !== undefined) checkKeys(cluster, node.name, report);
     const [found, expected] = [report?.total?.historyVersions, kept - live(model.current)];
     if (found !== expected) return `${node.name} counts ${found} old versions, not ${expected}`;
   }
@@ -32,15 +60,7 @@ export async function checkScans(cluster: Cluster): Promise<string | undefined> 
 }
 
 /** A key that did not change during a scan must be in it once; no key may be made up. */
-async function scan(
-  { world, oracle }: Cluster,
-  client: Client,
-  node: Node,
-): Promise<SpaceReport | undefined> {
-  const answer = await client.call(node, Space, { fresh: true });
-  if (answer instanceof Error) return undefined;
-  const { report } = answer;
-  if (report === undefined) return undefined;
+function checkKeys({ world, oracle }: Cluster, name: string, report: SpaceReport): void {
   const model = oracle.catchUp();
   const changes = model.changes(report.firstRevision + 1);
   const changed = new Set(
@@ -51,10 +71,7 @@ async function scan(
     .filter(({ key }) => !changed.has(key));
   const others = (report.total?.liveKeys ?? 0) - steady.length;
   if (others < 0 || others > changed.size) {
-    world.violate(
-      `a scan of ${node.name} from revision ${report.firstRevision} is ${others} keys off`,
-    );
+    world.violate(`a scan of ${name} from revision ${report.firstRevision} is ${others} keys off`);
   }
   if (changed.size > 0) world.count('scan beside writes');
-  return report;
 }

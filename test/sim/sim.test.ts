@@ -28,6 +28,8 @@ const rare = [
   'member removed',
   'users switched on',
   'leader forgotten',
+  'scan across a compaction',
+  'scan across a snapshot',
 ];
 
 describe('whole members under one seed', { concurrency: 2 }, () => {

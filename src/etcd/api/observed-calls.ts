@@ -59,6 +59,10 @@ export class ObservedCalls {
     reply: Reply,
     serve: (request: T, call: Call, reply: Reply) => Result,
   ): Result {
+    // The audit log has a read only if it is refused, which takes authentication.
+    if (method === 'Range' && !this.traffic.isOn && !this.#access.isEnabled) {
+      return serve(request, call, reply);
+    }
     const observed = new ObservedReply(this, method, request, bytesIn, call, reply);
     try {
       const result = serve(request, call, observed);
