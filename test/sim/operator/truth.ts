@@ -33,15 +33,10 @@ export function untruthsOf(world: World, status: EtcdClusterStatus): readonly st
   const isAsleep =
     spec.hibernate === true && conditionIn(status, 'Hibernated')?.reason !== 'Waiting';
   const isWaking = before !== undefined && conditionIn(before, 'Hibernated') !== undefined;
-  // A restored founder that rejects the operator gives no list until the status has recorded it.
-  const isUnannounced =
-    world.auth.isEnabled &&
-    before?.restoring !== undefined &&
-    before.clusterID !== world.clusterId.toString(16);
   const isAsSpecified = voters.length === spec.size && world.members.length === spec.size;
   const claims: readonly (readonly [claim: string, isMade: boolean, isTrue: boolean])[] = [
     ['Available=True', available?.status === 'True', serves],
-    ['Available=False', available?.status !== 'True', !(serves && isSeen) || isUnannounced],
+    ['Available=False', available?.status !== 'True', !(serves && isSeen)],
     ['Degraded=False', degraded?.status === 'False', (isWhole && !isShort) || isAsleep],
     ['Degraded=True', degraded?.status === 'True', !isSeenWell || isShort || isBlocked],
     ['Degraded=Unknown', (degraded?.status ?? 'Unknown') === 'Unknown', !isFormed],

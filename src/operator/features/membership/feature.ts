@@ -86,7 +86,7 @@ function memberStatus(input: PlanInput, member: MemberState, now: string): Membe
   const isSame = before?.phase === phase && before.isHealthy === health.isHealthy;
   return {
     name: member.name,
-    id: (listed?.id ?? report?.memberId)?.toString(16) ?? known?.id ?? '',
+    id: (listed?.id || report?.memberId)?.toString(16) ?? known?.id ?? '',
     phase,
     role: roleOf(member),
     version: report?.version ?? '',

@@ -140,6 +140,21 @@ for (const [name, { size = 3, cause, staying, typed = [] }] of Object.entries(lo
   });
 }
 
+test('a recreated cluster that rejects the operator keeps the member that starts last', async () => {
+  const world = new World(clusterOf({ size: 3, ...secured }), seededRandom(1));
+  await new Operator(world).settle();
+  for (const user of world.auth.users.values()) user.password = 'other';
+  world.makeAgain();
+  world.cluster = { ...world.cluster, status: undefined };
+  const operator = new Operator(world);
+  for (let tick = 0; tick < 30; tick += 1) {
+    world.admission.quota.pods = tick < 22 ? 2 : 3;
+    world.tick();
+    await operator.pass();
+  }
+  assert.deepEqual([world.violations, world.cluster.status?.ready], [[], '3/3']);
+});
+
 /** Every process ends, and these members lose their volumes. */
 function lose(world: World, ...names: readonly string[]): void {
   for (const name of [...world.instances.keys()]) world.kill(name);

@@ -8,7 +8,7 @@ import {
 } from '../../core/observed.ts';
 import type { StepInput } from '../../core/step.ts';
 import { identityOf } from '../membership/identity.ts';
-import { formedId, openRestore } from '../restore/open-restore.ts';
+import { formedId, isSuccessors, openRestore } from '../restore/open-restore.ts';
 
 /**
  * Builds reports for members that refuse the operator. With authentication on, etcd denies
@@ -24,9 +24,12 @@ export function withPublicReports(input: StepInput): StepInput {
     reports.some(({ leader }) => leader !== 0n) || guarded.some(({ report }) => report.hasLeader);
   // While there is a leader, a login is possible, and a member that grants none is unreachable.
   const isProbed = !isLed && formedId(cluster) !== '';
-  // During a restore, the recorded members belong to the old cluster but have the same names.
-  const remembered = openRestore(cluster) === undefined ? cluster.status?.members : undefined;
-  const recorded = (remembered ?? []).filter(({ id, phase }) => id !== '' && phase !== 'Removing');
+  const recorded = recordedMembers(input).map((one) => {
+    const shown = guarded.find(({ memberName }) => memberName === one.name)?.report;
+    if (one.id !== '' || shown === undefined) return one;
+    return { ...one, id: shown.memberId.toString(16), isLearner: shown.isLearner };
+  });
+  const identified = recorded.filter(({ id }) => id !== '');
   const leaderId = cluster.status?.leaderID ?? '';
   const leader =
     guarded.find(({ report }) => report.isLeader)?.report.memberId ??
@@ -34,13 +37,14 @@ export function withPublicReports(input: StepInput): StepInput {
   // In the pass that enables authentication, some members have still reported their term.
   const term = Math.max(0, ...reports.map((report) => report.term));
   const viewOf = (memberName: string, shown: PublicReport, more: Partial<MemberReport>) => {
-    const expected = recorded.find(({ name }) => name === memberName);
+    const expected = identified.find(({ name }) => name === memberName);
     if (expected !== undefined && idOf(expected.id) !== shown.memberId) {
       const reason = `member ${shown.memberId.toString(16)} answers at its address`;
       return { kind: 'unreachable', memberName, reason } as const;
     }
+    // What a confirmed list lacks is deleted, so it includes members that have not answered yet.
     const members = withVoters(
-      recorded.map((member) => listedAs(input, member)),
+      (shown.hasQuorum ? recorded : identified).map((member) => listedAs(input, member)),
       shown.hasQuorum ? undefined : shown.voterIds,
     );
     const report = { ...reportAs(shown, leader, term, members), ...more };
@@ -54,6 +58,19 @@ export function withPublicReports(input: StepInput): StepInput {
     return viewOf(memberName, leaderless, { isProbed, lacksLogin: true, peerUrls });
   });
   return { ...input, observed: { ...observed, views } };
+}
+
+type Recorded = Pick<MemberStatus, 'name' | 'id' | 'isLearner'>;
+
+/** The ID is '' for a member that has never answered, as in a recreated cluster. */
+function recordedMembers({ cluster, observed }: StepInput): readonly Recorded[] {
+  if (openRestore(cluster) === undefined) {
+    return (cluster.status?.members ?? []).filter(({ phase }) => phase !== 'Removing');
+  }
+  // During a restore, the recorded members belong to the old cluster but have the same names.
+  return observed.workloads
+    .filter(({ bootstrap }) => isSuccessors(cluster, bootstrap))
+    .map(({ memberName: name }) => ({ name, id: '', isLearner: false }));
 }
 
 /** The status may be behind or lost, so the voters that a member itself knows come first. */
@@ -89,7 +106,7 @@ function reportAs(
   };
 }
 
-function listedAs(input: StepInput, member: MemberStatus): ListedMember {
+function listedAs(input: StepInput, member: Recorded): ListedMember {
   const { name, id, isLearner } = member;
   const address = identityOf(input, name);
   return {
@@ -102,5 +119,5 @@ function listedAs(input: StepInput, member: MemberStatus): ListedMember {
 }
 
 function idOf(hexadecimal: string): bigint {
-  return BigInt(`0x${hexadecimal}`);
+  return BigInt(`0x0${hexadecimal}`);
 }
