@@ -29,6 +29,7 @@ export async function overviewOf(call: Call, cluster: Cluster) {
     schedulesOf(call, cluster).catch(skip),
     declaredFor(call, cluster, resources.etcdBackup).catch(skip),
   ]);
+  const auth = conditionIn(status, 'AuthReady');
   const step = conditionIn(status, 'Progressing');
   const underWay = [
     ...(step?.status === 'True' || step?.reason === 'WaitingForWindow'
@@ -48,7 +49,7 @@ export async function overviewOf(call: Call, cluster: Cluster) {
     ...{ name, namespace: metadata.namespace, phase: status.phase, ready: status.ready },
     ...{ clusterID: status.clusterID, endpoint: status.endpoints.client },
     image: status.lastGoodTemplate?.image,
-    authentication: conditionIn(status, 'AuthReady')?.reason,
+    authentication: auth?.status === 'Unknown' ? undefined : auth?.reason,
     ...{ members, certificates, schedules, backup: status.backup, underWay },
     hasTls: spec.tls !== undefined,
     findings: findingsOf(call, cluster, members, schedules?.length === 0),
@@ -90,11 +91,12 @@ async function membersOf(call: Call, cluster: Cluster, skip: (error: unknown) =>
       quota: live?.dbSizeQuota,
     };
     const isStale = recorded.phase === 'Ready' && pods !== undefined && !isReady(pods.get(name));
+    const phase = cluster.status.phase === 'Hibernated' ? 'Stopped' : recorded.phase;
     const isVoting = recorded.role === 'leader' || recorded.role === 'follower';
     return {
       ...{ name, id, node, zone, isLive: live !== undefined },
       role: isVoting ? (id === leaderId ? 'leader' : 'follower') : recorded.role,
-      phase: isStale ? 'Unhealthy' : recorded.phase,
+      phase: isStale ? 'Unhealthy' : phase,
       reason: isStale ? 'its pod is not ready, which the operator has not reported yet' : reason,
       ...(raftIndex > 0 && figures),
     };

@@ -186,5 +186,6 @@ export function describeAction(action: Exclude<Action, EmitEvent>): string {
   const what = descriptions[action.kind];
   if ('object' in action) return `${what} ${action.object.kind} ${action.object.metadata?.name}`;
   if ('member' in action) return `${what} ${action.member.name}`;
+  if (action.kind === 'ensure-volume') return `${what} ${action.volume.memberName}`;
   return 'memberName' in action ? `${what} ${action.memberName}`.trim() : what;
 }
