@@ -1,7 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { clusterOf, startMs } from '../../../../test/support/operator/operator-fixtures.ts';
-import { doing, formed, run, testRows } from '../../../../test/support/operator/reconcile-rows.ts';
+import {
+  doing,
+  formed,
+  run,
+  settled,
+  testRows,
+} from '../../../../test/support/operator/reconcile-rows.ts';
 import { isoSeconds } from '../../api/conditions.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { replaceAnnotation } from './feature.ts';
@@ -31,7 +37,13 @@ function downFor(ms: number): EtcdCluster {
 
 testRows([
   ['the successor joins first', asking('2'), three, 'add-learner main-3'],
-  ['it is promoted before the member leaves', asking('2'), learning, 'promote-member main-3'],
+  [
+    'it is promoted before the member leaves',
+    asking('2'),
+    learning,
+    'promote-member main-3',
+    { objects: settled(asking('2'), 4) },
+  ],
   ['then the named member leaves', asking('02'), four, 'remove-member main-1'],
   [
     'an outdated member does not leave in its place',
