@@ -15,7 +15,11 @@ import { until } from '../../support/until.ts';
 const secret = { name: 'secret' };
 const podMetadata = { labels: { team: 'db' }, annotations: { mesh: 'off' } };
 const resourcesOfPod = { limits: { memory: '1Gi' } };
-const pod = { serviceAccountName: 'saver', resources: resourcesOfPod, podMetadata };
+const additions = {
+  ...{ serviceAccountName: 'saver', env: [{ name: 'TZ' }], volumeMounts: [{}] },
+  ...{ volumes: [{ name: 'agent' }], sidecars: [{ name: 'agent' }] },
+};
+const pod = { ...additions, resources: resourcesOfPod, securityContext: {}, podMetadata };
 const s3 = {
   ...{ bucket: 'backups', region: 'eu', endpoint: 'https://s3.example', forcePathStyle: true },
   serverSideEncryption: { algorithm: 'aws:kms', kmsKeyID: 'k' },
@@ -56,7 +60,7 @@ const samples: Readonly<Record<string, readonly object[]>> = {
     {
       storageSpec: {
         ...{ medium: '', accessModes: 'ReadWriteOnce', storageClassName: 'fast' },
-        volumeSizeRequest: '1Gi',
+        ...{ volumeSizeRequest: '1Gi', ...podMetadata },
         autoGrow: { enabled: true, whenUsedAbove: '70%', step: '10%', max: '9Gi' },
         retentionPolicy: { whenDeleted: 'Delete', whenScaled: 'Retain' },
       },
@@ -74,6 +78,7 @@ const samples: Readonly<Record<string, readonly object[]>> = {
           ...{ affinity: {}, nodeSelector: { disk: 'ssd' }, resources: resourcesOfPod },
           ...{ tolerations: [{}], topologySpreadConstraints: [{}], imagePullSecrets: [{}] },
           ...{ priorityClassName: 'high', schedulerName: 'other', imagePullPolicy: 'Never' },
+          ...additions,
           securityContext: {
             allowPrivilegeEscalation: false,
             privileged: false,
@@ -82,6 +87,15 @@ const samples: Readonly<Record<string, readonly object[]>> = {
         },
       },
     },
+    { hibernate: true, fencedMembers: ['main-1'] },
+    { placement: { replaceAfter: '5m', rebalance: false } },
+    {
+      service: {
+        ...{ type: 'LoadBalancer', loadBalancerClass: 'own', ...podMetadata },
+        loadBalancerSourceRanges: ['192.0.2.0/24'],
+      },
+    },
+    { networkPolicy: { enabled: true, clients: [{}], metrics: [{}] } },
     { auth: { enabled: true, rootCredentialsSecretRef: secret } },
     {
       recovery: {
@@ -230,8 +244,9 @@ function pathsOf(value: unknown): readonly (readonly string[])[] {
   ]);
 }
 
+/** The nullable fields are those of Kubernetes' own types, which are passed on as written. */
 function fieldsOf({ properties = {}, items }: OpenApiSchema): readonly string[] {
-  return Object.entries(items ? { 0: items } : properties).flatMap(([key, inner]) => [
+  return Object.entries(items ? { 0: items } : properties).filter(([, inner]) => !('nullable' in inner)).flatMap(([key, inner]) => [
     key,
     ...fieldsOf(inner).map((path) => `${key}.${path}`),
   ]);
