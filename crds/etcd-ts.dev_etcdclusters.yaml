@@ -1191,6 +1191,35 @@ spec:
                           x-kubernetes-validations:
                             - rule: "!self.exists(item, item.name.matches('^(etcd|backup|restore)$'))"
                               message: "these names belong to the operator: etcd, backup, restore"
+                updateStrategy:
+                  type: object
+                  description: How a change of the image, etcdOptions or podTemplate rolls out.
+                  properties:
+                    canaryDuration:
+                      type: string
+                      description: How long the first member must stay ready and caught up before the others follow.
+                      maxLength: 32
+                      pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$
+                    progressDeadline:
+                      type: string
+                      description: How long a changed member may be unhealthy before the update fails; at least 30s.
+                      maxLength: 32
+                      pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$
+                    autoRollback:
+                      type: boolean
+                      description: Whether a failed update goes back to the last good template.
+                    backup:
+                      type: object
+                      description: "Save and verify a backup before the first member changes. Default: none."
+                      properties:
+                        scheduleRef:
+                          type: string
+                          description: An EtcdBackupSchedule of this cluster, whose template is used. It may be suspended.
+                          minLength: 1
+                          maxLength: 253
+                      x-kubernetes-validations:
+                        - rule: has(self.scheduleRef)
+                          message: give scheduleRef, or path for etcd-ts up
                 fastFailover:
                   type: object
                   description: An election as soon as Kubernetes knows that the leader is dead.
@@ -1229,13 +1258,13 @@ spec:
                         - ReadWriteOncePod
                     storageClassName:
                       type: string
-                      description: "Default: the cluster's default class. '' asks for volumes without a class. A change
-                        counts for new volumes only."
+                      description: "Default: the cluster's default class. '' asks for volumes without a class. Naming
+                        another class moves the members to new volumes, one at a time."
                       maxLength: 253
                     volumeSizeRequest:
                       type: string
                       description: "May grow: the claims are expanded in place, if their storage class can. A smaller one
-                        counts for new volumes only."
+                        moves the members to new volumes, unless autoGrow is on."
                       default: 8Gi
                       maxLength: 32
                     labels:
@@ -3044,7 +3073,7 @@ spec:
                           pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$
                 maintenance:
                   type: object
-                  description: Automatic handling of a full or fragmented store.
+                  description: Handling of a full or fragmented store, and times for planned work.
                   properties:
                     nospace:
                       type: string
@@ -3077,6 +3106,37 @@ spec:
                           message: a schedule or freeSpaceAbove is needed
                         - rule: "!has(self.freeSpaceAbove) || isQuantity(self.freeSpaceAbove)"
                           message: freeSpaceAbove is not a Kubernetes quantity, such as 200Mi
+                    windows:
+                      type: array
+                      description: "When updates, moves to new volumes and defragmentations may begin. Default: at any
+                        time."
+                      items:
+                        type: object
+                        properties:
+                          schedule:
+                            type: string
+                            description: "When it opens, as five fields of cron: `0 2 * * sat` is Saturday at two."
+                            maxLength: 128
+                            pattern: ^(\*|([0-5]?[0-9])(-([0-5]?[0-9]))?)(\/[1-9][0-9]?)?(,(\*|([0-5]?[0-9])(-([0-5]?[0-9]))?)(\/[1-9][0-9]?)?)*
+                              +(\*|([01]?[0-9]|2[0-3])(-([01]?[0-9]|2[0-3]))?)(\/[1-9][0-9]?)?(,(\*|([01]?[0-9]|2[0-3])(-([01]?[0-9]|2[0-3]))?)(\/[1-9][0-9]?)?)*
+                              +(\*|(0?[1-9]|[12][0-9]|3[01])(-(0?[1-9]|[12][0-9]|3[01]))?)(\/[1-9][0-9]?)?(,(\*|(0?[1-9]|[12][0-9]|3[01])(-(0?[1-9]|[12][0-9]|3[01]))?)(\/[1-9][0-9]?)?)*
+                              +(\*|(0?[1-9]|1[0-2]|jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)(-(0?[1-9]|1[0-2]|jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec))?)(\/[1-9][0-9]?)?(,(\*|(0?[1-9]|1[0-2]|jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)(-(0?[1-9]|1[0-2]|jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec))?)(\/[1-9][0-9]?)?)*
+                              +(\*|([0-7]|sun|mon|tue|wed|thu|fri|sat)(-([0-7]|sun|mon|tue|wed|thu|fri|sat))?)(\/[1-9][0-9]?)?(,(\*|([0-7]|sun|mon|tue|wed|thu|fri|sat)(-([0-7]|sun|mon|tue|wed|thu|fri|sat))?)(\/[1-9][0-9]?)?)*$
+                          duration:
+                            type: string
+                            description: How long it stays open, such as 4h.
+                            maxLength: 32
+                            pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$
+                          timeZone:
+                            type: string
+                            description: "Such as Europe/Berlin. Default: UTC."
+                            minLength: 1
+                            maxLength: 64
+                        required:
+                          - schedule
+                          - duration
+                      maxItems: 8
+                      x-kubernetes-list-type: atomic
                 hibernate:
                   type: boolean
                   description: Stops all members, the leader last. Volumes and membership stay, and false starts them
@@ -3605,6 +3665,67 @@ spec:
                 currentVersion:
                   type: string
                   description: The lowest version that a member reports; empty while none does.
+                update:
+                  type: object
+                  description: A change of the template that waits, is under way or has failed.
+                  properties:
+                    specHash:
+                      type: string
+                      description: Identifies the fields that ask for it.
+                    phase:
+                      type: string
+                      description: How far it is. One of Pending, BackingUp, Canary, Rolling, RolledBack.
+                    backup:
+                      type: string
+                      description: Name of the backup that precedes it.
+                    members:
+                      type: array
+                      description: The members by which the new template is judged.
+                      items:
+                        type: object
+                        properties:
+                          name:
+                            type: string
+                            description: Name of the member.
+                          isHealthy:
+                            type: boolean
+                            description: Whether it is healthy.
+                          since:
+                            type: string
+                            description: Since when that has been so, without a restart if it is healthy.
+                            format: date-time
+                          restartCount:
+                            type: integer
+                            description: The restart count of its process.
+                            format: int64
+                          crashes:
+                            type: integer
+                            description: How many of those restarts were seen during this update.
+                            format: int64
+                    failure:
+                      type: string
+                      description: What has failed.
+                    failedMember:
+                      type: string
+                      description: The member that has failed.
+                    reason:
+                      type: string
+                      description: After a failure, the reason of the Stalled condition.
+                    message:
+                      type: string
+                      description: What it waits for, or what to do.
+                dataImages:
+                  type: array
+                  description: What decides the data format of each volume.
+                  items:
+                    type: object
+                    properties:
+                      volume:
+                        type: string
+                        description: UID of the volume.
+                      image:
+                        type: string
+                        description: The image that last ran on it.
                 failover:
                   type: object
                   description: The last fast failover.
@@ -3630,6 +3751,29 @@ spec:
                     evidence:
                       type: string
                       description: How the operator knew that the leader was dead.
+                storage:
+                  type: object
+                  description: The move to new volumes after a change of storageSpec.
+                  properties:
+                    storageClassName:
+                      type: string
+                      description: The class that the spec last named.
+                    volumeSizeRequest:
+                      type: string
+                      description: The size that the spec last named.
+                    otherClass:
+                      type: array
+                      description: UIDs of the volumes that are to be left for their class.
+                      items:
+                        type: string
+                    tooLarge:
+                      type: array
+                      description: UIDs of the volumes that are to be left for their size.
+                      items:
+                        type: string
+                    moving:
+                      type: string
+                      description: UID of the volume whose member is being replaced.
                 tlsStages:
                   type: object
                   description: What the ports accepted when a quorum was last seen. Absent without TLS.

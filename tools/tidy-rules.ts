@@ -117,7 +117,7 @@ const server = rules('src/etcd', '../base ../version.ts proto errors.ts config/l
 
 // A feature's `io` folder talks to the outside; everything else in these folders is pure.
 const pureOperator = rules('src/operator', '../base ../version.ts api core resources features', {
-  'api features': ['', 'zod node:crypto node:net', kubernetes],
+  'api features': ['', 'zod croner node:crypto node:net', kubernetes],
   'core resources': ['', '', kubernetes],
   // The server's own table of flags decides which options a manifest may have.
   'features/rollout/etcd-options.ts': ['../etcd/config'],

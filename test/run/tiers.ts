@@ -27,7 +27,7 @@ const besideCode = {
 };
 const canaries = 'test/against-etcd/differential/canaries.test.ts';
 const longIntegration = {
-  up: 'test/integration/{up-restore,up-secured,up-repair,up-losses,up-use,up-users,operator-users}.test.ts',
+  up: 'test/integration/{up-restore,up-secured,up-repair,up-losses,up-updates,up-use,up-users,operator-users}.test.ts',
   data: 'test/integration/{db,etcdutl,corruption,takeover,identity,downgrade}.test.ts',
   leases: 'test/integration/lease-checkpoint.test.ts',
 };
@@ -230,6 +230,7 @@ export const longSuites: readonly Suite[] = [
   e2e('e2e-losses', ['losses', 'losses-by-hand']),
   e2e('e2e-tenant', ['tenant']),
   e2e('e2e-way-back', ['way-back']),
+  { ...e2e('e2e-rollback', ['rollback']), env: { K8S_NODES: '2' } },
   {
     ...e2e('e2e-nodes', ['nodes']),
     env: { K8S_NODES: '4', K8S_NODE_GRACE: '20', K8S_TOLERATION: '20' },

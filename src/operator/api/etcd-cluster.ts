@@ -17,6 +17,7 @@ import { restoreFields } from '../features/restore/spec.ts';
 import { imageChecks, rolloutFields, withoutEtcdVersion } from '../features/rollout/spec.ts';
 import { storageFields } from '../features/storage/spec.ts';
 import { tlsFields } from '../features/tls/spec.ts';
+import { upgradesFields } from '../features/upgrades/spec.ts';
 import { usersFields } from '../features/users/spec.ts';
 import {
   ageColumn,
@@ -31,6 +32,7 @@ import { celText, checked, object, type Parsed, reported, texts, word } from './
 const features = [
   membershipFields,
   rolloutFields,
+  upgradesFields,
   failoverFields,
   storageFields,
   tlsFields,

@@ -60,7 +60,15 @@ export type PlatformAction =
   | ({ readonly kind: 'start-instance' } & InstanceNamed)
   /** Takes a silent instance out of the client Service until its kubelet says otherwise. */
   | ({ readonly kind: 'mark-unready' } & InstanceNamed)
+  | SaveBackup
   | TrialAction;
+
+/** Starts a verified backup. `place` is an EtcdBackupSchedule, or a folder for `etcd-ts up`. */
+export type SaveBackup = {
+  readonly kind: 'save-backup';
+  readonly name: string;
+  readonly place: string;
+};
 
 /** A call to etcd. `via` names the members to ask, best first. */
 export type MemberAction = { readonly via: readonly string[] } & (
@@ -166,6 +174,7 @@ const descriptions: Readonly<Record<Exclude<Action['kind'], 'emit-event'>, strin
   'record-volume': 'recording the volume of',
   'start-instance': 'starting',
   'mark-unready': 'taking out of the Service',
+  'save-backup': 'starting the backup before the update',
   'try-restore': 'starting the trial restore',
   'end-trial': 'removing the trial restore',
   'add-learner': 'adding learner',

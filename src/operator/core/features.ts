@@ -46,9 +46,12 @@ import { expandVolumes } from '../features/storage/expand-volumes.ts';
 import { storage } from '../features/storage/feature.ts';
 import { labelVolumes } from '../features/storage/label-volumes.ts';
 import { restartBootstrap, trackVolumes } from '../features/storage/memory-volumes.ts';
+import { refuseMove } from '../features/storage/move-volumes.ts';
 import { applyRetention } from '../features/storage/retention.ts';
 import { tls } from '../features/tls/feature.ts';
 import { changePeerUrls, ensureCertificates } from '../features/tls/steps.ts';
+import { upgrades } from '../features/upgrades/feature.ts';
+import { awaitCanary, backUpFirst, reportUpdate } from '../features/upgrades/steps.ts';
 import { changeUsers, users } from '../features/users/feature.ts';
 import { readiness } from './readiness.ts';
 import type { Feature, Step } from './step.ts';
@@ -58,7 +61,7 @@ import { awaitHealth, awaitQuorum, standStill } from './waits.ts';
 
 /** Where two features give a mode, an intent or a condition, the later one wins. */
 export const features: readonly Feature[] = [
-  ...[membership, rollout, failover, replacement, placement, storage, tls, users],
+  ...[membership, rollout, upgrades, failover, replacement, placement, storage, tls, users],
   ...[backup, recovery, restore, maintenance, hibernation, network],
   monitoring,
   // These two judge what the others have decided.
@@ -101,7 +104,9 @@ export const steps: readonly Step[] = [
   disarmAlarms,
   removeLeftovers,
   replaceLost,
+  backUpFirst,
   createWorkloads,
+  awaitCanary,
   promoteLearner,
   // The spec, and housekeeping.
   holdRestarts,
@@ -114,4 +119,6 @@ export const steps: readonly Step[] = [
   awaitTrial,
   awaitHealth,
   deleteExpiredVolume,
+  reportUpdate,
+  refuseMove,
 ];

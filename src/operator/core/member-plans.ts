@@ -5,6 +5,7 @@ import { founderHash } from '../features/restore/founder-restore.ts';
 import { firstData } from '../features/restore/open-restore.ts';
 import { memberVolumePlan } from '../features/storage/claim.ts';
 import { volumeQuota } from '../features/storage/volume-quota.ts';
+import { keptImage } from '../features/upgrades/data-format.ts';
 import { claimName, memberName } from '../resources/names.ts';
 import { reconcileLimits } from './limits.ts';
 import {
@@ -37,6 +38,7 @@ export function memberPlan(
     claimName: observed.volumes.find(({ id }) => id === volumeId)?.name,
     ...(restore && { restore }),
     templateHash: founderHash(state.templateHash, restore),
+    ...keptImage(input, name),
   };
 }
 

@@ -9,6 +9,7 @@ import type { ObservedPlacement } from '../features/placement/observed.ts';
 import type { ObservedTrial, ReplacedVolume } from '../features/restore/observed.ts';
 import type { KeptVolume, ObservedVolume } from '../features/storage/observed.ts';
 import type { ObservedTls } from '../features/tls/observed.ts';
+import type { UpdateBackup } from '../features/upgrades/observed.ts';
 import type { ObservedAccess } from '../features/users/observed.ts';
 import type { MemberAddress, MemberBootstrap, MemberTemplate, MemberTls } from './member-plan.ts';
 
@@ -55,6 +56,8 @@ export type Observed = ObservedPlacement & {
   readonly monitoring?: ObservedMonitoring | undefined;
   /** Absent where backups are not managed. */
   readonly backups?: ObservedBackups | undefined;
+  /** The backup before an update, on a platform without EtcdBackups. */
+  readonly updateBackup?: UpdateBackup | undefined;
   /** All EtcdBackups in the namespace that a restore could name, of any cluster. */
   readonly restorable?: readonly EtcdBackup[] | undefined;
   /** The trial restore of the backup that `spec.restore` names, if there is one. */

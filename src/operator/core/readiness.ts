@@ -28,6 +28,9 @@ function standingOf(
   if (asleep?.status === 'True' && cluster.spec.hibernate === true) return ['Ready', asleep];
   const lost = conditionIn(status, 'QuorumLost');
   if (lost?.status === 'True') return ['Stalled', lost];
+  // A failed update stays reported while other work goes on.
+  const { reason, message = '' } = status.update ?? {};
+  if (reason !== undefined) return ['Stalled', { reason, message }];
   const before = conditionIn(cluster.status, 'Ready');
   const wasReady =
     before?.status === 'True' && before.observedGeneration === cluster.metadata.generation;

@@ -1,6 +1,7 @@
 import type { Cause, Verdict } from '../api/conditions.ts';
 import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import { formedId } from '../features/restore/open-restore.ts';
+import type { AskedUpdate } from '../features/upgrades/observed.ts';
 import type { Action } from './action.ts';
 import { reconcileLimits } from './limits.ts';
 import type { MemberAddress } from './member-plan.ts';
@@ -22,6 +23,8 @@ export type StepInput = {
   readonly observed: Observed;
   readonly nowMs: number;
   readonly settings: ReconcileSettings;
+  /** Added by the upgrades feature, once a template has run well. */
+  readonly askedUpdate?: AskedUpdate;
 };
 
 /** The input with the state that is derived from it, once for all steps. */

@@ -5,7 +5,7 @@ import type {
   V1StatefulSet,
 } from '@kubernetes/client-node';
 import { clusterKind, type EtcdCluster } from '../api/etcd-cluster.ts';
-import type { PlatformAction, TrialAction } from '../core/action.ts';
+import type { PlatformAction, SaveBackup, TrialAction } from '../core/action.ts';
 import type { MemberPlan, VolumePlan } from '../core/member-plan.ts';
 import type { ForeignObject } from '../core/observed.ts';
 import { isInMemory } from '../core/state.ts';
@@ -46,7 +46,7 @@ export interface WriteCache {
   ): void;
 }
 
-export type ObjectAction = Exclude<PlatformAction, TrialAction>;
+export type ObjectAction = Exclude<PlatformAction, TrialAction | SaveBackup>;
 
 /**
  * Executes the actions that change Kubernetes objects. Every write names a UID, so it cannot hit an

@@ -135,6 +135,9 @@ export class KubernetesPlatform implements Platform {
   }
 
   execute(cluster: EtcdCluster, action: PlatformAction): Promise<unknown> {
+    if (action.kind === 'save-backup') {
+      return this.#refusals.watch(cluster, action, this.#parts.backups.execute(cluster, action));
+    }
     const isTrial = action.kind === 'try-restore' || action.kind === 'end-trial';
     return isTrial
       ? this.#parts.backups.execute(cluster, action)

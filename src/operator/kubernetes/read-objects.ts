@@ -99,6 +99,7 @@ export function readVolume(claim: V1PersistentVolumeClaim): ObservedVolume {
     replaces: claim.metadata?.annotations?.[annotationKeys.replaces],
     isOwned: claim.metadata?.ownerReferences?.some(({ kind }) => kind === clusterKind) === true,
     sizeRequest: claim.spec?.resources?.requests?.['storage'] ?? '',
+    className: claim.spec?.storageClassName ?? '',
     bytes: bytesThere(claim),
     resizeProblem: resizeProblemOf(claim),
     ...awaitedOf(claim),

@@ -43,6 +43,7 @@ import {
   writeState,
 } from './state-file.ts';
 import { type ProcessPlan, Supervisor } from './supervisor.ts';
+import { LocalUpdateBackup } from './update-backup.ts';
 
 export type LocalClusterOptions = {
   readonly dir: string;
@@ -79,6 +80,7 @@ export class LocalCluster implements Platform {
   readonly #volumes: LocalVolumes;
   readonly #secrets: LocalSecrets;
   readonly #trial: LocalTrial;
+  readonly #backup: LocalUpdateBackup;
   readonly #supervisors = new Map<string, Supervisor>();
   readonly #firstQuorum: FirstQuorum;
   readonly users: DeclaredObjects;
@@ -92,6 +94,7 @@ export class LocalCluster implements Platform {
     this.#stateFile = join(options.dir, 'up-state.json');
     this.#volumes = new LocalVolumes(options.dir);
     this.#trial = new LocalTrial(options);
+    this.#backup = new LocalUpdateBackup(options);
     this.#state = readState(this.#stateFile) ?? {
       uid: randomUUID(),
       clusterName: options.clusterName,
@@ -253,6 +256,7 @@ export class LocalCluster implements Platform {
       volumes: this.#volumes.observed(),
       replacedVolumes: this.#volumes.replaced,
       trial: this.#trial.observed,
+      updateBackup: this.#backup.observed,
     };
   }
 
@@ -291,6 +295,10 @@ export class LocalCluster implements Platform {
         return await this.#deleteMember(action.memberName);
       case 'record-volume':
         return this.#recordVolume(action.memberName, action.volumeId);
+      case 'save-backup': {
+        const endpoints = this.workloads.map(({ plan }) => plan.clientUrl);
+        return this.#backup.save(action, this.clientAccess ?? { endpoints });
+      }
       case 'try-restore':
       case 'end-trial':
         return await this.#trial.execute(action);
@@ -300,6 +308,7 @@ export class LocalCluster implements Platform {
   /** Stops the followers first and the leader last. */
   async stop(leaderName: string | undefined): Promise<void> {
     this.#stopping = true;
+    this.#backup.end();
     const names = [...this.#supervisors.keys()];
     const followers = names.filter((name) => name !== leaderName);
     const stops = followers.map((name) => this.#supervisors.get(name)?.stop());

@@ -24,6 +24,11 @@ export function unavailableFields(cluster: EtcdCluster, manifest: unknown): read
     if (cluster.spec[field])
       inStorage.push(`spec.${field}: members listen on loopback here; remove it`);
   }
+  if (cluster.spec.updateStrategy?.backup?.scheduleRef !== undefined) {
+    inStorage.push(
+      'spec.updateStrategy.backup.scheduleRef: there are no schedules here; write "path: FOLDER"',
+    );
+  }
   const isShort = fieldOf(tls, 'provider') !== undefined;
   const inTls = securedSurfaces(cluster).flatMap(([surface, { source }]) => {
     const at = isShort ? 'spec.tls' : `spec.tls.${surface}`;

@@ -126,8 +126,11 @@ export function parseInitialCluster(text: string): MemberBootstrap['initialClust
 
 /** The recorded template. An annotation that was edited into something else counts as missing. */
 export function readTemplate(metadata: V1ObjectMeta | undefined): MemberTemplate | undefined {
+  return parseTemplate(metadata?.annotations?.[annotationKeys.template]);
+}
+
+export function parseTemplate(text: string | undefined): MemberTemplate | undefined {
   try {
-    const text = metadata?.annotations?.[annotationKeys.template];
     const template = JSON.parse(text ?? '') as MemberTemplate;
     const { etcdOptions, podTemplate } = template;
     return Array.isArray(etcdOptions) && podTemplate.metadata && podTemplate.spec

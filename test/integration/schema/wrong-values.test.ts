@@ -56,6 +56,15 @@ const declared = { clusterRef: 'main', reclaimPolicy: 'Retain' };
 const samples: Readonly<Record<string, readonly object[]>> = {
   EtcdCluster: [
     { size: 5, version: 'v0.2.0', imageRegistry: 'registry.example/etcd-ts' },
+    {
+      updateStrategy: {
+        canaryDuration: '1m',
+        progressDeadline: '5m',
+        autoRollback: false,
+        backup: { scheduleRef: 'nightly' },
+      },
+      maintenance: { windows: [{ schedule: '0 2 * * sat', duration: '4h', timeZone: 'UTC' }] },
+    },
     { image: 'etcd-ts:1', etcdOptions: ['--pre-vote'], fastFailover: { enabled: false } },
     {
       storageSpec: {
@@ -159,6 +168,7 @@ const onlyInFiles: readonly Difference[] = [
 /** What the CRD cannot check, or could not begin to without refusing stored objects. */
 const onlyParserRefuses: readonly Difference[] = [
   ['the content of resources', /\.resources(\.|$)/, () => true],
+  ['an unknown time zone', /\.windows\.0\.timeZone$/, (value) => value === 'two words'],
   ['a name that no certificate can have', /\.extraNames(\.0)?$/, () => true],
 ];
 

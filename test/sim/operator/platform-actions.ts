@@ -41,6 +41,7 @@ export function execute(world: World, action: PlatformAction, stored: Kubernetes
       return;
     }
     case 'mark-unready':
+    case 'save-backup':
       return;
     case 'try-restore':
     case 'end-trial':

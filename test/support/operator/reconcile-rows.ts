@@ -8,7 +8,14 @@ import { type ReconcileResult, reconcile } from '../../../src/operator/core/reco
 import { disruptionBudget } from '../../../src/operator/features/membership/disruption-budget.ts';
 import { clientService, peerService } from '../../../src/operator/features/membership/services.ts';
 import { contentHash } from '../../../src/operator/resources/content-hash.ts';
-import { hashOf, inputOf, type MemberOptions, observedOf, startMs } from './operator-fixtures.ts';
+import {
+  clusterOf,
+  hashOf,
+  inputOf,
+  type MemberOptions,
+  observedOf,
+  startMs,
+} from './operator-fixtures.ts';
 
 export const formed = { status: { clusterID: 'c1' } } as const;
 
@@ -29,12 +36,41 @@ export function run(
   cluster: EtcdCluster,
   members: Readonly<Record<string, MemberOptions>>,
   more: Parameters<typeof observedOf>[2] = {},
+  nowMs = startMs,
 ): ReconcileResult {
   const voters = Object.values(members).filter(
     ({ listed }) => listed !== false && listed?.isLearner !== true,
   ).length;
   const objects = settled(cluster, voters);
-  return reconcile(inputOf(cluster, observedOf(cluster, members, { objects, ...more }), startMs));
+  return reconcile(inputOf(cluster, observedOf(cluster, members, { objects, ...more }), nowMs));
+}
+
+/** Passes over a formed cluster. As after a restart, each knows only the last status. */
+export class Passes {
+  spec: object;
+  annotations: Record<string, string> = {};
+  more: Parameters<typeof run>[2];
+  #members: Parameters<typeof run>[1];
+  #status: object = formed.status;
+  #nowMs = startMs;
+
+  constructor(spec: object, members: Parameters<typeof run>[1]) {
+    this.spec = spec;
+    this.#members = members;
+  }
+
+  get cluster(): EtcdCluster {
+    const cluster = clusterOf(this.spec, { status: this.#status });
+    return { ...cluster, metadata: { ...cluster.metadata, annotations: this.annotations } };
+  }
+
+  after(seconds: number, changed: Parameters<typeof run>[1] = {}): ReconcileResult {
+    this.#nowMs += seconds * 1_000;
+    this.#members = { ...this.#members, ...changed };
+    const result = run(this.cluster, this.#members, this.more, this.#nowMs);
+    this.#status = JSON.parse(JSON.stringify(result.status));
+    return result;
+  }
 }
 
 /** `kind subject` of each action, or why it waits. */
@@ -70,6 +106,8 @@ function subject(action: Action): string {
       return action.reason;
     case 'disarm-corrupt':
       return `${action.memberId}`;
+    case 'save-backup':
+      return action.place;
     case 'try-restore':
       return action.source.name ?? '';
     case 'delete-network-policy':

@@ -5,13 +5,14 @@ import { event } from '../../core/action.ts';
 import { reconcileLimits } from '../../core/limits.ts';
 import { type ClusterState, type MemberState, ownMembers } from '../../core/state.ts';
 import { act, proceed, type StepInput, step } from '../../core/step.ts';
+import { windowWait } from './windows.ts';
 
 /**
  * Returns the members due for defragmentation, followers first. Finished members are recognised by
  * a time in the status, which is written before the work starts. An operator that dies in between
  * skips one member and never repeats one.
  */
-export function dueMembers(input: StepInput, state: ClusterState): readonly MemberState[] {
+function dueMembers(input: StepInput, state: ClusterState): readonly MemberState[] {
   const due = ownMembers(state).filter((member) => isDue(input, member));
   return [...due].sort((a, b) => Number(a.isLeader) - Number(b.isLeader));
 }
@@ -20,18 +21,27 @@ function isDue({ cluster, nowMs }: StepInput, member: MemberState): boolean {
   const { report, name } = member;
   if (report === undefined) return false;
   const { maintenance: policy } = cluster.spec;
-  const known = cluster.status?.members.find((one) => one.name === name)?.defragmentedTime;
-  const lastMs = timeOf(known) ?? -Infinity;
-  const compactedMs = timeOf(cluster.status?.maintenance?.compactedTime);
-  const isAfterAlarm = policy?.nospace === 'Remediate' && compactedMs !== undefined;
+  const lastMs = defragmentedMs(cluster, name);
   const free = report.dbSize - report.dbSizeInUse;
-  if (isAfterAlarm && lastMs < compactedMs && free > report.dbSize / 10) return true;
+  if (isRemedy(cluster, member)) return true;
   if (policy?.defrag === undefined) return false;
   const { schedule, freeSpaceAbove = '0' } = policy.defrag;
   if (free <= (quantityValue(freeSpaceAbove) ?? 0)) return false;
   if (schedule === undefined) return nowMs - lastMs >= reconcileLimits.defragPauseMs;
   const dueMs = scheduledMs(cluster);
   return dueMs !== undefined && dueMs <= nowMs && lastMs < dueMs;
+}
+
+/** Whether the compaction after a NOSPACE alarm has left space to release. That needs no window. */
+export function isRemedy(cluster: EtcdCluster, { name, report }: MemberState): boolean {
+  if (cluster.spec.maintenance?.nospace !== 'Remediate' || report === undefined) return false;
+  const compactedMs = timeOf(cluster.status?.maintenance?.compactedTime) ?? -Infinity;
+  const free = report.dbSize - report.dbSizeInUse;
+  return defragmentedMs(cluster, name) < compactedMs && free > report.dbSize / 10;
+}
+
+function defragmentedMs({ status }: EtcdCluster, name: string): number {
+  return timeOf(status?.members.find((one) => one.name === name)?.defragmentedTime) ?? -Infinity;
 }
 
 /**
@@ -68,7 +78,9 @@ export function timeOf(text: string | undefined): number | undefined {
  */
 export const defragment = step({ needs: ['quorum', 'login'] }, (input) => {
   const { state } = input;
-  const [next] = dueMembers(input, state);
+  const next = dueMembers(input, state).find(
+    (one) => isRemedy(input.cluster, one) || windowWait(input) === undefined,
+  );
   if (next?.report === undefined) return proceed;
   const isCalm = state.members.every(({ health, isLearner }) => health.isHealthy && !isLearner);
   if (!isCalm) return proceed;

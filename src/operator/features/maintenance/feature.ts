@@ -3,7 +3,7 @@ import type { EtcdCluster, MemberStatus } from '../../api/etcd-cluster.ts';
 import type { Action } from '../../core/action.ts';
 import { refusalOf } from '../../core/alarms.ts';
 import type { Feature, PlanInput, StepOutcome } from '../../core/step.ts';
-import { dueMembers, nextDefragMs } from './defragmentation.ts';
+import { isRemedy, nextDefragMs } from './defragmentation.ts';
 import { commonRevision } from './reclaim-space.ts';
 import type { MaintenanceStatus } from './spec.ts';
 
@@ -28,7 +28,7 @@ export const maintenance: Feature = {
 function remedyOf(input: PlanInput): string {
   const { cluster, state } = input;
   const isCompacted = commonRevision(state) === cluster.status?.maintenance?.compactedRevision;
-  return isCompacted && dueMembers(input, state).length === 0
+  return isCompacted && !state.members.some((one) => isRemedy(cluster, one))
     ? 'The store is compacted and still full: it needs a larger ' +
         'volume (spec.storageSpec; or --quota-backend-bytes where etcdOptions have it), or fewer keys'
     : 'The operator is compacting the store';

@@ -3,24 +3,53 @@ import { quantityComplaint, quantityValue } from '../../api/quantity.ts';
 import {
   checked,
   choice,
+  duration,
   integer,
+  list,
   object,
   type Parsed,
   reported,
   text,
   time,
+  toMs,
   unquoted,
 } from '../../api/schema.ts';
+
+function cron(description: string) {
+  const expected = 'five fields of cron in lower case, such as "0 3 * * *"';
+  return text(description, { maxLength: 128, pattern: cronPattern, expected });
+}
+
+/** In a stored cluster a wrong window never opens, and the status warns of it. */
+const window = checked(
+  object('', {
+    schedule: cron('When it opens, as five fields of cron: `0 2 * * sat` is Saturday at two.'),
+    duration: duration('How long it stays open, such as 4h.'),
+    timeZone: text('Such as Europe/Berlin. Default: UTC.', {
+      minLength: 1,
+      maxLength: 64,
+    }).optional(),
+  }),
+  {
+    review({ schedule, duration, timeZone }, { doubt }) {
+      if (nextCronMs(schedule, 0) === undefined) {
+        doubt(`.schedule ${JSON.stringify(schedule)} never comes: write "0 2 * * sat"`);
+      } else if (nextCronMs(schedule, 0, timeZone) === undefined) {
+        doubt(
+          `.timeZone ${JSON.stringify(timeZone)} is unknown: write a name such as Europe/Berlin`,
+        );
+      }
+      if (toMs(duration) < 60_000)
+        doubt('.duration must be a minute at least, or it may be missed');
+    },
+  },
+);
 
 const defragFields = object(
   'When members are defragmented, one at a time. With both fields: at the scheduled times, only ' +
     'members above the threshold. Default: never.',
   {
-    schedule: text('Five fields of cron, in UTC: `0 3 * * *` is each night at three.', {
-      maxLength: 128,
-      pattern: cronPattern,
-      expected: 'five fields of cron, such as "0 3 * * *"',
-    }).optional(),
+    schedule: cron('Five fields of cron, in UTC: `0 3 * * *` is each night at three.').optional(),
     freeSpaceAbove: unquoted(
       text('Only members whose file has more free space than this, such as 200Mi.', {
         maxLength: 32,
@@ -56,13 +85,18 @@ const defrag = checked(defragFields, {
   },
 }).transform((policy) => (defragComplaint(policy) === undefined ? policy : undefined));
 
-const maintenance = object('Automatic handling of a full or fragmented store.', {
+const maintenance = object('Handling of a full or fragmented store, and times for planned work.', {
   nospace: choice(
     'When the alarm NOSPACE stops all writes. Remediate: the store is compacted, members are ' +
       'defragmented, and the alarm is disarmed once there is space.',
     ['ReportOnly', 'Remediate'],
   ).default('ReportOnly'),
   defrag: defrag.optional(),
+  windows: list(
+    'When updates, moves to new volumes and defragmentations may begin. Default: at any time.',
+    window,
+    8,
+  ).optional(),
 });
 
 export type MaintenanceStatus = Parsed<typeof maintenanceStatus>;

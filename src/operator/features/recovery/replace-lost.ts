@@ -16,9 +16,10 @@ export const replaceLost = step({ needs: ['quorum'] }, (input) => {
   const { state } = input;
   const lost = ownMembers(state).find(({ intent }) => intent === 'replace');
   if (lost === undefined) return proceed;
-  const otherwise = isAskedToLeave(input, lost)
-    ? 'its replacement was asked for'
-    : `it keeps crashing (${endOf(lost)})`;
+  const failure = lost.isUpdated
+    ? `it keeps crashing (${endOf(lost)})`
+    : 'it is down, and cannot take its data to the wanted template';
+  const otherwise = isAskedToLeave(input, lost) ? 'its replacement was asked for' : failure;
   const why = lost.loss ?? nodeTroubleOf(input, lost)?.why ?? otherwise;
   const removal = planRemoval(state, lost, 'ReplacingMember', `${why}; a new member replaces it`);
   if (removal.then !== 'act' || lost.isLeader) return removal;
@@ -78,6 +79,8 @@ export function isHopeless(input: PlanInput, member: MemberState): boolean {
   const { instance, isLearner, isUpdated } = member;
   if (instance === undefined || isLearner || !isUpdated || !endsAgainAndAgain(instance, nowMs))
     return false;
+  // The pod of a template that was just taken back says nothing about the data.
+  if (instance.templateHash !== member.workload?.templateHash) return false;
   if (instance.lastEnd.startsWith('OOMKilled')) return false;
   // The pod status from a silent node is stale.
   if (member.report !== undefined || nodeTroubleOf(input, member) !== undefined) return false;

@@ -38,7 +38,7 @@ export function presentImage(
 }
 
 /** Splits repository and tag. A colon before a slash belongs to the registry's port. */
-function splitReference(image: string): readonly [string, string] {
+export function splitReference(image: string): readonly [string, string] {
   const [undigested = image] = image.split('@');
   const colon = undigested.lastIndexOf(':');
   if (colon <= undigested.lastIndexOf('/')) return [undigested, 'latest'];

@@ -1,5 +1,4 @@
 import { describeAction, event, workloadNamed } from '../../core/action.ts';
-import { isStuck } from '../../core/member-health.ts';
 import { memberPlan } from '../../core/member-plans.ts';
 import type { ObservedInstance } from '../../core/observed.ts';
 import { disturbedVoter, planHandOver } from '../../core/safety.ts';
@@ -15,6 +14,7 @@ import {
 } from '../../core/step.ts';
 import { recentRefusals } from '../admission/observed.ts';
 import { isBorrowing } from '../restore/founder-restore.ts';
+import { isFailing } from '../upgrades/judge-members.ts';
 import { hasTemplate } from './template.ts';
 
 /** A process that has not started by then waits for something, such as a volume or a sidecar. */
@@ -86,10 +86,11 @@ export const rollOutStopped = step({ needs: ['formed'], modes: alsoInRecovery },
   const stopped = members
     .filter(isOutdated)
     .find(
-      ({ instance, workload }) =>
+      (one) =>
         tls.isCutOff ||
-        workload?.refusal !== undefined ||
-        (instance?.isBeingDeleted === false && (isStuck(instance) || isLate(instance))),
+        one.workload?.refusal !== undefined ||
+        isFailing(input, one) ||
+        (one.instance?.isBeingDeleted === false && isLate(one.instance)),
     );
   return stopped === undefined ? proceed : update(input, stopped);
 });

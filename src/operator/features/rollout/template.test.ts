@@ -47,7 +47,7 @@ test('the last good template stays while a new one is not healthy everywhere', (
   const { lastGoodTemplate } = run(cluster, running(hashOf(cluster))).status;
   assert.equal(lastGoodTemplate?.template, JSON.stringify(template));
   const next = clusterOf(
-    { ...spec, image: 'broken' },
+    { ...spec, image: 'broken', updateStrategy: { canaryDuration: '0s' } },
     { status: { clusterID: 'c1', lastGoodTemplate } },
   );
   const { workload, instance } = running(hashOf(next))['main-0'];

@@ -1,25 +1,36 @@
 import type { Verdict } from '../../api/conditions.ts';
 import { bytesOf } from '../../api/quantity.ts';
 import { isOnLeavingVolume } from '../../core/member-health.ts';
+import { canRemove } from '../../core/safety.ts';
 import { type ClusterState, isInMemory, ownMembers } from '../../core/state.ts';
 import type { Feature, PlanInput } from '../../core/step.ts';
 import type { StorageWarning } from '../failover/observed.ts';
+import { isFailing } from '../upgrades/judge-members.ts';
+import { leavingMember, moveReport } from './move-volumes.ts';
 import { volumeGrowth } from './volume-growth.ts';
 
 export const storage: Feature = {
-  intent: ({ cluster }, member) => {
+  intent: (input, member) => {
     const { workload, isUpdated } = member;
     // A member whose first pod was refused has no data to lose.
     const isEmpty = workload?.refusal !== undefined && workload.volumeId === '';
     const isOutdated = workload !== undefined && !isUpdated && !isEmpty;
-    return isOnLeavingVolume(member) || (isOutdated && isInMemory(cluster))
-      ? 'exchange'
-      : undefined;
+    if (isOutdated && isInMemory(input.cluster)) {
+      // No successor can join beside a member that is down.
+      return isFailing(input, member) && canRemove(input.state, member) ? 'replace' : 'exchange';
+    }
+    // A member that is down may need the new template first.
+    const isMoving = (isUpdated || member.health.isHealthy) && leavingMember(input) === member;
+    return isOnLeavingVolume(member) || isMoving ? 'exchange' : undefined;
   },
-  report: (input) => ({
-    conditions: [storageHealthy(input)],
-    warnings: growingVolumes(input.state),
-  }),
+  report: (input, outcome) => {
+    const { conditions = [], warnings = [], ...move } = moveReport(input, outcome);
+    return {
+      ...move,
+      conditions: [storageHealthy(input), ...conditions],
+      warnings: [...growingVolumes(input.state), ...warnings],
+    };
+  },
 };
 
 /**

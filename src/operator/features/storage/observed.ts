@@ -17,6 +17,8 @@ export type ObservedVolume = {
   readonly origin: string;
   /** For a volume created by a restore, the id of the cluster being replaced. */
   readonly replaces?: string | undefined;
+  /** A claim's storage class, '' if it has none; absent for other volumes. */
+  readonly className?: string | undefined;
   /** A Kubernetes quantity; '' where a volume has no size of its own. */
   readonly sizeRequest: string;
   /** The current size, which lags the request while the disk grows; undefined if it has no size. */

@@ -1,6 +1,15 @@
 import { metadataFields } from '../../api/pod-fields.ts';
 import { quantityAdvice, quantityComplaint, quantityValue } from '../../api/quantity.ts';
-import { checked, choice, flag, object, text, unquoted } from '../../api/schema.ts';
+import {
+  checked,
+  choice,
+  flag,
+  object,
+  reported,
+  text,
+  texts,
+  unquoted,
+} from '../../api/schema.ts';
 
 function percentage(description: string, pattern: RegExp, most: string, standard: string) {
   return text(description, { pattern, expected: `a percentage from 1% to ${most}` })
@@ -61,13 +70,13 @@ const storageSpec = checked(
     ]).default('ReadWriteOnce'),
     storageClassName: text(
       "Default: the cluster's default class. '' asks for volumes without a class. " +
-        'A change counts for new volumes only.',
+        'Naming another class moves the members to new volumes, one at a time.',
       { maxLength: 253 },
     ).optional(),
     volumeSizeRequest: unquoted(
       text(
         'May grow: the claims are expanded in place, if their storage class can. A smaller one ' +
-          'counts for new volumes only.',
+          'moves the members to new volumes, unless autoGrow is on.',
         { maxLength: 32 },
       ),
     ).default('8Gi'),
@@ -97,5 +106,13 @@ const storageSpec = checked(
 export const storageFields = {
   // The default is complete, because the API server validates it before applying nested ones.
   spec: { storageSpec: storageSpec.prefault(storageSpec.parse({}) as object) },
-  status: {},
+  status: {
+    storage: reported('The move to new volumes after a change of storageSpec.', {
+      storageClassName: text('The class that the spec last named.').optional(),
+      volumeSizeRequest: text('The size that the spec last named.'),
+      otherClass: texts('UIDs of the volumes that are to be left for their class.'),
+      tooLarge: texts('UIDs of the volumes that are to be left for their size.'),
+      moving: text('UID of the volume whose member is being replaced.').optional(),
+    }).optional(),
+  },
 };

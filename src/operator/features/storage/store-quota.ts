@@ -6,6 +6,9 @@ const mib = 1_024 ** 2;
 /** The server's default quota. */
 export const defaultQuotaBytes = 2 * gib;
 
+/** The share of a volume that a store may take if it is to fit twice. */
+export const twoCopiesShare = 0.45;
+
 const quotaFlag = 'quota-backend-bytes';
 
 /**
@@ -15,7 +18,7 @@ const quotaFlag = 'quota-backend-bytes';
  */
 export function quotaFor(volumeBytes: number): number {
   const once = Math.min(defaultQuotaBytes, volumeBytes * 0.8);
-  return Math.floor(Math.max(once, volumeBytes * 0.45) / mib) * mib;
+  return Math.floor(Math.max(once, volumeBytes * twoCopiesShare) / mib) * mib;
 }
 
 /** Whether the user has set a quota, which takes precedence. */

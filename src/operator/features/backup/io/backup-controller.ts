@@ -1,9 +1,10 @@
 import type { Log } from '../../../../base/log.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
-import type { TrialAction } from '../../../core/action.ts';
+import type { SaveBackup, TrialAction } from '../../../core/action.ts';
 import type { Observed } from '../../../core/observed.ts';
 import { queueOptions, WorkQueue } from '../../../kubernetes/work-queue.ts';
 import { RestoreTrials } from '../../restore/io/restore-trials.ts';
+import { asItRuns } from '../../upgrades/held-spec.ts';
 import { BackupCaches, type BackupCachesOptions } from './backup-caches.ts';
 import { type BackupEdge, BackupReconciler } from './backup-reconciler.ts';
 import { ScheduleReconciler } from './schedule-reconciler.ts';
@@ -26,6 +27,7 @@ export class BackupController {
   readonly #caches: BackupCaches;
   readonly #queue: WorkQueue;
   readonly #trials: RestoreTrials;
+  readonly #schedules: ScheduleReconciler;
 
   constructor(options: BackupControllerOptions) {
     const { client, clock, log, namespaces, onCluster, knowsClusters } = options;
@@ -40,9 +42,10 @@ export class BackupController {
     });
     const edge: BackupEdge = { ...options, caches: this.#caches };
     this.#trials = new RestoreTrials(edge);
+    this.#schedules = new ScheduleReconciler(edge);
     const reconcilers = {
       backup: new BackupReconciler(edge),
-      schedule: new ScheduleReconciler(edge),
+      schedule: this.#schedules,
     };
     this.#queue = new WorkQueue(
       queueOptions(WORKERS_MAX),
@@ -74,7 +77,9 @@ export class BackupController {
     return { backups: this.#caches.observedFor(`${namespace}/${name}`), restorable, trial };
   }
 
-  async execute(cluster: EtcdCluster, action: TrialAction): Promise<void> {
-    await this.#trials.execute(cluster, action);
+  async execute(cluster: EtcdCluster, action: TrialAction | SaveBackup): Promise<void> {
+    await (action.kind === 'save-backup'
+      ? this.#schedules.saveVerified(cluster.metadata.namespace, action.place, action.name)
+      : this.#trials.execute(asItRuns(cluster), action));
   }
 }

@@ -13,6 +13,7 @@ import { replacingPatch } from '../../../kubernetes-client/replacing-patch.ts';
 import { type Resource, resources } from '../../../kubernetes-client/resources.ts';
 import { contentHash } from '../../../resources/content-hash.ts';
 import { podRefusalOf } from '../../admission/io/read-refusals.ts';
+import { asItRuns } from '../../upgrades/held-spec.ts';
 import { rootSecret } from '../../users/wanted-access.ts';
 import { type BackupSource, backupJob } from '../backup-job.ts';
 import { type BackupVerdict, backupStatus, joblessStatus } from '../backup-status.ts';
@@ -195,7 +196,8 @@ export function sourceOf(
   }
   const { name, key } = rootSecret(cluster);
   const password = cluster.spec.auth?.enabled === true ? { name, key } : undefined;
-  return { cluster, image: imageOf(cluster), password };
+  const running = asItRuns(cluster);
+  return { cluster: running, image: imageOf(running), password };
 }
 
 /** Returns the API server's message if it rejected a request; undefined for other errors. */

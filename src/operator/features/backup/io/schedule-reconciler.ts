@@ -81,6 +81,15 @@ export class ScheduleReconciler {
     return isSoon ? WAIT_MS : LOOK_MS;
   }
 
+  /** Makes one more backup from the schedule's template, which counts towards its history. */
+  async saveVerified(namespace: string, scheduleName: string, name: string): Promise<void> {
+    const object = this.#edge.caches.schedules.cache.get(namespace, scheduleName);
+    if (object === undefined) throw new Error(`EtcdBackupSchedule ${scheduleName} does not exist`);
+    const schedule = readEtcdBackupSchedule(object);
+    const { clusterRef, template } = schedule;
+    await this.#create(schedule, name, { clusterRef, ...template, verify: true }, {});
+  }
+
   async #keepCronJob(
     schedule: EtcdBackupSchedule,
   ): Promise<{ readonly cronJob: V1CronJob | undefined; readonly verdict: ReadyVerdict }> {

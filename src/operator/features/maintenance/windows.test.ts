@@ -1,0 +1,43 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import {
+  clusterOf,
+  inputOf,
+  observedOf,
+} from '../../../../test/support/operator/operator-fixtures.ts';
+import { doing, Passes } from '../../../../test/support/operator/reconcile-rows.ts';
+import { windowWait } from './windows.ts';
+
+const nightly = { schedule: '30 2 * * *', duration: '1h', timeZone: 'Europe/Berlin' };
+
+test('a window follows its time zone, also on the day that lacks its hour', () => {
+  const cluster = clusterOf({ maintenance: { windows: [nightly] } });
+  for (const [now, opens] of [
+    ['2027-01-10T01:29:59Z', '2027-01-10T01:30:00Z'],
+    ['2027-01-10T01:30:00Z', undefined],
+    ['2027-01-10T02:29:59Z', undefined],
+    ['2027-01-10T02:30:00Z', '2027-01-11T01:30:00Z'],
+    ['2027-07-10T00:00:00Z', '2027-07-10T00:30:00Z'],
+    ['2027-03-28T00:00:00Z', '2027-03-28T01:00:00Z'],
+  ] as const) {
+    const wait = windowWait(inputOf(cluster, observedOf(cluster, {}), Date.parse(now)));
+    assert.equal(wait?.split(' ').at(-1), opens, now);
+  }
+});
+
+test('a window that cannot open is refused with the cause', () => {
+  for (const [wrong, cause] of [
+    [{ timeZone: 'Berlin' }, /timeZone "Berlin" is unknown/],
+    [{ schedule: '0 0 30 2 *' }, /never comes/],
+    [{ duration: '0s' }, /a minute at least/],
+  ] as const) {
+    assert.throws(() => clusterOf({ maintenance: { windows: [{ ...nightly, ...wrong }] } }), cause);
+  }
+});
+
+test('a defragmentation that falls due outside a window runs in the next', () => {
+  const maintenance = { windows: [nightly], defrag: { schedule: '10 0 * * *' } };
+  const passes = new Passes({ size: 1, maintenance }, { 'main-0': {} });
+  const done = [0, 1_800, 3_600].map((seconds) => doing(passes.after(seconds)));
+  assert.deepEqual(done, ['nothing', 'nothing', 'defragment main-0']);
+});

@@ -1,0 +1,104 @@
+import { etcdTsVersion } from '../../../version.ts';
+import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
+import type { MemberPlan } from '../../core/member-plan.ts';
+import { canRemove } from '../../core/safety.ts';
+import { hasQuorum, type Intent, isInMemory, type MemberState } from '../../core/state.ts';
+import type { PlanInput } from '../../core/step.ts';
+import { splitReference } from '../rollout/image.ts';
+import { templateHash } from '../rollout/template.ts';
+import { isFailing } from './judge-members.ts';
+
+/**
+ * Keeps an older image off data that it cannot open. An image that crashes cannot be asked for its
+ * format, so the tags decide. A release opens the data of all earlier ones, and a patch release
+ * keeps the format.
+ */
+
+/** Undefined if the versions do not tell. */
+function opens(
+  reader: number | undefined,
+  writer: number | undefined,
+  mayBeLoading: boolean,
+): boolean | undefined {
+  if (reader === undefined || writer === undefined) return undefined;
+  if (reader >= writer) return true;
+  if (reader === release(0, 1)) return false;
+  // 0.2 deletes a snapshot that 0.3 has acknowledged and not yet loaded.
+  return reader === release(0, 2) && writer === release(0, 3) ? !mayBeLoading : undefined;
+}
+
+function release(major: number, minor: number): number {
+  return major * 1_000 + minor;
+}
+
+function releaseOf({ settings }: PlanInput, image: string): number | undefined {
+  const version = /^v?(\d+)\.(\d+)\.\d+/;
+  const own = image === settings.defaultImage ? version.exec(etcdTsVersion) : null;
+  const found = version.exec(splitReference(image)[1]) ?? own;
+  return found === null ? undefined : release(Number(found[1]), Number(found[2]));
+}
+
+/** An image that was never pulled or scheduled has not touched the data. */
+function dataImageOf(
+  { cluster }: PlanInput,
+  { workload, instance, volume }: MemberState,
+): string | undefined {
+  const isCurrent = instance !== undefined && instance.templateHash === workload?.templateHash;
+  const hasRun = isCurrent && (instance.container.state !== 'waiting' || instance.lastEnd !== '');
+  if (hasRun && workload.image !== '') return workload.image;
+  return cluster.status?.dataImages?.find((one) => one.volume === volume?.id)?.image;
+}
+
+/** The status remembers the images, because a volume outlasts its pod and its workload. */
+export function dataImagesOf(input: PlanInput): EtcdClusterStatus['dataImages'] {
+  if (isInMemory(input.cluster)) return undefined;
+  return input.state.members.flatMap((member) => {
+    const image = dataImageOf(input, member);
+    return image === undefined || member.volume === undefined
+      ? []
+      : [{ volume: member.volume.id, image }];
+  });
+}
+
+/**
+ * The image that the member must keep as long as it has its volume; undefined if it may get the
+ * wanted one. Where the tags do not tell, a rollback assumes the worst, and a manifest is obeyed.
+ */
+export function requiredImage(input: PlanInput, member: MemberState): string | undefined {
+  const { cluster, state, askedUpdate } = input;
+  const wanted = state.template.image;
+  if (member.workload?.image === wanted || isInMemory(cluster) || !state.hasFormed)
+    return undefined;
+  const image = dataImageOf(input, member);
+  if (image === undefined || image === wanted) return undefined;
+  const mayBeLoading = !member.health.isHealthy && state.members.length > 1;
+  const isSafe = opens(releaseOf(input, wanted), releaseOf(input, image), mayBeLoading);
+  return (isSafe ?? askedUpdate?.isHeld !== true) ? undefined : image;
+}
+
+/** What such a member's plan has instead of the template's, whichever step starts it. */
+export function keptImage(
+  input: PlanInput,
+  name: string,
+): Pick<MemberPlan, 'image' | 'templateHash'> | undefined {
+  const { cluster, state } = input;
+  const member = state.members.find((one) => one.name === name);
+  const image = member && requiredImage(input, member);
+  if (image === undefined) return undefined;
+  return { image, templateHash: templateHash(cluster, { ...state.template, image }) };
+}
+
+/**
+ * Such a member is rebuilt from the others. If it is down and they need its vote, it gets all
+ * of the template but the image, which may bring it up.
+ */
+export function rebuildIntent(input: PlanInput, member: MemberState): Intent | undefined {
+  const { state, cluster } = input;
+  const kept = keptImage(input, member.name);
+  if (kept === undefined || member.workload === undefined) return undefined;
+  if (member.health.isHealthy) return 'exchange';
+  const hasFailed =
+    isFailing(input, member) || cluster.status?.update?.failedMember === member.name;
+  if (hasFailed && hasQuorum(state) && canRemove(state, member)) return 'replace';
+  return member.workload.templateHash === kept.templateHash ? 'keep' : 'update';
+}

@@ -1,0 +1,52 @@
+import type { Cause } from '../../api/conditions.ts';
+import { hasQuorum } from '../../core/state.ts';
+import type { PlanInput } from '../../core/step.ts';
+import { requiredImage } from './data-format.ts';
+import { retryAnnotation, strategyByDefault, type UpdateStatus } from './spec.ts';
+import { backupOf, backupPlaceOf, startWait } from './update.ts';
+
+/** What a failed update needs from a person; undefined unless it has failed. */
+export function stallOf(input: PlanInput, update: UpdateStatus): Cause | undefined {
+  const { cluster, state, settings } = input;
+  const { failure, phase, specHash, backup } = update;
+  if (phase === 'BackingUp' && (backupPlaceOf(input) ?? backupOf(input, update)) === undefined) {
+    const name = cluster.spec.updateStrategy?.backup?.scheduleRef;
+    const message = `the update has not begun: this cluster has no EtcdBackupSchedule ${name}; create it, or change spec.updateStrategy.backup`;
+    return { reason: 'BackupFailed', message };
+  }
+  if (failure === undefined) return undefined;
+  // The hash includes the annotation, so this value is always a new one.
+  const retry = `Correct the spec, or try it again: ${settings.advice.annotate(cluster, retryAnnotation, specHash.slice(0, 8))}`;
+  if (phase === 'BackingUp') {
+    return { reason: 'BackupFailed', message: `the update has not begun: ${failure}. ${retry}` };
+  }
+  if (phase !== 'RolledBack') {
+    const message = `the update has stopped, and autoRollback is off: ${failure}. Correct the spec`;
+    return { reason: 'UpdateFailed', message };
+  }
+  const blocked = state.members.find(
+    (one) => one.workload && !one.report && requiredImage(input, one),
+  );
+  if (blocked === undefined || hasQuorum(state)) {
+    return { reason: 'RolledBack', message: `the update is rolled back: ${failure}. ${retry}` };
+  }
+  const message =
+    `the update has failed: ${failure}. ${state.template.image} may not open what ` +
+    `${requiredImage(input, blocked)} has written, and there is no quorum to rebuild ${blocked.name} from. ` +
+    `Set a working image of the new version, or restore ${backup ?? 'a backup'} with spec.restore`;
+  return { reason: 'RollbackBlocked', message };
+}
+
+export function progressOf(input: PlanInput, update: UpdateStatus): string {
+  const { phase, members } = update;
+  if (phase === 'Pending') return `the update waits for ${startWait(input) ?? 'the operator'}`;
+  if (phase === 'BackingUp') {
+    const detail = backupOf(input, update)?.message;
+    return `the update waits for backup ${update.backup}${detail ? `: ${detail}` : ''}`;
+  }
+  if (phase !== 'Canary') return 'the canary has passed; the others follow, the leader last';
+  const canary = members.find(({ isHealthy }) => isHealthy);
+  const { canaryMs } = input.cluster.spec.updateStrategy ?? strategyByDefault;
+  if (canary === undefined) return 'one member tries the new template';
+  return `canary ${canary.name} must stay healthy for ${canaryMs / 1_000} s from ${canary.since}`;
+}

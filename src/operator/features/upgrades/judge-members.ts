@@ -1,0 +1,95 @@
+import { isStuck } from '../../core/member-health.ts';
+import { reasonOf } from '../../core/member-reason.ts';
+import { hasQuorum, type MemberState } from '../../core/state.ts';
+import type { PlanInput } from '../../core/step.ts';
+import { nodeTroubleOf } from '../placement/dead-nodes.ts';
+import { hasSameSettings } from './held-spec.ts';
+import { type ChangedMember, strategyByDefault } from './spec.ts';
+
+/** Decides whether a member's trouble is the fault of its new template. */
+
+/** One crash may have any cause. A process that has ended after two restarts will end again. */
+const restartsMax = 2;
+/** Kubelet tries a pull two or three times in this span, so a registry's hiccup fails nothing. */
+const stuckMsMax = 30_000;
+
+/** The members that have the new template. One that is down for another cause starts afresh. */
+export function changedMembers(
+  input: PlanInput,
+  before: readonly ChangedMember[],
+): readonly ChangedMember[] {
+  const { state, cluster, nowMs } = input;
+  const judged = state.members.filter((one) => isChanged(input, one) && !hasOtherCause(input, one));
+  const recorded = cluster.status?.members ?? [];
+  const present = [...judged, ...state.members.filter(({ report }) => report !== undefined)];
+  const lacksOthers =
+    !hasQuorum(state) && recorded.some(({ name }) => !present.some((one) => one.name === name));
+  return judged.flatMap(({ name, instance, health: { isHealthy } }) => {
+    // Without a quorum no member gets ready, and a new one exits.
+    const isJoining = recorded.some((one) => one.name === name && one.isLearner);
+    if (lacksOthers && (isJoining || instance?.container.state === 'running')) return [];
+    const last = before.find((one) => one.name === name);
+    const restartCount = instance?.restartCount ?? 0;
+    const restarts = Math.max(0, restartCount - (last?.restartCount ?? restartCount));
+    const isSame = last?.isHealthy === isHealthy && !(isHealthy && restarts > 0);
+    const since = isSame ? last.since : new Date(nowMs).toISOString();
+    return [{ name, isHealthy, since, restartCount, crashes: (last?.crashes ?? 0) + restarts }];
+  });
+}
+
+function isChanged({ state }: PlanInput, { workload, isUpdated }: MemberState): boolean {
+  return (
+    isUpdated ||
+    (workload?.template !== undefined && hasSameSettings(workload.template, state.template))
+  );
+}
+
+/** A dead node, a lost or refused volume, a stop, a manual edit, or data that is still loading. */
+function hasOtherCause(input: PlanInput, member: MemberState): boolean {
+  const { workload, instance, volume, report, loss, intent, health } = member;
+  if (health.isHealthy) return false;
+  if (intent === 'remove' || intent === 'stop' || report?.isLoading === true) return true;
+  if (workload?.isBeingDeleted !== false || workload.isAltered) return true;
+  if ((loss ?? volume?.refusal ?? nodeTroubleOf(input, member)) !== undefined) return true;
+  if (instance === undefined) return false;
+  if (instance.restoringSinceMs !== undefined || instance.isNodeGone) return true;
+  return instance.isBeingDeleted || instance.templateHash !== workload.templateHash;
+}
+
+/** Says how the member has failed; undefined while it may still come up. */
+export function failureOf(
+  { cluster, state, nowMs }: PlanInput,
+  changed: ChangedMember,
+): string | undefined {
+  const member = state.members.find(({ name }) => name === changed.name);
+  if (member === undefined || changed.isHealthy) return undefined;
+  const { name, instance, workload } = member;
+  const { deadlineMs } = cluster.spec.updateStrategy ?? strategyByDefault;
+  const container = instance?.container;
+  const why = reasonOf(member);
+  if (changed.crashes >= restartsMax && container !== undefined && container.state !== 'running') {
+    return `${name} kept crashing (${why})`;
+  }
+  const illMs = nowMs - Date.parse(changed.since);
+  if (illMs < stuckMsMax) return undefined;
+  // An autoscaler may need minutes to add a node.
+  const needsNode = container?.state === 'waiting' && container.reason === 'Unschedulable';
+  if (workload?.refusal !== undefined || (instance && isStuck(instance) && !needsNode)) {
+    return `${name} could not start (${why})`;
+  }
+  return illMs < deadlineMs ? undefined : `${name} missed the progress deadline (${why})`;
+}
+
+/** Whether the member's process serves nothing and will not, so that ending it costs no vote. */
+export function isFailing({ cluster, state }: PlanInput, member: MemberState): boolean {
+  const { name, instance, report, isLearner, health } = member;
+  if (instance?.isBeingDeleted !== false) return false;
+  if (isStuck(instance)) return true;
+  if (instance.isReady || health.isHealthy) return false;
+  const { container, restartCount } = instance;
+  // `etcd-ts up` has no back-off state, and counts planned restarts, which end with 0.
+  if (container.state === 'terminated' && container.exitCode !== 0 && restartCount >= restartsMax)
+    return true;
+  const isIdle = report === undefined || isLearner || !(hasQuorum(state) || state.isElecting);
+  return isIdle && cluster.status?.update?.failedMember === name;
+}

@@ -1,0 +1,13 @@
+/** The backup that precedes an update. */
+export type UpdateBackup = {
+  readonly name: string;
+  readonly state: 'running' | 'verified' | 'failed';
+  readonly message: string;
+};
+
+/** What the manifest asks for. While that is held back, the pass sees the last good spec instead. */
+export type AskedUpdate = {
+  readonly specHash: string;
+  readonly isHeld: boolean;
+  readonly isNewImage: boolean;
+};

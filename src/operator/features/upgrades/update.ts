@@ -1,0 +1,120 @@
+import { conditionIn } from '../../api/conditions.ts';
+import { hasQuorum, type MemberState, standstillOf, voters } from '../../core/state.ts';
+import type { PlanInput } from '../../core/step.ts';
+import { windowWait } from '../maintenance/windows.ts';
+import { hasSameSettings, isUnderWay, lastGoodOf } from './held-spec.ts';
+import { changedMembers, failureOf, isFailing } from './judge-members.ts';
+import type { UpdateBackup } from './observed.ts';
+import { strategyByDefault, type UpdateStatus } from './spec.ts';
+
+/**
+ * The next state of the update; undefined if there is none.
+ *
+ *   Pending → BackingUp → Canary → Rolling → (the new template is the last good one)
+ *                            └────────┴────→ RolledBack
+ *
+ * The template in force follows only the recorded phase (held-spec.ts), so an operator that dies
+ * before the status is written has done nothing, and its successor decides again.
+ */
+export function updateOf(input: PlanInput): UpdateStatus | undefined {
+  const { cluster, state, askedUpdate } = input;
+  const good = lastGoodOf(cluster);
+  const before = cluster.status?.update;
+  if (askedUpdate === undefined || good === undefined) return undefined;
+  // What happens to the members of a paused cluster is not the template's doing.
+  if (standstillOf(cluster) !== undefined) return before && { ...before, members: [] };
+  const { specHash, isHeld } = askedUpdate;
+  const same = before?.specHash === specHash ? before : undefined;
+  if (same?.phase === 'RolledBack') return same;
+  if (isHeld) return awaitStart(input, same ?? { specHash, phase: 'Pending', members: [] });
+  if (hasSameSettings(state.template, good)) return undefined;
+  const fresh = {
+    specHash,
+    phase: 'Canary',
+    members: [],
+    backup: isUnderWay(before) ? before?.backup : undefined,
+  } as const;
+  return follow(input, same && isUnderWay(same) ? same : fresh);
+}
+
+function awaitStart(input: PlanInput, update: UpdateStatus): UpdateStatus {
+  const { cluster, state, nowMs, askedUpdate } = input;
+  const begun = { ...update, phase: 'Canary', failure: undefined } as const;
+  // A cluster that is down can give no backup, and more memory, say, may be what it lacks.
+  const isDown =
+    !hasQuorum(state) && !state.isElecting && state.members.some((one) => cannotStart(input, one));
+  if (isDown && askedUpdate?.isNewImage === false) return { ...begun, backup: undefined };
+  if (update.failure !== undefined) return update;
+  if (update.phase === 'BackingUp') {
+    const backup = backupOf(input, update);
+    if (backup?.state !== 'failed') return backup?.state === 'verified' ? begun : update;
+    return { ...update, failure: `backup ${backup.name} failed (${backup.message})` };
+  }
+  if (startWait(input) !== undefined) return update;
+  if (cluster.spec.updateStrategy?.backup === undefined) return begun;
+  return {
+    ...update,
+    phase: 'BackingUp',
+    backup: `${cluster.metadata.name}-update-${Math.floor(nowMs).toString(36)}`,
+  };
+}
+
+/** What a pending update waits for. Begun beside an absent member, it would outlast its window. */
+export function startWait(input: PlanInput): string | undefined {
+  const { state } = input;
+  const absent = voters(state).find((one) => !one.health.isHealthy && !cannotStart(input, one));
+  const isServing = state.mode === 'Running' && hasQuorum(state);
+  return windowWait(input) ?? (isServing ? absent?.name : 'a quorum');
+}
+
+/** Whether the member is down for a cause that another template may end. */
+function cannotStart(input: PlanInput, member: MemberState): boolean {
+  return (
+    isFailing(input, member) || (member.instance?.heldBy ?? member.workload?.refusal) !== undefined
+  );
+}
+
+/** Undefined if the schedule that the spec names does not exist. */
+export function backupPlaceOf({ cluster, observed }: PlanInput): string | undefined {
+  const { scheduleRef, path } = cluster.spec.updateStrategy?.backup ?? {};
+  const isThere = observed.backups?.schedules.some(({ metadata }) => metadata.name === scheduleRef);
+  return isThere ? scheduleRef : path;
+}
+
+export function backupOf(
+  { observed }: PlanInput,
+  { backup: name }: UpdateStatus,
+): UpdateBackup | undefined {
+  if (name === undefined) return undefined;
+  if (observed.updateBackup?.name === name) return observed.updateBackup;
+  const found = observed.backups?.backups.find(({ metadata }) => metadata.name === name);
+  if (found === undefined) return undefined;
+  const { phase, verified } = found.status ?? {};
+  const message = conditionIn(found.status, 'Complete')?.message ?? '';
+  if (phase !== 'Completed' && phase !== 'Failed') return { name, state: 'running', message };
+  return {
+    name,
+    state: phase === 'Completed' && verified === true ? 'verified' : 'failed',
+    message,
+  };
+}
+
+function follow(input: PlanInput, before: UpdateStatus): UpdateStatus {
+  const { canaryMs, autoRollback } = input.cluster.spec.updateStrategy ?? strategyByDefault;
+  const members = changedMembers(input, before.members);
+  // Without a rollback, a failure stands until its member is healthy.
+  if (members.some(({ name, isHealthy }) => name === before.failedMember && !isHealthy)) {
+    return { ...before, members };
+  }
+  for (const member of members) {
+    const failure = failureOf(input, member);
+    if (failure === undefined) continue;
+    const failed = { ...before, members, failure, failedMember: member.name };
+    return autoRollback ? { ...failed, phase: 'RolledBack', members: [] } : failed;
+  }
+  const hasPassed = members.some(
+    ({ isHealthy, since }) => isHealthy && input.nowMs - Date.parse(since) >= canaryMs,
+  );
+  const { specHash, backup } = before;
+  return { specHash, backup, members, phase: hasPassed ? 'Rolling' : before.phase };
+}

@@ -1,0 +1,262 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import {
+  clusterOf,
+  hashOf,
+  type MemberOptions,
+  templateOf,
+} from '../../../../test/support/operator/operator-fixtures.ts';
+import { doing, Passes } from '../../../../test/support/operator/reconcile-rows.ts';
+import { conditionIn } from '../../api/conditions.ts';
+import type { ObservedInstance } from '../../core/observed.ts';
+import type { ReconcileResult } from '../../core/reconcile.ts';
+import { readEtcdBackup } from '../backup/etcd-backup.ts';
+import { readEtcdBackupSchedule } from '../backup/etcd-backup-schedule.ts';
+import { asItRuns } from './held-spec.ts';
+import { retryAnnotation } from './spec.ts';
+
+const good = { image: 'etcd-ts:v0.3.0' };
+const next = { ...good, etcdOptions: ['--snapshot-count=5'] };
+const noQuorum = { isConfirmed: false, leader: 0n };
+/** The fixtures' time is a Sunday's midnight in UTC, so this opens after an hour. */
+const maintenance = {
+  windows: [{ schedule: '0 2 * * sun', duration: '1h', timeZone: 'Europe/Berlin' }],
+};
+
+/** A member with this spec's template. With `down` it does not answer. */
+function on(spec: object, down?: Partial<ObservedInstance>): MemberOptions {
+  const template = templateOf(clusterOf(spec));
+  const templateHash = hashOf(clusterOf(spec));
+  return {
+    workload: { template, templateHash, image: template.image },
+    instance: { templateHash, isReady: down === undefined, ...down },
+    ...(down && { report: false }),
+  };
+}
+
+const waiting = (reason: string) => ({ container: { state: 'waiting', reason } }) as const;
+const crashed = {
+  container: { state: 'terminated', reason: 'Error', exitCode: 1 },
+  lastEnd: 'Error (exit code 1)',
+  restartCount: 2,
+} as const;
+const stalled = ({ status }: ReconcileResult) => {
+  const found = conditionIn(status, 'Stalled');
+  return found?.status === 'True' ? found.reason : 'no';
+};
+const planned = ({ actions }: ReconcileResult) =>
+  actions.find((one) => one.kind === 'ensure-member')?.member;
+
+/** A cluster that has run well with `from`, and whose spec is now `to`. */
+function changed(to: object, from: object = good, size = 3): Passes {
+  const members = Object.fromEntries(
+    Array.from({ length: size }, (_, at) => [`main-${at}`, on(from)]),
+  );
+  const passes = new Passes({ ...from, size }, members);
+  assert.equal(doing(passes.after(0)), 'nothing');
+  passes.spec = { ...to, size };
+  return passes;
+}
+
+/** Its last member has got the new template and crashed, and the status says so. */
+function failed(to: object, from: object = good, size = 3): Passes {
+  const passes = changed(to, from, size);
+  passes.after(0, { [`main-${size - 1}`]: on(to, {}) });
+  passes.after(5, { [`main-${size - 1}`]: on(to, crashed) });
+  return passes;
+}
+
+test('a follower is the canary, the leader is last, and only then is the template good', () => {
+  const passes = changed(next);
+  assert.equal(doing(passes.after(0)), 'ensure-member main-2');
+  passes.after(3, { 'main-2': on(next) });
+  assert.match(doing(passes.after(9)), /^wait: canary main-2 must stay healthy for 10 s/);
+  assert.equal(doing(passes.after(1)), 'ensure-member main-1');
+  assert.equal(doing(passes.after(1, { 'main-1': on(next) })), 'move-leader main-0 to main-1');
+  assert.equal(passes.cluster.status?.lastGoodTemplate?.hash, hashOf(clusterOf(good)));
+  const { status } = passes.after(1, { 'main-0': on(next) });
+  assert.equal(status.update, undefined);
+  assert.equal(status.lastGoodTemplate?.hash, hashOf(clusterOf(next)));
+});
+
+test('a restart between two passes begins the canary time anew', () => {
+  const passes = changed(next);
+  passes.after(0, { 'main-2': on(next) });
+  const instance = { templateHash: hashOf(clusterOf(next)), restartCount: 1 };
+  assert.match(doing(passes.after(60, { 'main-2': { ...on(next), instance } })), /^wait: canary/);
+});
+
+const troubles: readonly (readonly [string, MemberOptions, seconds: number])[] = [
+  ['an image that cannot be pulled', on(next, waiting('ImagePullBackOff')), 30],
+  [
+    'a refused pod',
+    { workload: { ...on(next).workload, refusal: 'quota' }, instance: false },
+    30,
+  ],
+  ['a pod without a node', on(next, waiting('Unschedulable')), 600],
+  ['a process that hangs', on(next, {}), 600],
+];
+for (const [what, member, seconds] of troubles) {
+  for (const size of [1, 3]) {
+    test(`${what} is rolled back after ${seconds} s in a cluster of ${size}`, () => {
+      const passes = changed(next, good, size);
+      passes.after(0, { [`main-${size - 1}`]: member });
+      assert.equal(passes.after(seconds - 1).status.update?.phase, 'Canary');
+      assert.equal(passes.after(1).status.update?.phase, 'RolledBack');
+      assert.deepEqual(planned(passes.after(0))?.etcdOptions, []);
+    });
+  }
+}
+
+const deadNode = { name: 'dead', labels: {}, taints: [], silentSinceMs: 1 };
+const excuses: readonly (readonly [string, Record<string, MemberOptions>, Passes['more']?])[] = [
+  [
+    'its node is dead',
+    { 'main-2': on(next, { nodeName: 'dead' }) },
+    { nodes: new Map([['dead', deadNode]]) },
+  ],
+  ['its volume is lost', { 'main-2': { ...on(next, {}), volume: false } }],
+  ['it loads a snapshot', { 'main-2': { ...on(next), report: { isLoading: true } } }],
+  ['its pod is evicted', { 'main-2': on(next, { isBeingDeleted: true }) }],
+  [
+    'the others are down',
+    { 'main-0': on(good, {}), 'main-1': on(good, {}), 'main-2': on(next) },
+    noQuorum,
+  ],
+];
+for (const [why, members, more] of excuses) {
+  test(`a canary neither passes nor fails while ${why}`, () => {
+    const passes = changed(next);
+    passes.more = more;
+    passes.after(0, members);
+    assert.equal(passes.after(3_600).status.update?.phase, 'Canary');
+  });
+}
+
+test('a rollback stays reported through other work, until the template changes', () => {
+  const passes = failed(next);
+  assert.equal(doing(passes.after(0)), 'ensure-member main-2');
+  assert.match(doing(passes.after(9_999, { 'main-2': on(good) })), /^fail: .*main-2 kept crashing/);
+  assert.deepEqual(asItRuns(passes.cluster).spec.etcdOptions, []);
+  passes.spec = { ...next, size: 5 };
+  const scaling = passes.after(1);
+  assert.deepEqual([doing(scaling), stalled(scaling)], ['add-learner main-3', 'RolledBack']);
+  passes.spec = good;
+  assert.equal(conditionIn(passes.after(1).status, 'Ready')?.status, 'True');
+});
+
+test('the annotation tries the same spec again', () => {
+  const passes = failed(next);
+  passes.after(1, { 'main-2': on(good) });
+  passes.annotations = { [retryAnnotation]: '1' };
+  const again = passes.after(1);
+  assert.deepEqual([planned(again)?.etcdOptions, stalled(again)], [next.etcdOptions, 'no']);
+});
+
+test('without autoRollback a failure is reported until the member comes up', () => {
+  const passes = failed({ ...next, updateStrategy: { autoRollback: false } });
+  const later = passes.after(1, { 'main-2': on(next, { restartCount: 3 }) });
+  assert.deepEqual([planned(later), stalled(later)], [undefined, 'UpdateFailed']);
+  assert.equal(stalled(passes.after(1, { 'main-2': on(next) })), 'no');
+});
+
+const rebuilt = 'retain-volume main-2, remove-member main-2';
+for (const [from, to, size, expected] of [
+  ['v0.3.0', 'v0.3.1', 3, 'ensure-member main-2'],
+  ['v0.3.0', 'v0.4.0', 3, rebuilt],
+  ['v0.2.0', 'v0.3.0', 3, rebuilt],
+  ['v0.2.0', 'v0.3.0', 1, 'ensure-member main-0'],
+  ['stable', 'latest', 3, rebuilt],
+  ['v0.1.0', 'v0.3.0', 1, 'RollbackBlocked'],
+] as const) {
+  test(`from a crashing ${to} back to ${from} in a cluster of ${size}: ${expected}`, () => {
+    const result = failed({ image: `x:${to}` }, { image: `x:${from}` }, size).after(0);
+    assert.equal(result.outcome.then === 'act' ? doing(result) : stalled(result), expected);
+  });
+}
+
+test('an image that never ran is taken back in place, whatever its tag', () => {
+  const typo = { image: 'x:v9.0.0' };
+  const passes = changed(typo, good, 1);
+  passes.after(0, { 'main-0': on(typo, waiting('ErrImagePull')) });
+  passes.after(30);
+  assert.equal(planned(passes.after(0))?.image, good.image);
+});
+
+test('a single member keeps the newer image, also in a new workload, until it is exchanged', () => {
+  const newer = { image: 'x:v0.4.0' };
+  const passes = failed({ ...next, ...newer }, good, 1);
+  for (const members of [{}, { 'main-0': { workload: false, instance: false } } as const]) {
+    const plan = planned(passes.after(1, members));
+    assert.deepEqual([plan?.image, plan?.etcdOptions], [newer.image, []]);
+  }
+  assert.equal(doing(passes.after(1, { 'main-0': on(newer) })), 'add-learner main-1');
+});
+
+test('a manifest that goes back to 0.1 gets new members, and to 0.2 restarts', () => {
+  assert.equal(doing(changed({ image: 'x:v0.1.0' }).after(0)), 'add-learner main-3');
+  assert.equal(doing(changed({ image: 'x:v0.2.0' }).after(0)), 'ensure-member main-2');
+});
+
+test('in memory the canary is a learner, which leaves when it fails', () => {
+  const storageSpec = { medium: 'Memory' };
+  const to = { ...next, storageSpec };
+  const passes = changed(to, { ...good, storageSpec });
+  const learner = (down?: Partial<ObservedInstance>) => ({
+    'main-3': { ...on(to, down), listed: { isLearner: true }, volume: { isOwned: undefined } },
+  });
+  assert.match(doing(passes.after(0, learner())), /^wait: canary main-3/);
+  passes.after(5, learner(crashed));
+  assert.equal(doing(passes.after(0)), 'remove-member main-3');
+});
+
+test('an update waits for its window, and once begun it outlasts it', () => {
+  const passes = changed({ ...next, maintenance });
+  const { status } = passes.after(3_599);
+  assert.equal(status.phase, 'Healthy');
+  assert.match(conditionIn(status, 'Progressing')?.message ?? '', /window at 2026-11-01T01:00:00Z/);
+  passes.after(1);
+  assert.equal(doing(passes.after(0)), 'ensure-member main-2');
+  passes.after(1, { 'main-2': on(next) });
+  assert.equal(doing(passes.after(7_200)), 'ensure-member main-1');
+});
+
+test('a restart needs no window, and does not bring the waiting update along', () => {
+  const passes = changed({ ...next, maintenance });
+  passes.annotations = { 'etcd-ts.dev/restarted-at': 'now' };
+  assert.deepEqual(planned(passes.after(0))?.etcdOptions, []);
+});
+
+test('a cluster that is down gets new settings without a window, but no new image', () => {
+  for (const [to, phase] of [
+    [next, 'Canary'],
+    [{ image: 'x:new' }, 'Pending'],
+  ] as const) {
+    const passes = changed({ ...to, maintenance }, good, 1);
+    assert.equal(passes.after(0, { 'main-0': on(good, crashed) }).status.update?.phase, phase);
+  }
+});
+
+for (const [status, expected] of [
+  [{ phase: 'Running' }, /^wait: the update waits for backup main-update-/],
+  [{ phase: 'Failed' }, /^fail: the update has not begun: backup/],
+  [{ phase: 'Completed', verified: false }, /^fail: /],
+  [{ phase: 'Completed', verified: true }, /^ensure-member main-2/],
+] as const) {
+  test(`only a verified backup lets an update begin: ${JSON.stringify(status)}`, () => {
+    const passes = changed({ ...next, updateStrategy: { backup: { scheduleRef: 'nightly' } } });
+    assert.match(doing(passes.after(0)), /^fail: .*no EtcdBackupSchedule nightly/);
+    const stored = {
+      metadata: { name: passes.cluster.status?.update?.backup ?? '' },
+      spec: { clusterRef: 'main' },
+      status,
+    };
+    const schedule = { metadata: { name: 'nightly' }, spec: stored.spec };
+    const schedules = [readEtcdBackupSchedule(schedule)];
+    passes.more = { backups: { schedules, backups: [] } };
+    assert.equal(doing(passes.after(1)), 'save-backup nightly');
+    passes.more = { backups: { schedules, backups: [readEtcdBackup(stored)] } };
+    passes.after(1);
+    assert.match(doing(passes.after(0)), expected);
+  });
+}

@@ -1,0 +1,64 @@
+import { type ChildProcess, execFile } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import type { SaveBackup } from '../core/action.ts';
+import { wholeError } from '../core/member-health.ts';
+import type { UpdateBackup } from '../features/upgrades/observed.ts';
+import type { ClientAccess } from './client-access.ts';
+import type { LocalTrialOptions } from './local-trial.ts';
+
+/** As an EtcdBackup's default. */
+const TIMEOUT_MS = 3_600_000;
+
+/**
+ * Saves the backup before an update with a local process, in place of an EtcdBackup. The result is
+ * not persisted: the next run repeats the command, and `--once` makes one backup of both.
+ */
+export class LocalUpdateBackup {
+  readonly #options: LocalTrialOptions;
+  #child: ChildProcess | undefined;
+  observed: UpdateBackup | undefined;
+
+  constructor(options: LocalTrialOptions) {
+    this.#options = options;
+  }
+
+  save({ name, place }: SaveBackup, access: Omit<ClientAccess, 'command'>): void {
+    this.end();
+    const [command = '', ...leading] = this.#options.program;
+    const args = [
+      ...leading,
+      'backup',
+      'save',
+      '--verify',
+      `--once=${name}`,
+      place.replace(/\/*$/, '/'),
+    ];
+    const env = {
+      // The user's own variables may name another cluster.
+      ...Object.fromEntries(
+        Object.entries(process.env).filter(([key]) => !key.startsWith('ETCDCTL_')),
+      ),
+      ETCDCTL_ENDPOINTS: access.endpoints.join(','),
+      ETCDCTL_CACERT: access.cacert,
+      ETCDCTL_CERT: access.cert,
+      ETCDCTL_KEY: access.key,
+      ETCDCTL_USER: access.user,
+      ETCDCTL_PASSWORD: access.passwordFile && readFileSync(access.passwordFile, 'utf8'),
+    };
+    const child = execFile(command, args, { env, timeout: TIMEOUT_MS }, (error, _, output) => {
+      if (this.#child !== child) return;
+      const message = error
+        ? wholeError(output) || `it ended with ${error.signal ?? error.code}`
+        : '';
+      this.observed = { name, state: error ? 'failed' : 'verified', message };
+      this.#options.onChange();
+    });
+    this.#child = child;
+    this.observed = { name, state: 'running', message: '' };
+  }
+
+  end(): void {
+    this.#child?.kill();
+    this.#child = undefined;
+  }
+}

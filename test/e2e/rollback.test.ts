@@ -1,0 +1,137 @@
+/** Bad updates take themselves back, and volumes change their class, under load and side by side. */
+import assert from 'node:assert/strict';
+import { before, describe, type TestContext, test } from 'node:test';
+import { ContinuousWriter } from './continuous-writer.ts';
+import {
+  applyManifest,
+  image,
+  installOperator,
+  kubectl,
+  makeClaim,
+  makeNamespace,
+} from './kubernetes.ts';
+import { TestedCluster } from './tested-cluster.ts';
+
+const namespace = 'e2e-rollback';
+/** A move between nodes would replace pods that are to stay. */
+const placement = { rebalance: false };
+const missingKeys = '--auth-token=jwt,pub-key=/nowhere/a,priv-key=/nowhere/b,sign-method=RS256';
+const mistakes: readonly (readonly [object, RegExp])[] = [
+  [{ image: `${image}-mistyped` }, /could not start .*Image/],
+  [{ etcdOptions: [missingKeys] }, /nowhere/],
+  [
+    { podTemplate: { spec: { resources: { limits: { memory: '20Mi' } } } } },
+    /OOMKilled|exit code 137/,
+  ],
+];
+
+describe('updates', { concurrency: true }, () => {
+  before(async () => {
+    await installOperator();
+    await makeNamespace(namespace);
+  });
+
+  test('three members take each mistake back, and only the canary restarts', (t) =>
+    underLoad(t, 'three', 3, (cluster) => makeMistakes(t, cluster, 3)));
+
+  test('one member takes each mistake back', (t) =>
+    underLoad(t, 'one', 1, (cluster) => makeMistakes(t, cluster, 1)));
+
+  test('a member moves to another storage class, and is updated after a verified backup', (t) =>
+    underLoad(t, 'moved', 1, async (cluster) => {
+      await changeClass(cluster);
+      await updateAfterBackup(cluster);
+    }));
+});
+
+async function underLoad(
+  t: TestContext,
+  name: string,
+  size: number,
+  body: (cluster: TestedCluster) => Promise<void>,
+): Promise<void> {
+  const cluster = new TestedCluster(namespace, name);
+  const writer = new ContinuousWriter(cluster);
+  writer.everyMs = 200;
+  t.after(() => writer.stop());
+  await cluster.apply({ size, placement });
+  await cluster.settled(size);
+  await writer.start();
+  await body(cluster);
+  t.diagnostic(`longest time without an acknowledged write: ${writer.takeLongestGapMs()} ms`);
+  await writer.stop();
+  const { ledger } = writer;
+  t.diagnostic(`${ledger.acknowledgedCount} of ${ledger.issuedCount} writes acknowledged`);
+  assert.ok(ledger.acknowledgedCount > 0);
+  const complaints = await cluster.ask((client) => ledger.complaints(client));
+  assert.deepEqual(
+    complaints,
+    Array.from({ length: size }, () => []),
+  );
+}
+
+async function makeMistakes(t: TestContext, cluster: TestedCluster, size: number): Promise<void> {
+  for (const [mistake, cause] of mistakes) {
+    const pods = await cluster.podUids();
+    await cluster.apply({ size, placement, ...mistake });
+    await cluster.statusWith(
+      'its last good template back',
+      ({ update, members, lastGoodTemplate }) =>
+        update?.phase === 'RolledBack' &&
+        members.every((one) => one.isHealthy && one.templateHash === lastGoodTemplate?.hash),
+    );
+    const { status, reason, message = '' } = (await cluster.condition('Stalled')) ?? {};
+    t.diagnostic(message);
+    assert.deepEqual([status, reason], ['True', 'RolledBack']);
+    assert.match(message, cause);
+    assert.equal([...(await cluster.podUids())].filter((uid) => pods.has(uid)).length, size - 1);
+  }
+  const pods = await cluster.podUids();
+  await cluster.apply({ size, placement });
+  assert.equal((await cluster.settled(size)).update, undefined);
+  assert.deepEqual(await cluster.podUids(), pods);
+}
+
+async function changeClass(cluster: TestedCluster): Promise<void> {
+  const claims = ['pvc', '-n', namespace, '-l', `etcd-ts.dev/cluster=${cluster.name}`];
+  const classes = () => kubectl('get', ...claims, '-o=jsonpath={.items[*].spec.storageClassName}');
+  const present = await classes();
+  const all = await kubectl('get', 'sc', '-o=jsonpath={.items[*].metadata.name}');
+  const storageClassName =
+    all.split(' ').find((name) => name !== present) ?? (await copyClass(present));
+  await cluster.patch({ storageSpec: { storageClassName, volumeSizeRequest: '1Gi' } });
+  await cluster.statusWith('only a new claim', async () => (await classes()) === storageClassName);
+  await cluster.settled(1);
+}
+
+/** kind has only one class. */
+async function copyClass(from: string): Promise<string> {
+  const found = JSON.parse(await kubectl('get', 'sc', from, '-o=json')) as object;
+  await applyManifest({ ...found, metadata: { name: namespace } });
+  return namespace;
+}
+
+async function updateAfterBackup(cluster: TestedCluster): Promise<void> {
+  await makeClaim(namespace, 'backups');
+  const template = { destination: { pvc: { claimName: 'backups' } }, verify: false };
+  await cluster.declare('EtcdBackupSchedule', 'nightly', {
+    schedule: '0 3 * * *',
+    suspend: true,
+    template,
+  });
+  const pods = await cluster.podUids();
+  // Half a day from now.
+  const schedule = `0 ${(new Date().getUTCHours() + 12) % 24} * * *`;
+  await cluster.patch({
+    etcdOptions: ['--snapshot-count=5000'],
+    updateStrategy: { backup: { scheduleRef: 'nightly' } },
+    maintenance: { windows: [{ schedule, duration: '1h', timeZone: 'Europe/London' }] },
+  });
+  await cluster.says(/the update waits for the maintenance window at/);
+  assert.deepEqual(await cluster.podUids(), pods);
+  await cluster.patch({ maintenance: null });
+  const { backup } = await cluster.settled(1);
+  assert.match(backup?.lastVerified?.name ?? '', /^moved-update-/);
+  const [pod] = await cluster.pods();
+  assert.ok(pod?.spec?.containers[0]?.args?.includes('--snapshot-count=5000'));
+}
