@@ -6,7 +6,7 @@ import { rounds } from '../../../test/support/rounds.ts';
 import { replaceUnprovisioned } from '../features/admission/unprovisioned-volumes.ts';
 import { ensureServices } from '../features/membership/services.ts';
 import { replaceLost } from '../features/recovery/replace-lost.ts';
-import { rollOut } from '../features/rollout/roll-out.ts';
+import { rollOut, rollOutStopped } from '../features/rollout/roll-out.ts';
 import { changeUsers } from '../features/users/feature.ts';
 import { planInputOf } from './reconcile.ts';
 import { type PlanInput, type Step, step } from './step.ts';
@@ -29,6 +29,7 @@ test('whatever happens, the cluster is never endangered, its status is true, and
     ...['Hibernating', 'wake', 'Fenced', 'FenceRefused', 'unfence'],
     ...['recover-quorum', 'accept-data-loss', 'create secret', 'compact, alarm disarm'],
     ...['evicted', 'dead node', 'replaced for its node', 'MovingMember', 'accept a rewrite'],
+    ...['CanaryPassed', 'RolledBack', 'save-backup'],
     ...['raise the quota', 'label the pods', 'correct the account', 'correct the Service'],
   ];
   assert.deepEqual(
@@ -101,6 +102,16 @@ const canaries: readonly (RunOptions & { fault: string; found: RegExp })[] = [
     canary: without(replaceUnprovisioned),
     only: ['rules'],
     found: /does not come to rest.*storageclass "missing"/s,
+  },
+  {
+    fault: 'a rollback across a data format',
+    canary: misled(rollOutStopped, (input) => {
+      const { image } = input.state.template;
+      const members = input.state.members.map((one) => one.isUpdated || !one.workload ? one : { ...one, intent: 'update' as const, workload: { ...one.workload, image } });
+      return { ...input, state: { ...input.state, members } };
+    }),
+    only: ['updates'],
+    found: /on the newer data of/,
   },
   {
     fault: 'a fight with a webhook',

@@ -6,6 +6,7 @@ import { ownMembers } from '../../../src/operator/core/state.ts';
 import { checkAccess } from './access.ts';
 import { hasNeedlessMajority } from './placement.ts';
 import type { World } from './world.ts';
+import { checkUpdates } from './updates.ts';
 
 /** Returns whether the manifest keeps members stopped, and checks that they are, with their data. */
 export function checkStopped({
@@ -52,6 +53,7 @@ export function checkGoal(world: World, { state }: ReconcileResult, asked: numbe
   if (told !== undefined) assert.ok(world.recoveries.has(told.confirmation), 'no such recovery');
   assert.ok(!(spec.placement.rebalance && hasNeedlessMajority(world)), 'a needless majority');
   checkTls(world);
+  checkUpdates(world, asked);
   checkAccess(world);
   checkBackups(world, asked);
   assert.equal(conditionIn(status, 'Ready')?.status, 'True', 'Ready');

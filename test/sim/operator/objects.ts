@@ -62,6 +62,8 @@ export type Volume = {
   selectedNode?: string;
   /** The label of the nodes that reach it; without one, all do. */
   affinity?: { readonly key: string; readonly value: string };
+  /** Whether an image with a newer data format has run on it. */
+  isNewer?: boolean;
   /** Whether the server refuses to start on it. */
   isDamaged?: boolean;
   /** Since when its pod has had no running node. */

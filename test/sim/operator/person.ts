@@ -1,4 +1,5 @@
 import type { World } from './world.ts';
+import { correctUpdate } from './updates.ts';
 
 type Command = {
   readonly name: string;
@@ -59,6 +60,16 @@ const commands: readonly Command[] = [
     name: 'correct the class',
     pattern: /storageclass "missing" not found/,
     run: (world) => world.set('storageSpec.storageClassName', 'network'),
+  },
+  {
+    name: 'correct the update',
+    pattern: /Correct the spec, or try it again: kubectl annotate .* main (\S+)=(\w+)$/m,
+    run: (world, key = '', value = '') => correctUpdate(world, false) && world.annotate(key, value),
+  },
+  {
+    name: 'set a working image',
+    pattern: /Set a working image of the new version/,
+    run: (world) => correctUpdate(world, true),
   },
   {
     name: 'correct the Service',

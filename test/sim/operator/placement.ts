@@ -86,7 +86,9 @@ export function judgeReplacement(world: World, name: string): void {
   if (!volume || volume.memberId === 0n || volume.deleting || volume.retained) return;
   volume.isOwedRetention = !world.isMemory();
   const isBroken = volume.isDamaged || world.store.corrupt === volume.memberId;
-  if (isBroken || world.isMemory()) return;
+  // A member that is down is rebuilt to take it back across a data format.
+  const isRebuilt = volume.isNewer && !world.runs(volume.memberId);
+  if (isBroken || isRebuilt || world.isMemory()) return;
   const awaited = awaitedNodes(world, name);
   if (awaited === undefined) return world.accuse(`replaces ${name}, which could run`);
   // The status has whole seconds.

@@ -7,6 +7,7 @@ import { secretOf } from '../../../src/operator/features/tls/io/secret-of.ts';
 import { askForMore, emptyVolume, quorum, type Volume, workloadOf } from './objects.ts';
 import { judgeReplacement } from './placement.ts';
 import type { World } from './world.ts';
+import { saveBackup } from './updates.ts';
 
 /** `stored` is what admission has made of the object that the action applies. */
 export function execute(world: World, action: PlatformAction, stored: KubernetesObject = {}): void {
@@ -41,8 +42,9 @@ export function execute(world: World, action: PlatformAction, stored: Kubernetes
       return;
     }
     case 'mark-unready':
-    case 'save-backup':
       return;
+    case 'save-backup':
+      return saveBackup(world, action.name);
     case 'try-restore':
     case 'end-trial':
       if (!world.trials.execute(action)) conflict();

@@ -26,6 +26,7 @@ import { noteStranded } from './placement.ts';
 import { execute } from './platform-actions.ts';
 import { untruthsOf } from './truth.ts';
 import type { World } from './world.ts';
+import { judgeUpdate, schedules } from './updates.ts';
 
 /** Carries every call of the operator. A call may fail, and the operator may die in it. */
 export type Wire = Readonly<
@@ -80,6 +81,7 @@ export class WorldPlatform implements Platform {
   writeStatus(_: EtcdCluster, status: EtcdClusterStatus): Promise<boolean> {
     const world = this.#world;
     for (const untruth of untruthsOf(world, status)) world.accuse(untruth);
+    judgeUpdate(world, status);
     return this.#wire.write('status', () => {
       world.cluster = { ...world.cluster, status };
       noteStranded(world);
@@ -152,7 +154,7 @@ function observe(world: World): PlatformObserved {
       }),
     ),
     foreignObjects: [],
-    backups: { backups: world.backups, schedules: [] },
+    backups: { backups: world.backups, schedules: world.cluster.spec.updateStrategy ? schedules : [] },
     trial: world.trials.observed,
   };
 }
@@ -165,6 +167,7 @@ function observedVolume(world: World, memberName: string, volume: Volume): Obser
   return {
     ...{ memberName, name: `data-${memberName}`, id, origin, replaces, sizeRequest },
     state: deleting || isEnding ? 'deleting' : isPending ? 'pending' : 'bound',
+    className,
     selectedNode,
     ...(isPending && { awaits: { className }, refusal: volumeRefusal(volume) }),
     ...(keptUntilMs !== undefined && { keptUntilMs }),

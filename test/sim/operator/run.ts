@@ -7,7 +7,7 @@
  * goal (goal.ts).
  */
 import { type Random, seededRandom } from '../../../src/base/random.ts';
-import { isoSeconds } from '../../../src/operator/api/conditions.ts';
+import { conditionIn, isoSeconds } from '../../../src/operator/api/conditions.ts';
 import { steps } from '../../../src/operator/core/features.ts';
 import type { Step } from '../../../src/operator/core/step.ts';
 import { readEtcdBackup } from '../../../src/operator/features/backup/etcd-backup.ts';
@@ -23,6 +23,7 @@ import { Person } from './person.ts';
 import { hasNeedlessMajority } from './placement.ts';
 import { storageClasses } from './scheduler.ts';
 import { World } from './world.ts';
+import { changeUpdate } from './updates.ts';
 
 /** What a seed may have, in per cent of all seeds. */
 const traits = {
@@ -36,6 +37,7 @@ const traits = {
   nodeFaults: 65,
   rules: 40,
   rewrites: 30,
+  updates: 45,
 };
 type Trait = keyof typeof traits;
 
@@ -134,6 +136,7 @@ class Run {
       if (this.#has.rules && this.#chance(3)) this.#changeAdmission();
       if (!this.#has.memory && this.#chance(2)) this.#killAny();
       if (this.#chance(5)) this.#changeSpec();
+      if (this.#has.updates && this.#chance(4)) changeUpdate(world);
       if (this.#has.stops && !this.#has.memory && this.#chance(5)) this.#changeStops();
       if (this.#has.users && this.#chance(6)) this.#changeAccess();
       if (this.#has.backups && this.#chance(3)) this.#backUp();
@@ -169,7 +172,7 @@ class Run {
       const { result } = operator;
       // Members stay stopped for a while, and then the status must say how they start.
       calm =
-        !this.person.follow(tick >= stoppedTicks) && result?.outcome.then === 'continue'
+        !this.person.follow(tick >= stoppedTicks) && result?.outcome.then === 'continue' && conditionIn(result.status, 'Progressing')?.reason !== 'WaitingForWindow'
           ? calm + 1
           : 0;
       if (result === undefined || calm !== calmTicks) continue;
@@ -360,7 +363,8 @@ class Run {
       'damage volume': count >= 3 && hasDisks && (() => world.damage(victim)),
       'black out': count >= 3 && isSettled && (() => world.blackOut(victim)),
       'delete claims': count >= 3 && isSettled && !isDraining && (() => world.deleteClaims()),
-      'make again': hasDisks && isAsTold && makeAgain,
+      // A recreated cluster knows neither its last good template nor its data's format.
+      'make again': hasDisks && !world.cluster.spec.updateStrategy && isAsTold && makeAgain,
       'lose quorum': count >= 2 && isSettled && loseQuorum,
       restore: this.#has.backups && isRecorded && world.hasSettled && (() => this.#askForRestore()),
     };

@@ -14,6 +14,7 @@
  * - the deletion of a retained volume before its time, or of a replaced member's data at once,
  * - a replacement that is needless, early, or made while many nodes are silent (placement.ts),
  * - a disruption budget that lets a drain take the quorum,
+ * - an older image on newer data, or an update without its window or its backup (updates.ts),
  * - a failover from a leader that runs,
  * - authentication that is turned on while it would lock the operator out.
  */
@@ -42,6 +43,7 @@ import {
 import { provision, schedule } from './scheduler.ts';
 import { StoreModel } from './store-model.ts';
 import { TrialModel } from './trial-model.ts';
+import { failsToStart } from './updates.ts';
 
 /** Whatever waits on this clock moves it, so that a pass never hangs. */
 class LeapingClock extends ManualClock {
@@ -360,6 +362,7 @@ export class World {
     const volume = this.volumes.get(name);
     const workload = this.workloads.get(name);
     if (volume === undefined || workload === undefined) return;
+    if (failsToStart(this, name, instance, volume)) return;
     if (volume.isDamaged)
       return void Object.assign(instance, { exited: true, lastOutput: 'MDB_CORRUPTED' });
     const { restore } = instance;

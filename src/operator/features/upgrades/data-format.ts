@@ -6,7 +6,7 @@ import { hasQuorum, type Intent, isInMemory, type MemberState } from '../../core
 import type { PlanInput } from '../../core/step.ts';
 import { splitReference } from '../rollout/image.ts';
 import { templateHash } from '../rollout/template.ts';
-import { isFailing } from './judge-members.ts';
+import { cannotStart, isFailing } from './judge-members.ts';
 
 /**
  * Keeps an older image off data that it cannot open. An image that crashes cannot be asked for its
@@ -49,6 +49,13 @@ function dataImageOf(
   return cluster.status?.dataImages?.find((one) => one.volume === volume?.id)?.image;
 }
 
+/** A pod that nothing holds up may start before the operator's next write, or may have just now. */
+function startingImage(input: PlanInput, member: MemberState): string | undefined {
+  const { workload, instance } = member;
+  const isOldPod = instance !== undefined && instance.templateHash !== workload?.templateHash;
+  return ((isOldPod || !cannotStart(input, member)) && workload?.image) || undefined;
+}
+
 /** The status remembers the images, because a volume outlasts its pod and its workload. */
 export function dataImagesOf(input: PlanInput): EtcdClusterStatus['dataImages'] {
   if (isInMemory(input.cluster)) return undefined;
@@ -69,7 +76,7 @@ export function requiredImage(input: PlanInput, member: MemberState): string | u
   const wanted = state.template.image;
   if (member.workload?.image === wanted || isInMemory(cluster) || !state.hasFormed)
     return undefined;
-  const image = dataImageOf(input, member);
+  const image = startingImage(input, member) ?? dataImageOf(input, member);
   if (image === undefined || image === wanted) return undefined;
   const mayBeLoading = !member.health.isHealthy && state.members.length > 1;
   const isSafe = opens(releaseOf(input, wanted), releaseOf(input, image), mayBeLoading);

@@ -93,3 +93,11 @@ export function isFailing({ cluster, state }: PlanInput, member: MemberState): b
   const isIdle = report === undefined || isLearner || !(hasQuorum(state) || state.isElecting);
   return isIdle && cluster.status?.update?.failedMember === name;
 }
+
+/** Whether the member is down for a cause that another template may end. */
+export function cannotStart(input: PlanInput, member: MemberState): boolean {
+  return (
+    isFailing(input, member) || (member.instance?.heldBy ?? member.workload?.refusal) !== undefined
+  );
+}
+

@@ -1,9 +1,9 @@
 import { conditionIn } from '../../api/conditions.ts';
-import { hasQuorum, type MemberState, standstillOf, voters } from '../../core/state.ts';
+import { hasQuorum, standstillOf, voters } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
 import { windowWait } from '../maintenance/windows.ts';
 import { hasSameSettings, isUnderWay, lastGoodOf } from './held-spec.ts';
-import { changedMembers, failureOf, isFailing } from './judge-members.ts';
+import { changedMembers, failureOf, cannotStart } from './judge-members.ts';
 import type { UpdateBackup } from './observed.ts';
 import { strategyByDefault, type UpdateStatus } from './spec.ts';
 
@@ -65,13 +65,6 @@ export function startWait(input: PlanInput): string | undefined {
   const absent = voters(state).find((one) => !one.health.isHealthy && !cannotStart(input, one));
   const isServing = state.mode === 'Running' && hasQuorum(state);
   return windowWait(input) ?? (isServing ? absent?.name : 'a quorum');
-}
-
-/** Whether the member is down for a cause that another template may end. */
-function cannotStart(input: PlanInput, member: MemberState): boolean {
-  return (
-    isFailing(input, member) || (member.instance?.heldBy ?? member.workload?.refusal) !== undefined
-  );
 }
 
 /** Undefined if the schedule that the spec names does not exist. */
