@@ -38,7 +38,6 @@ test('an update needs its backup, and a single member takes a bad one back', { s
 
       await update('--snapshot-count=5000', backups, /Updated: /);
       assert.equal(readdirSync(backups).filter((name) => name.endsWith('.snapshot')).length, 2);
-      t.diagnostic(up.outputTail(100));
     },
     spec,
   ),

@@ -107,7 +107,11 @@ const canaries: readonly (RunOptions & { fault: string; found: RegExp })[] = [
     fault: 'a rollback across a data format',
     canary: misled(rollOutStopped, (input) => {
       const { image } = input.state.template;
-      const members = input.state.members.map((one) => one.isUpdated || !one.workload ? one : { ...one, intent: 'update' as const, workload: { ...one.workload, image } });
+      const members = input.state.members.map((one) =>
+        one.isUpdated || !one.workload
+          ? one
+          : { ...one, intent: 'update' as const, workload: { ...one.workload, image } },
+      );
       return { ...input, state: { ...input.state, members } };
     }),
     only: ['updates'],

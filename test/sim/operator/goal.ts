@@ -5,8 +5,8 @@ import type { ReconcileResult } from '../../../src/operator/core/reconcile.ts';
 import { ownMembers } from '../../../src/operator/core/state.ts';
 import { checkAccess } from './access.ts';
 import { hasNeedlessMajority } from './placement.ts';
-import type { World } from './world.ts';
 import { checkUpdates } from './updates.ts';
+import type { World } from './world.ts';
 
 /** Returns whether the manifest keeps members stopped, and checks that they are, with their data. */
 export function checkStopped({

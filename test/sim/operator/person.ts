@@ -1,5 +1,5 @@
-import type { World } from './world.ts';
 import { correctUpdate } from './updates.ts';
+import type { World } from './world.ts';
 
 type Command = {
   readonly name: string;

@@ -6,8 +6,8 @@ import { recoveryByDefault } from '../../../src/operator/features/recovery/spec.
 import { secretOf } from '../../../src/operator/features/tls/io/secret-of.ts';
 import { askForMore, emptyVolume, quorum, type Volume, workloadOf } from './objects.ts';
 import { judgeReplacement } from './placement.ts';
-import type { World } from './world.ts';
 import { saveBackup } from './updates.ts';
+import type { World } from './world.ts';
 
 /** `stored` is what admission has made of the object that the action applies. */
 export function execute(world: World, action: PlatformAction, stored: KubernetesObject = {}): void {

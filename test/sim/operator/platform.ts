@@ -25,8 +25,8 @@ import { containerOf, type Instance, type Volume } from './objects.ts';
 import { noteStranded } from './placement.ts';
 import { execute } from './platform-actions.ts';
 import { untruthsOf } from './truth.ts';
-import type { World } from './world.ts';
 import { judgeUpdate, schedules } from './updates.ts';
+import type { World } from './world.ts';
 
 /** Carries every call of the operator. A call may fail, and the operator may die in it. */
 export type Wire = Readonly<
@@ -154,7 +154,10 @@ function observe(world: World): PlatformObserved {
       }),
     ),
     foreignObjects: [],
-    backups: { backups: world.backups, schedules: world.cluster.spec.updateStrategy ? schedules : [] },
+    backups: {
+      backups: world.backups,
+      schedules: world.cluster.spec.updateStrategy ? schedules : [],
+    },
     trial: world.trials.observed,
   };
 }

@@ -22,8 +22,8 @@ import { type Moment, Operator } from './operator.ts';
 import { Person } from './person.ts';
 import { hasNeedlessMajority } from './placement.ts';
 import { storageClasses } from './scheduler.ts';
-import { World } from './world.ts';
 import { changeUpdate } from './updates.ts';
+import { World } from './world.ts';
 
 /** What a seed may have, in per cent of all seeds. */
 const traits = {
@@ -172,7 +172,9 @@ class Run {
       const { result } = operator;
       // Members stay stopped for a while, and then the status must say how they start.
       calm =
-        !this.person.follow(tick >= stoppedTicks) && result?.outcome.then === 'continue' && conditionIn(result.status, 'Progressing')?.reason !== 'WaitingForWindow'
+        !this.person.follow(tick >= stoppedTicks) &&
+        result?.outcome.then === 'continue' &&
+        conditionIn(result.status, 'Progressing')?.reason !== 'WaitingForWindow'
           ? calm + 1
           : 0;
       if (result === undefined || calm !== calmTicks) continue;

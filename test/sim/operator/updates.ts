@@ -14,7 +14,10 @@ const newer = 'registry.example/etcd-ts:v0.4.0';
 const flawPattern = /mistyped|crashes|hangs/;
 const windows = [{ schedule: '*/4 * * * *', duration: '1m' }];
 const destination = { s3: { bucket: 'backups' } };
-const schedule = { metadata: { name: 'nightly' }, spec: { clusterRef: 'main', schedule: '@daily', template: { destination } } };
+const schedule = {
+  metadata: { name: 'nightly' },
+  spec: { clusterRef: 'main', schedule: '@daily', template: { destination } },
+};
 
 export const schedules = [readEtcdBackupSchedule(schedule)];
 
@@ -41,32 +44,48 @@ export function changeUpdate(world: World): void {
 }
 
 /** One attempt of kubelet. Returns whether the pod's own settings keep the server from serving. */
-export function failsToStart(world: World, name: string, instance: Instance, volume: Volume): boolean {
-  const { image = '', args } = instance.pod.spec?.containers.find((one) => one.name === 'etcd') ?? {};
+export function failsToStart(
+  world: World,
+  name: string,
+  instance: Instance,
+  volume: Volume,
+): boolean {
+  const { image = '', args } =
+    instance.pod.spec?.containers.find((one) => one.name === 'etcd') ?? {};
   const flaw = flawOf([image, args]);
   if (flaw === 'mistyped') {
     instance.symptoms = { container: { state: 'waiting', reason: 'ImagePullBackOff' } };
     return true;
   }
   if (image.includes(newer)) volume.isNewer = true;
-  else if (volume.isNewer && volume.memberId !== 0n) world.accuse(`starts ${image} on the newer data of ${name}`);
+  else if (volume.isNewer && volume.memberId !== 0n)
+    world.accuse(`starts ${image} on the newer data of ${name}`);
   else volume.isNewer = false;
   if (flaw === 'hangs') instance.symptoms = { container: { state: 'running', startedMs: 0 } };
   if (flaw === 'crashes') {
     instance.restarts += 1;
-    instance.symptoms = { container: { state: 'waiting', reason: 'CrashLoopBackOff' }, lastEnd: 'Error (exit code 1)' };
+    instance.symptoms = {
+      container: { state: 'waiting', reason: 'CrashLoopBackOff' },
+      lastEnd: 'Error (exit code 1)',
+    };
   }
   return flaw !== undefined;
 }
 
 export function saveBackup(world: World, name: string): void {
-  if (world.backups.some(({ metadata }) => metadata.name === name)) world.accuse(`saves ${name} twice`);
+  if (world.backups.some(({ metadata }) => metadata.name === name))
+    world.accuse(`saves ${name} twice`);
   const verified = chance(world.random, 75);
   // Later than any other backup of this tick, as its place in the list says.
   world.clock.advance(1_000);
   const time = isoSeconds(world.clock.wallMs());
   const status = {
-    ...{ phase: verified ? 'Completed' : 'Failed', verified, savedTime: time, completionTime: time },
+    ...{
+      phase: verified ? 'Completed' : 'Failed',
+      verified,
+      savedTime: time,
+      completionTime: time,
+    },
     clusterID: world.clusterId.toString(16),
   };
   const stored = { metadata: { name }, spec: { clusterRef: 'main', destination }, status };
@@ -74,14 +93,21 @@ export function saveBackup(world: World, name: string): void {
 }
 
 /** Called with each status before it is stored. */
-export function judgeUpdate(world: World, { update, lastGoodTemplate, leaderID, storage }: EtcdClusterStatus): void {
+export function judgeUpdate(
+  world: World,
+  { update, lastGoodTemplate, leaderID, storage }: EtcdClusterStatus,
+): void {
   const { spec, status: before } = world.cluster;
   if (flawOf(lastGoodTemplate?.template)) world.accuse('takes a flawed template for good');
   if (!world.hasQuorum || leaderID === '') return;
-  const enters = (...phases: string[]) => phases.includes(update?.phase ?? '') && !phases.includes(before?.update?.phase ?? '');
-  const isClosed = spec.maintenance?.windows !== undefined && world.clock.wallMs() % 240_000 >= 60_000;
-  if (isClosed && enters('BackingUp', 'Canary', 'Rolling')) world.accuse('updates outside a window');
-  if (isClosed && storage?.moving && storage.moving !== before?.storage?.moving) world.accuse('moves outside a window');
+  const enters = (...phases: string[]) =>
+    phases.includes(update?.phase ?? '') && !phases.includes(before?.update?.phase ?? '');
+  const isClosed =
+    spec.maintenance?.windows !== undefined && world.clock.wallMs() % 240_000 >= 60_000;
+  if (isClosed && enters('BackingUp', 'Canary', 'Rolling'))
+    world.accuse('updates outside a window');
+  if (isClosed && storage?.moving && storage.moving !== before?.storage?.moving)
+    world.accuse('moves outside a window');
   const backup = world.backups.find(({ metadata }) => metadata.name === update?.backup);
   if (spec.updateStrategy?.backup && enters('Canary', 'Rolling') && !backup?.status?.verified) {
     world.accuse('updates without a verified backup');
@@ -90,7 +116,8 @@ export function judgeUpdate(world: World, { update, lastGoodTemplate, leaderID, 
 
 /** A person corrects a mistake only after its rollback, unless the status says that there is none. */
 export function correctUpdate(world: World, isBlocked: boolean): boolean {
-  if (!isBlocked && [...world.workloads.values()].some(({ template }) => flawOf(template))) return false;
+  if (!isBlocked && [...world.workloads.values()].some(({ template }) => flawOf(template)))
+    return false;
   const { image, etcdOptions } = world.cluster.spec;
   world.change({
     ...((isBlocked || flawOf(image)) && { image: newer }),
@@ -100,12 +127,20 @@ export function correctUpdate(world: World, isBlocked: boolean): boolean {
 }
 
 /** Volumes that were adopted, or taken back from a restore, keep their class. */
-export function checkUpdates({ cluster: { spec, status }, workloads, volumes }: World, restores: number): void {
+export function checkUpdates(
+  { cluster: { spec, status }, workloads, volumes }: World,
+  restores: number,
+): void {
   assert.equal(status?.update, undefined, 'an update is left');
   for (const [name, { template }] of workloads) {
     const { image = template.image, etcdOptions, podTemplate } = spec;
-    assert.deepEqual(template, { ...template, image, etcdOptions, podTemplate }, `the template of ${name}`);
+    assert.deepEqual(
+      template,
+      { ...template, image, etcdOptions, podTemplate },
+      `the template of ${name}`,
+    );
     const { className, origin } = volumes.get(name) ?? {};
-    if (origin === '' && restores === 0) assert.equal(className, spec.storageSpec.storageClassName, `the class of ${name}`);
+    if (origin === '' && restores === 0)
+      assert.equal(className, spec.storageSpec.storageClassName, `the class of ${name}`);
   }
 }

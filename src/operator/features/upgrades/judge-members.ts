@@ -1,9 +1,9 @@
 import { isStuck } from '../../core/member-health.ts';
 import { reasonOf } from '../../core/member-reason.ts';
-import { hasQuorum, type MemberState } from '../../core/state.ts';
+import { hasQuorum, type MemberState, quorumOf } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
 import { nodeTroubleOf } from '../placement/dead-nodes.ts';
-import { hasSameSettings } from './held-spec.ts';
+import { hasSameSettings, lastGoodOf } from './held-spec.ts';
 import { type ChangedMember, strategyByDefault } from './spec.ts';
 
 /** Decides whether a member's trouble is the fault of its new template. */
@@ -17,16 +17,23 @@ const stuckMsMax = 30_000;
 export function changedMembers(
   input: PlanInput,
   before: readonly ChangedMember[],
+  keptImageOf: (member: MemberState) => string | undefined,
 ): readonly ChangedMember[] {
   const { state, cluster, nowMs } = input;
-  const judged = state.members.filter((one) => isChanged(input, one) && !hasOtherCause(input, one));
-  const recorded = cluster.status?.members ?? [];
+  const judged = state.members.filter(
+    (one) => isChanged(input, one, keptImageOf(one)) && !hasOtherCause(input, one),
+  );
+  const recorded = (cluster.status?.members ?? []).filter(({ phase }) => phase !== 'Removing');
   const present = [...judged, ...state.members.filter(({ report }) => report !== undefined)];
-  const lacksOthers =
-    !hasQuorum(state) && recorded.some(({ name }) => !present.some((one) => one.name === name));
-  return judged.flatMap(({ name, instance, health: { isHealthy } }) => {
+  const areTooFew = (all: typeof recorded): boolean =>
+    all.filter(({ name }) => present.some((one) => one.name === name)).length <
+    quorumOf(all.length);
+  const lacksVoters = !hasQuorum(state) && areTooFew(recorded.filter((one) => !one.isLearner));
+  return judged.flatMap(({ name, instance, report, health: { isHealthy } }) => {
     // Without a quorum no member gets ready, and a new one exits.
     const isJoining = recorded.some((one) => one.name === name && one.isLearner);
+    // A learner may have been promoted since the last quorum, so a silent voter's excuse counts it.
+    const lacksOthers = lacksVoters && (isJoining || report !== undefined || areTooFew(recorded));
     if (lacksOthers && (isJoining || instance?.container.state === 'running')) return [];
     const last = before.find((one) => one.name === name);
     const restartCount = instance?.restartCount ?? 0;
@@ -37,10 +44,21 @@ export function changedMembers(
   });
 }
 
-function isChanged({ state }: PlanInput, { workload, isUpdated }: MemberState): boolean {
+/** A member that must keep its image can fail the rest of the template, but is no canary. */
+function isChanged(input: PlanInput, member: MemberState, keptImage: string | undefined): boolean {
+  const { template } = input.state;
+  const { workload, isUpdated, health } = member;
+  if (isUpdated || workload?.template === undefined) return isUpdated;
+  const image = (health.isHealthy ? undefined : keptImage) ?? template.image;
+  return isUnproven(input, member) && hasSameSettings(workload.template, { ...template, image });
+}
+
+function isUnproven({ cluster }: PlanInput, { workload }: MemberState): boolean {
+  const good = lastGoodOf(cluster);
   return (
-    isUpdated ||
-    (workload?.template !== undefined && hasSameSettings(workload.template, state.template))
+    good !== undefined &&
+    workload?.template !== undefined &&
+    !hasSameSettings(workload.template, good)
   );
 }
 
@@ -81,7 +99,8 @@ export function failureOf(
 }
 
 /** Whether the member's process serves nothing and will not, so that ending it costs no vote. */
-export function isFailing({ cluster, state }: PlanInput, member: MemberState): boolean {
+export function isFailing(input: PlanInput, member: MemberState): boolean {
+  const { cluster, state, nowMs } = input;
   const { name, instance, report, isLearner, health } = member;
   if (instance?.isBeingDeleted !== false) return false;
   if (isStuck(instance)) return true;
@@ -91,7 +110,13 @@ export function isFailing({ cluster, state }: PlanInput, member: MemberState): b
   if (container.state === 'terminated' && container.exitCode !== 0 && restartCount >= restartsMax)
     return true;
   const isIdle = report === undefined || isLearner || !(hasQuorum(state) || state.isElecting);
-  return isIdle && cluster.status?.update?.failedMember === name;
+  if (cluster.status?.update?.failedMember === name) return isIdle;
+  // No update judges a member that hangs on a template which the spec has left since.
+  const before = cluster.status?.members.find((one) => one.name === name);
+  const illMs = before?.isHealthy === false ? nowMs - Date.parse(before.lastTransitionTime) : 0;
+  const { deadlineMs } = cluster.spec.updateStrategy ?? strategyByDefault;
+  if (illMs < Math.max(deadlineMs, stuckMsMax) || report !== undefined) return false;
+  return isUnproven(input, member) && !hasOtherCause(input, member);
 }
 
 /** Whether the member is down for a cause that another template may end. */
@@ -100,4 +125,3 @@ export function cannotStart(input: PlanInput, member: MemberState): boolean {
     isFailing(input, member) || (member.instance?.heldBy ?? member.workload?.refusal) !== undefined
   );
 }
-

@@ -2,8 +2,9 @@ import { conditionIn } from '../../api/conditions.ts';
 import { hasQuorum, standstillOf, voters } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
 import { windowWait } from '../maintenance/windows.ts';
+import { requiredImage } from './data-format.ts';
 import { hasSameSettings, isUnderWay, lastGoodOf } from './held-spec.ts';
-import { changedMembers, failureOf, cannotStart } from './judge-members.ts';
+import { cannotStart, changedMembers, failureOf } from './judge-members.ts';
 import type { UpdateBackup } from './observed.ts';
 import { strategyByDefault, type UpdateStatus } from './spec.ts';
 
@@ -94,7 +95,7 @@ export function backupOf(
 
 function follow(input: PlanInput, before: UpdateStatus): UpdateStatus {
   const { canaryMs, autoRollback } = input.cluster.spec.updateStrategy ?? strategyByDefault;
-  const members = changedMembers(input, before.members);
+  const members = changedMembers(input, before.members, (one) => requiredImage(input, one));
   // Without a rollback, a failure stands until its member is healthy.
   if (members.some(({ name, isHealthy }) => name === before.failedMember && !isHealthy)) {
     return { ...before, members };

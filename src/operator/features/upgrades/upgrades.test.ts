@@ -6,7 +6,7 @@ import {
   type MemberOptions,
   templateOf,
 } from '../../../../test/support/operator/operator-fixtures.ts';
-import { doing, Passes } from '../../../../test/support/operator/reconcile-rows.ts';
+import { doing, Passes, settled } from '../../../../test/support/operator/reconcile-rows.ts';
 import { conditionIn } from '../../api/conditions.ts';
 import type { ObservedInstance } from '../../core/observed.ts';
 import type { ReconcileResult } from '../../core/reconcile.ts';
@@ -88,11 +88,7 @@ test('a restart between two passes begins the canary time anew', () => {
 
 const troubles: readonly (readonly [string, MemberOptions, seconds: number])[] = [
   ['an image that cannot be pulled', on(next, waiting('ImagePullBackOff')), 30],
-  [
-    'a refused pod',
-    { workload: { ...on(next).workload, refusal: 'quota' }, instance: false },
-    30,
-  ],
+  ['a refused pod', { workload: { ...on(next).workload, refusal: 'quota' }, instance: false }, 30],
   ['a pod without a node', on(next, waiting('Unschedulable')), 600],
   ['a process that hangs', on(next, {}), 600],
 ];
@@ -143,6 +139,13 @@ test('a rollback stays reported through other work, until the template changes',
   assert.deepEqual([doing(scaling), stalled(scaling)], ['add-learner main-3', 'RolledBack']);
   passes.spec = good;
   assert.equal(conditionIn(passes.after(1).status, 'Ready')?.status, 'True');
+});
+
+test('a member that hangs gets a spec that was reverted before the deadline', () => {
+  const passes = changed(next, good, 1);
+  passes.after(0, { 'main-0': on(next, {}) });
+  passes.spec = { ...good, size: 1 };
+  assert.deepEqual(planned(passes.after(600))?.etcdOptions, []);
 });
 
 test('the annotation tries the same spec again', () => {
@@ -202,10 +205,12 @@ test('in memory the canary is a learner, which leaves when it fails', () => {
   const storageSpec = { medium: 'Memory' };
   const to = { ...next, storageSpec };
   const passes = changed(to, { ...good, storageSpec });
+  passes.more = { objects: settled(passes.cluster, 4) };
   const learner = (down?: Partial<ObservedInstance>) => ({
     'main-3': { ...on(to, down), listed: { isLearner: true }, volume: { isOwned: undefined } },
   });
   assert.match(doing(passes.after(0, learner())), /^wait: canary main-3/);
+  passes.more = undefined;
   passes.after(5, learner(crashed));
   assert.equal(doing(passes.after(0)), 'remove-member main-3');
 });
