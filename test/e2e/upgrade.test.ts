@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { after } from 'node:test';
+import type { V1SecretList } from '@kubernetes/client-node';
 import { repositoryRoot } from '../support/processes/peers.ts';
 import { missingRelease, releases } from '../support/processes/released.ts';
 import { ContinuousWriter } from './continuous-writer.ts';
@@ -41,7 +42,7 @@ for (const { version, commit } of releases) {
   const writer = new ContinuousWriter(cluster, application);
   const step = story(writer);
   let pods: ReadonlySet<string> = new Set();
-  let secrets = '';
+  let secrets = new Map<string, unknown>();
   after(() => writer.stop());
 
   step(
@@ -83,7 +84,11 @@ for (const { version, commit } of releases) {
       });
       await cluster.settled(3);
       if (isSecured) await backupsGoOn(cluster);
-      assert.equal(await secretsOf(cluster), secrets);
+      // Users gain a connection Secret; none of the others changes.
+      const kept = [...(await secretsOf(cluster))].filter(
+        ([name]) => !name.endsWith('-connection'),
+      );
+      assert.deepEqual(new Map(kept), secrets);
       assert.deepEqual(await cluster.podUids(), pods);
       await cluster.assertNoRestarts();
     },
@@ -135,8 +140,11 @@ async function backupsGoOn(cluster: TestedCluster): Promise<void> {
 }
 
 /** The certificates, keys and passwords. */
-function secretsOf({ namespace }: TestedCluster): Promise<string> {
-  return kubectl('get', 'secrets', '-n', namespace, '-o=jsonpath={.items[*].data}');
+async function secretsOf({ namespace }: TestedCluster): Promise<Map<string, unknown>> {
+  const { items } = JSON.parse(
+    await kubectl('get', 'secrets', '-n', namespace, '-o=json'),
+  ) as V1SecretList;
+  return new Map(items.map(({ metadata, data }) => [metadata?.name ?? '', data]));
 }
 
 /** Builds the release's image once, by its own recipe, and gives it to the nodes. */

@@ -256,10 +256,9 @@ function pathsOf(value: unknown): readonly (readonly string[])[] {
 
 /** The nullable fields are those of Kubernetes' own types, which are passed on as written. */
 function fieldsOf({ properties = {}, items }: OpenApiSchema): readonly string[] {
-  return Object.entries(items ? { 0: items } : properties).filter(([, inner]) => !('nullable' in inner)).flatMap(([key, inner]) => [
-    key,
-    ...fieldsOf(inner).map((path) => `${key}.${path}`),
-  ]);
+  return Object.entries(items ? { 0: items } : properties)
+    .filter(([, inner]) => !('nullable' in inner))
+    .flatMap(([key, inner]) => [key, ...fieldsOf(inner).map((path) => `${key}.${path}`)]);
 }
 
 function replaced(within: unknown, [key, ...rest]: readonly string[], value: unknown): unknown {
