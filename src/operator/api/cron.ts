@@ -26,9 +26,12 @@ export function nextCronMs(
   if (!cronPattern.test(schedule)) return undefined;
   const parts = schedule.split(/ +/);
   const accepted = parts.map(acceptedField);
-  if (accepted.includes('')) return undefined;
   // As in cron, either day field may match only if neither begins with a star.
   const domAndDow = [parts[2], parts[4]].some((part) => part?.startsWith('*'));
+  // A day field without a value leaves the choice to the other.
+  const emptyDay = [2, 4].find((at) => accepted[at] === '');
+  if (!domAndDow && emptyDay !== undefined) accepted[emptyDay] = '*';
+  if (accepted.includes('')) return undefined;
   const zone = timeZone === undefined ? { utcOffset: 0 } : { timezone: timeZone };
   try {
     const cron = new Cron(accepted.join(' '), { ...zone, domAndDow, sloppyRanges: true });
@@ -55,8 +58,11 @@ function acceptedField(field: string, at: number): string {
       return false;
     }
   };
+  // A step from a weekday runs to 7, which is Sunday.
+  const closed = (item: string): string => (at === 4 ? item.replace(/^(\w+)\//, '$1-7/') : item);
   return bounded
     .split(',')
+    .map(closed)
     .filter((item) => !item.includes('-') || isAccepted(item))
     .join(',');
 }
