@@ -49,15 +49,16 @@ function scaleOut(input: PlanInput): StepOutcome {
   ]);
 }
 
-/** Prefers a learner, a member that a user has given up, an unhealthy one, an outdated one. */
+/** Prefers a learner, a member that a user has given up, an unhealthy, a moving or an outdated one. */
 function scaleIn(input: PlanInput, own: readonly MemberState[]): StepOutcome {
   const { cluster, state } = input;
   const victim = firstBy(
     own.filter((member) => isMeantToRun(member) || member.intent === 'replace'),
     (member) =>
-      Number(member.isLearner) * 8 +
-      Number(isOnLeavingVolume(member) || isAskedToLeave(input, member)) * 4 +
-      Number(!member.health.isHealthy) * 2 +
+      Number(member.isLearner) * 16 +
+      Number(isOnLeavingVolume(member) || isAskedToLeave(input, member)) * 8 +
+      Number(!member.health.isHealthy) * 4 +
+      Number(member.intent === 'exchange') * 2 +
       Number(member.intent !== 'keep'),
   );
   if (victim === undefined) return proceed;

@@ -268,6 +268,11 @@ test('the moved member leaves when its successor votes, and a successor without 
       placement: { ...status.placement, lastMoveTime: isoSeconds(startMs - minutes * minute) },
     });
   assert.equal(doing(run(moving(1), on('a1 a1 c1 b1'), nodes('a1 b1 c1'))), 'remove-member main-1');
+  const old = { templateHash: 'old' };
+  const outdated = on('a1 a1 c1 b1', {
+    'main-2': { workload: old, instance: { ...old, nodeName: 'c1' } },
+  });
+  assert.equal(doing(run(moving(1), outdated, nodes('a1 b1 c1'))), 'remove-member main-1');
   const caughtUp = on('a1 a1 c1 b1', { 'main-3': { listed: { isLearner: true } } });
   assert.equal(
     doing(run(moving(1), caughtUp, nodes('a1 b1 c1'))),
