@@ -22,6 +22,21 @@ test('cgroup v2 limits are read', () => {
   assert.deepEqual(limits, { memoryBytes: 512 * MIB, cpus: 0.5 });
 });
 
+test("the CPU limit of a systemd unit or of its slice counts as a container's does", () => {
+  const v2 = files({
+    '/proc/self/cgroup': '0::/db.slice/etcd.service\n',
+    '/sys/fs/cgroup/db.slice/cpu.max': '25000 100000\n',
+    '/sys/fs/cgroup/db.slice/etcd.service/cpu.max': '50000 100000\n',
+  });
+  assert.equal(readContainerLimits(v2).cpus, 0.25);
+  const v1 = files({
+    '/proc/self/cgroup': '3:cpuset:/\n2:cpu,cpuacct:/etcd.service\n0::/\n',
+    '/sys/fs/cgroup/cpu/etcd.service/cpu.cfs_quota_us': '50000\n',
+    '/sys/fs/cgroup/cpu/etcd.service/cpu.cfs_period_us': '100000\n',
+  });
+  assert.equal(readContainerLimits(v1).cpus, 0.5);
+});
+
 test('cgroup v2 without limits says max', () => {
   const limits = readContainerLimits(
     files({

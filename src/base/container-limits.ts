@@ -25,19 +25,28 @@ const THREADS = { fewest: 3, most: 4 };
  * are the ones that a container sees.
  */
 export function readContainerLimits(read: (path: string) => string | undefined): ContainerLimits {
-  const v2Memory = read('/sys/fs/cgroup/memory.max');
-  const v2Cpu = read('/sys/fs/cgroup/cpu.max');
-  if (v2Memory !== undefined || v2Cpu !== undefined) {
-    const [quota, period] = (v2Cpu ?? 'max').trim().split(/\s+/);
-    return { memoryBytes: positive(v2Memory), cpus: ratio(positive(quota), positive(period)) };
-  }
-  const memory = positive(read('/sys/fs/cgroup/memory/memory.limit_in_bytes'));
-  const quota = positive(read('/sys/fs/cgroup/cpu/cpu.cfs_quota_us'));
-  const period = positive(read('/sys/fs/cgroup/cpu/cpu.cfs_period_us'));
+  const memory = positive(
+    read('/sys/fs/cgroup/memory.max') ?? read('/sys/fs/cgroup/memory/memory.limit_in_bytes'),
+  );
   return {
     memoryBytes: memory !== undefined && memory < V1_UNLIMITED ? memory : undefined,
-    cpus: ratio(quota, period),
+    cpus: readCpuLimit(read),
   };
+}
+
+/** The lowest limit of the process's group and its ancestors, such as a systemd unit and its slice. */
+function readCpuLimit(read: (path: string) => string | undefined): number | undefined {
+  const groups = read('/proc/self/cgroup') ?? '';
+  const own = /^\d+:[^:]*\bcpu\b[^:]*:(.*)/m.exec(groups) ?? /^0::(.*)/m.exec(groups);
+  const names = (own?.[1] ?? '').split('/');
+  const found = names.flatMap((_, at) => {
+    const group = names.slice(0, at + 1).join('/');
+    const [quota, period] =
+      read(`/sys/fs/cgroup${group}/cpu.max`)?.split(' ') ??
+      ['quota', 'period'].map((name) => read(`/sys/fs/cgroup/cpu${group}/cpu.cfs_${name}_us`));
+    return ratio(positive(quota), positive(period)) ?? [];
+  });
+  return found.length === 0 ? undefined : Math.min(...found);
 }
 
 /** A systemd unit's limit is on its own control group, which is not the root that a container sees. */
