@@ -136,6 +136,7 @@ async function replace(cluster: Cluster, leader: Node, death: Death, boundMs: nu
   const { world, nodes } = cluster;
   const survivors = nodes.filter((node) => node !== leader);
   const [term, diedMs] = [termOf(cluster), world.nowMs];
+  if (death === 'killed' && world.chance(0.5)) void forgetLeader(cluster, leader, survivors);
   world.tell('fault', `${leader.name} is ${death}`);
   if (death === 'frozen') pause([leader], diedMs + 60_000);
   else if (death === 'cut-off') cut(cluster, [leader], survivors, 'both');
@@ -155,6 +156,19 @@ async function replace(cluster: Cluster, leader: Node, death: Death, boundMs: nu
   if (survivors.length === 2 && boundMs < 1_000 && termOf(cluster) > term + 1) {
     world.violate('the two survivors split the vote');
   }
+}
+
+/** The operator races the members. Its reports may be outdated, so any survivor can be its choice. */
+async function forgetLeader(cluster: Cluster, leader: Node, survivors: readonly Node[]) {
+  const request = { leaderId: leader.life?.member?.id ?? 0n, term: termOf(cluster) };
+  const candidate = cluster.world.pick(survivors);
+  const ask = (node: Node) =>
+    new Client(cluster).call(node, methods.Failover.ForgetLeader, {
+      ...request,
+      campaign: node === candidate,
+    });
+  await Promise.all(survivors.filter((node) => node !== candidate).map(ask));
+  await ask(candidate);
 }
 
 function boundOf(plan: Plan, leader: Node, death: Death, troubles: readonly Trouble[]): number {

@@ -211,6 +211,32 @@ test('followers that forget a dead leader elect a new one without waiting for a 
   assert.equal((await cluster.of(2n).loop.propose(put('a'))).revision, 1);
 });
 
+test('with fast failover the longer log wins at once, though the operator chose the shorter', async (t) => {
+  const cluster = new LoopCluster(3, [], { hasFastFailover: true });
+  t.after(() => cluster.stop());
+  const { loop } = await cluster.elect(1n);
+  cluster.cut(2n);
+  await loop.propose(put('a'));
+  cluster.heal();
+  cluster.cut(1n);
+  for (const id of [3n, 2n]) {
+    cluster.of(id).loop.forgetLeader({ leaderId: 1n, term: loop.term, campaign: id === 2n });
+    await turns();
+  }
+  assert.deepEqual([cluster.of(2n).loop.leader, cluster.of(2n).loop.term], [3n, loop.term + 1]);
+});
+
+test("writes that waited for an election go out with the leader's first entry", async (t) => {
+  const cluster = new LoopCluster(3);
+  t.after(() => cluster.stop());
+  const counts: number[] = [];
+  cluster.onSend = (_, { type, entries }) => {
+    if (type === MessageType.MsgApp) counts.push(entries.length);
+  };
+  await Promise.all([cluster.of(1n).loop.propose(put('a')), cluster.elect(1n)]);
+  assert.equal(counts[0], 2);
+});
+
 test('a request to forget another leader, an older term or oneself changes nothing', async (t) => {
   const cluster = await clusterOf(t, 3);
   await cluster.beats(1);

@@ -356,6 +356,8 @@ export class ConsensusLoop implements Consensus {
     if (term !== request.term || (follows && lead !== request.leaderId)) {
       return { did: 'no-longer-so', campaigning: false };
     }
+    // The caller's candidate may have the shorter log by now. A suspecting member then stands.
+    if (this.leaderWatch !== undefined) this.#options.raft.suspectLeader();
     if (follows) this.#options.raft.forgetLeader();
     // Refused for a learner, and while a conf change is committed but not applied.
     if (request.campaign) this.#options.raft.campaign();
@@ -484,7 +486,7 @@ export class ConsensusLoop implements Consensus {
 
   #proposeQueued(): void {
     if (this.#retryIsDue) this.#retryHeld();
-    if (this.#queued.length === 0 || (this.#soft?.lead ?? 0n) === 0n) return;
+    if (this.#queued.length === 0 || this.#options.raft.lead === 0n) return;
     // A proposal that went to a dead leader would fail. Here it waits for the next one.
     if (this.#options.raft.suspectsLeader) return;
     const batch = this.#stillAwaited();
@@ -514,10 +516,11 @@ export class ConsensusLoop implements Consensus {
   }
 
   #perform(ready: Ready): void {
-    for (const note of ready.notes) this.#options.log.info(note);
-    if (ready.soft !== undefined) this.#softChanged(ready.soft);
+    // Peers and the disk go first: in an election, every write waits for them.
     if (ready.send.length > 0) this.#send(ready.send);
     if (ready.append !== undefined) this.#append(ready.append);
+    for (const note of ready.notes) this.#options.log.info(note);
+    if (ready.soft !== undefined) this.#softChanged(ready.soft);
     for (const read of ready.reads) this.#readIndex.confirmed(read.requestId, read.index);
     if (ready.apply !== undefined) this.#apply(ready.apply.entries);
   }

@@ -90,6 +90,17 @@ test('the leader decides at the start of its term and every four seconds, others
   assert.equal(proposed.length, 2);
 });
 
+test('a new leader dials no peer while the version cannot change', (t) => {
+  const { world, monitor } = setUp();
+  const servers = t.mock.property(world, 'servers');
+  world.clusterVersion = '3.7.0';
+  monitor.leadershipStarted();
+  assert.equal(servers.mock.accessCount(), 0);
+  world.downgrade = to('3.6.0');
+  monitor.leadershipStarted();
+  assert.equal(servers.mock.accessCount(), 1);
+});
+
 test('a leader that was deposed while it asked proposes nothing', async () => {
   const { world, proposed, monitor } = setUp();
   monitor.leadershipStarted();

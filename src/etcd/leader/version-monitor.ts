@@ -1,5 +1,6 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
+import { servedEtcdVersion } from '../../version.ts';
 import {
   compareVersions,
   type EtcdVersion,
@@ -55,9 +56,15 @@ export class VersionMonitor {
     this.#stops.length = 0;
   }
 
-  /** The first entry of this member's own term was applied. */
+  /**
+   * The first entry of this member's own term was applied. Dialing every peer delays the writes
+   * that have waited for the election, so it is left out if the version cannot change.
+   */
   leadershipStarted(): void {
-    void this.#decide();
+    const { clusterVersion, downgrade } = this.#options;
+    const own = maybeParseVersion(servedEtcdVersion);
+    const isHighest = own !== undefined && clusterVersion() === versionText(own);
+    if (!isHighest || downgrade().enabled) void this.#decide();
   }
 
   #step(): void {

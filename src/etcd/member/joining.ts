@@ -107,7 +107,11 @@ export async function handOver(member: Participant): Promise<void> {
     if (loop.status().role !== 'leader') return;
     log.info('handing leadership over before stopping', { to: formatId(id) });
     try {
-      return await loop.transferLeadership(id, clock.timeout(config.electionTimeoutMs));
+      const late = clock.timeout(config.electionTimeoutMs);
+      await loop.transferLeadership(id, late);
+      // The new leader answers this after its first commit. Until then every write waits for this
+      // member's acknowledgement or another's, which the work of stopping would delay.
+      return await loop.readBarrier(late).catch(() => {});
     } catch (error) {
       log.warn('could not hand leadership over', { to: formatId(id), error });
     }

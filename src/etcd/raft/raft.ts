@@ -113,6 +113,8 @@ export class Raft {
 
   /** Stands for election now, unless this member leads, does not vote, or cannot apply yet. */
   campaign(): void {
+    // This member has just given way to a better candidate, and would split the vote.
+    if ((this.#core.suspicion?.waitTicks ?? 0) > 0) return;
     if (this.#core.isLoading) return;
     startElection(this.#core, this.#core.config.preVote ? 'pre-election' : 'election');
   }

@@ -2,6 +2,7 @@ import { type Message, MessageType } from '../proto/generated/raftpb.ts';
 import { hasUnappliedConfChange } from './conf-change.ts';
 import { type Core, idText } from './core.ts';
 import { answerVote, requestVotes, startElection } from './election.ts';
+import { becomeFollower } from './roles.ts';
 
 /*
  * An election before the timeout, on the members' own evidence (docs/adr/0008).
@@ -48,7 +49,9 @@ export function answerRival(core: Core, m: Message): void {
     return ask(core);
   }
   answerVote(core, m);
-  if (core.log.isUpToDate(m.logTerm, m.index)) waitForElection(core);
+  if (!core.log.isUpToDate(m.logTerm, m.index)) return;
+  if (core.role === 'pre-candidate') becomeFollower(core, core.term, 0n);
+  waitForElection(core);
 }
 
 /** Counts a pre-vote for a follower. Refusals do not count: it has no candidacy to lose. */

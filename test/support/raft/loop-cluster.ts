@@ -79,6 +79,7 @@ export class LoopMember {
     clock: ManualClock,
     send: PeerTransport['send'],
     log: KeptLog | undefined,
+    hasFastFailover: boolean,
   ) {
     this.id = id;
     const { entries, hardState } = log ?? foundingLog(ids);
@@ -97,7 +98,7 @@ export class LoopMember {
     );
     const bounds = { timeoutMs: 7_000, pendingMax: 100, pendingBytesMax: 1_000_000 };
     this.proposals = new Proposals({ memberId: id, clock, ...bounds });
-    this.loop = this.#createLoop(clock, send, log?.wal ?? this.wal);
+    this.loop = this.#createLoop(clock, send, log?.wal ?? this.wal, hasFastFailover);
   }
 
   keys(): readonly string[] {
@@ -108,6 +109,7 @@ export class LoopMember {
     clock: ManualClock,
     send: PeerTransport['send'],
     wal: Pick<Wal, 'append'>,
+    hasFastFailover: boolean,
   ): ConsensusLoop {
     return new ConsensusLoop({
       memberId: this.id,
@@ -137,6 +139,7 @@ export class LoopMember {
       requestTimeoutMs: 7_000,
       requestBytesMax: 10_000,
       prefersRevokes: false,
+      fastFailover: hasFastFailover ? { cpus: 1 } : undefined,
     });
   }
 
@@ -174,12 +177,14 @@ export class LoopCluster {
   readonly clock = new ManualClock();
   readonly members: LoopMember[];
   readonly #ids: readonly bigint[];
+  readonly #hasFastFailover: boolean;
   readonly #cut = new Set<bigint>();
   /** Called for every message that a member sends. */
   onSend: (from: bigint, message: Message) => void = () => {};
 
   /** Without `logs` the members' logs are in memory. */
-  constructor(size: number, logs: readonly KeptLog[] = []) {
+  constructor(size: number, logs: readonly KeptLog[] = [], { hasFastFailover = false } = {}) {
+    this.#hasFastFailover = hasFastFailover;
     this.#ids = Array.from({ length: size }, (_, i) => BigInt(i + 1));
     this.members = this.#ids.map((id, i) => this.#newMember(id, logs[i]));
     for (const { loop } of this.members) loop.start();
@@ -187,7 +192,7 @@ export class LoopCluster {
 
   #newMember(id: bigint, log: KeptLog | undefined): LoopMember {
     const send = (messages: readonly Message[]): void => this.#deliver(id, messages);
-    return new LoopMember(id, this.#ids, this.clock, send, log);
+    return new LoopMember(id, this.#ids, this.clock, send, log, this.#hasFastFailover);
   }
 
   /** Replaces a stopped member with one restored from its log. */
