@@ -1,6 +1,6 @@
 # Every target works as the first command on a machine with Node.js 20 or newer, npm and make.
 .DEFAULT_GOAL := help
-.PHONY: help up test check unit rounds integration differential crash faults mixed power-loss round-trip failover backup bench bench-quick h2load h2spec etcdctl clients interop package fuzz fuzz-transport e2e e2e-apiserver image build gen format peers clean
+.PHONY: help up test check unit rounds integration differential crash faults mixed power-loss round-trip failover stable-leader backup bench bench-quick h2load h2spec etcdctl clients interop package fuzz fuzz-transport e2e e2e-apiserver image build gen format peers clean
 
 installed := node_modules/.package-lock.json
 
@@ -48,8 +48,11 @@ round-trip: $(installed) peers ## a million keys from etcd-ts to Go etcd and bac
 power-loss: $(installed) ## power cuts: lost and reordered pages under the store and a member (POWER_LOSS_CUTS=100, SEED=…)
 	npm run power-loss
 
-failover: $(installed) peers ## time without a write when the leader dies, beside Go etcd (KILLS=20)
+failover: $(installed) peers ## time without a write when the leader dies, beside Go etcd (KILLS=10)
 	npm run failover
+
+stable-leader: $(installed) ## counts elections under load, a CPU limit, a slow disk and jitter; needs root (MINUTES=30)
+	npm run stable-leader
 
 backup: $(installed) ## backups in folders and on a real S3 server that fails in the middle
 	npm run backup

@@ -1,4 +1,4 @@
-/** Simulates little memory and a slow disk, with control groups and a loop device. */
+/** Simulates little memory, a CPU limit and a slow disk, with control groups and a loop device. */
 import { execFileSync } from 'node:child_process';
 import {
   existsSync,
@@ -18,6 +18,8 @@ import { until } from '../support/until.ts';
 const groups = '/sys/fs/cgroup';
 /** Linux's default; some virtual disks read much further ahead. */
 const readAheadKilobytes = '128';
+/** Linux's default period of a CPU limit. */
+const periodMicroseconds = 100_000;
 
 /** cgroup v2 has one hierarchy; v1 has one per controller. */
 type Limits = {
@@ -27,6 +29,12 @@ type Limits = {
   readonly anonymous: RegExp;
   readonly reads: string;
   readonly readsLine: (device: string, perSecond: number) => string;
+  readonly writes: string;
+  readonly writesLine: (device: string, perSecond: number) => string;
+  /** Takes the microseconds of processor time in each period. */
+  readonly quota: string;
+  /** The file of the group's weight against others, and its highest value. */
+  readonly weight: readonly [string, string];
 };
 
 function limitsOf(name: string): Limits {
@@ -38,15 +46,23 @@ function limitsOf(name: string): Limits {
       anonymous: /^anon (\d+)$/m,
       reads: `${folder}/io.max`,
       readsLine: (device, perSecond) => `${device} riops=${perSecond}`,
+      writes: `${folder}/io.max`,
+      writesLine: (device, perSecond) => `${device} wiops=${perSecond}`,
+      quota: `${folder}/cpu.max`,
+      weight: [`${folder}/cpu.weight`, '10000'],
     };
   }
-  const folders = [`${groups}/memory/${name}`, `${groups}/blkio/${name}`] as const;
+  const folders = ['memory', 'blkio', 'cpu'].map((kind) => `${groups}/${kind}/${name}`);
   return {
     folders,
     memory: `${folders[0]}/memory.limit_in_bytes`,
     anonymous: /^total_rss (\d+)$/m,
     reads: `${folders[1]}/blkio.throttle.read_iops_device`,
     readsLine: (device, perSecond) => `${device} ${perSecond}`,
+    writes: `${folders[1]}/blkio.throttle.write_iops_device`,
+    writesLine: (device, perSecond) => `${device} ${perSecond}`,
+    quota: `${folders[2]}/cpu.cfs_quota_us`,
+    weight: [`${folders[2]}/cpu.shares`, '262144'],
   };
 }
 
@@ -85,6 +101,23 @@ export class SlowMachine {
     const used = anonymous.exec(readFileSync(`${folders[0]}/memory.stat`, 'utf8'))?.[1];
     writeFileSync(memory, String(Number(used) + fileBytes));
     writeFileSync(reads, readsLine(this.#device(), readsPerSecond));
+  }
+
+  /** Limits the disk's writes per second. A sync takes two or more. */
+  limitWrites(perSecond: number): void {
+    writeFileSync(this.#limits.writes, this.#limits.writesLine(this.#device(), perSecond));
+  }
+
+  /** The processes get this many cores and no more, as in a pod whose request is its limit. */
+  limitCpus(cpus: number): void {
+    writeFileSync(this.#limits.quota, String(Math.round(cpus * periodMicroseconds)));
+    writeFileSync(...this.#limits.weight);
+  }
+
+  /** The total length of the periods in which the CPU limit was reached. */
+  get secondsAtCpuLimit(): number {
+    const stat = readFileSync(join(this.#limits.quota, '../cpu.stat'), 'utf8');
+    return (Number(/^nr_throttled (\d+)$/m.exec(stat)?.[1]) * periodMicroseconds) / 1e6;
   }
 
   async close(): Promise<void> {

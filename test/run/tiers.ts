@@ -210,12 +210,19 @@ export const longSuites: readonly Suite[] = [
     tools: ['buildah', 'mmdebstrap', 'ip'],
     missing: missingRoot,
   },
+  {
+    name: 'stable-leader',
+    commands: ['npm run --silent stable-leader'],
+    env: { MINUTES: '3' },
+    tools: ['bundle'],
+    missing: missingRoot,
+  },
   // These two show that the measurements work; their figures are not judged.
   {
     name: 'failover',
     commands: ['npm run --silent failover'],
-    env: { KILLS: '1' },
-    tools: withPeers,
+    env: { KILLS: '1', COLUMNS_ONLY: 'secured,go-secured,up,go,plain' },
+    tools: [...withPeers, 'ip'],
   },
   { name: 'bench', commands: ['npm run --silent bench -- --quick'], tools: ['peers', 'h2load'] },
   { name: 'schema', files: ['test/integration/schema/*.test.ts'], tools: ['peers', 'lab'] },

@@ -7,14 +7,23 @@
  * windows are as large as the protocol allows. Those of unary calls are never refilled.
  */
 import { connect, type Socket } from 'node:net';
+import { type ConnectionOptions, connect as connectTls } from 'node:tls';
 import { HpackDecoder } from '../../../src/etcd/transport/http2/hpack-decoder.ts';
 
 /** Receives the events of calls. `bytes[from, to)` is one message, valid only in the callback. */
 export interface CallSink {
   message(streamId: number, bytes: Buffer, from: number, to: number): void;
-  /** The call ended with status 0. Any other status fails the connection. */
+  /** The call ended with status 0. */
   done(streamId: number): void;
+  /** The call ended with another status. Without this, that fails the connection. */
+  refused?(streamId: number): void;
 }
+
+export type Credentials = {
+  readonly tls?: ConnectionOptions | undefined;
+  /** A simple token; at most 126 bytes. */
+  readonly token?: string | undefined;
+};
 
 const preface = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n';
 const windowMax = 0x7fffffff;
@@ -35,8 +44,8 @@ export class GrpcConnection {
   readonly failed: Promise<never>;
   readonly #socket: Socket;
   readonly #sink: CallSink;
-  readonly #path: string;
-  readonly #authority: string;
+  readonly #firstHeaders: Buffer;
+  readonly #laterHeaders: Buffer;
   readonly #hpack = new HpackDecoder(64 * 1024);
   readonly #partial = new Map<number, Partial>();
   /** Trailers of a few indexed bytes mean the same until the table changes: read them once. */
@@ -61,10 +70,11 @@ export class GrpcConnection {
   #restHave = 0;
   #spare: Buffer | undefined;
 
-  constructor(endpoint: string, path: string, sink: CallSink) {
+  constructor(endpoint: string, path: string, sink: CallSink, { tls, token }: Credentials = {}) {
     const [host, port] = endpoint.split(':') as [string, string];
-    this.#authority = endpoint;
-    this.#path = path;
+    const login = token === undefined ? [] : [Buffer.of(0), text('token'), text(token)];
+    this.#firstHeaders = Buffer.concat([firstHeaders(path, endpoint), ...login]);
+    this.#laterHeaders = Buffer.concat([laterHeaders, ...login]);
     this.#sink = sink;
     this.opened = new Promise((resolve) => (this.#open = resolve));
     this.failed = new Promise((_, reject) => (this.#fail = reject));
@@ -78,7 +88,9 @@ export class GrpcConnection {
       return true;
     };
     const onread = { buffer: readScratch, callback };
-    this.#socket = connect({ host, port: Number(port), noDelay: true, onread });
+    const to = { host, port: Number(port), onread };
+    this.#socket = tls ? connectTls({ ...to, ...tls, ALPNProtocols: ['h2'] }) : connect(to);
+    this.#socket.setNoDelay(true);
     this.#socket.on('error', (error) => this.#broken(error));
     this.#socket.on('close', () => this.#broken(new Error(`${endpoint} closed the connection`)));
     this.#socket.write(preface);
@@ -92,7 +104,7 @@ export class GrpcConnection {
     this.#nextStream += 2;
     // Path, authority, content type and `te` join the server's table with the first call.
     const isFirst = streamId === 1;
-    const block = isFirst ? firstHeaders(this.#path, this.#authority) : laterHeaders;
+    const block = isFirst ? this.#firstHeaders : this.#laterHeaders;
     this.#frame(1, 0x4, streamId, block);
     if (!half) this.#streamsUnrefilled.set(streamId, 0);
     this.send(streamId, message, half);
@@ -246,10 +258,11 @@ export class GrpcConnection {
     if (key === undefined) this.#knownTrailers.clear();
     if (key === undefined || (isLast && !this.#knownTrailers.has(key))) {
       const fields = this.#hpack.decode(bytes, from, end) ?? [];
-      if (isLast) {
-        if (fieldOf(fields, 'grpc-status') !== '0') throw new Error(`answer: ${fields.join(' ')}`);
-        if (key !== undefined) this.#knownTrailers.add(key);
+      if (isLast && fieldOf(fields, 'grpc-status') !== '0') {
+        if (this.#sink.refused === undefined) throw new Error(`answer: ${fields.join(' ')}`);
+        return this.#sink.refused(streamId);
       }
+      if (isLast && key !== undefined) this.#knownTrailers.add(key);
     }
     if (!isLast) return;
     if (this.#partial.has(streamId)) throw new Error('a message was cut off');

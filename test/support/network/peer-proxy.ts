@@ -1,6 +1,7 @@
 /**
- * A network between members that can be partitioned. Every member advertises its proxy's port as
- * its peer URL, and the proxy identifies the dialing member from a connection's first request.
+ * A network between members that can be partitioned and delayed. Every member advertises its
+ * proxy's port as its peer URL, and the proxy identifies the dialing member from a connection's
+ * first request.
  */
 import { connect, createServer, type Server, type Socket } from 'node:net';
 
@@ -12,9 +13,11 @@ type Connection = {
   /** The dialing member's id in hex; undefined until its first request. */
   from: string | undefined;
   readonly sockets: readonly [Socket, Socket];
-  /** Bytes received during the partition, per socket; they are delivered when it heals. */
-  readonly held: [Buffer[], Buffer[]];
+  /** Bytes received and not yet delivered, per socket, in order. */
+  readonly held: [Chunk[], Chunk[]];
 };
+
+type Chunk = { readonly bytes: Buffer; isDue: boolean };
 
 const senderHeader = /^x-server-from: *([0-9a-f]+)\r$/im;
 
@@ -24,6 +27,10 @@ export class PeerNetwork {
   /** Maps a member id in hex to its real port, as registered with `knows`. */
   readonly #portOfMember = new Map<string, number>();
   readonly #isolated = new Set<number>();
+  /** Links that are cut in one direction, as `SENDER>RECEIVER` by real ports. */
+  readonly #cutLinks = new Set<string>();
+  /** Draws the delay of each chunk. Later chunks wait behind it, as in TCP. */
+  delayMs: (() => number) | undefined;
 
   async listen({ advertised, real }: ProxiedPort): Promise<void> {
     const server = createServer((socket) => this.#accept(socket, real));
@@ -44,15 +51,17 @@ export class PeerNetwork {
     this.#isolated.add(real);
   }
 
+  /** Cuts one direction of the link between two members. */
+  cut(sender: ProxiedPort, receiver: ProxiedPort): void {
+    this.#cutLinks.add(`${sender.real}>${receiver.real}`);
+  }
+
   /** What was held back is delivered, late, as TCP does. */
   heal(): void {
     this.#isolated.clear();
+    this.#cutLinks.clear();
     for (const connection of this.#connections) {
-      for (const end of [0, 1] as const) {
-        for (const bytes of connection.held[end].splice(0)) {
-          connection.sockets[end === 0 ? 1 : 0].write(bytes);
-        }
-      }
+      for (const end of [0, 1] as const) this.#deliver(connection, end);
     }
   }
 
@@ -72,8 +81,14 @@ export class PeerNetwork {
       own.setNoDelay(true);
       own.on('data', (bytes: Buffer) => {
         if (end === 0) this.#learnSender(connection, bytes);
-        if (this.#isCut(connection)) connection.held[end].push(bytes);
-        else other.write(bytes);
+        const chunk = { bytes, isDue: false };
+        connection.held[end].push(chunk);
+        const arrive = (): void => {
+          chunk.isDue = true;
+          this.#deliver(connection, end);
+        };
+        if (this.delayMs === undefined) arrive();
+        else setTimeout(arrive, this.delayMs());
       });
       own.on('error', () => {});
       own.on('close', () => {
@@ -89,9 +104,18 @@ export class PeerNetwork {
     connection.from = found?.[1];
   }
 
-  #isCut({ from, to }: Connection): boolean {
+  #deliver(connection: Connection, end: 0 | 1): void {
+    if (this.#isCut(connection, end)) return;
+    const held = connection.held[end];
+    const early = held.findIndex(({ isDue }) => !isDue);
+    const due = held.splice(0, early === -1 ? held.length : early).map(({ bytes }) => bytes);
+    if (due.length > 0) connection.sockets[end === 0 ? 1 : 0].write(Buffer.concat(due));
+  }
+
+  #isCut({ from, to }: Connection, end: 0 | 1): boolean {
     // The id may have been seen before the test registered it.
     const dialler = this.#portOfMember.get(from ?? '');
+    if (this.#cutLinks.has(end === 0 ? `${dialler}>${to}` : `${to}>${dialler}`)) return true;
     return this.#isolated.has(to) || (dialler !== undefined && this.#isolated.has(dialler));
   }
 }

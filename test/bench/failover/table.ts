@@ -1,0 +1,111 @@
+/**
+ * How long no write succeeds when the leader dies, at the default election timeout. KILLS (10) is
+ * the number of trials per cell. COLUMNS_ONLY and ROWS_ONLY pick by the keys below. A run of the
+ * default table with at least ten trials writes it into docs/benchmarks.md.
+ */
+import { missingPeers } from '../../support/processes/peers.ts';
+import { measuredBy, writeMarkedSection } from '../../support/text/marked-section.ts';
+import { prepareNetwork } from './cut.ts';
+import { goSubject, type Subject, upSubject } from './subjects.ts';
+import { type Fault, Trials } from './trials.ts';
+
+type Row = Fault & { readonly title: string };
+
+const allRows: Readonly<Record<string, Row>> = {
+  killed: { title: 'killed', kind: 'kill' },
+  'killed-alone': { title: 'killed, no operator', kind: 'kill', freezesOperator: true },
+  frozen: { title: 'frozen', kind: 'freeze' },
+  cut: { title: 'cut off', kind: 'cut' },
+  'frozen-alone': {
+    title: 'frozen, and so is the operator',
+    kind: 'freeze',
+    freezesOperator: true,
+  },
+  stopped: { title: 'stopped in order', kind: 'stop' },
+  unharmed: { title: 'left alone', kind: 'none' },
+};
+
+const allColumns: Readonly<Record<string, () => Promise<Subject>>> = {
+  secured: () => upSubject('secured'),
+  'go-secured': () => goSubject('secured'),
+  up: () => upSubject('failover'),
+  plain: () => upSubject('plain'),
+  go: () => goSubject('open'),
+};
+
+const { KILLS = '10', COLUMNS_ONLY, ROWS_ONLY } = process.env;
+const kills = Number(KILLS);
+if (!(kills >= 1)) throw new Error(`KILLS=${KILLS}: write a number from 1 up`);
+const canCut = process.argv.includes('--own-network');
+if (canCut) prepareNetwork();
+const rows = pick(allRows, ROWS_ONLY ?? Object.keys(allRows).join())
+  .map(([, row]) => row)
+  .filter(({ kind }) => canCut || kind !== 'cut');
+
+const columns = new Map<string, ReadonlyMap<Row, readonly number[]>>();
+const missingGo = missingPeers('etcd');
+for (const [key, start] of pick(allColumns, COLUMNS_ONLY ?? 'secured,go-secured')) {
+  if (key.startsWith('go') && missingGo !== false) {
+    console.log(`Go etcd: left out, ${missingGo}`);
+    continue;
+  }
+  const subject = await start();
+  try {
+    columns.set(subject.title, await measure(subject));
+  } finally {
+    await subject.close();
+  }
+}
+const text = `${measuredBy(`KILLS=${kills} make failover`)}\n${formatTable()}`;
+console.log(`\n${text}`);
+const isWhole = (COLUMNS_ONLY ?? ROWS_ONLY) === undefined && canCut && missingGo === false;
+if (kills >= 10 && isWhole) writeMarkedSection('docs/benchmarks.md', 'failover', text);
+
+function pick<T>(all: Readonly<Record<string, T>>, keys: string): readonly [string, T][] {
+  return (keys.match(/[^\s,]+/g) ?? []).map((key) => {
+    const found = all[key];
+    if (found === undefined) throw new Error(`"${key}" is none of ${Object.keys(all).join(', ')}`);
+    return [key, found];
+  });
+}
+
+async function measure(subject: Subject): Promise<ReadonlyMap<Row, readonly number[]>> {
+  const own = rows.filter(({ freezesOperator }) => !freezesOperator || subject.operatorPid);
+  const gaps = new Map(own.map((row) => [row, [] as number[]]));
+  // Rows take turns, so that a noisy minute does not fall on one of them. Those with restarts come
+  // last: a start on the same machine delays the other members, which makes them more patient.
+  const restarts = ({ kind }: Row): number => Number(kind === 'kill' || kind === 'stop');
+  const turns = Array.from({ length: kills }, () => own.toReversed()).flat();
+  const trials = new Trials(subject);
+  try {
+    for (const row of turns.toSorted((a, b) => restarts(a) - restarts(b))) {
+      const ms = await trials.run(row);
+      const count = `${gaps.get(row)?.push(ms)}/${kills}`;
+      const at = `${process.uptime().toFixed(1)} s`;
+      console.log(`${at}, ${subject.title}: ${row.title}, ${count}: ${ms.toFixed(0)} ms`);
+    }
+  } finally {
+    trials.close();
+  }
+  return gaps;
+}
+
+function formatTable(): string {
+  const head = ['the leader is', ...columns.keys()];
+  const body = rows.map((row) => [
+    row.title,
+    ...[...columns.values()].map((gaps) => cell(gaps.get(row))),
+  ]);
+  return [
+    'Milliseconds without a successful write: the median, and in brackets the worst.',
+    '',
+    ...[head, head.map(() => '---'), ...body].map((cells) => `| ${cells.join(' | ')} |`),
+    '',
+  ].join('\n');
+}
+
+function cell(values: readonly number[] | undefined): string {
+  if (values === undefined) return 'has no operator';
+  const sorted = values.toSorted((a, b) => a - b).map(Math.round);
+  return `${sorted[Math.floor(sorted.length / 2)]} (${sorted.at(-1)})`;
+}
