@@ -2338,6 +2338,213 @@ spec:
                           message: give either destination or backupRef or, for etcd-ts up, path
                         - rule: "!(has(self.backupRef) && has(self.name))"
                           message: "name goes with destination: an EtcdBackup already names its backup"
+                    adopt:
+                      type: object
+                      description: "Experimental: take over the etcd of a StatefulSet. Needs rbac.takeover in the chart."
+                      properties:
+                        statefulSetRef:
+                          type: object
+                          description: The StatefulSet, in this namespace.
+                          properties:
+                            name:
+                              type: string
+                              description: Its name.
+                              minLength: 1
+                              maxLength: 253
+                          required:
+                            - name
+                        confirm:
+                          type: string
+                          description: The ID of its cluster. Without it, status.takeover shows the plan and nothing changes.
+                          maxLength: 16
+                          pattern: ^[0-9a-f]{0,16}$
+                        rootPasswordSecretRef:
+                          type: object
+                          description: "root's password. Default: where the chart keeps it."
+                          properties:
+                            name:
+                              type: string
+                              description: Name of the Secret, in the same namespace.
+                              minLength: 1
+                              maxLength: 253
+                            key:
+                              type: string
+                              description: The key within the Secret.
+                              default: password
+                              minLength: 1
+                              maxLength: 253
+                          required:
+                            - name
+                        clientSecretRef:
+                          type: object
+                          description: "A client certificate (tls.crt, tls.key) for the old members. Default: that of the
+                            chart."
+                          properties:
+                            name:
+                              type: string
+                              description: Name of the Secret, in the same namespace.
+                              minLength: 1
+                              maxLength: 253
+                          required:
+                            - name
+                        backup:
+                          type: object
+                          description: Make and verify a backup before the first member joins.
+                          properties:
+                            destination:
+                              type: object
+                              description: Where the backup is kept.
+                              properties:
+                                provider:
+                                  type: string
+                                  description: "Default: pvc where pvc is given, else s3."
+                                  enum:
+                                    - s3
+                                    - pvc
+                                prefix:
+                                  type: string
+                                  description: A folder below the bucket or the volume. Each cluster should have its own.
+                                  maxLength: 512
+                                secretRef:
+                                  type: object
+                                  description: "A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and ca.crt where the server
+                                    has a private CA. Default: the credentials of the service
+                                    account or the node."
+                                  properties:
+                                    name:
+                                      type: string
+                                      description: Name of the Secret, in the same namespace.
+                                      minLength: 1
+                                      maxLength: 253
+                                  required:
+                                    - name
+                                s3:
+                                  type: object
+                                  description: A bucket of S3 or of a compatible server.
+                                  properties:
+                                    bucket:
+                                      type: string
+                                      description: Name of the bucket.
+                                      maxLength: 255
+                                      pattern: ^[A-Za-z0-9][A-Za-z0-9._-]{1,253}$
+                                    region:
+                                      type: string
+                                      description: "Default: that of the pod's environment, or us-east-1 with an endpoint."
+                                      maxLength: 64
+                                    endpoint:
+                                      type: string
+                                      description: "URL of an S3-compatible server. Default: AWS."
+                                      maxLength: 512
+                                      pattern: ^https?://[^/]
+                                    forcePathStyle:
+                                      type: boolean
+                                      description: "Put the bucket in the URL path. Default: true with an endpoint."
+                                    serverSideEncryption:
+                                      type: object
+                                      description: "Ask the server to encrypt what is written. Default: the bucket's own setting."
+                                      properties:
+                                        algorithm:
+                                          type: string
+                                          description: The value of x-amz-server-side-encryption.
+                                          enum:
+                                            - AES256
+                                            - aws:kms
+                                            - aws:kms:dsse
+                                        kmsKeyID:
+                                          type: string
+                                          description: "ID, alias or ARN of the KMS key. Default: the key that AWS manages."
+                                          minLength: 1
+                                          maxLength: 2048
+                                      required:
+                                        - algorithm
+                                      x-kubernetes-validations:
+                                        - rule: '!has(self.kmsKeyID) || self.algorithm != "AES256"'
+                                          message: kmsKeyID needs the algorithm aws:kms or aws:kms:dsse
+                                    proxy:
+                                      type: object
+                                      description: The HTTP proxy on the way to S3. Members are reached without it.
+                                      properties:
+                                        url:
+                                          type: string
+                                          description: Becomes HTTPS_PROXY and HTTP_PROXY.
+                                          maxLength: 512
+                                          pattern: ^http://[^/]
+                                        noProxy:
+                                          type: string
+                                          description: Further entries of NO_PROXY.
+                                          maxLength: 2048
+                                      required:
+                                        - url
+                                  required:
+                                    - bucket
+                                pvc:
+                                  type: object
+                                  description: A PersistentVolumeClaim in the same namespace.
+                                  properties:
+                                    claimName:
+                                      type: string
+                                      description: Name of the claim.
+                                      minLength: 1
+                                      maxLength: 253
+                                  required:
+                                    - claimName
+                              x-kubernetes-validations:
+                                - rule: has(self.s3) != has(self.pvc)
+                                  message: give either s3 or pvc
+                                - rule: '!has(self.provider) || (self.provider == "pvc") == has(self.pvc)'
+                                  message: provider must fit what is given
+                            encryption:
+                              type: object
+                              description: "Compress and encrypt snapshots and changes to these age public keys. Default: not
+                                encrypted."
+                              properties:
+                                recipients:
+                                  type: array
+                                  description: Public keys, age1…. Any one of their private keys restores the backup.
+                                  items:
+                                    type: string
+                                    maxLength: 4096
+                                    pattern: ^age1[0-9a-z]+$
+                                  minItems: 1
+                                  maxItems: 32
+                                recipientsSecretRef:
+                                  type: object
+                                  description: A Secret with public keys, one a line.
+                                  properties:
+                                    name:
+                                      type: string
+                                      description: Name of the Secret, in the same namespace.
+                                      minLength: 1
+                                      maxLength: 253
+                                    key:
+                                      type: string
+                                      description: The key within the Secret.
+                                      default: recipients
+                                      minLength: 1
+                                      maxLength: 253
+                                  required:
+                                    - name
+                              x-kubernetes-validations:
+                                - rule: has(self.recipients) || has(self.recipientsSecretRef)
+                                  message: give recipients, recipientsSecretRef or both
+                            serviceAccountName:
+                              type: string
+                              description: The service account, as for workload identity. No token for the API server is mounted.
+                              minLength: 1
+                              maxLength: 253
+                          required:
+                            - destination
+                        giveBack:
+                          type: boolean
+                          description: Give the cluster back to the StatefulSet, with all writes. Cannot be undone.
+                        finish:
+                          type: boolean
+                          description: Once the StatefulSet is deleted, let the cluster version rise. Cannot be undone.
+                      required:
+                        - statefulSetRef
+                  x-kubernetes-validations:
+                    - rule: "!(has(self.restore) && has(self.adopt))"
+                      message: give either restore or adopt
                 restore:
                   type: object
                   description: "Takes this cluster back to a backup, once: the restored cluster has another ID, so
@@ -3946,6 +4153,55 @@ spec:
                         isAccepted:
                           type: boolean
                           description: Whether the possible loss was acknowledged.
+                takeover:
+                  type: object
+                  description: The plan and the progress of spec.bootstrap.adopt.
+                  properties:
+                    phase:
+                      type: string
+                      description: How far it is. One of Planned, Joining, Retiring, Held, Finished, GivingBack, Leaving,
+                        GivenBack.
+                    since:
+                      type: string
+                      description: When the phase began.
+                      format: date-time
+                    clusterID:
+                      type: string
+                      description: ID of the cluster that was found, in hexadecimal.
+                    found:
+                      type: array
+                      description: What was found.
+                      items:
+                        type: string
+                    carriedOver:
+                      type: array
+                      description: The settings that the new members get, unless the spec says otherwise.
+                      items:
+                        type: string
+                    dropped:
+                      type: array
+                      description: The settings that they do not get.
+                      items:
+                        type: string
+                    steps:
+                      type: array
+                      description: What happens after the confirmation.
+                      items:
+                        type: string
+                    obstacles:
+                      type: array
+                      description: What prevents the takeover, each with its remedy.
+                      items:
+                        type: string
+                    whatNext:
+                      type: array
+                      description: The commands that are left to you.
+                      items:
+                        type: string
+                    source:
+                      type: object
+                      description: The record that the operator works from, once confirmed.
+                      x-kubernetes-preserve-unknown-fields: true
                 maintenance:
                   type: object
                   description: The last maintenance, from which an operator resumes.

@@ -26,6 +26,7 @@ const crc = '@node-rs/crc32';
 const kubernetes = '@kubernetes/client-node';
 const ctlCommand = 'ctl/failure.ts ctl/terminal ctl/session etcd/config/go-values.ts';
 const operatorFeatures =
+  'takeover ' +
   'membership rollout failover storage tls users backup restore recovery maintenance hibernation ' +
   'placement admission network adoption monitoring';
 const features = operatorFeatures.split(' ').map((name) => `features/${name}`);

@@ -55,6 +55,9 @@ rbac:
   # Lets the standard role view read the five resources, and edit and admin change them. A release
   # with watchNamespaces and without readNodes makes no ClusterRole, so not these either.
   aggregate: true
+  # For spec.bootstrap.adopt. Whoever may write an EtcdCluster can then take over any etcd of its
+  # namespace. It must stay on for as long as a cluster that was taken over exists.
+  takeover: false
 
 metrics:
   service:

@@ -1,4 +1,5 @@
 /** Connects to members as root, through the API server. Credentials stay in this process's memory. */
+
 import { messageOf } from '../base/error-text.ts';
 import { type ClientTls, grpcTlsContext } from '../base/net/grpc-client.ts';
 import { keepAliveMsMin, type Method } from '../client/channel.ts';
@@ -6,6 +7,7 @@ import { Connection } from '../client/connection.ts';
 import { parseEndpoint } from '../client/endpoint.ts';
 import type { FoundCluster } from '../ctl/session/session.ts';
 import type { MemberStatus } from '../operator/api/etcd-cluster.ts';
+import { hasOldPassword } from '../operator/features/takeover/carried-spec.ts';
 import { serverSecretName, tlsFiles } from '../operator/features/tls/names.ts';
 import { rootUser } from '../operator/features/users/spec.ts';
 import { rootSecret } from '../operator/features/users/wanted-access.ts';
@@ -59,7 +61,7 @@ async function tlsOf(call: Call, cluster: Cluster): Promise<ClientTls | undefine
 }
 
 async function loginOf(call: Call, cluster: Cluster): Promise<Members['login']> {
-  if (cluster.spec.auth === undefined) return undefined;
+  if (cluster.spec.auth === undefined && !hasOldPassword(cluster)) return undefined;
   const { name, key } = rootSecret(cluster);
   const password = (await readSecret(call, name))[key]?.toString();
   return password === undefined ? undefined : { user: rootUser, password };

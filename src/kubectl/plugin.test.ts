@@ -303,3 +303,23 @@ test('the first kubeconfig wins, as with kubectl', () => {
   );
   assert.throws(() => namespace('--context=x'), /no context "x"/);
 });
+
+test('adopt asks for a plan, and confirms it only in the manifest that it prints', async () => {
+  const { put, plugin, specOf } = world();
+  assert.match(await plugin('adopt old'), /^1 .*no StatefulSet "old"/);
+  put('statefulSet', 'old', { spec: { replicas: 5 } });
+  assert.match(await plugin('adopt main old'), /^1 .*does not adopt old/);
+  assert.match(await plugin('adopt sts/old --wait=false'), /^0 /);
+  const spec = { size: 5, bootstrap: { adopt: { statefulSetRef: { name: 'old' } } } };
+  for (const [obstacles, answer] of [
+    [['a learner'], /^1 Obstacles:\n {2}a learner\nError/],
+    [[], /^0 .*confirm: "1e5"/s],
+  ] as const) {
+    assert.deepEqual(await specOf('etcdCluster', 'old-ts'), spec);
+    const lists = { found: [], carriedOver: [], dropped: [], steps: [], whatNext: [], obstacles };
+    const takeover = { phase: 'Planned', clusterID: '1e5', ...lists };
+    put('etcdCluster', 'old-ts', { spec, status: { observedGeneration: 1, takeover } });
+    assert.match(await plugin('adopt old'), answer);
+  }
+  assert.deepEqual(await specOf('etcdCluster', 'old-ts'), spec);
+});

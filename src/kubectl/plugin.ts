@@ -1,4 +1,5 @@
 /** `kubectl etcd COMMAND [CLUSTER] …`: the table of commands, and how one is chosen and run. */
+
 import { isatty } from 'node:tty';
 import { systemClock } from '../base/clock.ts';
 import { messageOf } from '../base/error-text.ts';
@@ -12,6 +13,7 @@ import { processOutput } from '../ctl/terminal/output.ts';
 import { rawArguments } from '../ctl/terminal/raw-arguments.ts';
 import { etcdTsVersion } from '../version.ts';
 import type { Command, Kubernetes, Terminal } from './command.ts';
+import { adopt } from './commands/adopt.ts';
 import { backup } from './commands/backup.ts';
 import { ctl, top } from './commands/ctl.ts';
 import { hibernate, wake } from './commands/hibernate.ts';
@@ -26,7 +28,7 @@ import { withDashes } from './passed-arguments.ts';
 
 const commands: readonly Command[] = [
   ...[status, top, ctl, report],
-  ...[backup, restore, recover],
+  ...[backup, restore, recover, adopt],
   ...[restart, moveLeader, replace, hibernate, wake],
 ];
 

@@ -174,6 +174,18 @@ only, but the right to create workloads allows mounting any: docs/security.md.
 - apiGroups: [""]
   resources: [configmaps]
   verbs: [get, create, patch, delete]
+{{- if .Values.rbac.takeover }}
+# Takeovers: a finalizer, the old pods' names, and the pods of the way back.
+- apiGroups: [etcd-ts.dev]
+  resources: [etcdclusters]
+  verbs: [get, patch]
+- apiGroups: [discovery.k8s.io]
+  resources: [endpointslices]
+  verbs: [get, create, patch]
+- apiGroups: [""]
+  resources: [pods]
+  verbs: [create, delete]
+{{- end }}
 # List: only events say why a pod or a volume is refused.
 - apiGroups: [events.k8s.io]
   resources: [events]

@@ -16,6 +16,7 @@ import { recoveryFields } from '../features/recovery/spec.ts';
 import { restoreFields } from '../features/restore/spec.ts';
 import { imageChecks, rolloutFields, withoutEtcdVersion } from '../features/rollout/spec.ts';
 import { storageFields } from '../features/storage/spec.ts';
+import { takeoverFields } from '../features/takeover/spec.ts';
 import { tlsFields } from '../features/tls/spec.ts';
 import { upgradesFields } from '../features/upgrades/spec.ts';
 import { usersFields } from '../features/users/spec.ts';
@@ -40,6 +41,7 @@ const features = [
   backupFields,
   restoreFields,
   recoveryFields,
+  takeoverFields,
   maintenanceFields,
   hibernationFields,
   monitoringFields,

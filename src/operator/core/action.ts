@@ -1,5 +1,6 @@
 import type { KubernetesObject } from '@kubernetes/client-node';
 import type { RestoreSource } from '../features/restore/spec.ts';
+import type { TakeoverAction } from '../features/takeover/observed.ts';
 import type { SecretPlan } from '../features/tls/secret-plan.ts';
 import type { AccessChange } from '../features/users/observed.ts';
 import type { MemberPlan, VolumePlan } from './member-plan.ts';
@@ -16,6 +17,7 @@ export type Action =
   | MemberAction
   | { readonly kind: 'change-access'; readonly change: AccessChange }
   | ForgetLeader
+  | TakeoverAction
   | EmitEvent;
 
 /** A change to StatefulSets, claims and pods, or to the processes and folders of `etcd-ts up`. */
@@ -154,7 +156,9 @@ export function event(type: EmitEvent['type'], reason: string, message: string):
   return { kind: 'emit-event', type, reason, message };
 }
 
-const descriptions: Readonly<Record<Exclude<Action['kind'], 'emit-event'>, string>> = {
+type Described = Exclude<Action['kind'], 'emit-event' | 'take-over'>;
+
+const descriptions: Readonly<Record<Described, string>> = {
   'apply-object': 'applying',
   'delete-network-policy': 'deleting the NetworkPolicy',
   'label-volume': 'labelling the volume of',
@@ -192,6 +196,7 @@ const descriptions: Readonly<Record<Exclude<Action['kind'], 'emit-event'>, strin
 
 /** Says what an action does, for conditions and events: `promoting main-3`. */
 export function describeAction(action: Exclude<Action, EmitEvent>): string {
+  if (action.kind === 'take-over') return action.what;
   const what = descriptions[action.kind];
   if ('object' in action) return `${what} ${action.object.kind} ${action.object.metadata?.name}`;
   if ('member' in action) return `${what} ${action.member.name}`;

@@ -48,6 +48,7 @@ import { labelVolumes } from '../features/storage/label-volumes.ts';
 import { restartBootstrap, trackVolumes } from '../features/storage/memory-volumes.ts';
 import { refuseMove } from '../features/storage/move-volumes.ts';
 import { applyRetention } from '../features/storage/retention.ts';
+import { keepOldObjects, moveMembers, takeover } from '../features/takeover/feature.ts';
 import { tls } from '../features/tls/feature.ts';
 import { changePeerUrls, ensureCertificates } from '../features/tls/steps.ts';
 import { upgrades } from '../features/upgrades/feature.ts';
@@ -64,6 +65,7 @@ export const features: readonly Feature[] = [
   ...[membership, rollout, upgrades, failover, replacement, placement, storage, tls, users],
   ...[backup, recovery, restore, maintenance, hibernation, network],
   monitoring,
+  takeover,
   // These two judge what the others have decided.
   ...[admission, readiness],
 ];
@@ -71,6 +73,7 @@ export const features: readonly Feature[] = [
 /** The steps by urgency. Each declares its own needs; the first that has work decides the pass. */
 export const steps: readonly Step[] = [
   applyRetention,
+  keepOldObjects,
   standStill,
   hibernate,
   tryRestore,
@@ -104,6 +107,7 @@ export const steps: readonly Step[] = [
   disarmAlarms,
   removeLeftovers,
   replaceLost,
+  moveMembers,
   backUpFirst,
   createWorkloads,
   awaitCanary,

@@ -8,6 +8,7 @@ import type { ObservedMonitoring } from '../features/monitoring/observed.ts';
 import type { ObservedPlacement } from '../features/placement/observed.ts';
 import type { ObservedTrial, ReplacedVolume } from '../features/restore/observed.ts';
 import type { KeptVolume, ObservedVolume } from '../features/storage/observed.ts';
+import type { ObservedTakeover } from '../features/takeover/observed.ts';
 import type { ObservedTls } from '../features/tls/observed.ts';
 import type { UpdateBackup } from '../features/upgrades/observed.ts';
 import type { ObservedAccess } from '../features/users/observed.ts';
@@ -54,6 +55,8 @@ export type Observed = ObservedPlacement & {
   /** Absent if no users are declared or managed. */
   readonly access?: ObservedAccess | undefined;
   readonly monitoring?: ObservedMonitoring | undefined;
+  /** Absent without `spec.bootstrap.adopt`. */
+  readonly takeover?: ObservedTakeover | undefined;
   /** Absent where backups are not managed. */
   readonly backups?: ObservedBackups | undefined;
   /** The backup before an update, on a platform without EtcdBackups. */

@@ -19,6 +19,8 @@ export type Mode =
   | 'Replacing'
   /** The cluster goes on from one survivor after it has lost its quorum for good. */
   | 'Recovering'
+  /** Another StatefulSet runs the cluster: a takeover is only planned, or was given back. */
+  | 'Standing'
   | 'Hibernating';
 
 /** What is to become of one member. */

@@ -29,6 +29,8 @@ export function unavailableFields(cluster: EtcdCluster, manifest: unknown): read
       'spec.updateStrategy.backup.scheduleRef: there are no schedules here; write "path: FOLDER"',
     );
   }
+  if (cluster.spec.bootstrap?.adopt)
+    inStorage.push('spec.bootstrap.adopt: there are no StatefulSets here; remove it');
   const isShort = fieldOf(tls, 'provider') !== undefined;
   const inTls = securedSurfaces(cluster).flatMap(([surface, { source }]) => {
     const at = isShort ? 'spec.tls' : `spec.tls.${surface}`;

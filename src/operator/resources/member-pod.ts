@@ -101,7 +101,12 @@ function container(cluster: EtcdCluster, plan: MemberPlan): V1Container {
     ...clientEnvironment(plan.tls),
     ...serverEnvironment(plan),
   ];
-  const more = [...quotaFlags(plan.quotaBytes), ...tlsFlags(cluster, plan.tls)];
+  // A takeover's option may continue one of these lists, with the name of the old members.
+  const isContinued = (flag: string) => plan.etcdOptions.some((one) => one.startsWith(`${flag},`));
+  const more = [
+    ...quotaFlags(plan.quotaBytes),
+    ...tlsFlags(cluster, plan.tls).filter((flag) => !isContinued(flag)),
+  ];
   const args = [...flags, ...more].map((flag) =>
     flag === founding ? `${foundingFlag}$(${stateVariable})` : flag,
   );

@@ -67,7 +67,7 @@ export class MemberConnections {
 
   setTargets(targets: readonly MemberTarget[]): void {
     this.#targets = targets;
-    this.#streams.setTargets(targets);
+    this.#streams.setTargets(targets.filter(({ isForeign }) => !isForeign));
     for (const [name, client] of this.#clients) {
       if (targets.some((one) => one.memberName === name && one.endpoint === client.endpoint)) {
         continue;

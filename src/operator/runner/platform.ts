@@ -13,6 +13,8 @@ import type { ApiVerbs } from '../kubernetes-client/kubernetes-client.ts';
 export interface Platform {
   /** Secrets, and the finalizers and statuses of EtcdUsers and EtcdRoles. */
   readonly objects: ApiVerbs<'get' | 'list' | 'create' | 'mergePatch'>;
+  /** The API server itself, for the objects of a takeover; absent outside Kubernetes. */
+  readonly uncached?: ApiVerbs<'get' | 'list' | 'create' | 'mergePatch' | 'delete'> | undefined;
   declared(): DeclaredAccess;
   /** What is known without waiting, which a failover relies on. `before` are the last targets. */
   snapshot(cluster: EtcdCluster, before: readonly MemberTarget[]): Snapshot;
@@ -35,6 +37,8 @@ export type Snapshot = PlatformObserved & { readonly targets: readonly MemberTar
 export type MemberTarget = StreamTarget & {
   /** Only running members are queried: the address of a deleted pod would delay every pass. */
   readonly isRunning: boolean;
+  /** Whether it is an old member of a takeover, which has no stream for failovers. */
+  readonly isForeign?: boolean;
   /** The probe address, if it cannot be derived from the endpoint. */
   readonly probesUrl?: string;
 };

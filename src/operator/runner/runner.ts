@@ -16,6 +16,8 @@ import { failoverBounds } from '../features/failover/rate-limit.ts';
 import { planUnready, type UnreadyAction } from '../features/failover/unready.ts';
 import { identityOf } from '../features/membership/identity.ts';
 import { drainMember } from '../features/membership/io/drain-member.ts';
+import { withCarriedSpec } from '../features/takeover/carried-spec.ts';
+import { TakeoverIo } from '../features/takeover/io/takeover-io.ts';
 import { OperatorCertificate, readTlsObjects } from '../features/tls/io/read-secrets.ts';
 import type { ObservedTls } from '../features/tls/observed.ts';
 import type { ClientPorts } from '../features/users/connection.ts';
@@ -72,6 +74,7 @@ export class Runner {
   readonly #options: RunnerOptions;
   readonly #users: AccessReconciler;
   readonly #failovers: Failovers;
+  readonly #takeover: TakeoverIo | undefined;
   readonly #certificate = new OperatorCertificate();
   readonly #unwritten = new Map<string, { readonly why: string; readonly untilMs: number }>();
   #snapshot: Snapshot | undefined;
@@ -102,12 +105,14 @@ export class Runner {
       },
     });
     this.#failovers = new Failovers(clock, () => this.connections.streams());
+    this.#takeover = platform.uncached && new TakeoverIo(platform.uncached, clock);
     this.connections = connect({
       ...{ clock, tokens: this.access.tokens },
-      expected: (name) => this.#expected(name),
+      expected: (name) => this.#expected(name) ?? this.#takeover?.expected(this.cluster, name),
       credentials: (name) => {
         const [tls, user] = [this.#certificate.for(this.cluster, name), this.access.user()];
-        return { ...(tls && { tls }), ...(user && { user }) };
+        const own = { ...(tls && { tls }), ...(user && { user }) };
+        return this.#takeover?.credentials(this.cluster, name, own) ?? own;
       },
       onChange: () => {
         const seconds = this.#failovers.takeElectionSeconds();
@@ -119,7 +124,8 @@ export class Runner {
   }
 
   /** Runs one pass and resolves to the delay before the next. */
-  async pass(cluster: EtcdCluster): Promise<number> {
+  async pass(stored: EtcdCluster): Promise<number> {
+    const cluster = withCarriedSpec(stored);
     const { platform, settings, clock, metrics, order } = this.#options;
     const startedMs = clock.monotonicMs();
     let outcome = 'error';
@@ -135,7 +141,11 @@ export class Runner {
         return 'reason' in found ? await this.block(cluster, found) : NOT_YET_MS;
       }
       const access = await this.#observeUsers(declared, { ...found, tls: secrets });
-      const observed = { ...this.#withTls(found, secrets), access, ...this.#memory() };
+      const takeover = await this.#takeover?.observe(
+        this.connections.views,
+        this.connections.clientOf,
+      );
+      const observed = { ...this.#withTls(found, secrets), access, takeover, ...this.#memory() };
       const result = reconcile({ cluster, observed, nowMs: clock.wallMs(), settings }, order);
       outcome = result.outcome.then;
       return await this.#carryOut(result);
@@ -150,7 +160,8 @@ export class Runner {
    * take that member out of the Service. That mark is the only write that needs no lease: it names
    * the pod's UID, and a living kubelet undoes it.
    */
-  async standBy(cluster: EtcdCluster): Promise<number> {
+  async standBy(stored: EtcdCluster): Promise<number> {
+    const cluster = withCarriedSpec(stored);
     const declared = this.#options.platform.declared();
     this.cluster = cluster;
     if (cluster.spec.auth !== undefined) await this.access.readSecrets(cluster, declared);
@@ -189,6 +200,7 @@ export class Runner {
 
   async #connect({ users }: DeclaredAccess): Promise<ObservedTls | undefined> {
     const { cluster } = this;
+    await this.#takeover?.read(cluster);
     const { workloads } = this.#follow();
     const isSecured = cluster.status?.tlsStages !== undefined || workloads.some(({ tls }) => tls);
     const secrets = await readTlsObjects(this.#options.platform.objects, cluster, isSecured, users);
@@ -198,7 +210,8 @@ export class Runner {
 
   #follow(): Snapshot {
     this.#snapshot = this.#options.platform.snapshot(this.cluster, this.connections.targets);
-    if (!this.#isClosed) this.connections.setTargets(this.#snapshot.targets);
+    if (!this.#isClosed)
+      this.connections.setTargets([...this.#snapshot.targets, ...(this.#takeover?.targets ?? [])]);
     return this.#snapshot;
   }
 
@@ -317,6 +330,8 @@ export class Runner {
     const { platform, metrics, log } = this.#options;
     const { clientOf } = this.connections;
     if (action.kind === 'change-access') return await this.#users.execute(this, action.change);
+    if (action.kind === 'take-over')
+      return (await this.#takeover?.execute(this.cluster, action, clientOf)) ?? false;
     if (action.kind === 'forget-leader') {
       const { namespace, name } = this.cluster.metadata;
       const isDone = await this.#failovers.run(action, clientOf, log);

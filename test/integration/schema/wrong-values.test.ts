@@ -8,6 +8,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { crdOf, type OpenApiSchema, resources } from '../../../src/operator/api/crd.ts';
 import { apiVersion } from '../../../src/operator/api/etcd-cluster.ts';
 import type { Resource } from '../../../src/operator/api/resource.ts';
+import { given } from '../../../src/operator/api/schema.ts';
 import { textsOf, validate } from '../../../src/operator/api/validate.ts';
 import { type LoneApiServer, startLoneApiServer } from '../../support/operator/lone-api-server.ts';
 import { until } from '../../support/until.ts';
@@ -119,6 +120,15 @@ const samples: Readonly<Record<string, readonly object[]>> = {
       },
     },
     ...sources.map((restore) => ({ bootstrap: { restore } })),
+    ...runs.map(({ destination, encryption, serviceAccountName }: Record<string, unknown>) => ({
+      bootstrap: {
+        adopt: {
+          ...{ statefulSetRef: { name: 'old' }, confirm: 'c1', giveBack: true, finish: true },
+          ...{ rootPasswordSecretRef: { name: 's', key: 'k' }, clientSecretRef: { name: 's' } },
+          backup: given({ destination, encryption, serviceAccountName }),
+        },
+      },
+    })),
     ...sources.map((source) => ({ restore: { ...source, replaces: 'c1' } })),
     ...surfaces.map((surface) => ({ tls: { peer: surface, client: surface } })),
     { tls: { clusterDomain: 'cluster.local', providerCfg: { autoCfg: shortForm } } },

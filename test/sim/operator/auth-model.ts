@@ -52,6 +52,7 @@ export class AuthModel {
         this.isEnabled = true;
       }),
       on(Auth.AuthDisable, () => this.disable()),
+      on(Auth.UserList, () => ({ users: [...this.users.keys()] })),
       on(Auth.UserGet, ({ name }) => ({ roles: [...this.#user(name).roles] })),
       on(Auth.UserAdd, ({ name, password, options }) => {
         if (this.users.has(name)) refuse('UserAlreadyExist');

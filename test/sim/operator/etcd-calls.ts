@@ -1,10 +1,12 @@
 /** How a member answers the calls that change its cluster. */
+
 import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
 import { AlarmType } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
 import { ForgetLeaderResponse_Outcome } from '../../../src/etcd/proto/generated/etcdtspb.ts';
 import { plainUrl } from '../../../src/operator/core/member-plan.ts';
 import { addressOf } from '../../support/operator/operator-fixtures.ts';
 import { quorum } from './objects.ts';
+import { OldWorld } from './old-world.ts';
 import { judgeReplacement } from './placement.ts';
 import { type Handler, on, refuse } from './rpc.ts';
 import type { World } from './world.ts';
@@ -39,6 +41,9 @@ export function clusterHandlers(world: World, name: string, ownId: bigint): read
       world.leader = targetID;
       world.term += 1;
     }),
+    on(Maintenance.HashKV, () => ({
+      hash: world instanceof OldWorld ? world.hashOf(name, ownId) : 0,
+    })),
     on(KV.Compact, () => store.compact()),
     on(Maintenance.Alarm, ({ alarm }) => {
       if (alarm === AlarmType.NOSPACE) store.disarm();
@@ -77,7 +82,8 @@ function remove(world: World, member: World['members'][number]): void {
     if (rest.filter(({ id }) => world.runs(id)).length < quorum(rest.length)) {
       world.accuse(`removes ${member.name}, although the others are no quorum`);
     }
-    judgeReplacement(world, member.name);
+    if (world instanceof OldWorld) world.judgeRemoval(member);
+    else judgeReplacement(world, member.name);
   }
   world.members = world.members.filter((one) => one !== member);
   world.ourDown.delete(member.name);

@@ -1,10 +1,17 @@
-/** `npm run sim:operator -- [--minutes N] [--seed N] [--shuffled]`; TRACE=n shows n lines. */
+/** `npm run sim:operator -- [--minutes N] [--seed N] [--shuffled] [--takeover]`; see TRACE too. */
+
 import { parseArgs } from 'node:util';
 import { systemRandom } from '../../../src/base/random.ts';
 import { runSeed } from './run.ts';
+import { runTakeover } from './takeover-run.ts';
 
 const { values } = parseArgs({
-  options: { minutes: { type: 'string' }, seed: { type: 'string' }, shuffled: { type: 'boolean' } },
+  options: {
+    minutes: { type: 'string' },
+    seed: { type: 'string' },
+    shuffled: { type: 'boolean' },
+    takeover: { type: 'boolean' },
+  },
 });
 const first = Number(values.seed ?? systemRandom.below(2 ** 30));
 const minutes = Number(values.minutes ?? (values.seed === undefined ? 1 : 0));
@@ -15,7 +22,8 @@ let [seed, failures] = [first, 0];
 console.log(`seeds from ${first}`);
 do {
   try {
-    await runSeed(seed, { isShuffled: values.shuffled === true });
+    if (values.takeover !== true) await runSeed(seed, { isShuffled: values.shuffled === true });
+    if (values.takeover === true || seed % 10 === 0) await runTakeover(seed);
   } catch (error) {
     failures += 1;
     console.log(`${(error as Error).message}\n`);

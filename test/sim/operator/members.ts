@@ -151,7 +151,7 @@ export class WorldMembers implements Members {
   /** Connects, and logs in where the member asks for that, with the operator's own token cache. */
   async #enter(name: string): Promise<Instance> {
     const { tokens, credentials } = this.#options;
-    const instance = this.#world.instances.get(name);
+    const instance = this.#world.processes.get(name);
     if (instance === undefined || !this.#isReachable(name)) throw new Error('connection refused');
     for (let logins = 0; ; logins += 1) {
       const { user } = credentials(name);
@@ -175,7 +175,7 @@ export class WorldMembers implements Members {
     await Promise.resolve();
     if (isLearner) refuse('NotSupportedForLearner');
     if (!world.hasQuorum) refuse('NoLeader');
-    const running = [...world.instances.values()].filter(({ memberId }) => memberId !== 0n);
+    const running = [...world.processes.values()].filter(({ memberId }) => memberId !== 0n);
     return world.auth.logIn(
       user,
       running.map(({ uid }) => uid),
@@ -194,7 +194,7 @@ export class WorldMembers implements Members {
   }
 
   #isReachable(name: string): boolean {
-    const instance = this.#world.instances.get(name);
+    const instance = this.#world.processes.get(name);
     if (instance === undefined || instance.memberId === 0n || instance.stopping > 0) return false;
     return instance.tls?.client !== 'tls' || this.#options.credentials(name).tls !== undefined;
   }
@@ -209,7 +209,7 @@ export class WorldMembers implements Members {
   }
 
   async #view(memberName: string): Promise<MemberView> {
-    const instance = this.#world.instances.get(memberName);
+    const instance = this.#world.processes.get(memberName);
     const silent = { kind: 'unreachable', memberName, reason: 'connection refused' } as const;
     // A new operator whose read of its certificate has failed can ask no member with TLS.
     const isUnasked = instance?.tls?.client === 'tls' && !this.#options.credentials(memberName).tls;

@@ -22,6 +22,7 @@ import type {
 import { volumeRefusal } from './admission.ts';
 import { nodeObject } from './nodes.ts';
 import { containerOf, type Instance, type Volume } from './objects.ts';
+import { OldWorld } from './old-world.ts';
 import { noteStranded } from './placement.ts';
 import { execute } from './platform-actions.ts';
 import { untruthsOf } from './truth.ts';
@@ -40,11 +41,13 @@ export class WorldPlatform implements Platform {
   readonly #wire: Wire;
   readonly #refusals: RefusedWrites;
   readonly objects: Platform['objects'];
+  readonly uncached: Platform['uncached'];
 
   constructor(world: World, wire: Wire) {
     const { api } = world;
     this.#world = world;
     this.#wire = wire;
+    this.uncached = world instanceof OldWorld ? world.client(wire) : undefined;
     this.#refusals = new RefusedWrites(world.clock);
     type Named = { readonly kind: string };
     this.objects = {

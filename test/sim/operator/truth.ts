@@ -15,6 +15,8 @@ import type { World } from './world.ts';
 
 export function untruthsOf(world: World, status: EtcdClusterStatus): readonly string[] {
   const { spec, status: before } = world.cluster;
+  // These claims are about clusters that the operator runs alone.
+  if (spec.bootstrap?.adopt !== undefined) return [];
   const { phase } = status;
   const [available, degraded, progressing] = (
     ['Available', 'Degraded', 'Progressing'] as const

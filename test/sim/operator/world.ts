@@ -139,6 +139,11 @@ export class World {
     this.cluster = { ...this.cluster, metadata: { ...metadata, annotations } };
   }
 
+  /** All that answer as members; old-world.ts adds foreign ones. */
+  get processes(): ReadonlyMap<string, Instance> {
+    return this.instances;
+  }
+
   nextId(): number {
     return (this.#serial += 1);
   }

@@ -102,6 +102,8 @@ function subject(action: Action): string {
       return Object.values(action.change)
         .filter((word) => typeof word === 'string')
         .join(' ');
+    case 'take-over':
+      return action.what;
     case 'emit-event':
       return action.reason;
     case 'disarm-corrupt':

@@ -7,6 +7,7 @@ import { reasonOf } from '../../core/member-reason.ts';
 import type { ClusterState, MemberState } from '../../core/state.ts';
 import type { Feature, PlanInput } from '../../core/step.ts';
 import { formedId } from '../restore/open-restore.ts';
+import { isMoving, isPlanning } from '../takeover/carried-spec.ts';
 import { clientSecretName } from '../tls/names.ts';
 
 export const membership: Feature = {
@@ -18,9 +19,10 @@ export const membership: Feature = {
     const present = state.members.filter(({ workload }) => workload !== undefined);
     const ready = present.filter(({ health, isLearner }) => health.isHealthy && !isLearner);
     const even =
-      spec.size % 2 === 0
+      spec.size % 2 === 0 && !isMoving(status?.takeover?.phase)
         ? [`size ${spec.size} is even: it survives no more failures than ${spec.size - 1}`]
         : [];
+    const isTakingOver = isPlanning(cluster) || isMoving(status?.takeover?.phase);
     const isNews = status?.observedGeneration !== metadata.generation && state.mode !== 'Deleting';
     return {
       status: {
@@ -39,7 +41,7 @@ export const membership: Feature = {
       warnings: [
         ...even,
         ...members
-          .filter(({ intent }) => intent === 'ignore')
+          .filter(({ intent }) => intent === 'ignore' && !isTakingOver)
           .map(({ name }) => `member ${name} was not added by the operator and is left alone`),
       ],
       events: [

@@ -23,7 +23,7 @@ export function withNamedBackups<Input extends StepInput>(input: Input): Input {
     ...input.cluster,
     spec: {
       ...spec,
-      ...(bootstrap && { bootstrap: { restore: found(bootstrap.restore) } }),
+      ...(bootstrap?.restore && { bootstrap: { restore: found(bootstrap.restore) } }),
       ...(restore && { restore: found(restore) }),
     },
   };

@@ -32,7 +32,7 @@ test('an in-place restore names the cluster to replace and a backup', () => {
 
 test('a backup may be named by either of its files', () => {
   for (const name of ['b', 'b.snapshot', 'b.snapshot.zst.age', 'b.json']) {
-    assert.equal(accepted(bootstrap, { restore: { destination, name } })?.restore.name, 'b');
+    assert.equal(accepted(bootstrap, { restore: { destination, name } })?.restore?.name, 'b');
   }
 });
 

@@ -22,6 +22,7 @@ import {
   podSettingFields,
   podSettingsOf,
 } from '../backup/backup-pod-settings.ts';
+import { adopt } from '../takeover/spec.ts';
 
 /** Where a cluster's data is taken from. */
 export type RestoreSource = {
@@ -171,7 +172,7 @@ const sourceRules: readonly Rule<Source>[] = [
   },
 ];
 
-const bootstrap = object('The initial data of a new cluster. Has no effect once it has formed.', {
+const origins = object('The initial data of a new cluster. Has no effect once it has formed.', {
   restore: checked(sourceFields('Default: the newest intact one.'), { rules: sourceRules })
     .describe(
       'Begin with the data of a backup. A member that loses its volume later gets its data ' +
@@ -179,7 +180,18 @@ const bootstrap = object('The initial data of a new cluster. Has no effect once 
     )
     .transform(sourceOf)
     .optional(),
-}).transform(({ restore }) => restore && { restore });
+  adopt: adopt.optional(),
+});
+
+const bootstrap = checked(origins, {
+  rules: [
+    {
+      rule: '!(has(self.restore) && has(self.adopt))',
+      message: 'give either restore or adopt',
+      holds: (self) => !(self.restore && self.adopt),
+    },
+  ],
+}).transform((written) => ((written.restore ?? written.adopt) ? given(written) : undefined));
 
 const inPlace = object(
   'Takes this cluster back to a backup, once: the restored cluster has another ID, so this may ' +

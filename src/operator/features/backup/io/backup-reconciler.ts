@@ -13,6 +13,7 @@ import { replacingPatch } from '../../../kubernetes-client/replacing-patch.ts';
 import { type Resource, resources } from '../../../kubernetes-client/resources.ts';
 import { contentHash } from '../../../resources/content-hash.ts';
 import { podRefusalOf } from '../../admission/io/read-refusals.ts';
+import { hasOldPassword } from '../../takeover/carried-spec.ts';
 import { asItRuns } from '../../upgrades/held-spec.ts';
 import { rootSecret } from '../../users/wanted-access.ts';
 import { type BackupSource, backupJob } from '../backup-job.ts';
@@ -195,7 +196,8 @@ export function sourceOf(
     return { reason: 'ClusterNotFormed', message };
   }
   const { name, key } = rootSecret(cluster);
-  const password = cluster.spec.auth?.enabled === true ? { name, key } : undefined;
+  const password =
+    (cluster.spec.auth?.enabled ?? hasOldPassword(cluster)) ? { name, key } : undefined;
   const running = asItRuns(cluster);
   return { cluster: running, image: imageOf(running), password };
 }

@@ -1,0 +1,102 @@
+import type { V1StatefulSet } from '@kubernetes/client-node';
+import { stringify } from 'yaml';
+import { printable } from '../../base/printable.ts';
+import {
+  apiVersion,
+  clusterKind,
+  clusterNameAdvice,
+  isClusterName,
+} from '../../operator/api/etcd-cluster.ts';
+import { takeoverOf } from '../../operator/features/takeover/carried-spec.ts';
+import type { TakeoverStatus } from '../../operator/features/takeover/spec.ts';
+import { resources } from '../../operator/kubernetes-client/resources.ts';
+import { type Cluster, clusterOf, type Stored } from '../cluster.ts';
+import type { Call, Command } from '../command.ts';
+import { done, failed, followCluster, waitFlags } from '../wait.ts';
+
+/** The operator makes the plan, because it is the one that must reach the members. */
+export const adopt: Command = {
+  name: 'adopt',
+  usage: '[CLUSTER] STATEFULSET',
+  about: 'Shows the plan for taking over an etcd, and prints the manifest that begins it',
+  takes: 1,
+  flags: waitFlags,
+  async run(call) {
+    await followCluster(call, await planningCluster(call), (now) => {
+      const plan = takeoverOf(now);
+      if (plan === undefined)
+        return now.status.clusterID !== '' && failed(`${now.name} is a cluster of its own already`);
+      for (const line of linesOf(plan)) call.output.complaint(printable(line));
+      if (plan.obstacles.length > 0)
+        return failed('the takeover cannot begin: remove the obstacles, and run this again');
+      call.output.raw(stringify(manifestOf(now, plan)));
+      return done(
+        plan.phase === 'Planned' ? '# Apply this to begin.' : `# The takeover is ${plan.phase}.`,
+      );
+    });
+  },
+};
+
+/** Finds the EtcdCluster, or creates one without `confirm`, which changes nothing. */
+async function planningCluster({
+  api,
+  namespace,
+  clusterName,
+  args: [given = ''],
+}: Call): Promise<Cluster> {
+  const source = given.replace(/^(sts|statefulsets?)(\.apps)?\//i, '');
+  const metadata = { namespace, name: clusterName ?? `${source}-ts` };
+  if (!isClusterName(metadata.name))
+    throw new Error(`CLUSTER "${metadata.name}" must have ${clusterNameAdvice}`);
+  const present = await api.get<Stored>(resources.etcdCluster, metadata);
+  if (present !== undefined) {
+    const cluster = clusterOf(present);
+    if (cluster.spec.bootstrap?.adopt?.statefulSetRef.name === source) return cluster;
+    throw new Error(
+      `EtcdCluster ${metadata.name} exists, and does not adopt ${source}: name another`,
+    );
+  }
+  const set =
+    source && (await api.get<V1StatefulSet>(resources.statefulSet, { namespace, name: source }));
+  if (!set) throw new Error(`namespace ${namespace} has no StatefulSet "${source}"`);
+  const spec = {
+    size: set.spec?.replicas || 1,
+    bootstrap: { adopt: { statefulSetRef: { name: source } } },
+  };
+  return clusterOf(
+    await api.create<Stored>(resources.etcdCluster, {
+      apiVersion,
+      kind: clusterKind,
+      metadata,
+      spec,
+    }),
+  );
+}
+
+function linesOf(plan: TakeoverStatus): readonly string[] {
+  const sections = {
+    Found: plan.found,
+    'Carried over': plan.carriedOver,
+    Dropped: plan.dropped,
+    Steps: plan.steps,
+    Obstacles: plan.obstacles,
+    Next: plan.whatNext,
+  };
+  return Object.entries(sections).flatMap(([title, lines]) =>
+    lines.length === 0 ? [] : [`${title}:`, ...lines.map((line) => `  ${line}`)],
+  );
+}
+
+function manifestOf(
+  { metadata: { name, namespace }, stored: { spec = {} } }: Cluster,
+  plan: TakeoverStatus,
+): object {
+  const written = spec['bootstrap'] as { readonly adopt: object };
+  const bootstrap = { adopt: { ...written.adopt, confirm: plan.clusterID } };
+  return {
+    apiVersion,
+    kind: clusterKind,
+    metadata: { name, namespace },
+    spec: { ...spec, bootstrap },
+  };
+}

@@ -1,0 +1,142 @@
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import { bytesOf } from '../../api/quantity.ts';
+import { anyMemberHost } from '../tls/names.ts';
+import { type SurfaceSpec, type TlsSurface, tlsFields } from '../tls/spec.ts';
+import { ownNames, tokenKeysPath } from './names.ts';
+import type { Phase, Source, TakeoverStatus } from './spec.ts';
+
+type Spec = EtcdCluster['spec'];
+
+export function takeoverOf({ status }: EtcdCluster): TakeoverStatus | undefined {
+  return status?.takeover as TakeoverStatus | undefined;
+}
+
+/** Whether the manifest asks for a takeover that has not begun. A formed cluster ignores it. */
+export function isPlanning(cluster: EtcdCluster): boolean {
+  return cluster.spec.bootstrap?.adopt !== undefined && !cluster.status?.clusterID;
+}
+
+/** Whether old and new members may be in the cluster together. */
+export function isMoving(phase: Phase | undefined): boolean {
+  return ['Joining', 'Retiring', 'GivingBack', 'Leaving'].includes(phase ?? '');
+}
+
+export function isOver(phase: Phase): boolean {
+  return phase === 'Finished' || phase === 'GivenBack';
+}
+
+/** Whether the old installation had a password for root, which backups then need. */
+export function hasOldPassword(cluster: EtcdCluster): boolean {
+  return takeoverOf(cluster)?.source?.copies[ownNames(cluster).root] !== undefined;
+}
+
+/**
+ * The cluster as every other feature sees it: with the settings of the source beneath the spec's
+ * own, and without those that would part old and new members. Any other cluster is unchanged.
+ */
+export function withCarriedSpec(cluster: EtcdCluster): EtcdCluster {
+  const { source, phase = 'Planned' } = takeoverOf(cluster) ?? {};
+  if (source === undefined) return cluster;
+  const { tls: _, ...given } = cluster.spec;
+  const { auth, hibernate, fencedMembers, restore, networkPolicy, ...rest } = given;
+  const [peer, client] = (['peer', 'client'] as const).map((one) =>
+    surfaceOf(cluster, source, phase, one),
+  );
+  const postponed = {
+    ...(isMoving(phase) && {
+      auth,
+      hibernate,
+      fencedMembers: fencedMembers?.length,
+      restore,
+      networkPolicy,
+    }),
+    'tls.peer': !peer && cluster.spec.tls?.peer,
+    'tls.client': !client && cluster.spec.tls?.client,
+  };
+  const spec: Spec = {
+    // Beside two voters of ours, an old one can stop without costing the quorum.
+    ...(isMoving(phase)
+      ? { ...rest, size: Math.max(given.size, source.members.length, 2) }
+      : given),
+    ...((peer ?? client) && {
+      tls: { clusterDomain: cluster.spec.tls?.clusterDomain, peer, client },
+    }),
+    etcdOptions: [
+      ...source.options,
+      ...given.etcdOptions,
+      ...(phase === 'Finished' ? [] : holding(cluster, source)),
+    ],
+    podTemplate: podTemplateOf(cluster, source),
+    storageSpec: storageOf(given.storageSpec, source, phase),
+  };
+  const warnings = Object.entries(postponed).flatMap(([field, value]) =>
+    value ? [`spec.${field} has no effect at this stage of the takeover`] : [],
+  );
+  // A deleted cluster is given back first, which takes all the usual steps.
+  const metadata = {
+    ...cluster.metadata,
+    isBeingDeleted: cluster.metadata.isBeingDeleted && isOver(phase),
+  };
+  return { ...cluster, metadata, spec, warnings: [...cluster.warnings, ...warnings] };
+}
+
+/** The options with which the old members can stay, or come back. */
+function holding(cluster: EtcdCluster, { tls: { peer } }: Source): readonly string[] {
+  const allowed = peer
+    ? [`--peer-cert-allowed-hostname=${anyMemberHost(cluster)},${peer.serverName}`]
+    : [];
+  return ['--hold-cluster-version=true', ...allowed];
+}
+
+function surfaceOf(
+  cluster: EtcdCluster,
+  source: Source,
+  phase: Phase,
+  surface: TlsSurface,
+): SurfaceSpec | undefined {
+  const [given, old] = [cluster.spec.tls?.[surface], source.tls[surface]];
+  if (old === undefined) return phase === 'Finished' ? given : undefined;
+  const auto = { authoritySecret: ownNames(cluster)[surface] };
+  const own = given ?? tlsFields.spec.tls.parse({ [surface]: { auto } })[surface];
+  return (
+    own && {
+      ...own,
+      clientCertAuth: own.clientCertAuth || old.clientCertAuth,
+      commonName: old.commonName ?? own.commonName,
+      extraNames: [...own.extraNames, ...(surface === 'client' ? old.hosts : [])],
+    }
+  );
+}
+
+function podTemplateOf(cluster: EtcdCluster, source: Source): Spec['podTemplate'] {
+  const { metadata, spec } = cluster.spec.podTemplate;
+  const secretName = ownNames(cluster).tokenKeys;
+  const name = 'token-keys';
+  const keys = source.copies[secretName] && {
+    volumes: [...(spec.volumes ?? []), { name, secret: { secretName, defaultMode: 0o440 } }],
+    volumeMounts: [
+      ...(spec.volumeMounts ?? []),
+      { name, mountPath: tokenKeysPath, readOnly: true },
+    ],
+  };
+  return { metadata, spec: { ...source.pod, ...spec, ...keys } };
+}
+
+function storageOf(
+  given: Spec['storageSpec'],
+  { volume }: Source,
+  phase: Phase,
+): Spec['storageSpec'] {
+  const isSettled = phase === 'Held' || phase === 'Finished';
+  return {
+    ...given,
+    storageClassName: given.storageClassName ?? volume.className,
+    ...(bytesOf(volume.size) > bytesOf(given.volumeSizeRequest) && {
+      volumeSizeRequest: volume.size,
+    }),
+    retentionPolicy: {
+      whenDeleted: phase === 'Finished' ? given.retentionPolicy.whenDeleted : 'Retain',
+      whenScaled: isSettled ? given.retentionPolicy.whenScaled : 'Retain',
+    },
+  };
+}

@@ -1,0 +1,333 @@
+import type {
+  KubernetesObject,
+  V1EndpointSlice,
+  V1NetworkPolicy,
+  V1Pod,
+  V1Secret,
+  V1Service,
+  V1StatefulSet,
+} from '@kubernetes/client-node';
+import type { Clock } from '../../../../base/clock.ts';
+import { messageOf } from '../../../../base/error-text.ts';
+import { methods } from '../../../../etcd/proto/generated/descriptors.ts';
+import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
+import type { MemberView } from '../../../core/observed.ts';
+import { hasStatus, nameOf } from '../../../kubernetes-client/kubernetes-client.ts';
+import { maybeResourceOf, type Resource, resources } from '../../../kubernetes-client/resources.ts';
+import type { ClientOf } from '../../../member-client/member-client.ts';
+import type { MemberCredentials } from '../../../member-client/member-credentials.ts';
+import type { ExpectedMember } from '../../../member-client/member-identity.ts';
+import { isAuthRefusal } from '../../../member-client/user-tokens.ts';
+import { clusterSelector } from '../../../resources/labels.ts';
+import { ports } from '../../../resources/names.ts';
+import type { MemberTarget, Platform } from '../../../runner/platform.ts';
+import { rootUser } from '../../users/spec.ts';
+import { isMoving, isPlanning, takeoverOf } from '../carried-spec.ts';
+import { isOldName, oldName, ownNames } from '../names.ts';
+import type { ObservedTakeover, TakeoverAction } from '../observed.ts';
+import { otherSecrets, secretText } from '../old-credentials.ts';
+import { referencesOf } from '../old-settings.ts';
+import { slotsOf } from '../progress.ts';
+import type { Labels, Source } from '../spec.ts';
+import { refusal, survey } from '../survey.ts';
+
+type Client = NonNullable<Platform['uncached']>;
+
+const endpointSlice: Resource = {
+  apiVersion: 'discovery.k8s.io/v1',
+  kind: 'EndpointSlice',
+  plural: 'endpointslices',
+  isNamespaced: true,
+};
+
+/** Hashing reads a whole store. */
+const HASH_TIMEOUT_MS = 300_000;
+/** A comparison counts for this long, and only for the same voters. */
+const HASHES_FRESH_MS = 60_000;
+/** A change that has failed is left alone this long. */
+const RETRY_MS = 5_000;
+
+/**
+ * Reads and changes the objects of a takeover, and makes the old members known to the runner. These
+ * objects lack our labels, so no cache has them. For any other cluster it makes no call.
+ */
+export class TakeoverIo {
+  readonly #client: Client;
+  readonly #clock: Clock;
+  readonly #failures = new Map<string, { readonly why: string; readonly untilMs: number }>();
+  #hashes: (NonNullable<ObservedTakeover['hashes']> & { readonly untilMs: number }) | undefined;
+  #seen: ObservedTakeover | undefined;
+  #source: Source | undefined;
+  #secrets: ReadonlyMap<string, Labels> = new Map();
+  targets: readonly MemberTarget[] = [];
+
+  constructor(client: Client, clock: Clock) {
+    this.#client = client;
+    this.#clock = clock;
+  }
+
+  /** Comes before the members are asked, so that their list shows what a stopped pod's hook did. */
+  async read(cluster: EtcdCluster): Promise<void> {
+    const { source, phase } = takeoverOf(cluster) ?? {};
+    try {
+      this.#seen =
+        source || isPlanning(cluster) ? await this.#readObjects(cluster, source) : undefined;
+    } catch (error) {
+      const advice = hasStatus(error, 403)
+        ? '; install the operator’s chart with rbac.takeover=true'
+        : '';
+      const problem = `the old objects cannot be read: ${messageOf(error)}${advice}`;
+      this.#seen = { pods: [], services: [], copies: [], ...this.#seen, problem };
+    }
+    this.#source = source ?? this.#seen?.survey?.source;
+    const hasOld = source === undefined || isMoving(phase);
+    this.targets = hasOld && this.#source && this.#seen ? targetsOf(this.#source, this.#seen) : [];
+  }
+
+  async observe(
+    views: readonly MemberView[],
+    clientOf: ClientOf,
+  ): Promise<ObservedTakeover | undefined> {
+    if (this.#seen === undefined) return undefined;
+    const nowMs = this.#clock.monotonicMs();
+    for (const [what, { untilMs }] of this.#failures)
+      if (untilMs <= nowMs) this.#failures.delete(what);
+    return {
+      ...this.#seen,
+      users: this.#seen.survey && (await usersOf(views, clientOf)),
+      hashes: nowMs < (this.#hashes?.untilMs ?? 0) ? this.#hashes : undefined,
+      failures: new Map([...this.#failures].map(([what, { why }]) => [what, why])),
+    };
+  }
+
+  /** Undefined before the confirmation, which makes the client of an old member read-only. */
+  expected(cluster: EtcdCluster, name: string): ExpectedMember | undefined {
+    const { source } = takeoverOf(cluster) ?? {};
+    const member = source?.members.find((_, ordinal) => oldName(source, ordinal) === name);
+    return (
+      member && { peerUrl: member.peerUrl, clusterId: BigInt(`0x${cluster.status?.clusterID}`) }
+    );
+  }
+
+  /** The operator logs in as root: adding a user of its own would make every issued JWT stale. */
+  credentials(cluster: EtcdCluster, name: string, own: MemberCredentials): MemberCredentials {
+    const source = this.#source;
+    if (source === undefined) return own;
+    const { root } = ownNames(cluster);
+    const {
+      login,
+      copies,
+      tls: { client },
+    } = source;
+    const [copied, original, certificate, key] = [
+      { name: root, key: 'password' },
+      copies[root]?.['password'],
+      login?.certificate,
+      login?.key,
+    ].map((at) => secretText(this.#secrets, at));
+    const password = copies[root] && (copied ?? original);
+    const tls = client &&
+      isOldName(source, name) && {
+        ...own.tls,
+        ...{ caBundle: client.caBundle, serverName: client.serverName },
+        ...(certificate && key && { certificate, key }),
+      };
+    return { ...(password && { user: { name: rootUser, password } }), ...own, ...(tls && { tls }) };
+  }
+
+  /** Resolves to false if the object has changed since it was read. */
+  async execute(
+    cluster: EtcdCluster,
+    action: TakeoverAction,
+    clientOf: ClientOf,
+  ): Promise<boolean> {
+    try {
+      await (action.do === 'compare'
+        ? this.#compare(action, clientOf)
+        : this.#write(cluster, action));
+      return true;
+    } catch (error) {
+      if (hasStatus(error, 409)) return false;
+      this.#failures.set(action.what, {
+        why: messageOf(error),
+        untilMs: this.#clock.monotonicMs() + RETRY_MS,
+      });
+      throw error;
+    }
+  }
+
+  #write(
+    cluster: EtcdCluster,
+    action: Exclude<TakeoverAction, { do: 'compare' }>,
+  ): Promise<unknown> {
+    if (action.do === 'copy-secret')
+      return this.#client.create(resources.secret, this.#copy(cluster, action));
+    const { object } = action;
+    const resource = maybeResourceOf(object.kind ?? '') ?? endpointSlice;
+    const { uid = '', resourceVersion } = object.metadata ?? {};
+    if (action.do === 'patch') {
+      const metadata = { ...action.patch.metadata, uid, resourceVersion };
+      return this.#client.mergePatch(resource, nameOf(object), { ...action.patch, metadata });
+    }
+    return action.do === 'create'
+      ? this.#client.create(resource, object)
+      : this.#client.delete(resource, nameOf(object), { uid });
+  }
+
+  /** A copy has no owner: volumes that outlive the cluster are of no use without it. */
+  #copy(
+    cluster: EtcdCluster,
+    { name, from }: Extract<TakeoverAction, { do: 'copy-secret' }>,
+  ): V1Secret {
+    const data: Record<string, string> = {};
+    for (const [key, at] of Object.entries(from)) {
+      const text =
+        key === 'password' ? secretText(this.#secrets, at) : this.#secrets.get(at.name)?.[at.key];
+      if (text === undefined) throw new Error(`Secret ${at.name} has no key ${at.key}`);
+      data[key] = Buffer.from(text).toString('base64');
+    }
+    const metadata = {
+      name,
+      namespace: cluster.metadata.namespace,
+      labels: clusterSelector(cluster),
+    };
+    return { apiVersion: 'v1', kind: 'Secret', metadata, data };
+  }
+
+  async #compare(
+    { names, revision, voters }: Extract<TakeoverAction, { do: 'compare' }>,
+    clientOf: ClientOf,
+  ): Promise<void> {
+    const answers = await Promise.all(
+      names.map(async (name) => {
+        const answer = await clientOf(name)?.read(
+          methods.Maintenance.HashKV,
+          { revision },
+          HASH_TIMEOUT_MS,
+        );
+        if (answer === undefined) throw new Error(`${name} has no address`);
+        return { ...answer, name };
+      }),
+    );
+    if (new Set(answers.map(({ compactRevision }) => compactRevision)).size > 1)
+      throw new Error('a compaction is under way');
+    const isEqual = new Set(answers.map(({ hash }) => hash)).size === 1;
+    const difference = isEqual
+      ? ''
+      : `at revision ${revision}: ${answers.map(({ name, hash }) => `${name} ${hash}`).join(', ')}`;
+    this.#hashes = { voters, difference, untilMs: this.#clock.monotonicMs() + HASHES_FRESH_MS };
+  }
+
+  async #readObjects(cluster: EtcdCluster, source: Source | undefined): Promise<ObservedTakeover> {
+    const { namespace } = cluster.metadata;
+    const name = source?.name ?? cluster.spec.bootstrap?.adopt?.statefulSetRef.name ?? '';
+    const get = <T extends KubernetesObject>(resource: Resource, one: string) =>
+      this.#client.get<T>(resource, { namespace, name: one });
+    const list = async <T extends KubernetesObject>(resource: Resource, labels: Labels = {}) => {
+      const selector = Object.entries(labels)
+        .map((pair) => pair.join('='))
+        .join();
+      return (await this.#client.list<T>(resource, namespace, selector)).items;
+    };
+    // These come first: the operator needs root's password even without the rights for a takeover.
+    if (source !== undefined)
+      this.#secrets = await this.#contents(resources.secret, namespace, secretNames(source));
+    const [stored, aliases, statefulSet, hookJob, services] = await Promise.all([
+      get(resources.etcdCluster, cluster.metadata.name),
+      get<V1EndpointSlice>(endpointSlice, ownNames(cluster).aliases),
+      get<V1StatefulSet>(resources.statefulSet, name),
+      source?.hookJob === undefined ? undefined : get(resources.job, source.hookJob),
+      list<V1Service>(resources.service),
+    ]);
+    if (stored?.metadata?.uid !== cluster.metadata.uid) throw new Error('the EtcdCluster is gone');
+    const selector = source?.selector ?? statefulSet?.spec?.selector.matchLabels;
+    const pods = selector ? await list<V1Pod>(resources.pod, selector) : [];
+    const seen = {
+      stored,
+      aliases,
+      statefulSet,
+      hookJob,
+      services,
+      pods,
+      copies: [...this.#secrets.keys()],
+    };
+    if (source !== undefined) return seen;
+    if (statefulSet === undefined)
+      return {
+        ...seen,
+        survey: refusal(`there is no StatefulSet ${name} in namespace ${namespace}`),
+      };
+    const references = referencesOf(statefulSet);
+    const [secrets, configMaps, policies] = await Promise.all([
+      this.#contents(resources.secret, namespace, [
+        ...references.secrets,
+        ...otherSecrets(cluster, name),
+      ]),
+      this.#contents(resources.configMap, namespace, references.configMaps),
+      list<V1NetworkPolicy>(resources.networkPolicy),
+    ]);
+    this.#secrets = secrets;
+    return {
+      ...seen,
+      survey: survey(cluster, { statefulSet, pods, services, policies, secrets, configMaps }),
+    };
+  }
+
+  async #contents(
+    resource: Resource,
+    namespace: string,
+    names: readonly string[],
+  ): Promise<ReadonlyMap<string, Labels>> {
+    const found = await Promise.all(
+      [...new Set(names)].map((name) => this.#client.get<V1Secret>(resource, { namespace, name })),
+    );
+    const decoded = (text: string) =>
+      resource === resources.configMap ? text : Buffer.from(text, 'base64').toString();
+    return new Map(
+      found
+        .filter((one) => one !== undefined)
+        .map(({ metadata, data = {} }) => [
+          metadata?.name ?? '',
+          Object.fromEntries(Object.entries(data).map(([key, text]) => [key, decoded(text)])),
+        ]),
+    );
+  }
+}
+
+function secretNames({ copies, login }: Source): readonly string[] {
+  const originals = [...Object.values(copies), { ...login }].flatMap((keys) => Object.values(keys));
+  return [...Object.keys(copies), ...originals.map(({ name }) => name)];
+}
+
+/** A retired pod that its owner has started again is not asked: it may be another cluster. */
+function targetsOf(source: Source, seen: ObservedTakeover): readonly MemberTarget[] {
+  const { slots, kept } = slotsOf(source, seen);
+  return slots.flatMap(({ name: memberName, ordinal, pod, returnPod }) => {
+    const { metadata, status } = returnPod ?? (ordinal < kept ? pod : undefined) ?? {};
+    const address = status?.podIP;
+    if (!address) return [];
+    const host = address.includes(':') ? `[${address}]` : address;
+    const endpoint = `${source.tls.client ? 'https' : 'http'}://${host}:${ports.client}`;
+    return [
+      { memberName, instanceUid: metadata?.uid ?? '', endpoint, isRunning: true, isForeign: true },
+    ];
+  });
+}
+
+/** Only root may list users, whereas etcd 3.5 shows its members to all. */
+async function usersOf(
+  views: readonly MemberView[],
+  clientOf: ClientOf,
+): Promise<ObservedTakeover['users']> {
+  const able = views.find(
+    (view) => view.kind === 'reported' && view.report.memberList?.isConfirmed,
+  );
+  const client = able && clientOf(able.memberName);
+  if (client === undefined) return undefined;
+  try {
+    await client.read(methods.Auth.UserList, {});
+    return { areOn: (await client.read(methods.Auth.AuthStatus, {})).enabled };
+  } catch (error) {
+    return isAuthRefusal(error) ? { refusal: messageOf(error) } : undefined;
+  }
+}

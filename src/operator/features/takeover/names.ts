@@ -1,0 +1,39 @@
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import type { Labels } from './spec.ts';
+
+/** The name of the finalizer, and of the scheduling gate that keeps retired pods from starting. */
+export const takeoverMark = 'etcd-ts.dev/takeover';
+
+/** On the old StatefulSet: the replicas that the operator last gave it. */
+export const replicasNote = 'etcd-ts.dev/replicas';
+
+export const tokenKeysPath = '/etc/etcd-ts/token';
+
+export function ownNames({ metadata: { name } }: EtcdCluster) {
+  return {
+    /** Where `spec.auth` looks too, so that turning it on later keeps root's password. */
+    root: `${name}-root`,
+    tokenKeys: `${name}-token-keys`,
+    peer: `${name}-old-peer-ca`,
+    client: `${name}-old-client-ca`,
+    aliases: `${name}-old-names`,
+    backup: `${name}-before-takeover`,
+  };
+}
+
+/** The name of an old pod, and of its member. */
+export function oldName(source: { readonly name: string }, ordinal: number): string {
+  return `${source.name}-${ordinal}`;
+}
+
+export function returnPodName(source: { readonly name: string }, ordinal: number): string {
+  return `${oldName(source, ordinal)}-return`;
+}
+
+export function selects(selector: Labels = {}, labels: Labels = {}): boolean {
+  return Object.entries(selector).every(([key, value]) => labels[key] === value);
+}
+
+export function isOldName(source: { readonly name: string }, name: string): boolean {
+  return name.replace(/-\d+$/, '') === source.name;
+}

@@ -1,0 +1,135 @@
+import { isIP } from 'node:net';
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import { isKeyFor, isSelfSigned, pemOf, readCertificates } from '../tls/certificate-text.ts';
+import type { TlsSurface } from '../tls/spec.ts';
+import { ownNames, tokenKeysPath } from './names.ts';
+import { type Contents, isOn, type OldSettings } from './old-settings.ts';
+import type { OldSurface, SecretKey, Source } from './spec.ts';
+
+/** Finds root's password, the keys of tokens and the certificates of a source. */
+
+export type Findings = Readonly<
+  Record<'found' | 'carriedOver' | 'dropped' | 'obstacles', string[]>
+> & {
+  readonly copies: Record<string, Record<string, SecretKey>>;
+};
+
+export type Search = OldSettings &
+  Findings & {
+    readonly cluster: EtcdCluster;
+    readonly name: string;
+    readonly secrets: Contents['secrets'];
+  };
+
+export function secretText(
+  secrets: Contents['secrets'],
+  at: SecretKey | undefined,
+): string | undefined {
+  const text = at && secrets.get(at.name)?.[at.key];
+  // Start scripts drop the line break that ends a password's file.
+  return text?.replace(/\n+$/, '');
+}
+
+/** Secrets that may matter although the pod template does not refer to them. */
+export function otherSecrets(cluster: EtcdCluster, name: string): readonly string[] {
+  const { rootPasswordSecretRef, clientSecretRef } = cluster.spec.bootstrap?.adopt ?? {};
+  const { root, tokenKeys, peer, client } = ownNames(cluster);
+  return [
+    rootPasswordSecretRef?.name ?? root,
+    clientSecretRef?.name ?? kamajiLogin(name),
+    root,
+    tokenKeys,
+    peer,
+    client,
+  ];
+}
+
+function kamajiLogin(name: string): string {
+  return `${name}-root-client-certs`;
+}
+
+export function findPassword(search: Search): void {
+  const { cluster, flags } = search;
+  const password =
+    cluster.spec.bootstrap?.adopt?.rootPasswordSecretRef ??
+    search.secretOf('root-password') ??
+    search.fileOf(flags.get('root-password-file'));
+  if (password !== undefined) search.copies[ownNames(cluster).root] = { password };
+}
+
+/** The value of `--auth-token` for the new members, which mount copies of its keys. */
+export function tokenOption(search: Search, value: string): string {
+  const name = ownNames(search.cluster).tokenKeys;
+  return value.replace(/\b(priv-key|pub-key)=([^,]*)/g, (_, key: string, path: string) => {
+    const file = search.fileOf(path);
+    if (file === undefined)
+      search.obstacles.push(`the token key ${path} is in no Secret: mount it from one`);
+    else search.copies[name] = { ...search.copies[name], [key]: file };
+    return `${key}=${tokenKeysPath}/${key}`;
+  });
+}
+
+export function findLogin({ cluster, name, secrets, flags, fileOf }: Search): Source['login'] {
+  const given = cluster.spec.bootstrap?.adopt?.clientSecretRef?.name;
+  const from = given ?? kamajiLogin(name);
+  if (given !== undefined || secrets.has(from)) {
+    return { certificate: { name: from, key: 'tls.crt' }, key: { name: from, key: 'tls.key' } };
+  }
+  const [certificate, key] = [fileOf(flags.get('cert-file')), fileOf(flags.get('key-file'))];
+  return certificate && key && { certificate, key };
+}
+
+/** Undefined for a plain port, and for one whose certificates are an obstacle. */
+export function findSurface(search: Search, surface: TlsSurface): OldSurface | undefined {
+  const { flags, secrets, obstacles, name } = search;
+  const flag = (bare: string) => flags.get(surface === 'peer' ? `peer-${bare}` : bare);
+  if (!flags.get(`listen-${surface}-urls`)?.includes('https:')) return undefined;
+  const own = search.fileOf(flag('cert-file'));
+  const ca = search.fileOf(flag('trusted-ca-file')) ?? (own && { name: own.name, key: 'ca.crt' });
+  const [leaf] = readCertificates(secretText(secrets, own) ?? '');
+  const trusted = readCertificates(secretText(secrets, ca) ?? '');
+  const hosts = [...(leaf?.subjectAltName ?? '').matchAll(/(?:DNS|IP Address):([^,\s]+)/g)].map(
+    ([, host = '']) => host,
+  );
+  const names = hosts
+    .filter((host) => !isIP(host) && host !== 'localhost')
+    .map((host) => host.replace('*', `${name}-0`));
+  const serverName = names.find((host) => host.startsWith(`${name}-0.`)) ?? names[0];
+  if (!ca || trusted.length === 0 || !serverName || flag('cert-file')?.includes(`${name}-0`)) {
+    const what = isOn(flag('auto-tls'))
+      ? 'uses auto-TLS'
+      : 'has no shared certificate with DNS names and its CA in a Secret';
+    obstacles.push(
+      `the ${surface} port ${what}: give all pods one certificate of a CA, from a Secret`,
+    );
+    return undefined;
+  }
+  if (search.cluster.spec.tls?.[surface] === undefined) findAuthority(search, surface, ca);
+  const clientCertAuth = isOn(flag('client-cert-auth')) || flag('trusted-ca-file') !== undefined;
+  search.carriedOver.push(
+    `${surface} TLS with the CA of Secret ${ca.name}${clientCertAuth ? '; callers need a certificate' : ''}`,
+  );
+  const commonName = flag('cert-allowed-cn')?.split(',')[0];
+  return { caBundle: pemOf(trusted), hosts, serverName, clientCertAuth, commonName };
+}
+
+function findAuthority(
+  { cluster, secrets, copies, obstacles }: Search,
+  surface: TlsSurface,
+  ca: SecretKey,
+): void {
+  const certificate = secretText(secrets, ca) ?? '';
+  const [first, second] = readCertificates(certificate);
+  const [key] =
+    Object.entries(secrets.get(ca.name) ?? {}).find(([, text]) =>
+      isKeyFor({ certificate, key: text }),
+    ) ?? [];
+  if (key !== undefined && first && !second && isSelfSigned(first)) {
+    copies[ownNames(cluster)[surface]] = { 'tls.crt': ca, 'tls.key': { name: ca.name, key } };
+    return;
+  }
+  obstacles.push(
+    `the new members need ${surface} certificates of the CA in Secret ${ca.name}, which cannot sign ` +
+      `them: set spec.tls.${surface} to that CA's key, its issuer, or a certificate of it`,
+  );
+}

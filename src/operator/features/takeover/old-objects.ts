@@ -1,0 +1,209 @@
+import type { KubernetesObject, V1StatefulSet } from '@kubernetes/client-node';
+import { contentHash } from '../../resources/content-hash.ts';
+import { belongsTo, childMetadata, clusterSelector, labelKeys } from '../../resources/labels.ts';
+import { clientServiceName, fieldManager, ports } from '../../resources/names.ts';
+import { isMoving, isOver } from './carried-spec.ts';
+import { ownNames, replicasNote, takeoverMark } from './names.ts';
+import type { ObjectPatch, TakeoverAction, TakeoverChange } from './observed.ts';
+import { isDeleted, managerOf, type Progress } from './progress.ts';
+import type { OldService } from './spec.ts';
+
+/** What each phase wants of the objects around the members. None of it needs a quorum. */
+
+type Changes = readonly TakeoverAction[];
+
+export function change(what: string, how: TakeoverChange): TakeoverAction {
+  return { kind: 'take-over', what, ...how };
+}
+
+function patching(what: string, object: KubernetesObject, patch: ObjectPatch): TakeoverAction {
+  return change(what, { do: 'patch', object, patch });
+}
+
+/** The EtcdCluster's finalizer comes first and goes last, so that no other mark outlives it. */
+export function objectChanges(progress: Progress): Changes {
+  const { phase, seen, source } = progress;
+  const own = finalizer(seen.stored, !isOver(phase));
+  if (own.length > 0 && !isOver(phase)) return own;
+  // The StatefulSet is no longer ours: another takeover may have marked it.
+  if (own.length === 0 && phase === 'GivenBack') return [];
+  const set = seen.statefulSet?.metadata?.uid === source.uid ? seen.statefulSet : undefined;
+  const isAbandoned =
+    phase === 'Finished' && (isDeleted(seen.stored) || !progress.cluster.spec.bootstrap?.adopt);
+  const others = [
+    // Kubernetes keeps the pods of a deleted StatefulSet for as long as a finalizer holds it.
+    ...finalizer(
+      set,
+      isMoving(phase),
+      phase === 'GivenBack' ? { annotations: { [replicasNote]: null } } : {},
+    ),
+    ...hookGuard(progress),
+    ...(isOver(phase) ? [] : secretCopies(progress)),
+    ...(isAbandoned
+      ? []
+      : [...aliases(progress), ...source.services.flatMap((one) => service(progress, one))]),
+  ];
+  return others.length > 0 ? others : own;
+}
+
+function finalizer(object: KubernetesObject | undefined, isWanted: boolean, more = {}): Changes {
+  const { finalizers: present = [], name } = object?.metadata ?? {};
+  if (!object || present.includes(takeoverMark) === isWanted || (isWanted && isDeleted(object)))
+    return [];
+  const finalizers = isWanted
+    ? [...present, takeoverMark]
+    : present.filter((one) => one !== takeoverMark);
+  const what = `${isWanted ? 'protecting' : 'releasing'} ${object.kind} ${name}`;
+  return [patching(what, object, { metadata: { finalizers, ...more } })];
+}
+
+function secretCopies({ source, seen }: Progress): Changes {
+  return Object.entries(source.copies)
+    .filter(([name]) => !seen.copies.includes(name))
+    .map(([name, from]) => change(`creating Secret ${name}`, { do: 'copy-secret', name, from }));
+}
+
+/**
+ * Helm deletes the Job of an earlier hook before it runs the next. This one never runs and cannot
+ * be deleted, so the upgrade fails before it has removed a member or changed an object.
+ */
+function hookGuard({ cluster, state, phase, source, seen: { hookJob: job } }: Progress): Changes {
+  const { hookJob: name } = source;
+  const isOurs = job !== undefined && belongsTo(cluster, job);
+  if (name === undefined || isOurs !== isOver(phase)) return [];
+  if (job !== undefined) {
+    const removal = change(`deleting Job ${name}`, { do: 'delete', object: job });
+    return isOurs && isDeleted(job) ? finalizer(job, false) : [removal];
+  }
+  const containers = [{ name: 'never', image: state.template.image }];
+  const object = {
+    ...{ apiVersion: 'batch/v1', kind: 'Job' },
+    metadata: { ...childMetadata(cluster, name), finalizers: [takeoverMark] },
+    spec: { suspend: true, template: { spec: { restartPolicy: 'Never', containers } } },
+  };
+  return [change(`blocking the hook ${name}`, { do: 'create', object })];
+}
+
+const keepMarks = {
+  'helm.sh/resource-policy': 'keep',
+  'argocd.argoproj.io/sync-options': 'Prune=false,Delete=false',
+  'kustomize.toolkit.fluxcd.io/prune': 'disabled',
+};
+
+/**
+ * Clients depend on these Services, so here the operator does undo what the old owner does. Its
+ * labels put them into its watch. The headless one must name the old pods while there are any.
+ */
+function service({ cluster, phase, source, seen }: Progress, old: OldService): Changes {
+  const { name } = old;
+  const live = seen.services.find(({ metadata }) => metadata?.name === name);
+  const ours =
+    name === source.headless
+      ? ['Held', 'Finished']
+      : ['Retiring', 'Held', 'Finished', 'GivingBack'];
+  const selector = ours.includes(phase) ? clusterSelector(cluster) : old.spec.selector;
+  const labels = { ...clusterSelector(cluster), [labelKeys.clusterUid]: cluster.metadata.uid };
+  const isMarked = live !== undefined && belongsTo(cluster, live);
+  if (live === undefined) {
+    const metadata = {
+      name,
+      namespace: cluster.metadata.namespace,
+      labels,
+      annotations: { ...old.annotations, ...keepMarks },
+    };
+    const object = { apiVersion: 'v1', kind: 'Service', metadata, spec: { ...old.spec, selector } };
+    return phase === 'GivenBack'
+      ? []
+      : [change(`creating the deleted Service ${name} again`, { do: 'create', object })];
+  }
+  const spec = { selector: { ...nulls(live.spec?.selector), ...selector } };
+  if (phase === 'GivenBack') {
+    const annotations = Object.fromEntries(
+      Object.keys(keepMarks).map((key) => [key, old.annotations[key] ?? null]),
+    );
+    return isMarked
+      ? [
+          patching(`releasing Service ${name}`, live, {
+            metadata: { labels: nulls(labels), annotations },
+            spec,
+          }),
+        ]
+      : [];
+  }
+  const isLike = (other: unknown) => contentHash(live.spec?.selector) === contentHash(other);
+  if (isMarked && isLike(selector)) return [];
+  const by =
+    isLike(old.spec.selector) || isLike(clusterSelector(cluster))
+      ? ''
+      : `, after ${managerOf(live, 'selector')} changed it`;
+  const what = isLike(selector)
+    ? `marking Service ${name} to be kept`
+    : `pointing Service ${name} at the ${ours.includes(phase) ? 'new' : 'old'} members${by}`;
+  return [patching(what, live, { metadata: { labels, annotations: keepMarks }, spec })];
+}
+
+/**
+ * The name of a retired pod resolves to the address of our client Service, which needs no operator
+ * when a member moves. A returning member needs its name for itself.
+ */
+function aliases({ cluster, phase, source, seen, old, kept }: Progress): Changes {
+  const address = seen.services.find(
+    ({ metadata }) => metadata?.name === clientServiceName(cluster),
+  )?.spec?.clusterIP;
+  if (address === undefined) return [];
+  const names = old
+    .slice(kept)
+    .filter(({ returnPod }) => phase !== 'GivingBack' || !returnPod)
+    .map(({ name }) => name);
+  const endpoints = names.map((hostname) => ({
+    hostname,
+    addresses: [address],
+    conditions: { ready: true },
+  }));
+  if (contentHash(seen.aliases?.endpoints ?? []) === contentHash(endpoints)) return [];
+  const what = `serving the names of ${names.join(', ') || 'no old pod'}`;
+  if (seen.aliases !== undefined) return [patching(what, seen.aliases, { endpoints })];
+  const labels = {
+    'kubernetes.io/service-name': source.headless,
+    'endpointslice.kubernetes.io/managed-by': fieldManager,
+  };
+  const object = {
+    ...{ apiVersion: 'discovery.k8s.io/v1', kind: 'EndpointSlice', endpoints },
+    metadata: { ...childMetadata(cluster, ownNames(cluster).aliases), labels },
+    addressType: address.includes(':') ? 'IPv6' : 'IPv4',
+    ports: [{ name: 'client', port: ports.client }],
+  };
+  return [change(what, { do: 'create', object })];
+}
+
+/**
+ * Scales the old StatefulSet. On the way down its template gets a scheduling gate, from the
+ * partition on: no running pod restarts, and a retired one cannot start if its owner scales up.
+ */
+export function scaling(
+  { source, phase }: Progress,
+  set: V1StatefulSet,
+  replicas: number,
+): TakeoverAction {
+  const isDown = phase === 'Retiring';
+  const others = (set.spec?.template.spec?.schedulingGates ?? []).filter(
+    ({ name }) => name !== takeoverMark,
+  );
+  const gates = isDown ? [...others, { name: takeoverMark }] : others;
+  const updateStrategy = isDown
+    ? { type: 'RollingUpdate', rollingUpdate: { partition: replicas } }
+    : { rollingUpdate: null, ...source.updateStrategy };
+  return patching(`scaling StatefulSet ${source.name} to ${replicas}`, set, {
+    metadata: { annotations: { [replicasNote]: String(replicas) } },
+    spec: {
+      replicas,
+      updateStrategy,
+      template: { spec: { schedulingGates: gates.length > 0 ? gates : null } },
+    },
+  });
+}
+
+/** The merge patch that removes these keys. */
+function nulls(fields: object = {}): object {
+  return Object.fromEntries(Object.keys(fields).map((key) => [key, null]));
+}

@@ -1,0 +1,167 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { V1NetworkPolicy } from '@kubernetes/client-node';
+import {
+  type OldInstallation,
+  type OldOptions,
+  oldInstallation,
+  oldKinds,
+  oldPassword,
+} from '../../../../test/support/operator/old-installations.ts';
+import { clusterOf, planOf } from '../../../../test/support/operator/operator-fixtures.ts';
+import { memberPodTemplate } from '../../resources/member-pod.ts';
+import { withCarriedSpec } from './carried-spec.ts';
+import type { Phase, TakeoverStatus } from './spec.ts';
+import { survey } from './survey.ts';
+
+type Edit = (old: OldInstallation, policies: V1NetworkPolicy[], spec: object) => unknown;
+
+function surveyOf(kind: OldOptions['kind'], edit: Edit = () => {}) {
+  const old = oldInstallation({ kind, replicas: 3, namespace: 'db', image: 'old' });
+  const [policies, spec] = [[], { bootstrap: { adopt: { statefulSetRef: { name: 'old' } } } }];
+  edit(old, policies, spec);
+  return survey(clusterOf(spec), {
+    ...{ ...old, policies, pods: [old.statefulSet.spec?.template ?? {}] },
+    secrets: new Map(Object.entries(old.secrets)),
+    configMaps: new Map(Object.entries(old.configMaps)),
+  });
+}
+
+function carried(kind: OldOptions['kind'], phase: Phase, spec = {}) {
+  const takeover = { phase, source: surveyOf(kind).source } as TakeoverStatus;
+  return withCarriedSpec(clusterOf(spec, { status: { takeover } }));
+}
+
+for (const kind of oldKinds) {
+  test(`${kind} has no obstacle, and its plan holds no secret`, () => {
+    const found = surveyOf(kind);
+    assert.deepEqual(found.obstacles, []);
+    assert.ok(found.source?.options.includes('--quota-backend-bytes=600000000'));
+    assert.doesNotMatch(JSON.stringify(found), new RegExp(`${oldPassword}|PRIVATE KEY`));
+  });
+}
+
+const variable =
+  (name: string, value: string): Edit =>
+  ({ container }) =>
+    container.env?.push({ name, value });
+const inSet =
+  (part: 'spec' | 'metadata', fields: object): Edit =>
+  ({ statefulSet }) =>
+    Object.assign(statefulSet[part] ?? {}, fields);
+const inSpec =
+  (fields: object): Edit =>
+  (_, __, spec) =>
+    Object.assign(spec, fields);
+const policy =
+  (rule: object): Edit =>
+  (_, policies) =>
+    policies.push({
+      metadata: { name: 'p' },
+      spec: { podSelector: {}, policyTypes: ['Ingress'], ingress: [rule] },
+    });
+const owner = {
+  apiVersion: 'operator.etcd.io/v1alpha1',
+  kind: 'EtcdCluster',
+  name: 'old',
+  controller: true,
+};
+
+const obstacles: readonly (readonly [OldOptions['kind'], Edit, RegExp])[] = [
+  ['preStop', variable('ETCD_DISASTER_RECOVERY', 'yes'), /disasterRecovery.enabled=false/],
+  ['preStop', variable('ETCD_ENABLE_V2', 'true'), /no v2 API/],
+  ['preStop', variable('ETCD_CFG_NAME', 'x'), /configuration file/],
+  ['preStop', variable('ETCD_DATA_DIR', '/volume2'), /no volumeClaimTemplate/],
+  [
+    'preStop',
+    variable('ETCD_LISTEN_PEER_URLS', 'https://0.0.0.0:2380'),
+    /the peer port has no shared certificate/,
+  ],
+  ['preStop', variable('ETCD_LISTEN_CLIENT_URLS', 'http://0.0.0.0:23790'), /port 2379 only/],
+  ['preStop', ({ secrets }) => delete secrets['old-keys'], /token key .* is in no Secret/],
+  [
+    'preStop',
+    ({ secrets }) => Object.assign(secrets, { 'main-root': { password: 'x' } }),
+    /main-root exists with another/,
+  ],
+  ['kamaji', ({ secrets }) => delete secrets['old-keys']?.['ca.key'], /set spec.tls.peer/],
+  [
+    'kamaji',
+    ({ container }) => container.command?.push('--client-crl-file', '/keys/crl'),
+    /client-crl-file cannot/,
+  ],
+  ['official', ({ container }) => container.command?.unshift('sh', '-c'), /the pods run sh/],
+  [
+    'official',
+    inSet('metadata', { ownerReferences: [owner] }),
+    /delete -n db etcdcluster.operator.etcd.io old --cascade=orphan/,
+  ],
+  ['official', inSet('metadata', { finalizers: ['etcd-ts.dev/takeover'] }), /another EtcdCluster/],
+  [
+    'official',
+    inSet('spec', { persistentVolumeClaimRetentionPolicy: { whenScaled: 'Delete' } }),
+    /would delete the old volumes/,
+  ],
+  [
+    'official',
+    inSet('spec', { selector: { matchLabels: { 'app.kubernetes.io/instance': 'main' } } }),
+    /labels of the old ones/,
+  ],
+  ['official', inSet('spec', { serviceName: 'none' }), /create the headless Service/],
+  ['official', inSpec({ size: 1 }), /set spec.size to 3/],
+  [
+    'official',
+    policy({ from: [{ podSelector: { matchLabels: { app: 'old' } } }] }),
+    /NetworkPolicy p would part/,
+  ],
+  ['official', policy({ ports: [{ port: 2379 }, { port: 2380 }] }), /^$/],
+];
+
+for (const [kind, edit, expected] of obstacles) {
+  test(`the obstacles of a changed ${kind} match ${expected}`, () => {
+    assert.match(surveyOf(kind, edit).obstacles.join('\n'), expected);
+  });
+}
+
+test('a password is found in a file of a projected volume', () => {
+  const { source } = surveyOf('official', ({ container, statefulSet, secrets }) => {
+    secrets['a'] = { b: 'secret' };
+    container.env?.push({ name: 'ETCD_ROOT_PASSWORD_FILE', value: '/keys/more/c' });
+    container.volumeMounts?.push({ name: 'more', mountPath: '/keys/more/' });
+    const sources = [{ secret: { name: 'a', items: [{ key: 'b', path: 'c' }] } }];
+    statefulSet.spec?.template.spec?.volumes?.push({ name: 'more', projected: { sources } });
+  });
+  assert.deepEqual(source?.copies, { 'main-root': { password: { name: 'a', key: 'b' } } });
+});
+
+test('a cluster without a takeover is not touched', () => {
+  const cluster = clusterOf({});
+  assert.equal(withCarriedSpec(cluster), cluster);
+});
+
+test('what would part old and new members waits, with a warning', () => {
+  const spec = { tls: { client: {} }, auth: { enabled: true }, hibernate: true };
+  const fields = (phase: Phase) =>
+    Object.keys(spec).filter((field) => field in carried('preStop', phase, spec).spec);
+  assert.deepEqual((['Retiring', 'Held', 'Finished'] as const).map(fields), [
+    [],
+    ['auth', 'hibernate'],
+    ['tls', 'auth', 'hibernate'],
+  ]);
+  assert.equal(carried('preStop', 'Retiring', spec).warnings.length, 3);
+});
+
+test('members hold the version and accept the old peers only until the end', () => {
+  const flags = (phase: Phase) => {
+    const cluster = carried('kamaji', phase);
+    const tls = { peer: 'tls', client: 'tls', clientCertAuth: true } as const;
+    const { spec } = memberPodTemplate(cluster, { ...planOf(cluster, 'main-0', []), tls });
+    return spec?.containers[0]?.args?.filter((one) => /hold|allowed/.test(one));
+  };
+  const own = '--peer-cert-allowed-hostname=any-member.main-peer.db.svc';
+  assert.deepEqual(flags('Held'), [
+    '--hold-cluster-version=true',
+    `${own},old-0.old-headless.db.svc.cluster.local`,
+  ]);
+  assert.deepEqual(flags('Finished'), [own]);
+});

@@ -1,0 +1,330 @@
+import type {
+  V1NetworkPolicy,
+  V1NetworkPolicyPeer,
+  V1NetworkPolicyPort,
+  V1Pod,
+  V1Service,
+  V1StatefulSet,
+} from '@kubernetes/client-node';
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import { given } from '../../api/schema.ts';
+import { isInMemory } from '../../core/state.ts';
+import { clusterLabels, clusterSelector } from '../../resources/labels.ts';
+import { clientServiceName, peerServiceName, ports } from '../../resources/names.ts';
+import { optionComplaint } from '../rollout/etcd-options.ts';
+import { replicasNote, selects, takeoverMark } from './names.ts';
+import type { Survey } from './observed.ts';
+import {
+  type Findings,
+  findLogin,
+  findPassword,
+  findSurface,
+  type Search,
+  secretText,
+  tokenOption,
+} from './old-credentials.ts';
+import { type Contents, etcdContainer, isOn, mountOf, settingsOf } from './old-settings.ts';
+import type { OldService, Source } from './spec.ts';
+
+/** Works out from the objects alone what would be carried over, and what prevents a takeover. */
+
+export type Installation = Contents & {
+  readonly statefulSet: V1StatefulSet;
+  readonly pods: readonly V1Pod[];
+  readonly services: readonly V1Service[];
+  readonly policies: readonly V1NetworkPolicy[];
+};
+
+export function refusal(obstacle: string): Survey {
+  return { found: [], carriedOver: [], dropped: [], obstacles: [obstacle] };
+}
+
+export function survey(cluster: EtcdCluster, installation: Installation): Survey {
+  const { statefulSet: set, secrets } = installation;
+  const { name = '', uid = '', annotations = {} } = set.metadata ?? {};
+  const container = etcdContainer(set);
+  if (container === undefined) return refusal(`StatefulSet ${name} has no container named etcd`);
+  const { copies, ...said }: Findings = {
+    found: [],
+    carriedOver: [],
+    dropped: [],
+    obstacles: [],
+    copies: {},
+  };
+  const search: Search = {
+    ...settingsOf(set, container, installation),
+    ...said,
+    copies,
+    cluster,
+    name,
+    secrets,
+  };
+  const { flags } = search;
+  const unreadable = whyUnreadable(search);
+  if (unreadable !== undefined)
+    return refusal(`${unreadable}: start etcd itself, with flags or ETCD_ variables`);
+  const isKamaji = flags.get('initial-cluster-token') === 'kamaji';
+  const chart = flags.has('on-k8s') ? 'Bitnami' : isKamaji ? 'kamaji-etcd' : 'plain';
+  const release = annotations['meta.helm.sh/release-name'];
+  const origin = release ? `${chart}, Helm release ${release}` : chart;
+  said.found.push(`StatefulSet ${name} (${origin}), image ${container.image}`);
+  findPassword(search);
+  const source: Source = {
+    ...{ name, uid, release, copies, members: [], raftIndex: 0 },
+    chart,
+    // An upgrade from an older chart runs it too.
+    hookJob: chart === 'Bitnami' ? `${name}-pre-upgrade`.slice(0, 63).replace(/-$/, '') : undefined,
+    container: container.name,
+    selector: set.spec?.selector.matchLabels ?? {},
+    updateStrategy: set.spec?.updateStrategy ?? { type: 'RollingUpdate' },
+    headless: set.spec?.serviceName ?? '',
+    services: servicesOf(search, installation),
+    dataDir: flags.get('data-dir') ?? '',
+    walDir: flags.get('wal-dir'),
+    options: optionsOf(search),
+    pod: podOf(search, set),
+    volume: volumeOf(search, set),
+    tls: { peer: findSurface(search, 'peer'), client: findSurface(search, 'client') },
+    login: findLogin(search),
+  };
+  checkCopies(search);
+  checkPolicies(search, installation);
+  said.obstacles.push(
+    ...[...ofStatefulSet(search, set), ...ofFlags(search)].filter((one) => typeof one === 'string'),
+  );
+  return { ...said, source };
+}
+
+function whyUnreadable({ container, flags }: Search): string | undefined {
+  const [program = 'etcd'] = [...(container.command ?? []), ...(container.args ?? [])];
+  if (!/^-|(^|\/)etcd$/.test(program))
+    return `the pods run ${program}, whose settings cannot be read`;
+  const isMounted = container.volumeMounts?.some(
+    ({ name, mountPath }) => mountPath.startsWith('/opt/bitnami/etcd/conf') && name !== 'empty-dir',
+  );
+  const hasFile = isMounted || [...flags.keys()].some((flag) => /^(config-file$|cfg-)/.test(flag));
+  return hasFile ? 'etcd has a configuration file' : undefined;
+}
+
+function ofStatefulSet({ cluster, name }: Search, { metadata, spec, status }: V1StatefulSet) {
+  const owner = metadata?.ownerReferences?.find(({ controller }) => controller);
+  const { replicas = 1, persistentVolumeClaimRetentionPolicy: retention } = spec ?? {};
+  const ownLabels = { ...cluster.spec.podTemplate.metadata.labels, ...clusterLabels(cluster) };
+  return [
+    owner &&
+      `${owner.kind} ${owner.name} controls the StatefulSet and would undo each step: kubectl delete -n ${metadata?.namespace} ${owner.kind.toLowerCase()}.${owner.apiVersion.split('/')[0]} ${owner.name} --cascade=orphan`,
+    metadata?.deletionTimestamp && 'the StatefulSet is being deleted: restore a backup instead',
+    (metadata?.finalizers?.includes(takeoverMark) ||
+      metadata?.annotations?.[replicasNote] !== undefined) &&
+      'another EtcdCluster has begun to take the StatefulSet over: let it give the cluster back',
+    [retention?.whenScaled, retention?.whenDeleted].includes('Delete') &&
+      'Kubernetes would delete the old volumes: set persistentVolumeClaimRetentionPolicy to Retain',
+    status?.currentRevision !== status?.updateRevision &&
+      'the StatefulSet is in the middle of a rollout: let it finish, with the strategy RollingUpdate',
+    (spec?.ordinals?.start ?? 0) !== 0 && 'the ordinals do not start at 0, which is not supported',
+    spec?.template.spec?.hostNetwork &&
+      'the pods use hostNetwork, and addresses of nodes cannot be taken over: restore a backup instead',
+    cluster.spec.size < replicas &&
+      `fewer members tolerate fewer failures: set spec.size to ${replicas}, and lower it afterwards`,
+    isInMemory(cluster) &&
+      'the data would move from disks into memory: remove spec.storageSpec.medium',
+    (cluster.metadata.name === name || selects(spec?.selector.matchLabels, ownLabels)) &&
+      `the new pods would have the names or labels of the old ones: call this EtcdCluster ${name}-ts`,
+  ];
+}
+
+function ofFlags({ flags }: Search) {
+  const unsafe = {
+    'disaster-recovery':
+      'a restarting pod could restore an old snapshot: set disasterRecovery.enabled=false',
+    'start-from-snapshot':
+      'a restarting pod could restore an old snapshot: set startFromSnapshot.enabled=false',
+    'enable-v2': 'etcd-ts has no v2 API: move its clients to v3, and remove the setting',
+    'force-new-cluster': 'a restarting pod would split the cluster: remove the setting',
+  };
+  const restricting = [
+    'client-crl-file',
+    'peer-crl-file',
+    'client-cert-allowed-hostname',
+    'peer-cert-allowed-hostname',
+  ];
+  return [
+    ...Object.entries(unsafe).map(
+      ([flag, why]) => isOn(flags.get(flag)) && `${flag} is on, and ${why}`,
+    ),
+    ...restricting.map(
+      (flag) => flags.has(flag) && `${flag} cannot be carried over: remove the setting`,
+    ),
+    !new RegExp(`:${ports.client}\\b`).test(flags.get('listen-client-urls') ?? '') &&
+      `the new members serve clients on port ${ports.client} only: add it to listen-client-urls`,
+  ];
+}
+
+/** A member's identity, its certificates, and the variables of Bitnami's scripts. */
+const unlisted =
+  /^(name|data-dir|wal-dir|initial-(cluster|advertise).*|(listen|advertise)-(client|peer)-urls|(peer-)?(cert-file|key-file|trusted-ca-file|client-cert-auth|cert-allowed-cn)|root-password.*|on-k8s|cluster-domain|disaster-recovery|start-from-snapshot)$/;
+
+function optionsOf(search: Search): readonly string[] {
+  const { flags, carriedOver, dropped } = search;
+  const options: string[] = [];
+  for (const [flag, old] of flags) {
+    if (unlisted.test(flag)) continue;
+    // The same keys take up to 1.5 times the room.
+    const value = flag === 'quota-backend-bytes' ? String(Math.ceil(Number(old) * 1.5)) : old;
+    const option = `--${flag}=${flag === 'auth-token' ? tokenOption(search, old) : value}`;
+    const complaint =
+      flag === 'log-outputs' ? '--log-outputs: members log to stderr' : optionComplaint(option);
+    if (complaint !== undefined) dropped.push(complaint.startsWith('--') ? complaint : flag);
+    else {
+      options.push(option);
+      carriedOver.push(value === old ? option : `${option} (1.5 times the old value)`);
+    }
+  }
+  return options;
+}
+
+function podOf(
+  { cluster, container, carriedOver, dropped }: Search,
+  { spec }: V1StatefulSet,
+): object {
+  const {
+    nodeSelector,
+    tolerations,
+    priorityClassName,
+    affinity,
+    containers = [],
+    topologySpreadConstraints,
+  } = spec?.template.spec ?? {};
+  const { requests, limits } = container.resources ?? {};
+  const apart = affinity?.podAntiAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.map(
+    ({ topologyKey }) => ({
+      topologyKey,
+      labelSelector: { matchLabels: clusterSelector(cluster) },
+    }),
+  );
+  const rules = given({
+    nodeAffinity: affinity?.nodeAffinity,
+    podAntiAffinity:
+      apart && spec?.replicas !== 1
+        ? { requiredDuringSchedulingIgnoredDuringExecution: apart }
+        : undefined,
+  });
+  const pod = given({
+    ...{ nodeSelector, tolerations, priorityClassName, resources: requests && { requests } },
+    affinity: Object.keys(rules).length > 0 ? rules : undefined,
+  });
+  for (const [field, value] of Object.entries(pod))
+    carriedOver.push(`${field}: ${JSON.stringify(value)}`);
+  const left = [
+    'labels, annotations, probes and security context of the pods',
+    limits && `resources.limits ${JSON.stringify(limits)}, which were chosen for another program`,
+    affinity?.podAffinity && 'podAffinity',
+    topologySpreadConstraints && 'topologySpreadConstraints',
+    ...containers.map((one) => one !== container && `container ${one.name}`),
+  ];
+  dropped.push(...left.flatMap((one) => (one ? [`${one} (see spec.podTemplate)`] : [])));
+  return pod;
+}
+
+function volumeOf(
+  { container, flags, carriedOver, obstacles }: Search,
+  { spec }: V1StatefulSet,
+): Source['volume'] {
+  const mount = mountOf(container, flags.get('data-dir') ?? '');
+  const claim = spec?.volumeClaimTemplates?.find(
+    ({ metadata }) => metadata?.name === mount?.name,
+  )?.spec;
+  const size = claim?.resources?.requests?.['storage'] ?? '0';
+  const className = claim?.storageClassName;
+  if (claim === undefined)
+    obstacles.push(
+      'the data is on no volumeClaimTemplate, so there would be no way back: restore a backup instead',
+    );
+  else carriedOver.push(`volumes of at least ${size}${className ? `, of class ${className}` : ''}`);
+  return { size, className };
+}
+
+function servicesOf(
+  search: Search,
+  { services, pods, statefulSet }: Installation,
+): readonly OldService[] {
+  const { cluster, container, found, obstacles } = search;
+  const headless = statefulSet.spec?.serviceName;
+  const portName = container.ports?.find(
+    ({ containerPort }) => containerPort === ports.client,
+  )?.name;
+  const old = services.flatMap(({ metadata, spec = {} }) => {
+    const { name = '', annotations: all = {} } = metadata ?? {};
+    if ([clientServiceName(cluster), peerServiceName(cluster)].includes(name)) {
+      obstacles.push(`this EtcdCluster needs the name of Service ${name}: give it another name`);
+    }
+    const target = spec.ports
+      ?.map(({ port, targetPort = port }) => targetPort)
+      .find((one) => one === ports.client || one === portName);
+    const isSelecting =
+      spec.selector && pods.some((pod) => selects(spec.selector, pod.metadata?.labels));
+    if (!isSelecting || (target === undefined && name !== headless)) return [];
+    if (spec.clusterIP !== 'None' && target !== ports.client && target !== 'client') {
+      obstacles.push(
+        `the new pods have no port named ${target}: set targetPort ${ports.client} in Service ${name}`,
+      );
+    }
+    found.push(`Service ${name} (${spec.clusterIP === 'None' ? 'headless' : spec.clusterIP})`);
+    const { 'kubectl.kubernetes.io/last-applied-configuration': _, ...annotations } = all;
+    return [{ name, annotations, spec }];
+  });
+  if (!old.some(({ name, spec }) => name === headless && spec.clusterIP === 'None')) {
+    obstacles.push(`the pods have no names: create the headless Service ${headless}`);
+  }
+  return old;
+}
+
+function checkCopies({ copies, secrets, carriedOver, obstacles }: Search): void {
+  for (const [name, keys] of Object.entries(copies)) {
+    for (const [key, from] of Object.entries(keys)) {
+      const text = secretText(secrets, from);
+      carriedOver.push(`${from.key} of Secret ${from.name}, copied to Secret ${name}`);
+      if (!text) obstacles.push(`Secret ${from.name} has no key ${from.key}: create it`);
+      else if (text.includes('\uFFFD'))
+        obstacles.push(`${from.key} of Secret ${from.name} is binary: replace it with text`);
+      else if (secrets.has(name) && secretText(secrets, { name, key }) !== text) {
+        obstacles.push(
+          `Secret ${name} exists with another ${key}: delete it, or give this EtcdCluster another name`,
+        );
+      }
+    }
+  }
+}
+
+type PolicyRule = Partial<Record<'from' | 'to', V1NetworkPolicyPeer[]>> & {
+  ports?: V1NetworkPolicyPort[];
+};
+
+/** The new pods have other labels, so a policy that admits only the old ones would part them. */
+function checkPolicies(
+  { obstacles, dropped }: Search,
+  { policies, statefulSet }: Installation,
+): void {
+  const applying = policies.filter(({ spec }) =>
+    selects(spec?.podSelector?.matchLabels, statefulSet.spec?.template.metadata?.labels),
+  );
+  const admitsNamespace = ({ from, to, ports: listed }: PolicyRule): boolean =>
+    (listed?.some(({ port }) => port === ports.peer || port === 'peer') ?? true) &&
+    ((from ?? to)?.some((peer) => JSON.stringify(peer) === '{"podSelector":{}}') ?? true);
+  for (const [type, field] of [
+    ['Ingress', 'ingress'],
+    ['Egress', 'egress'],
+  ] as const) {
+    const limiting = applying.filter(({ spec }) => spec?.policyTypes?.includes(type));
+    if (limiting.length === 0 || limiting.some(({ spec }) => spec?.[field]?.some(admitsNamespace)))
+      continue;
+    obstacles.push(
+      `NetworkPolicy ${limiting[0]?.metadata?.name} would part old and new members: allow ${field} on ` +
+        `ports ${ports.client} and ${ports.peer} for the whole namespace (podSelector: {}) during the move`,
+    );
+  }
+  for (const { metadata, spec } of applying) {
+    if (spec?.podSelector?.matchLabels)
+      dropped.push(`NetworkPolicy ${metadata?.name} (see spec.networkPolicy)`);
+  }
+}

@@ -1,0 +1,50 @@
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import { clusterSelectorText } from '../../resources/labels.ts';
+import type { Phase, Source } from './spec.ts';
+
+/** The command that sets fields of `spec.bootstrap.adopt`. */
+export function setting({ metadata: { namespace, name } }: EtcdCluster, adopt: object): string {
+  const patch = JSON.stringify({ spec: { bootstrap: { adopt } } });
+  return `kubectl patch etcdclusters.etcd-ts.dev -n ${namespace} ${name} --type=merge -p '${patch}'`;
+}
+
+/** The commands that are left to the user, as the lines of a script. */
+export function whatNext(cluster: EtcdCluster, phase: Phase, source: Source): readonly string[] {
+  const { namespace, name } = cluster.metadata;
+  const remove = `kubectl delete -n ${namespace}`;
+  const back = ['# To give the cluster back:', setting(cluster, { giveBack: true })];
+  switch (phase) {
+    case 'Joining':
+    case 'Retiring':
+      return back;
+    case 'Held':
+      return [
+        ...back,
+        ...outOfRelease(namespace, source),
+        '# Then, which closes the way back:',
+        `${remove} statefulset ${source.name} --ignore-not-found`,
+        setting(cluster, { finish: true }),
+      ];
+    case 'GivenBack':
+      return [
+        '# To remove what is left of the takeover:',
+        `${remove} etcdclusters.etcd-ts.dev ${name}`,
+        `${remove} pvc,secret -l ${clusterSelectorText(cluster)}`,
+      ];
+    default:
+      return [];
+  }
+}
+
+function outOfRelease(namespace: string, { name, release }: Source): readonly string[] {
+  if (release === undefined)
+    return [
+      `# To stay, remove StatefulSet ${name} and its Services from the manifests that you apply.`,
+    ];
+  return [
+    `# To stay, if release ${release} is only etcd, make Helm forget it (uninstall would delete the clients' Secrets):`,
+    `kubectl delete -n ${namespace} secret -l owner=helm,name=${release}`,
+    '# If etcd is part of a larger chart, turn it off there instead, and set its old address as an external etcd:',
+    `helm upgrade -n ${namespace} ${release} CHART --reuse-values --set etcd.enabled=false`,
+  ];
+}

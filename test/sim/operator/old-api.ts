@@ -1,0 +1,62 @@
+import type { KubernetesObject } from '@kubernetes/client-node';
+import { KubernetesError } from '../../../src/operator/kubernetes-client/kubernetes-client.ts';
+import { isFields } from '../../../src/operator/resources/content-drift.ts';
+
+/** The API server for the objects of a takeover: versions, merge patches and finalizers. */
+export class OldApi {
+  readonly #objects = new Map<string, KubernetesObject>();
+  #version = 0;
+
+  get<T extends KubernetesObject>(kind: string, name: string): T | undefined {
+    return this.#objects.get(`${kind}/${name}`) as T | undefined;
+  }
+
+  list<T extends KubernetesObject>(kind: string): T[] {
+    return [...this.#objects.values()].filter((one) => one.kind === kind) as T[];
+  }
+
+  create<T extends KubernetesObject>(object: T): void {
+    if (this.get(object.kind ?? '', object.metadata?.name ?? ''))
+      throw new KubernetesError(409, 'AlreadyExists', 'it exists');
+    // A pod stays until its kubelet has stopped it.
+    const metadata = {
+      uid: `old-object-${this.#version}`,
+      ...(object.kind === 'Pod' && { finalizers: ['kubelet'] }),
+    };
+    this.#store(merged({ metadata }, object));
+  }
+
+  patch(kind: string, name: string, patch: object): void {
+    const before = this.get(kind, name);
+    if (before === undefined) throw new KubernetesError(404, 'NotFound', 'it was not found');
+    const after = merged(before, patch);
+    if (after.metadata?.resourceVersion !== before.metadata?.resourceVersion)
+      throw new KubernetesError(409, 'Conflict', 'it has been modified');
+    this.#store(after);
+  }
+
+  delete(kind: string, name: string): void {
+    if (this.get(kind, name)) this.patch(kind, name, { metadata: { deletionTimestamp: 'now' } });
+  }
+
+  #store(object: KubernetesObject): void {
+    const { name, deletionTimestamp, finalizers } = object.metadata ?? {};
+    const key = `${object.kind}/${name}`;
+    this.#version += 1;
+    if (deletionTimestamp && !finalizers?.length) this.#objects.delete(key);
+    else
+      this.#objects.set(
+        key,
+        merged(object, { metadata: { resourceVersion: String(this.#version) } }),
+      );
+  }
+}
+
+function merged(target: unknown, patch: object): KubernetesObject {
+  const fields = new Map(Object.entries(target ?? {}));
+  for (const [key, value] of Object.entries(patch)) {
+    if (value === null) fields.delete(key);
+    else fields.set(key, isFields(value) ? merged(fields.get(key), value) : value);
+  }
+  return Object.fromEntries(fields);
+}

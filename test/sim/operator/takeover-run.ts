@@ -1,0 +1,216 @@
+/**
+ * One seed of a takeover (old-world.ts). The user confirms, and at a random pass gives the cluster
+ * back or deletes it, or Helm uninstalls the release. Meanwhile pods restart, Helm upgrades, calls
+ * fail and the operator is killed. A person types only what the status says.
+ */
+import assert from 'node:assert/strict';
+import type { V1Service } from '@kubernetes/client-node';
+import { seededRandom } from '../../../src/base/random.ts';
+import { conditionIn } from '../../../src/operator/api/conditions.ts';
+import { isDeleted } from '../../../src/operator/features/takeover/progress.ts';
+import { oldKinds } from '../../support/operator/old-installations.ts';
+import { quorum } from './objects.ts';
+import { OldWorld } from './old-world.ts';
+import { Operator, type OperatorOptions } from './operator.ts';
+
+const endings = ['finish', 'giveBack', 'giveBack', 'delete', 'uninstall', 'differ'] as const;
+type Ending = (typeof endings)[number];
+
+/** Resolves to what has happened. */
+export async function runTakeover(
+  seed: number,
+  { order }: Pick<OperatorOptions, 'order'> = {},
+): Promise<ReadonlySet<string>> {
+  const random = seededRandom(seed);
+  const pick = <T>(all: readonly T[]) => all[random.below(all.length)] as T;
+  const options = {
+    kind: pick(oldKinds),
+    replicas: pick([1, 1, 2, 3, 3, 3, 5]),
+    namespace: 'db',
+    image: 'old',
+  };
+  const world = new OldWorld(options, random);
+  world.edit({
+    size: options.replicas + pick([0, 0, 0, 2]),
+    bootstrap: { adopt: { statefulSetRef: { name: 'old' } } },
+  });
+  const story = new Story(world, pick(endings));
+  const mishap = () =>
+    story.isRough && random.below(30) === 0 ? pick(['killed', 'failed'] as const) : undefined;
+  const operator = new Operator(world, {
+    order,
+    mishap,
+    isUnanswered: () => story.isRough && random.below(60) === 0,
+  });
+  try {
+    while (!story.isOver) {
+      story.advance();
+      await operator.pass();
+      assert.ok(world.violations.length === 0, world.violations.join('; '));
+    }
+    story.judge();
+  } catch (error) {
+    const trace = world.trace
+      .filter((line, at) => line !== world.trace[at - 1])
+      .slice(-Number(process.env['TRACE'] ?? 12));
+    throw new Error(
+      `takeover seed ${seed} (${options.kind}, ${options.replicas}, ${[...story.happened].join(', ')}): ${(error as Error).message}\n${trace.join('\n')}`,
+      { cause: error },
+    );
+  }
+  return story.happened;
+}
+
+class Story {
+  readonly happened = new Set<string>();
+  readonly #world: OldWorld;
+  readonly #ending: Ending;
+  readonly #turn: number;
+  readonly #hasFaults: boolean;
+  #passes = 0;
+
+  constructor(world: OldWorld, ending: Ending) {
+    this.#world = world;
+    this.#ending = ending;
+    this.#turn = world.random.below(50 + 20 * world.options.replicas);
+    this.#hasFaults = world.random.below(3) > 0;
+    if (ending === 'differ') world.differing = 'main-1';
+  }
+
+  get isRough(): boolean {
+    return this.#passes < 250;
+  }
+
+  get #phase() {
+    return this.#world.cluster.status?.takeover?.phase;
+  }
+
+  get isOver(): boolean {
+    const { old, cluster } = this.#world;
+    const reason = conditionIn(cluster.status, 'Progressing')?.reason;
+    return (
+      !old.get('EtcdCluster', 'main') ||
+      reason === 'GivenBack' ||
+      (this.#phase === 'Finished' && reason === 'ClusterStable')
+    );
+  }
+
+  advance(): void {
+    const world = this.#world;
+    this.#passes += 1;
+    assert.ok(this.#passes < 700, 'it does not end');
+    this.#follow();
+    if (this.#passes >= this.#turn && world.workloads.size > 0) this.#end();
+    if (this.#hasFaults && this.isRough && world.random.below(15) === 0) this.#hurt();
+    world.tick();
+    // Letting the version go is a rolling restart, which fewer than three members do not outlast.
+    const mayPause = this.#phase === 'Finished' && world.cluster.spec.size < 3;
+    if (mayPause) return;
+    assert.ok(world.hasQuorum, 'the quorum is lost');
+    const selector = world.old.get<V1Service>('Service', 'old')?.spec?.selector ?? {};
+    const side = 'etcd-ts.dev/cluster' in selector ? 'main-' : 'old-';
+    const isServed = world.voters().some(({ name, id }) => name.startsWith(side) && world.runs(id));
+    assert.ok(
+      isServed || this.#hasFaults || this.#ending === 'uninstall',
+      'the Service has no member',
+    );
+  }
+
+  judge(): void {
+    // An old pod may be restarting.
+    for (let ticks = 0; ticks < 40; ticks += 1) this.#world.tick();
+    const { old, members, installation, options, aliases, statefulSet, cluster, auth, wipes } =
+      this.#world;
+    this.happened.add(this.#phase ?? '');
+    const isBack = this.#phase === 'GivenBack';
+    const names = Array.from({ length: options.replicas }, (_, at) => `old-${at}`);
+    assert.equal(isBack, statefulSet !== undefined);
+    assert.deepEqual(aliases, isBack ? [] : names);
+    assert.deepEqual(
+      members
+        .map(({ name }) => name)
+        .filter((name) => name.startsWith('old-'))
+        .sort(),
+      isBack ? names : [],
+    );
+    assert.equal(members.length, isBack ? options.replicas : cluster.spec.size);
+    assert.deepEqual([...auth.users.keys()], ['root']);
+    if (!this.#hasFaults) assert.equal(wipes, 0);
+    if (isBack) assert.deepEqual(statefulSet?.spec, installation.statefulSet.spec);
+    for (const { metadata, spec } of installation.services) {
+      const selector = isBack ? spec?.selector : { 'etcd-ts.dev/cluster': 'main' };
+      assert.deepEqual(old.get<V1Service>('Service', metadata?.name ?? '')?.spec, {
+        ...spec,
+        selector,
+      });
+    }
+    const marked = ['Job', 'StatefulSet', 'EtcdCluster'].flatMap((kind) => old.list(kind));
+    assert.doesNotMatch(JSON.stringify(marked), /etcd-ts\.dev/);
+  }
+
+  #note(what: string): void {
+    this.happened.add(what);
+    this.#world.trace.push(`${what}!`);
+  }
+
+  #follow(): void {
+    const world = this.#world;
+    const { reason, message = '' } = conditionIn(world.cluster.status, 'Progressing') ?? {};
+    const [, confirm] = /"confirm":"(\w+)"/.exec(message) ?? [];
+    const [, replicas] = /^helm has scaled .*--replicas=(\d)/.exec(message) ?? [];
+    if (confirm) world.set('bootstrap.adopt.confirm', confirm);
+    if (replicas && world.statefulSet && world.random.below(4) === 0) {
+      world.old.patch('StatefulSet', 'old', { spec: { replicas: Number(replicas) } });
+      this.#note('scale');
+    }
+    if (message.endsWith('remove giveBack')) world.set('bootstrap.adopt.giveBack', undefined);
+    if (reason === 'HashesDiffer' && world.set('bootstrap.adopt.giveBack', true))
+      this.#note(reason);
+    if (this.#phase === 'Held' && (this.#ending === 'finish' || !world.statefulSet)) {
+      world.old.delete('StatefulSet', 'old');
+      world.set('bootstrap.adopt.finish', true);
+    }
+  }
+
+  #end(): void {
+    const world = this.#world;
+    const ending = this.#ending;
+    if (this.happened.has(ending)) return;
+    this.happened.add(ending);
+    this.#note(`${ending} in ${this.#phase}`);
+    if (ending === 'giveBack') world.set('bootstrap.adopt.giveBack', true);
+    if (ending === 'uninstall') world.uninstall();
+    if (ending !== 'delete') return;
+    world.old.delete('EtcdCluster', 'main');
+    world.cluster = {
+      ...world.cluster,
+      metadata: { ...world.cluster.metadata, isBeingDeleted: true },
+    };
+  }
+
+  /** A fault comes only when the cluster can bear it, so any loss of the quorum is the operator's. */
+  #hurt(): void {
+    const world = this.#world;
+    const voters = world.voters();
+    const { name } = voters[world.random.below(voters.length)] ?? assert.fail();
+    const isInstalled = world.statefulSet !== undefined && !isDeleted(world.statefulSet);
+    const fault = world.random.below(12);
+    if (fault < 3 && isInstalled)
+      return this.#note(world.upgrade() ? `upgrade in ${this.#phase}` : 'blocked hook');
+    if (fault === 3 && this.#ending === 'giveBack' && world.workloads.size > 0) {
+      world.uninstall();
+      return this.#note(`uninstall in ${this.#phase}`);
+    }
+    const pods = world.old.list('Pod');
+    const isStopping =
+      pods.some(isDeleted) ||
+      pods.length > (world.statefulSet?.spec?.replicas ?? 0) ||
+      world.ourDown.size > 0;
+    if (isStopping || voters.filter(({ id }) => world.runs(id)).length <= quorum(voters.length))
+      return;
+    this.#note(name.startsWith('old-') ? 'old pod restarts' : 'new pod restarts');
+    world.old.delete('Pod', name);
+    if (fault === 4) world.loseVolume(name);
+    else world.kill(name);
+  }
+}
