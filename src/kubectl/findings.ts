@@ -55,8 +55,7 @@ export function findingsOf(
       typed(call, 'annotate etcdcluster', name, `${reconcileAnnotation}-`),
     );
   }
-  if (status.phase === 'Hibernated')
-    return [...findings, { what: 'all members are stopped', next: plugin('wake') }];
+  const isAsleep = status.phase === 'Hibernated';
   const nextByReason: Readonly<Record<string, string | undefined>> = {
     QuorumLost:
       status.recovery?.quorumLoss?.phase === 'WaitingForConfirmation'
@@ -66,11 +65,14 @@ export function findingsOf(
     AlarmNoSpace: plugin('top'),
   };
   for (const [type, bad] of troubles) {
+    // These two keep their alerts during a hibernation.
+    if (isAsleep && type !== 'Stalled' && type !== 'DataLossPossible') continue;
     const found = conditionIn(status, type);
     // Unhealthy members get a line each.
     if (found?.status === bad && found.reason !== 'MembersUnhealthy')
       add(found.message, nextByReason[found.reason]);
   }
+  if (isAsleep) return [...findings, { what: 'all members are stopped', next: plugin('wake') }];
   for (const { name: member, reason, dbSize = 0, quota } of members) {
     const isFenced = status.fencedMembers?.includes(member);
     if (reason)

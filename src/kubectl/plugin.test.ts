@@ -147,6 +147,32 @@ test('a wait ends at a stall or a refusal, and outlasts a busy API server', asyn
   assert.match(await plugin('wake'), /^0 .*answer 503\nmain is awake/);
 });
 
+test('a failed update ends only the waits that it holds up', async () => {
+  for (const [reason, line, end] of [
+    ['RolledBack', 'wake', /--timeout/],
+    ['BackupFailed', 'restart', /--timeout/],
+    ['RollbackBlocked', 'restore --backup good -y', /--timeout/],
+    ['RollbackBlocked', 'restart', /is stalled/],
+  ] as const) {
+    const update = { phase: 'RolledBack', reason };
+    const { plugin } = world({}, { ...stalled(reason), update, leaderID: '' });
+    assert.match(await plugin(`${line} --timeout 15s`), end);
+  }
+});
+
+test('a possible loss is shown and acknowledged during a hibernation', async () => {
+  const conditions = [
+    { type: 'DataLossPossible', status: 'True', reason: 'QuorumRecovered', message: 'lost' },
+  ];
+  const { api, plugin } = world(
+    { hibernate: true },
+    { phase: 'Hibernated', conditions, recovery: { dataLoss: quorumLoss } },
+  );
+  assert.match(await plugin('status'), /recover main --acknowledge.*etcd wake/s);
+  assert.match(await plugin('recover --acknowledge --wait=false'), /^0 /);
+  assert.equal(api.writes.length, 1);
+});
+
 test('a restore keeps no field of an earlier one, and a failed trial withdraws it', async () => {
   const { plugin, put, specOf } = world(
     { restore: { replaces: 'a', backupRef: { name: 'old' } } },
@@ -241,7 +267,9 @@ test('a report holds no planted secret, wherever it is repeated', async () => {
     involvedObject: { kind: 'Pod', name: 'app' },
     message: 'PLANTED-foreign',
   });
-  api.log = async (_, { container }) => (container === 'etcd' ? `logged ${echo}` : 'PLANTED-side');
+  const audit = JSON.stringify({ logger: 'audit', keys: [{ key: '/sessions/PLANTED' }] });
+  api.log = async (_, { container }) =>
+    container === 'etcd' ? `${audit}\nlogged ${echo}` : 'PLANTED-side';
   const archive = async (name: string): Promise<string> => {
     assert.match(await plugin(`report -f ${folder.path}/${name}`), /^0 /);
     return gunzipSync(readFileSync(join(folder.path, name))).toString();

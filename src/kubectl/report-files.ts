@@ -67,7 +67,7 @@ export async function reportFiles(call: Call, cluster: Cluster) {
     for (const query of hasLogs ? logQueries(pod, ownContainers) : []) {
       const suffix = query.previous === 'true' ? '-previous' : '';
       const file = `logs/${name}/${query.container}${suffix}.log`;
-      await add(file, call.api.log(nameOf(pod), { ...query, ...logBounds }));
+      await add(file, call.api.log(nameOf(pod), { ...query, ...logBounds }).then(withoutAudit));
     }
   }
   if (hasLogs && call.flags.text('operator-namespace'))
@@ -75,6 +75,14 @@ export async function reportFiles(call: Call, cluster: Cluster) {
   const gaps = redaction.scrub(failures);
   files.set('about.txt', textOf([`kubectl etcd ${etcdTsVersion}`, ...gaps]));
   return { files, gaps };
+}
+
+/** An audit log on standard output names every key that was written, and who wrote it. */
+function withoutAudit(log: string): string {
+  return log
+    .split('\n')
+    .filter((line) => !line.includes('"logger":"audit"'))
+    .join('\n');
 }
 
 function textOf(lines: readonly string[]): string {

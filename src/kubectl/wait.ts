@@ -58,7 +58,7 @@ export function followCluster(
   call: Call,
   cluster: Cluster,
   judge: (now: Cluster) => Progress | false | Promise<Progress | false>,
-  { outlastsQuorumLoss = false } = {},
+  { isRepair = false } = {},
 ): Promise<void> {
   let movingMs = call.clock.monotonicMs();
   return follow(call, cluster, async () => {
@@ -71,8 +71,7 @@ export function followCluster(
     const verdict = isCurrent && (await judge(now));
     if (verdict) return verdict;
     const stall = isCurrent ? stallOf(now) : undefined;
-    const isExpected = outlastsQuorumLoss && stall?.reason === status.recovery?.quorumLoss?.phase;
-    if (stall === undefined || isExpected) movingMs = call.clock.monotonicMs();
+    if (stall === undefined || !holdsUp(stall, now, isRepair)) movingMs = call.clock.monotonicMs();
     else if (call.clock.monotonicMs() - movingMs >= STALL_MS) {
       return failed(`the request stands, but ${now.name} is stalled: ${stall.message}`);
     }
@@ -84,6 +83,17 @@ export function followCluster(
         : `${status.ready} ready, ${step.reason}: ${step.message}`,
     );
   });
+}
+
+/**
+ * A failed update stays in `Stalled` while other work goes on. A repair, which is a restore or a
+ * recovery, needs neither a quorum nor the member that an update has left down.
+ */
+function holdsUp({ reason }: Condition, { status }: Cluster, isRepair: boolean): boolean {
+  if (reason === 'RolledBack' || reason === 'BackupFailed') return false;
+  const isDamage =
+    reason === status.update?.reason || reason === status.recovery?.quorumLoss?.phase;
+  return !(isRepair && isDamage);
 }
 
 export function stallOf({ status }: Cluster): Condition | undefined {

@@ -1,6 +1,13 @@
 import { conditionIn } from '../../operator/api/conditions.ts';
 import { acceptLossAnnotation, recoverAnnotation } from '../../operator/features/recovery/spec.ts';
-import { type Cluster, findAwakeCluster, isWhole, request, typed } from '../cluster.ts';
+import {
+  type Cluster,
+  findAwakeCluster,
+  findCluster,
+  isWhole,
+  request,
+  typed,
+} from '../cluster.ts';
 import { type Call, type Command, confirm, yesFlag } from '../command.ts';
 import { done, failed, followCluster, waitFlags } from '../wait.ts';
 
@@ -17,8 +24,8 @@ export const recover: Command = {
     ...[yesFlag, ...waitFlags],
   ],
   async run(call) {
-    const cluster = await findAwakeCluster(call);
-    await (call.flags.isOn('acknowledge') ? acknowledge : recoverQuorum)(call, cluster);
+    if (call.flags.isOn('acknowledge')) await acknowledge(call, await findCluster(call));
+    else await recoverQuorum(call, await findAwakeCluster(call));
   },
 };
 
@@ -59,7 +66,7 @@ async function recoverQuorum(call: Call, cluster: Cluster): Promise<void> {
       )
     );
   };
-  await followCluster(call, cluster, judge, { outlastsQuorumLoss: true });
+  await followCluster(call, cluster, judge, { isRepair: true });
 }
 
 async function acknowledge(call: Call, cluster: Cluster): Promise<void> {

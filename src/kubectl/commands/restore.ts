@@ -67,9 +67,7 @@ schedule. A trial restore runs before any member stops, and the old volumes are 
     await request(call, cluster, {
       spec: { restore: replacingPatch(stored.spec?.['restore'], wanted) },
     });
-    await followCluster(call, cluster, (now) => judge(call, now, replaces), {
-      outlastsQuorumLoss: true,
-    });
+    await followCluster(call, cluster, (now) => judge(call, now, replaces), { isRepair: true });
   },
 };
 
