@@ -66,7 +66,22 @@ function endsWith(
   if (workload === undefined || instance === undefined || report !== undefined) return false;
   if (instance.isBeingDeleted || instance.container.state === 'running') return false;
   if (instance.restartCount < reconcileLimits.emptyStartsMin) return false;
-  return reasons.some((words) => instance.lastOutput.search(words) >= 0);
+  const output = withoutRequests(instance.lastOutput);
+  return reasons.some((reason) => output.search(reason) >= 0);
+}
+
+/**
+ * Drops the lines that quote clients: the audit log, slow requests, and a first line whose start is
+ * cut off. A key must neither pass for a message of the server nor reach the status.
+ */
+function withoutRequests(output: string): string {
+  const lines = output.split('\n');
+  const [first = ''] = lines;
+  const isCut = first.endsWith('}') && !/^\d{4}-/.test(first) && !maybeLogMessage(first);
+  return lines
+    .slice(Number(isCut))
+    .filter((line) => !/"logger":"audit"|"request":/.test(line))
+    .join('\n');
 }
 
 /** etcd's messages that occur only for a data directory without a log. */
@@ -164,7 +179,8 @@ export function whyEnded({ lastEnd, lastOutput, restoringSinceMs }: ObservedInst
   if (lastEnd.startsWith('OOMKilled')) {
     return 'OOMKilled: it needs more than spec.podTemplate.spec.resources.limits.memory';
   }
-  const said = lastOutput.includes(aloneMessage) ? aloneReason : lastSentence(lastOutput);
+  const output = withoutRequests(lastOutput);
+  const said = output.includes(aloneMessage) ? aloneReason : lastSentence(output);
   return said === '' ? lastEnd : said;
 }
 

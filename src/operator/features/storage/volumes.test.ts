@@ -1,9 +1,16 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
 import {
   clusterOf,
   type MemberOptions,
   startMs,
 } from '../../../../test/support/operator/operator-fixtures.ts';
-import { formed, type Row, testRows } from '../../../../test/support/operator/reconcile-rows.ts';
+import {
+  formed,
+  type Row,
+  run,
+  testRows,
+} from '../../../../test/support/operator/reconcile-rows.ts';
 import type { ObservedInstance } from '../../core/observed.ts';
 import type { KeptVolume, ObservedVolume } from './observed.ts';
 
@@ -409,3 +416,18 @@ const rows: readonly Row[] = [
 ];
 
 testRows(rows);
+
+test('a key in the log never counts as damage, and never reaches the status', () => {
+  for (const line of [
+    '{"ts":"2026","logger":"audit","key":"MDB_CORRUPTED"}',
+    '{"level":"warn","msg":"apply request took too long","request":"key:MDB_CORRUPTED"}',
+    'it","key":"MDB_CORRUPTED"}',
+  ]) {
+    const result = run(three, {
+      ...healthy3,
+      'main-1': { report: false, instance: { ...emptied(2).instance, lastOutput: line } },
+    });
+    assert.equal(result.outcome.then, 'wait');
+    assert.doesNotMatch(JSON.stringify(result.status), /MDB_/);
+  }
+});
