@@ -130,6 +130,7 @@ step('a cluster forms in a namespace whose admin may not read nodes', async () =
   // At this level the members log every request.
   await cluster.apply({ size: 3, ...security, podTemplate, etcdOptions: ['--log-level=debug'] });
   await declareWriter(cluster);
+  await cluster.declare('EtcdUser', 'guest');
   await cluster.declare('EtcdUser', 'signer', { roles: ['writer'] });
   await makeClaim(namespace, 'backups');
   await makeAccounts();

@@ -1,5 +1,6 @@
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import type { Observed } from '../../core/observed.ts';
+import { readCertificates } from '../tls/certificate-text.ts';
 import { tlsFiles } from '../tls/names.ts';
 import type { EtcdUser } from './etcd-user.ts';
 import type { ObservedAccess } from './observed.ts';
@@ -29,13 +30,14 @@ export function connectionsOf(
   const endpoints = cluster.status?.endpoints.client ?? '';
   const url = URL.parse(endpoints);
   if (url === null) return [];
-  return wantedAccess(cluster, [], access.users).users.flatMap((wanted) => {
+  const { users } = wantedAccess(cluster, [], access.users);
+  return users.flatMap((wanted) => {
     const { by: user, name: username, secret } = wanted;
     if (user === undefined || user.metadata.isBeingDeleted) return [];
     const texts: Texts = {
       ...{ endpoints, host: url.hostname, port: url.port, username },
       password: secret === undefined ? null : passwordOf(wanted),
-      ...tlsTexts(cluster, ports, wanted),
+      ...tlsTexts(cluster, ports, wanted, users),
     };
     const isComplete =
       access.found?.users.has(username) === true && !Object.values(texts).includes(undefined);
@@ -48,6 +50,7 @@ function tlsTexts(
   { spec, status }: EtcdCluster,
   { tls, workloads }: ClientPorts,
   user: WantedUser,
+  declared: readonly WantedUser[],
 ): Texts {
   const copy = (secretName: string | undefined, file: string): Texts => {
     if (secretName === undefined) return { [file]: null };
@@ -58,8 +61,16 @@ function tlsTexts(
   const isDemanded =
     spec.tls?.client?.clientCertAuth === true || workloads.some((one) => one.tls?.clientCertAuth);
   const own = tls?.users?.wanted.find(({ userName }) => userName === user.name)?.secretName;
+  const pem = copy(shared, tlsFiles.certificate)[tlsFiles.certificate] ?? '';
+  const named = /^CN=(.*)/m.exec(readCertificates(pem)[0]?.subject ?? '')?.[1];
+  // A request without a token acts as the certificate's user, who must have no further role.
+  // cert-manager needs some name, and gets that of the Secret.
+  const addsNoRole = (one: WantedUser) =>
+    one.name === named && one.roles.every((role) => user.roles.includes(role));
+  const lent =
+    named === undefined || named === shared || declared.some(addsNoRole) ? shared : undefined;
   // Without a password the shared certificate would log the application in as another user.
-  const pair = shared && isDemanded ? (user.secret === undefined ? own : shared) : undefined;
+  const pair = shared && isDemanded ? (user.secret === undefined ? own : lent) : undefined;
   return {
     ...copy(shared, tlsFiles.caBundle),
     ...copy(pair, tlsFiles.certificate),

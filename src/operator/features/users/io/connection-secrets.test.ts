@@ -4,6 +4,7 @@ import type { V1Secret } from '@kubernetes/client-node';
 import { ManualClock } from '../../../../../test/support/manual-clock.ts';
 import { FakeApiServer } from '../../../../../test/support/operator/fake-api-server.ts';
 import { clusterOf } from '../../../../../test/support/operator/operator-fixtures.ts';
+import { issueCertificate } from '../../../../base/x509/issue-certificate.ts';
 import { resources } from '../../../kubernetes-client/resources.ts';
 import { connectionsOf } from '../connection.ts';
 import { readEtcdUser } from '../etcd-user.ts';
@@ -43,6 +44,7 @@ function world() {
     uid = 'u1',
     hasTls = true,
     isIssued = true,
+    replaced = {},
   } = {}) => {
     const endpoints = {
       client: address.endpoints,
@@ -62,7 +64,7 @@ function world() {
     const secrets = ['shared', 'own'].map((name) => ({
       name,
       isOurs: ca !== '',
-      data: files(name, ca),
+      data: { ...files(name, ca), ...replaced },
       annotations: {},
       refusal: undefined,
     }));
@@ -105,6 +107,21 @@ test('a user without a password never keeps the shared certificate', async () =>
   await pass();
   assert.deepEqual(await pass({ spec: {}, isIssued: false }), { ...address, 'ca.crt': 'CA' });
   assert.deepEqual(await pass({ spec: {} }), { ...address, ...files('own') });
+});
+
+test('no user gets a shared certificate that logs in with more rights', async () => {
+  const { pass } = world();
+  for (const [commonName, key] of [
+    ['app', 'shared key'],
+    ['root', undefined],
+    ['made-by-hand', undefined],
+  ] as const) {
+    const { certPem } = issueCertificate({
+      ...{ notBefore: new Date(0), notAfter: new Date(1e12), serial: Uint8Array.of(1) },
+      ...{ subject: { commonName }, hosts: [], forClients: true },
+    });
+    assert.equal((await pass({ replaced: { 'tls.crt': certPem } }))?.['tls.key'], key);
+  }
 });
 
 test('it is checked once a minute, and written only if it differs', async () => {
