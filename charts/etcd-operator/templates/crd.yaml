@@ -5112,7 +5112,7 @@ spec:
                         properties:
                           schedule:
                             type: string
-                            description: "When it opens, as five fields of cron: `0 2 * * sat` is Saturday at two."
+                            description: When it opens, as a schedule of five cron fields. Saturday at two is `0 2 * * sat`.
                             maxLength: 128
                             pattern: ^(\*|([0-5]?[0-9])(-([0-5]?[0-9]))?)(\/[1-9][0-9]?)?(,(\*|([0-5]?[0-9])(-([0-5]?[0-9]))?)(\/[1-9][0-9]?)?)*
                               +(\*|([01]?[0-9]|2[0-3])(-([01]?[0-9]|2[0-3]))?)(\/[1-9][0-9]?)?(,(\*|([01]?[0-9]|2[0-3])(-([01]?[0-9]|2[0-3]))?)(\/[1-9][0-9]?)?)*

@@ -135,6 +135,6 @@ export function slowDiskWarning(
   if (medianMs === undefined || medianMs < (before ? fineMs : slowMs)) return undefined;
   const message =
     `${path} is on a slow disk: a sync takes ${medianMs.toFixed(0)} ms, and every write waits ` +
-    `for one; ${slowMs} ms is too much. Use a faster disk, or one that nothing else writes to`;
+    `for one; it should take less than ${fineMs} ms. Use a faster disk, or one that nothing else writes to`;
   return { name: 'slow-disk', path, message };
 }

@@ -23,7 +23,9 @@ function cron(description: string) {
 /** In a stored cluster a wrong window never opens, and the status warns of it. */
 const window = checked(
   object('', {
-    schedule: cron('When it opens, as five fields of cron: `0 2 * * sat` is Saturday at two.'),
+    schedule: cron(
+      'When it opens, as a schedule of five cron fields. Saturday at two is `0 2 * * sat`.',
+    ),
     duration: duration('How long it stays open, such as 4h.'),
     timeZone: text('Such as Europe/Berlin. Default: UTC.', {
       minLength: 1,

@@ -23,7 +23,13 @@ export function authVerdict(
     const message = 'the users have not been checked yet';
     return { status: 'Unknown', reason: 'NotLookedAfter', message };
   }
-  const verdict = gapVerdict(planAccess(cluster, access, advice).own, access);
+  const { own } = planAccess(cluster, access, advice);
+  // The operator makes root's Secret itself as soon as a member answers.
+  const isEarly =
+    access.found === undefined &&
+    own.problem?.reason === 'SecretMissing' &&
+    rootSecret(cluster).isOurs;
+  const verdict = gapVerdict(isEarly ? { ...own, problem: undefined } : own, access);
   if (verdict !== undefined) return verdict;
   return auth.enabled
     ? { status: 'True', reason: 'Enabled', message: 'etcd requires authentication' }

@@ -95,7 +95,7 @@ test('a different member at one of our addresses counts as foreign', () => {
 });
 
 test('members are updated one by one, and the leader hands over by itself', () => {
-  const spec = { etcdOptions: ['--snapshot-count=5000'] };
+  const spec = { etcdOptions: ['--snapshot-count=5000'], updateStrategy: { canaryDuration: '0s' } };
   const hash = hashOf(clusterOf(spec));
   const updated = { workload: { templateHash: hash }, instance: { templateHash: hash } };
   const old = hashOf(clusterOf({}));
