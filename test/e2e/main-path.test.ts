@@ -12,6 +12,7 @@ import { loseVolumes } from './lose-data.ts';
 import { missingNodeShell, signalContainer } from './nodes.ts';
 import { SecuredCluster } from './secured-cluster.ts';
 import { story } from './story.ts';
+import { operatorFailsOver } from './tested-cluster.ts';
 
 const cluster = new SecuredCluster('e2e-main-path');
 const { namespace, writer, application, rootClient } = cluster;
@@ -34,6 +35,7 @@ for (const size of [5, 3]) {
 step('a changed template is rolled out to every member', async () => {
   const before = await cluster.podUids();
   await cluster.patch({
+    ...operatorFailsOver,
     podTemplate: { metadata: { annotations: { 'example.com/rolled': 'yes' } } },
   });
   await cluster.settled(3);

@@ -18,7 +18,7 @@ import {
 } from './kubernetes.ts';
 import { missingNodeShell, signalContainer } from './nodes.ts';
 import { story } from './story.ts';
-import { TestedCluster } from './tested-cluster.ts';
+import { operatorFailsOver, TestedCluster } from './tested-cluster.ts';
 
 const quickstart = new TestedCluster('e2e', 'quickstart');
 const inMemory = new TestedCluster('e2e', 'in-memory');
@@ -92,7 +92,7 @@ step('a volume that comes back empty after a full stop is replaced', async () =>
 
 for (const size of [1, 4, 3]) {
   step(`it scales to ${size} while a client writes`, async () => {
-    await quickstart.patch({ size });
+    await quickstart.patch({ size, ...operatorFailsOver });
     await quickstart.settled(size);
   });
 }

@@ -22,6 +22,11 @@ type ClusterObject = {
 /** A change of TLS takes six restarts in a row, possibly on a busy machine. */
 export const longPatienceMs = 4 * patienceMs;
 
+/** For `failoverAfter`: neither the members' own evidence nor their timeout comes before the operator. */
+export const operatorFailsOver = {
+  etcdOptions: ['--fast-failover=false', '--election-timeout=3000'],
+};
+
 export class TestedCluster {
   readonly namespace: string;
   readonly name: string;

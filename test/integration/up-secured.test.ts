@@ -25,6 +25,9 @@ const secured = [
   'auth: { enabled: true }',
 ];
 
+/** Neither the members' own evidence nor their timeout comes before the failover of `up`. */
+const patient = [...secured, 'etcdOptions: [--fast-failover=false, --election-timeout=3000]'];
+
 async function withUp(
   options: Parameters<typeof UpCluster.start>[0],
   body: (up: UpCluster) => Promise<void>,
@@ -57,7 +60,7 @@ async function inShell(line: string, cwd?: string): Promise<string> {
 }
 
 test('a new cluster with TLS and users serves clients with both credentials', limit, async (t) => {
-  await withUp({ size: 3, spec: secured }, async (up) => {
+  await withUp({ size: 3, spec: patient }, async (up) => {
     const line = await copiedLine(up);
     assert.equal(await inShell(`${line} put a 1`), 'OK');
     assert.match(up.outputTail(1_000), /to use it: \S+ ctl --endpoints https:/);
@@ -85,7 +88,7 @@ test('a new cluster with TLS and users serves clients with both credentials', li
     });
 
     await t.test('the cluster grows', async () => {
-      up.writeManifest(4, secured);
+      up.writeManifest(4, patient);
       await up.settled(4);
     });
 
