@@ -27,7 +27,7 @@ async function run(
 }
 
 test('no command waits forever for an unreachable cluster', async () => {
-  const nowhere = [`--endpoints=127.0.0.1:${await freePort()}`, '--command-timeout=300ms'];
+  const nowhere = [`--endpoints=127.0.0.1:${await freePort()}`, '--command-timeout=2s'];
   const commands = [
     'get a',
     'user list',
