@@ -54,6 +54,7 @@ export function stateOf(input: StepInput): ClusterState {
       isLearner: listed?.isLearner ?? report?.isLearner ?? false,
       isUpdated: workload !== undefined && isUpdated(cluster, wanted, workload, volume),
       isVolumeLost: loss !== undefined,
+      isStranded: nodeTrouble !== undefined,
       health: healthOf({ ...facts, ...around, loss, unreachable, nodeTrouble }),
     };
   });

@@ -8,6 +8,7 @@ import type { ClusterState, MemberState } from './state.ts';
 export function reasonOf(member: MemberState): string {
   const { health, instance, isVolumeLost, report, volume, workload } = member;
   if (health.isHealthy) return '';
+  if (member.isStranded) return health.reason;
   const refusal = workload?.refusal ?? volume?.refusal;
   if (refusal !== undefined && !isVolumeLost) return refusal;
   if (instance === undefined || instance.isBeingDeleted || isVolumeLost) return health.reason;

@@ -96,6 +96,8 @@ export type MemberState = {
   /** How the member permanently lost its data, if it has. */
   readonly loss: string | undefined;
   readonly isVolumeLost: boolean;
+  /** Whether it waits for a node, which is then the reason of its health. */
+  readonly isStranded?: boolean;
   readonly health: Health;
 };
 

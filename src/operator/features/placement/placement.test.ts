@@ -342,3 +342,9 @@ test('the status says when a member is replaced, and fewer voters than the size 
   const { status, reason } = conditionIn(run(cluster(), on('a1 c1')).status, 'Degraded') ?? {};
   assert.deepEqual([status, reason], ['True', 'MembersMissing']);
 });
+
+test("a pod that waits for its volume's node is told by that node, not in the scheduler's words", () => {
+  const { status } = run(ill, pending, nodes('a1 b1 c1', { b1: silent(1) }));
+  assert.match(status.members[1]?.reason ?? '', /^no ready node can reach .*: node b1 does not/);
+  assert.match(conditionIn(status, 'Degraded')?.message ?? '', /node b1 does not respond/);
+});
