@@ -18,7 +18,7 @@ async function statusLine(socket: Socket): Promise<string> {
 }
 
 test('a client that sends a whole oversized body gets the response and keeps its connection', async () => {
-  await withServer({ rpcs }, async ({ port }) => {
+  await withServer({ rpcs, clock: new ManualClock() }, async ({ port }) => {
     const socket = connect(port, '127.0.0.1');
     const body = Buffer.alloc(400 * receiveBytesMax, '{');
     socket.pause();
