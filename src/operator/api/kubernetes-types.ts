@@ -90,7 +90,7 @@ export const kubernetesTypes = {
 
 /** An object of such a type. It is passed on as written, nulls included. */
 export function kubernetesObject<T extends object>(description: string, tree: FieldTree) {
-  const shape = tree['name'] === 'name' ? { name: z.string() } : {};
+  const shape = tree['name'] === 'name' ? { name: z.string().min(1).max(253) } : {};
   const schema = z.looseObject(shape).meta({ description, properties: propertiesOf(tree) });
   return checked(schema as unknown as z.ZodType<T, T>, {
     review(value, { doubt }) {

@@ -17,7 +17,7 @@ const secret = { name: 'secret' };
 const podMetadata = { labels: { team: 'db' }, annotations: { mesh: 'off' } };
 const resourcesOfPod = { limits: { memory: '1Gi' } };
 const additions = {
-  ...{ serviceAccountName: 'saver', env: [{ name: 'TZ' }], volumeMounts: [{}] },
+  ...{ serviceAccountName: 'saver', env: [{ name: 'TZ' }], volumeMounts: [{ name: 'agent' }] },
   ...{ volumes: [{ name: 'agent' }], sidecars: [{ name: 'agent' }] },
 };
 const pod = { ...additions, resources: resourcesOfPod, securityContext: {}, podMetadata };
