@@ -1,6 +1,6 @@
 import { event, stopAll } from '../../core/action.ts';
-import { isOnLeavingVolume, isRunning } from '../../core/member-health.ts';
-import { firstBy } from '../../core/state.ts';
+import { isRunning } from '../../core/member-health.ts';
+import { firstBy, type MemberState } from '../../core/state.ts';
 import { act, type PlanInput, proceed, step, waitFor } from '../../core/step.ts';
 import { formedId } from '../restore/open-restore.ts';
 
@@ -9,9 +9,14 @@ export function isHibernating({ cluster, observed, state }: PlanInput): boolean 
   const { spec, status } = cluster;
   if (spec.hibernate !== true || status?.restoring !== undefined) return false;
   if (status?.recovery?.quorumLoss?.phase === 'Recovering') return false;
-  // A deleted claim lasts only as long as its pod.
-  if (state.members.some(isOnLeavingVolume)) return false;
+  if (state.members.some(holdsDeletedClaim)) return false;
   return formedId(cluster) !== '' || observed.workloads.length + observed.volumes.length === 0;
+}
+
+/** A deleted claim lasts only as long as its pod, whether or not that has just answered. */
+function holdsDeletedClaim({ volume, instance, report, isStranded }: MemberState): boolean {
+  if (volume?.state !== 'deleting' || instance?.isBeingDeleted !== false) return false;
+  return report !== undefined || (instance.container.state === 'running' && !isStranded);
 }
 
 /**

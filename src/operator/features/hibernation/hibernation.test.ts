@@ -163,3 +163,12 @@ test('members in memory are never stopped', () => {
     assert.throws(() => clusterOf({ storageSpec: { medium: 'Memory' }, ...stop }), /need volumes/);
   }
 });
+
+test('a pod that holds a deleted claim is not stopped for one missed answer', () => {
+  const last = { 'main-0': { volume: { state: 'deleting' }, report: false } } as const;
+  const { actions } = run(clusterOf({ size: 1, hibernate: true }, formed), last);
+  assert.deepEqual(
+    actions.filter(({ kind }) => kind === 'delete-member'),
+    [],
+  );
+});
