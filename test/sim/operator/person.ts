@@ -72,6 +72,11 @@ const commands: readonly Command[] = [
     run: (world) => correctUpdate(world, true),
   },
   {
+    name: 'update without a backup',
+    pattern: /or remove spec\.updateStrategy\.backup/,
+    run: (world) => world.set('updateStrategy.backup', undefined),
+  },
+  {
     name: 'correct the Service',
     pattern: /policy: no load balancers/,
     run: (world) => world.set('service', undefined),
@@ -124,7 +129,7 @@ export class Person {
     const world = this.#world;
     const text = [world.cluster, ...world.api.declared().users]
       .flatMap(({ status }) => status?.conditions.map(({ message }) => message) ?? [])
-      .concat(world.cluster.status?.warnings ?? [])
+      .concat(world.cluster.status?.warnings ?? [], world.cluster.status?.update?.message ?? [])
       .join('\n');
     const named = [...commands, ...(isResuming ? resumptions : [])].filter(
       ({ name, pattern, run }) => {

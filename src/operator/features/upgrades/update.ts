@@ -1,5 +1,5 @@
 import { conditionIn } from '../../api/conditions.ts';
-import { hasQuorum, standstillOf, voters } from '../../core/state.ts';
+import { hasQuorum, type MemberState, standstillOf, voters } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
 import { windowWait } from '../maintenance/windows.ts';
 import { requiredImage } from './data-format.ts';
@@ -42,9 +42,12 @@ function awaitStart(input: PlanInput, update: UpdateStatus): UpdateStatus {
   const { cluster, state, nowMs, askedUpdate } = input;
   const begun = { ...update, phase: 'Canary', failure: undefined } as const;
   // A cluster that is down can give no backup, and more memory, say, may be what it lacks.
-  const isDown =
-    !hasQuorum(state) && !state.isElecting && state.members.some((one) => cannotStart(input, one));
-  if (isDown && askedUpdate?.isNewImage === false) return { ...begun, backup: undefined };
+  // A new image still waits for its backup, unless the old one cannot run on the data anyway.
+  const needsBackup =
+    askedUpdate?.isNewImage === true &&
+    cluster.spec.updateStrategy?.backup !== undefined &&
+    !state.members.some((one) => requiredImage(input, one));
+  if (isDown(input) && !needsBackup) return { ...begun, backup: undefined };
   if (update.failure !== undefined) return update;
   if (update.phase === 'BackingUp') {
     const backup = backupOf(input, update);
@@ -60,11 +63,22 @@ function awaitStart(input: PlanInput, update: UpdateStatus): UpdateStatus {
   };
 }
 
+/** Whether there is no quorum, and another template may be what a member needs to start. */
+function isDown(input: PlanInput): boolean {
+  const { state, observed } = input;
+  const isRefused = (observed.refusedWrites ?? []).length > 0;
+  const isHeldUp = (one: MemberState) =>
+    cannotStart(input, one) || (isRefused && one.workload === undefined);
+  return !hasQuorum(state) && !state.isElecting && state.members.some(isHeldUp);
+}
+
 /** What a pending update waits for. Begun beside an absent member, it would outlast its window. */
 export function startWait(input: PlanInput): string | undefined {
   const { state } = input;
   const absent = voters(state).find((one) => !one.health.isHealthy && !cannotStart(input, one));
   const isServing = state.mode === 'Running' && hasQuorum(state);
+  if (isDown(input))
+    return 'a backup, which needs a quorum: keep the old image, or remove spec.updateStrategy.backup';
   return windowWait(input) ?? (isServing ? absent?.name : 'a quorum');
 }
 

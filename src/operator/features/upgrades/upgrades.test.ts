@@ -232,10 +232,11 @@ test('a restart needs no window, and does not bring the waiting update along', (
   assert.deepEqual(planned(passes.after(0))?.etcdOptions, []);
 });
 
-test('a cluster that is down gets new settings without a window, but no new image', () => {
+test('a cluster that is down waits for no window, but gets no new image without its backup', () => {
   for (const [to, phase] of [
     [next, 'Canary'],
-    [{ image: 'x:new' }, 'Pending'],
+    [{ image: 'x:new' }, 'Canary'],
+    [{ image: 'x:new', updateStrategy: { backup: { scheduleRef: 'nightly' } } }, 'Pending'],
   ] as const) {
     const passes = changed({ ...to, maintenance }, good, 1);
     assert.equal(passes.after(0, { 'main-0': on(good, crashed) }).status.update?.phase, phase);
