@@ -21,7 +21,7 @@ const mistakes: readonly (readonly [object, RegExp])[] = [
   [{ etcdOptions: [missingKeys] }, /nowhere/],
   [
     { podTemplate: { spec: { resources: { limits: { memory: '20Mi' } } } } },
-    /OOMKilled|exit code 137/,
+    /OOMKilled|out of memory|exit code 137/,
   ],
 ];
 

@@ -177,13 +177,17 @@ export function whyEnded({ lastEnd, lastOutput, restoringSinceMs }: ObservedInst
     return wholeError(lastOutput) || lastEnd;
   }
   if (lastEnd.startsWith('OOMKilled')) {
-    return 'OOMKilled: it needs more than spec.podTemplate.spec.resources.limits.memory';
+    return `OOMKilled: ${memoryAdvice}`;
   }
   const output = withoutRequests(lastOutput);
+  // Node.js sizes its heap by the limit, and may give up before the kernel does.
+  if (/JavaScript heap out of memory|OOMErrorHandler/.test(output))
+    return `out of memory: ${memoryAdvice}`;
   const said = output.includes(aloneMessage) ? aloneReason : lastSentence(output);
   return said === '' ? lastEnd : said;
 }
 
+const memoryAdvice = 'it needs more than spec.podTemplate.spec.resources.limits.memory';
 const messageMax = 300;
 
 /**

@@ -431,3 +431,11 @@ test('a key in the log never counts as damage, and never reaches the status', ()
     assert.doesNotMatch(JSON.stringify(result.status), /MDB_/);
   }
 });
+
+test('a full heap is told as too little memory, not by its last stack frame', () => {
+  const lastOutput =
+    'FATAL ERROR: Allocation failed - JavaScript heap out of memory\n12: 0x1a [node]\n';
+  const crashed = { report: false, instance: { ...emptied(2).instance, lastOutput } } as const;
+  const { status } = run(three, { ...healthy3, 'main-1': crashed });
+  assert.match(status.members[1]?.reason ?? '', /out of memory: .*limits\.memory$/);
+});
