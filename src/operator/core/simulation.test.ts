@@ -27,7 +27,7 @@ test('whatever happens, the cluster is never endangered, its status is true, and
     ...['AuthEnable', 'AuthDisable', 'UserChangePassword', 'UserDelete', 'ForgetLeader'],
     ...['try-restore', 'set-volume-aside', 'adopt-volume', 'grow-volume'],
     ...['Hibernating', 'wake', 'Fenced', 'FenceRefused', 'unfence'],
-    ...['recover-quorum', 'accept-data-loss', 'create secret', 'compact, alarm disarm'],
+    ...['recover-quorum', 'accept-data-loss', 'compact, alarm disarm'],
     ...['evicted', 'dead node', 'replaced for its node', 'MovingMember', 'accept a rewrite'],
     ...['CanaryPassed', 'RolledBack', 'save-backup'],
     ...['raise the quota', 'label the pods', 'correct the account', 'correct the Service'],

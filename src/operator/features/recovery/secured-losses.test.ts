@@ -79,6 +79,8 @@ const losses: Readonly<Record<string, Loss>> = {
       lose(world, 'main-0', 'main-2', 'main-3');
       const behind = world.volumes.get('main-1') ?? assert.fail('it has no volume');
       behind.index -= 2;
+      // Both survivors have started again; the next row has one that is silent.
+      for (let tick = 0; tick < 5; tick += 1) world.tick();
     },
   },
   'most volumes are gone, and a survivor is silent': {
