@@ -343,7 +343,7 @@ test('the status says when a member is replaced, and fewer voters than the size 
   assert.deepEqual([status, reason], ['True', 'MembersMissing']);
 });
 
-test("a pod that waits for its volume's node is told by that node, not in the scheduler's words", () => {
+test('the reason of a pending member names the node that its volume waits for', () => {
   const { status } = run(ill, pending, nodes('a1 b1 c1', { b1: silent(1) }));
   assert.match(status.members[1]?.reason ?? '', /^no ready node can reach .*: node b1 does not/);
   assert.match(conditionIn(status, 'Degraded')?.message ?? '', /node b1 does not respond/);
