@@ -59,12 +59,18 @@ function startingImage(input: PlanInput, member: MemberState): string | undefine
 /** The status remembers the images, because a volume outlasts its pod and its workload. */
 export function dataImagesOf(input: PlanInput): EtcdClusterStatus['dataImages'] {
   if (isInMemory(input.cluster)) return undefined;
-  return input.state.members.flatMap((member) => {
+  const present = input.state.members.flatMap((member) => {
     const image = dataImageOf(input, member);
     return image === undefined || member.volume === undefined
       ? []
       : [{ volume: member.volume.id, image }];
   });
+  // A withdrawn restore brings back the volumes that it has set aside.
+  const { restoring, dataImages = [] } = input.cluster.status ?? {};
+  const aside = dataImages.filter(
+    ({ volume }) => restoring && !present.some((one) => one.volume === volume),
+  );
+  return [...present, ...aside];
 }
 
 /**

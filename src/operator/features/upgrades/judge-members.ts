@@ -121,6 +121,7 @@ export function isFailing(input: PlanInput, member: MemberState): boolean {
 
 /** Whether the member is down for a cause that another template may end. */
 export function cannotStart(input: PlanInput, member: MemberState): boolean {
+  if (member.workload === undefined && input.observed.refusedWrites?.length) return true;
   return (
     isFailing(input, member) || (member.instance?.heldBy ?? member.workload?.refusal) !== undefined
   );

@@ -1,5 +1,5 @@
 import { conditionIn } from '../../api/conditions.ts';
-import { hasQuorum, type MemberState, standstillOf, voters } from '../../core/state.ts';
+import { hasQuorum, standstillOf, voters } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
 import { windowWait } from '../maintenance/windows.ts';
 import { requiredImage } from './data-format.ts';
@@ -65,11 +65,10 @@ function awaitStart(input: PlanInput, update: UpdateStatus): UpdateStatus {
 
 /** Whether there is no quorum, and another template may be what a member needs to start. */
 function isDown(input: PlanInput): boolean {
-  const { state, observed } = input;
-  const isRefused = (observed.refusedWrites ?? []).length > 0;
-  const isHeldUp = (one: MemberState) =>
-    cannotStart(input, one) || (isRefused && one.workload === undefined);
-  return !hasQuorum(state) && !state.isElecting && state.members.some(isHeldUp);
+  const { state } = input;
+  return (
+    !hasQuorum(state) && !state.isElecting && state.members.some((one) => cannotStart(input, one))
+  );
 }
 
 /** What a pending update waits for. Begun beside an absent member, it would outlast its window. */

@@ -10,8 +10,10 @@ import { doing, Passes, settled } from '../../../../test/support/operator/reconc
 import { conditionIn } from '../../api/conditions.ts';
 import type { ObservedInstance } from '../../core/observed.ts';
 import type { ReconcileResult } from '../../core/reconcile.ts';
+import type { PlanInput } from '../../core/step.ts';
 import { readEtcdBackup } from '../backup/etcd-backup.ts';
 import { readEtcdBackupSchedule } from '../backup/etcd-backup-schedule.ts';
+import { dataImagesOf } from './data-format.ts';
 import { asItRuns } from './held-spec.ts';
 import { retryAnnotation } from './spec.ts';
 
@@ -266,3 +268,12 @@ for (const [status, expected] of [
     assert.match(doing(passes.after(0)), expected);
   });
 }
+
+test('the image of a volume is remembered while a restore may bring that volume back', () => {
+  const dataImages = [{ volume: 'set-aside', image: 'etcd-ts:v0.4.0' }];
+  const remembered = (status: object) => {
+    const cluster = { ...clusterOf(good), status: { dataImages, ...status } };
+    return dataImagesOf({ cluster, state: { members: [] } } as unknown as PlanInput);
+  };
+  assert.deepEqual([remembered({ restoring: {} }), remembered({})], [dataImages, []]);
+});
