@@ -111,7 +111,7 @@ async function judge(call: Call, now: Cluster, replaces: string): Promise<Progre
   if (now.stored.spec?.['restore'] === undefined) return failed('the request was withdrawn');
   const stall = stallOf(now);
   if (stall?.reason !== 'Restoring' || restoring !== undefined) return false;
-  // A request that stayed could pass a later trial, and stop the cluster when nobody expects it.
+  // A request that stayed could pass a later trial, and stop the cluster without warning.
   await request(call, now, { spec: { restore: null } });
   return failed(`${stall.message}\nThe request is withdrawn.`);
 }
