@@ -110,7 +110,7 @@ export function copyBytes(
   const length = end - start;
   if (length <= loopBytesMax) {
     for (let i = 0; i < length; i++) target[at + i] = source[start + i] as number;
-  } else if (length === source.length) {
+  } else if (length === source.byteLength) {
     target.set(source, at);
   } else {
     copyNatively.call(source, target, at, start, end);

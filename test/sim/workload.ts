@@ -169,9 +169,11 @@ export class Workload {
     const revision = kind === 'past' ? Math.max(1, told - world.below(15)) : 0;
     const what = `read of ${from}…${to} (${kind}) at ${node.name}`;
     const range = { key: utf8Bytes(from), rangeEnd: utf8Bytes(to) };
+    const limit = told % 3 === 0 ? told % 7 : 0;
     const answer = await client.call(node, KV.Range, {
       ...range,
       revision,
+      limit,
       serializable: kind === 'local',
     });
     if (answer instanceof Error) {
@@ -183,7 +185,8 @@ export class Workload {
     }
     const newest = this.#placed(what, answer.header, kind === 'local' ? 0 : told);
     const live = oracle.model.liveAt(revision || newest, from, to);
-    this.#expect(what, answer.kvs.map(textOf), live.map(modelTextOf));
+    const page = live.slice(0, limit || undefined).map(modelTextOf);
+    this.#expect(what, [...answer.kvs.map(textOf), `${answer.count}`], [...page, `${live.length}`]);
     return true;
   }
 

@@ -49,6 +49,11 @@ export type RangeOptions = {
   readonly limit?: number;
   /** Values may then be empty, which saves reading the pages of large ones. */
   readonly keysOnly?: boolean;
+  /**
+   * An entry may then lie in scratch buffers, valid until the next step of any borrowed range.
+   * Allocating a short key and value costs several times as much as finding them.
+   */
+  readonly isBorrowed?: boolean;
 };
 
 export interface ReadTxn {

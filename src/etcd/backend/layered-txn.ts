@@ -79,7 +79,7 @@ export class LayeredTxn implements WriteTxn, PinnedRead {
       if (id >= 0) return writes.placeOf(id, place);
     }
     if (!this.#below.find(bucket, key, place)) return false;
-    if (this.fillsCache) cache.fill(bucket, key, place.view());
+    if (this.fillsCache && !place.isOfScan) cache.fill(bucket, key, place.view());
     return true;
   }
 

@@ -1,4 +1,5 @@
 import { emptyBytes } from '../../base/bytes.ts';
+import { ScratchCopy } from '../../base/scratch-copy.ts';
 import type { Bucket, Entry, PinnedRead, RangeOptions, WriteTxn } from './backend.ts';
 import { assertKey } from './pending-writes.ts';
 import type { ValuePlace } from './value-place.ts';
@@ -24,6 +25,30 @@ export type Pin = { done(): void };
 /** The smallest possible key, since keys are never empty. */
 const firstKey = Buffer.from([0]);
 const appendOption = { append: true };
+
+const scratchKey = new ScratchCopy();
+const scratchValue = new ScratchCopy();
+const lendingTables = new WeakMap<Db, Db>();
+/** Replaces the binding's decoders, which allocate. Any other read overwrites their input. */
+const lendingDecoders = {
+  readKey: (bytes: Uint8Array, start: number, end: number) => scratchKey.of(bytes, start, end),
+  decoder: { decode: (bytes: Uint8Array, length: number) => scratchValue.of(bytes, 0, length) },
+  decoderCopies: true,
+};
+
+/** The same table, with ranges that yield borrowed entries. */
+function lending(table: Db): Db {
+  let lender = lendingTables.get(table);
+  if (lender === undefined) {
+    lender = Object.assign(
+      Object.create(Object.getPrototypeOf(table)) as Db,
+      table,
+      lendingDecoders,
+    );
+    lendingTables.set(table, lender);
+  }
+  return lender;
+}
 
 /** Reads and writes of one transaction: the current one, or the pinned one. */
 export class LmdbTxn implements WriteTxn, PinnedRead {
@@ -54,7 +79,7 @@ export class LmdbTxn implements WriteTxn, PinnedRead {
     to: Uint8Array | undefined,
     options?: RangeOptions,
   ): Iterable<Entry> {
-    const table = this.#dbs[bucket];
+    const table = options?.isBorrowed === true ? lending(this.#dbs[bucket]) : this.#dbs[bucket];
     const bounds = this.#rangeOptions(from, to, options);
     if (options?.keysOnly === true)
       for (const key of table.getKeys(bounds)) yield [key, emptyBytes];

@@ -19,7 +19,10 @@ export function* mergeRange(
   const walk = new PendingWalk(pending, bucket, from, to, reverse);
   let left = options?.limit ?? Number.POSITIVE_INFINITY;
   const keysOnly = options?.keysOnly === true;
-  const stored = below.range(bucket, from, to, { reverse, keysOnly })[Symbol.iterator]();
+  const isBorrowed = options?.isBorrowed === true;
+  const stored = below
+    .range(bucket, from, to, { reverse, keysOnly, isBorrowed })
+    [Symbol.iterator]();
   try {
     let next = stored.next();
     while (left > 0) {

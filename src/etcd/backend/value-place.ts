@@ -8,7 +8,13 @@ export class ValuePlace {
   bytes: Buffer = noBytes;
   start = 0;
   end = 0;
+  /** A scan reads each value once, and must not push the values of single reads out of a cache. */
+  readonly isOfScan: boolean;
   #isOwned = false;
+
+  constructor({ isOfScan = false } = {}) {
+    this.isOfScan = isOfScan;
+  }
 
   /** Points at a value in a shared buffer. */
   at(bytes: Buffer, start: number, end: number): true {

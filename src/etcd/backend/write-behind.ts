@@ -231,8 +231,14 @@ export class WriteBehindBackend implements FileBackend {
   }
 }
 
+/** A commit does not change what a pin merges, so its many slices ask for only one. */
 function frozenView(lane: Lane): LaneView {
-  return { layers: lane.freeze(), cache: undefined, noteMerged: () => lane.noteMerged() };
+  let hasMerged = false;
+  const noteMerged = (): void => {
+    if (!hasMerged) lane.noteMerged();
+    hasMerged = true;
+  };
+  return { layers: lane.freeze(), cache: undefined, noteMerged };
 }
 
 /** Oldest first. */

@@ -152,6 +152,8 @@ export const limits = Object.freeze({
   readSlice: Object.freeze({ keysMax: 1_000, bytesMax: 1024 * 1024 }),
   /** Keys prefetched and read at a time while pages have to be read from disk. */
   slowReadKeysMax: 16,
+  /** A long list takes more at a time while the disk delivers them quickly. */
+  slowListKeys: Object.freeze({ min: 16, max: 512, quickMs: 20 }),
   /**
    * The store counts as disk-bound for up to `keptMs` after a sample with `faultsMin` faults. If it
    * fits into memory, the first such sample must also have blocked the event loop for `blockedMs`.

@@ -23,6 +23,12 @@ export type BlockCacheBounds = {
 const blockChangesMax = 32;
 /** A sliced read stops filling the cache after this many concurrent changes. */
 const fillChangesMax = 4_096;
+/** Lists fill the cache up to this share. The rest is for counts and for blocks that grow. */
+const filledShare = 7 / 8;
+/** An eviction leaves this share, because each one visits every block. */
+const keptShare = 3 / 4;
+/** A full cache evicts only after lists have read this multiple of its size past it. */
+const missedPerEviction = 2;
 
 /** The changes since a sliced read began; they are applied to the blocks it adds to the cache. */
 export class Fill {
@@ -40,6 +46,9 @@ export class Fill {
  * instead of two store reads per key. `current` holds blocks of the latest state, whose changed
  * keys are refreshed on demand. `past` holds, for a few older revisions, the blocks that `current`
  * cannot serve. Eviction is least recently used: first a block's entries, then its count.
+ *
+ * A full cache changes slowly. If it took every block, lists that together exceed it would replace
+ * each block before its next use, and pay for collecting it.
  */
 export class BlockCache {
   readonly bounds: BlockCacheBounds;
@@ -47,6 +56,7 @@ export class BlockCache {
   readonly #past = new Map<number, BlockList>();
   readonly #fills = new Set<Fill>();
   #lastReader = 0;
+  #missedBytes = 0;
 
   constructor(bounds: BlockCacheBounds) {
     this.bounds = bounds;
@@ -56,6 +66,16 @@ export class BlockCache {
     let sum = this.#current.sizeBytes;
     for (const list of this.#past.values()) sum += list.sizeBytes;
     return sum;
+  }
+
+  /** How much lists may still add; not positive if the cache is full. */
+  get roomBytes(): number {
+    return this.bounds.bytesMax * filledShare - this.sizeBytes;
+  }
+
+  /** Notes entries that were read from the store while the cache was full. */
+  missed(bytes: number): void {
+    this.#missedBytes += bytes;
   }
 
   /** Returns an increasing reader id, which serves as the timestamp for eviction. */
@@ -68,11 +88,12 @@ export class BlockCache {
   changed(changes: readonly Change[]): void {
     if (this.#current.blocks.length === 0 && this.#fills.size === 0) return;
     for (const applied of changes) {
-      const { main: revision, key, keyValue } = applied;
-      const delta = deltaOf(applied);
-      const isLong = keyValue.length > this.bounds.blockBytes;
-      const change = { key, revision, delta, isLong };
+      const { main: revision, key } = applied;
       const block = this.#current.holding(key);
+      if (block === undefined && this.#fills.size === 0) continue;
+      const mayRefresh = block?.hasEntries === true || this.#fills.size > 0;
+      const isLong = mayRefresh && applied.keyValue.length > this.bounds.blockBytes;
+      const change = { key, revision, delta: deltaOf(applied), isLong };
       if (block !== undefined) {
         const { sizeBytes } = block;
         block.note(change, blockChangesMax);
@@ -156,13 +177,12 @@ export class BlockCache {
     for (const part of parts) list.sizeBytes += part.sizeBytes;
   }
 
-  /** Evicts down to the size limit. Call it only when the reader is not using any block. */
+  /** Evicts if that is due. Call it only when the reader is not using any block. */
   makeRoom(): void {
     const { bytesMax } = this.bounds;
-    let excess = this.sizeBytes - bytesMax;
-    if (excess <= 0) return;
-    // Evict extra, because each pass visits every block.
-    excess += bytesMax / 8;
+    if (this.sizeBytes <= bytesMax && this.#missedBytes < missedPerEviction * bytesMax) return;
+    this.#missedBytes = 0;
+    let excess = this.sizeBytes - bytesMax * keptShare;
     const lists = [this.#current, ...this.#past.values()];
     const all = lists.flatMap((list) => list.blocks).sort((a, b) => a.usedBy - b.usedBy);
     const dropped = new Set<ListBlock>();
@@ -197,7 +217,7 @@ function firstUsable(
   const { blocks } = list;
   for (let i = list.find(key); i < blocks.length; i++) {
     const block = blocks[i] as ListBlock;
-    if (block.unchangedSince > revision) continue;
+    if ((form === undefined ? block.sameKeysSince : block.unchangedSince) > revision) continue;
     if (form === undefined || block.has(form)) return block;
   }
   return undefined;
@@ -214,8 +234,8 @@ function mergeCounts(blocks: readonly ListBlock[]): ListBlock[] {
       merged.push(block);
       continue;
     }
-    const unchangedSince = Math.max(last.unchangedSince, block.unchangedSince);
-    const both = new ListBlock(last.from, block.to, last.count + block.count, unchangedSince);
+    const since = Math.max(last.sameKeysSince, block.sameKeysSince);
+    const both = new ListBlock(last.from, block.to, last.count + block.count, since);
     both.usedBy = Math.max(last.usedBy, block.usedBy);
     merged[merged.length - 1] = both;
   }

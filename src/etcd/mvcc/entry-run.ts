@@ -1,4 +1,7 @@
-import { bytesFieldSize, FIELD_BYTES_MAX, VarintReader, writeFieldHead } from '../proto/fields.ts';
+import { emptyBytes } from '../../base/bytes.ts';
+import { copyBytes } from '../../base/cursor.ts';
+import { bytesFieldSize, numberFieldSize, VarintReader, writeFieldHead } from '../proto/fields.ts';
+import { writeKeyValue } from './key-value.ts';
 
 /*
  * Entries of a list as they go to the client, back to back in key order:
@@ -139,11 +142,41 @@ export function keyValuesIn(chunks: readonly Uint8Array[]): Uint8Array[] {
   return found;
 }
 
+/** Encodes entries, in key order, where a subclass has room for them. */
+export abstract class EntryWriter {
+  /** The size of the last entry. */
+  addedBytes = 0;
+  protected target: Uint8Array = emptyBytes;
+
+  /** Appends an encoded KeyValue. */
+  add(bytes: Uint8Array, start: number, end: number): void {
+    const at = this.#open(end - start);
+    copyBytes(bytes, start, end, this.target, at);
+  }
+
+  /** Appends a key in the `keys_only` form. */
+  addKey(key: Uint8Array, created: number, modified: number, version: number): void {
+    const numbers = numberFieldSize(created) + numberFieldSize(modified) + numberFieldSize(version);
+    const at = this.#open(bytesFieldSize(key.length) + numbers);
+    writeKeyValue(this.target, at, key, created, modified, version, emptyBytes, 0n);
+  }
+
+  /** Sets `target`, and returns where in it the next entry goes. */
+  protected abstract reserve(entryBytes: number): number;
+
+  /** Begins an entry and returns where its message goes. */
+  #open(messageBytes: number): number {
+    this.addedBytes = bytesFieldSize(messageBytes);
+    const at = this.reserve(this.addedBytes);
+    return writeFieldHead(this.target, at, kvsTag, messageBytes);
+  }
+}
+
 const scratchBytes = 128 * 1024;
 const scratchStarts = 1_024;
 
 /** Builds a run in a scratch buffer; reusable after `take`. */
-export class RunBuilder {
+export class RunBuilder extends EntryWriter {
   #bytes: Buffer = Buffer.allocUnsafeSlow(scratchBytes);
   #starts = new Uint32Array(scratchStarts);
   #length = 0;
@@ -155,13 +188,6 @@ export class RunBuilder {
 
   get sizeBytes(): number {
     return this.#end;
-  }
-
-  /** Appends the next key's encoded KeyValue. */
-  add(keyValue: Uint8Array): void {
-    const at = this.#open(keyValue.length);
-    this.#bytes.set(keyValue, at);
-    this.#end = at + keyValue.length;
   }
 
   reset(): void {
@@ -189,9 +215,8 @@ export class RunBuilder {
     return bytes;
   }
 
-  /** Begins an entry and returns where its message goes. */
-  #open(messageBytes: number): number {
-    const needed = this.#end + FIELD_BYTES_MAX + messageBytes;
+  protected reserve(entryBytes: number): number {
+    const needed = this.#end + entryBytes;
     if (needed > this.#bytes.length) {
       const larger = Buffer.allocUnsafeSlow(Math.max(needed, 2 * this.#bytes.length));
       larger.set(this.#bytes.subarray(0, this.#end));
@@ -203,6 +228,8 @@ export class RunBuilder {
       this.#starts = larger;
     }
     this.#starts[this.#length++] = this.#end;
-    return writeFieldHead(this.#bytes, this.#end, kvsTag, messageBytes);
+    this.target = this.#bytes;
+    this.#end = needed;
+    return needed - entryBytes;
   }
 }

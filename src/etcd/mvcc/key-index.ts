@@ -1,5 +1,5 @@
 import { compareBytes, concatBytes, emptyBytes } from '../../base/bytes.ts';
-import type { Entry, PointTxn, ReadTxn } from '../backend/backend.ts';
+import type { Entry, PointTxn, RangeOptions, ReadTxn } from '../backend/backend.ts';
 import type { ValuePlace } from '../backend/value-place.ts';
 import { isTombstoneRecord } from './index-record.ts';
 import { LongKeys, shortKeyBytesMax } from './long-keys.ts';
@@ -51,8 +51,13 @@ export class KeyIndex {
     txn.delete('graves', key);
   }
 
-  range(txn: ReadTxn, from: Uint8Array, to: Uint8Array | undefined): Iterable<Entry> {
-    const shorts = txn.range('index', shortStart(from), shortEnd(to));
+  range(
+    txn: ReadTxn,
+    from: Uint8Array,
+    to: Uint8Array | undefined,
+    options?: Pick<RangeOptions, 'isBorrowed'>,
+  ): Iterable<Entry> {
+    const shorts = txn.range('index', shortStart(from), shortEnd(to), options);
     return this.#hasLongKeys ? merge(shorts, this.#longRange(txn, from, to)) : shorts;
   }
 

@@ -26,6 +26,8 @@ export class ListBlock {
   readonly to: Uint8Array | undefined;
   count: number;
   unchangedSince: number;
+  /** Updates leave the count exact, so the later pages of a list can still use it. */
+  sameKeysSince: number;
   full: EntryRun | undefined;
   keys: EntryRun | undefined;
   /** The distinct keys changed since the entries were built. Empty if there are no entries. */
@@ -38,6 +40,7 @@ export class ListBlock {
     this.to = to;
     this.count = count;
     this.unchangedSince = unchangedSince;
+    this.sameKeysSince = unchangedSince;
   }
 
   get sizeBytes(): number {
@@ -60,6 +63,7 @@ export class ListBlock {
 
   /** Records a change. Beyond `changesMax` keys, rereading the whole block is as cheap. */
   note({ key, revision, delta, isLong }: Noted, changesMax: number): void {
+    if (delta !== 0) this.sameKeysSince = revision;
     this.unchangedSince = revision;
     this.count += delta;
     if (!this.hasEntries) return;
@@ -180,7 +184,7 @@ function counted(
   to: Uint8Array | undefined,
   others: number,
 ): ListBlock {
-  const block = new ListBlock(from, to, whole.count - others, whole.unchangedSince);
+  const block = new ListBlock(from, to, whole.count - others, whole.sameKeysSince);
   block.usedBy = whole.usedBy;
   return block;
 }

@@ -1,7 +1,6 @@
 import { compareBytes } from '../../base/bytes.ts';
 import { entriesIn } from './entry-fields.ts';
 import { type EntryChange, type EntryRun, entryOf, RunBuilder } from './entry-run.ts';
-import { keyOnlyKeyValue } from './key-value.ts';
 import type { EntryForm, ListBlock } from './list-block.ts';
 import { liveKeyValue } from './live-version.ts';
 import type { ReadPoint } from './read-point.ts';
@@ -40,7 +39,7 @@ function keysOf(full: EntryRun): EntryRun {
   for (const entry of entriesIn([full.bytes])) {
     const key = entry.bytes.subarray(entry.keyStart, entry.keyEnd);
     const { createRevision, modRevision, version } = entry;
-    scratchBuilder.add(keyOnlyKeyValue(key, createRevision, modRevision, version));
+    scratchBuilder.addKey(key, createRevision, modRevision, version);
   }
   return scratchBuilder.take();
 }

@@ -1,6 +1,7 @@
 import { broken } from '../../base/assert.ts';
 import type { ReadTxn } from '../backend/backend.ts';
 import { ValuePlace } from '../backend/value-place.ts';
+import type { EntryWriter } from './entry-run.ts';
 import { keyValueOf, keyValueOffset } from './history-record.ts';
 import { IndexHead } from './index-record.ts';
 import { keyOnlyKeyValue, parseKeyValue } from './key-value.ts';
@@ -10,6 +11,7 @@ import { versionAt } from './version-walk.ts';
 
 const scratchHead = new IndexHead();
 const scratchPlace = new ValuePlace();
+const scratchScanPlace = new ValuePlace({ isOfScan: true });
 const scratchKey = Buffer.alloc(historyKeyBytes);
 
 export function readKeyValue(txn: ReadTxn, main: number, sub: number): Uint8Array {
@@ -56,6 +58,35 @@ export function liveKeyValue(
   if (form === 'full') return keyValue;
   const fields = parseKeyValue(keyValue);
   return keyOnlyKeyValue(key, fields.createRevision, older.main, fields.version);
+}
+
+/**
+ * Appends what `liveKeyValue` returns; false if that is nothing. It allocates nothing if the key is
+ * unchanged since `revision`.
+ */
+export function addLiveEntry(
+  out: EntryWriter,
+  txn: ReadTxn,
+  key: Uint8Array,
+  record: Uint8Array,
+  revision: number,
+  form: EntryForm,
+): boolean {
+  scratchHead.read(record);
+  const { main, sub, createRevision, version, tombstone } = scratchHead;
+  if (main > revision) {
+    const older = liveKeyValue(txn, key, record, revision, form);
+    if (older !== undefined) out.add(older, 0, older.length);
+    return older !== undefined;
+  }
+  if (tombstone) return false;
+  if (form === 'keys') {
+    out.addKey(key, createRevision, main, version);
+  } else {
+    findKeyValue(txn, main, sub, scratchScanPlace);
+    out.add(scratchScanPlace.bytes, scratchScanPlace.start, scratchScanPlace.end);
+  }
+  return true;
 }
 
 /** The revision of a key's last change, which may be a deletion. */

@@ -55,6 +55,10 @@ function countInBlock(
   const startsBefore = compareBytes(block.from, from) < 0;
   const endsBehind = to !== undefined && isBefore(to, block.to);
   if (!startsBefore && !endsBehind) return block.count;
+  // A refresh at this revision would put outdated values into the block.
+  if (block.changed.length > 0 && block.unchangedSince > revision) {
+    return countStored(point, { from, to: endsBehind ? to : block.to }, revision);
+  }
   if (block.changed.length > 0) refresh(point, block, revision);
   const run = block.full ?? block.keys;
   if (run !== undefined) {
@@ -73,7 +77,7 @@ function splitAndCount(
   revision: number,
 ): number {
   const part = (start: Uint8Array, end: Uint8Array | undefined, count: number): ListBlock => {
-    const made = new ListBlock(ownKey(start), end && ownKey(end), count, block.unchangedSince);
+    const made = new ListBlock(ownKey(start), end && ownKey(end), count, block.sameKeysSince);
     made.usedBy = block.usedBy;
     return made;
   };
@@ -105,7 +109,7 @@ function countStored(point: ReadPoint, range: KeyRange, revision: number): numbe
   if (revision === currentRevision) return live;
   if (currentRevision - revision < live) return live - countGrowth(point, range, revision);
   let count = 0;
-  for (const [, record] of index.range(txn, range.from, range.to)) {
+  for (const [, record] of index.range(txn, range.from, range.to, { isBorrowed: true })) {
     const version = versionAt(txn, record, revision);
     if (version !== undefined && !version.tombstone) count++;
   }

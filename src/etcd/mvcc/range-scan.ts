@@ -1,10 +1,11 @@
 import { compareBytes, isBefore } from '../../base/bytes.ts';
-import type { ReadTxn } from '../backend/backend.ts';
+import type { Entry, ReadTxn } from '../backend/backend.ts';
 import { answerTooLarge } from '../errors.ts';
-import { RunBuilder } from './entry-run.ts';
+import { type EntryWriter, RunBuilder } from './entry-run.ts';
+import { LentEntries } from './lent-entries.ts';
 import { type EntryForm, ListBlock, ownKey, span } from './list-block.ts';
 import { refresh, runOf } from './list-refresh.ts';
-import { liveKeyValue, newestRevision } from './live-version.ts';
+import { addLiveEntry, newestRevision } from './live-version.ts';
 import { countAt } from './range-count.ts';
 import type { KeyRange, ReadPoint } from './read-point.ts';
 
@@ -39,7 +40,7 @@ export type ScanQuery = {
 
 /**
  * Reads a list in key order, one slice at a time. Cached blocks go into the response as views; the
- * gaps between them are read from the store and cached.
+ * gaps between them are read from the store, and cached while the cache has room.
  */
 export class RangeScan {
   /** Encoded entries (entry-run.ts), back to back. */
@@ -53,7 +54,8 @@ export class RangeScan {
   /** The key to resume at; undefined at the end. */
   #at: Uint8Array | undefined;
   #keysRead = 0;
-  #cachedBytes = 0;
+  #hasUsedCache = false;
+  readonly #uncached = new LentEntries(this.chunks);
 
   constructor(point: Omit<ReadPoint, 'txn'>, query: ScanQuery) {
     this.#point = point;
@@ -87,11 +89,15 @@ export class RangeScan {
         this.#use(point, block, budget);
       } else {
         const to = block !== undefined && isBefore(block.from, range.to) ? block.from : range.to;
-        gaps.push(this.#readGap(point, { from: this.#at, to }, budget));
+        const gap = { from: this.#at, to };
+        if (cache !== undefined && cache.roomBytes <= 0)
+          cache.missed(this.#passGap(point, gap, budget));
+        else gaps.push(this.#readGap(point, gap, budget));
       }
     }
     for (const blocks of gaps) this.#keep(point, blocks);
     cache?.makeRoom();
+    if (this.#at === undefined) this.#uncached.finish();
     return this.#at === undefined;
   }
 
@@ -116,11 +122,26 @@ export class RangeScan {
     }
     if (end < last) this.#at = run.keyAt(end);
     else this.#goTo(block.to);
-    this.#cachedBytes += block.sizeBytes;
+    this.#hasUsedCache = true;
+  }
+
+  /** Reads keys for this response alone, and returns the size of their entries. */
+  #passGap({ txn, index }: ReadPoint, gap: KeyRange, budget: ReadBudget): number {
+    const before = this.sizeBytes;
+    this.#goTo(gap.to);
+    for (const entry of index.range(txn, gap.from, gap.to, { isBorrowed: true })) {
+      if (budget.isSpent || this.length === this.#query.entriesMax) {
+        this.#at = ownKey(entry[0]);
+        break;
+      }
+      this.#add(this.#uncached, txn, entry, budget);
+    }
+    this.#uncached.cut();
+    return this.sizeBytes - before;
   }
 
   #readGap(point: ReadPoint, gap: KeyRange, budget: ReadBudget): ListBlock[] {
-    const { revision, form, entriesMax } = this.#query;
+    const { entriesMax } = this.#query;
     const { txn, index } = point;
     const runBytes = point.lists?.cache.bounds.blockBytes ?? runBytesDefault;
     const blocks: ListBlock[] = [];
@@ -128,36 +149,44 @@ export class RangeScan {
     const goneBy = Math.max(0, point.compactRevision);
     let from = gap.from;
     let newest = goneBy;
-    const close = (to: Uint8Array | undefined): void => {
-      const run = scratchBuilder.take();
-      const block = new ListBlock(from, to, run.length, newest);
-      block[form] = run;
-      blocks.push(block);
-      if (run.length > 0) this.chunks.push(run.bytes);
-      newest = goneBy;
-      if (to !== undefined) from = to;
-    };
     scratchBuilder.reset();
-    for (const [key, record] of index.range(txn, gap.from, gap.to)) {
+    for (const entry of index.range(txn, gap.from, gap.to, { isBorrowed: true })) {
+      const key = entry[0];
       if (budget.isSpent || this.length === entriesMax) {
         this.#at = ownKey(key);
-        close(this.#at);
+        blocks.push(this.#takeBlock(from, this.#at, newest));
         return blocks;
       }
-      if (scratchBuilder.sizeBytes >= runBytes) close(ownKey(key));
-      budget.keys--;
-      this.#keysRead++;
-      newest = Math.max(newest, newestRevision(record));
-      const keyValue = liveKeyValue(txn, key, record, revision, form);
-      if (keyValue === undefined) continue;
-      budget.bytes -= keyValue.length;
-      this.#collected(keyValue.length);
-      scratchBuilder.add(keyValue);
-      this.length++;
+      if (scratchBuilder.sizeBytes >= runBytes) {
+        const to = ownKey(key);
+        blocks.push(this.#takeBlock(from, to, newest));
+        from = to;
+        newest = goneBy;
+      }
+      newest = Math.max(newest, newestRevision(entry[1]));
+      this.#add(scratchBuilder, txn, entry, budget);
     }
-    close(gap.to);
+    blocks.push(this.#takeBlock(from, gap.to, newest));
     this.#goTo(gap.to);
     return blocks;
+  }
+
+  #takeBlock(from: Uint8Array, to: Uint8Array | undefined, unchangedSince: number): ListBlock {
+    const run = scratchBuilder.take();
+    const block = new ListBlock(from, to, run.length, unchangedSince);
+    block[this.#query.form] = run;
+    if (run.length > 0) this.chunks.push(run.bytes);
+    return block;
+  }
+
+  #add(out: EntryWriter, txn: ReadTxn, indexed: Entry, budget: ReadBudget): void {
+    const { revision, form } = this.#query;
+    budget.keys--;
+    this.#keysRead++;
+    if (!addLiveEntry(out, txn, indexed[0], indexed[1], revision, form)) return;
+    budget.bytes -= out.addedBytes;
+    this.#collected(out.addedBytes);
+    this.length++;
   }
 
   #collected(bytes: number): void {
@@ -171,11 +200,11 @@ export class RangeScan {
     this.#at = key !== undefined && isBefore(key, this.#query.range.to) ? key : undefined;
   }
 
-  /** Caches the blocks, unless the list is short or has used up its share of the cache. */
+  /** Caches the blocks until the cache is full, unless the list is short. */
   #keep({ lists }: ReadPoint, blocks: readonly ListBlock[]): void {
     if (lists === undefined) return;
     const { cache, fill, reader } = lists;
-    const isWorth = this.#keysRead >= cache.bounds.keysMin || this.#cachedBytes > 0;
+    const isWorth = this.#keysRead >= cache.bounds.keysMin || this.#hasUsedCache;
     if (!isWorth) return;
     const { revision } = this.#query;
     let group: ListBlock[] = [];
@@ -185,22 +214,20 @@ export class RangeScan {
       else cache.putPast(group, revision);
       group = [];
     };
+    let { roomBytes } = cache;
     for (const block of blocks) {
-      this.#cachedBytes += block.sizeBytes;
-      if (this.#cachedBytes > cache.bounds.bytesMax * ONE_READER_SHARE) break;
+      if (roomBytes <= 0) break;
+      roomBytes -= block.sizeBytes;
       // A block that is unchanged since the requested revision is also current.
       const isCurrent = block.unchangedSince <= revision;
       if (isCurrent !== isGroupCurrent) put();
       isGroupCurrent = isCurrent;
-      if (!isCurrent) block.unchangedSince = revision;
+      if (!isCurrent) block.unchangedSince = block.sameKeysSince = revision;
       block.usedBy = reader;
       group.push(block);
     }
     put();
   }
 }
-
-/** One list's share of the cache; without it a large list would keep evicting itself. */
-const ONE_READER_SHARE = 0.75;
 
 const scratchBuilder = new RunBuilder();

@@ -150,6 +150,24 @@ test('a scan prefetches more while the disk is fast, and less when it is slow', 
   assert.deepEqual(sizes, [16, 32, 64, 16, 16]);
 });
 
+test('a list prefetches more while the disk is fast, and no values for keys only', async () => {
+  const prefetches = async (loadMs: number, keysOnly: boolean): Promise<number[]> => {
+    const { backend } = filled();
+    const clock = new ManualClock();
+    const sizes: number[] = [];
+    backend.load = async (bucket?: Bucket, keys: readonly Uint8Array[] = []) => {
+      clock.advance(loadMs);
+      if (bucket === 'history' && keys.length > 0) sizes.push(keys.length);
+    };
+    const { store } = new StateMachine(backend, { clock, waitsForDisk: () => true }).state;
+    assert.equal((await store.rangeInSlices({ ...point, rangeEnd: b('l'), keysOnly })).length, 93);
+    return sizes;
+  };
+  assert.deepEqual(await prefetches(0, false), [16, 16, 32, 29]);
+  assert.deepEqual(await prefetches(100, false), [16, 16, 16, 16, 16, 13]);
+  assert.deepEqual(await prefetches(0, true), []);
+});
+
 test('previous values are prefetched once a watcher has asked for one', async () => {
   const { machine, backend } = filled();
   const put = { put: { key: b('k07'), value: b('new') } };

@@ -11,6 +11,7 @@ import { keyOf } from './key-value.ts';
 import { shortKeyBytesMax } from './long-keys.ts';
 import type { RangeQuery } from './read-point.ts';
 import { type KeyRange, keyRange } from './read-point.ts';
+import { formOf } from './read-view.ts';
 import { historyKey, mainOf, type Revision, subOf } from './revision.ts';
 
 export type ReadAheadOptions = {
@@ -65,16 +66,27 @@ export class ReadAhead {
     });
   }
 
-  /** Prefetches a range's first keys and values, and the index pages needed to count the rest. */
+  /**
+   * Prefetches a range's first keys and values, and the index pages needed to count the rest.
+   * Returns how many keys can then be read, and how long it took.
+   */
   async query(
-    { key, rangeEnd, limit = 0, countOnly = false }: Asked,
+    query: Asked,
     reader?: { readonly hasLeft: boolean },
-  ): Promise<void> {
+    keysMax: number = limits.slowReadKeysMax,
+  ): Promise<{ readonly keys: number; readonly ms: number }> {
+    const { key, rangeEnd, limit = 0, revision = 0, countOnly = false } = query;
+    const startMs = this.#nowMs();
     const range = keyRange(key, rangeEnd);
-    if (range === undefined) return;
-    if (!countOnly) await hint(this.#range(range));
-    if (rangeEnd.length > 0 && (countOnly || limit > 0))
+    let keys = 0;
+    if (range !== undefined && !countOnly) {
+      // An earlier version of a key is found through the history, even without its value.
+      const needsHistory = formOf(query) === 'full' || revision > 0;
+      keys = await this.#range(range, keysMax, needsHistory).catch(() => 0);
+    }
+    if (range !== undefined && rangeEnd.length > 0 && (countOnly || limit > 0))
       await hint(this.#walk(range, () => reader?.hasLeft !== true));
+    return { keys: Math.max(keys, limits.slowReadKeysMax), ms: this.#nowMs() - startMs };
   }
 
   /** Prefetches keys, the keys of leases, the values of `valued`, and the start of each range. */
@@ -203,17 +215,22 @@ export class ReadAhead {
     }
   }
 
-  async #range({ from, to }: KeyRange): Promise<void> {
+  /** Returns the number of keys that it has covered, deleted ones included. */
+  async #range({ from, to }: KeyRange, keysMax: number, needsHistory: boolean): Promise<number> {
     await this.#loadIndex([from]);
-    const versions = this.#backend.read((txn) => {
-      const found: Uint8Array[] = [];
-      for (const [, record] of this.#index.range(txn, from, to)) {
-        found.push(...versionOf(record));
-        if (found.length >= limits.slowReadKeysMax) break;
+    const versions: Uint8Array[] = [];
+    let keys = 0;
+    this.#backend.read((txn) => {
+      const startMs = this.#nowMs();
+      for (const entry of this.#index.range(txn, from, to, { isBorrowed: true })) {
+        if (needsHistory) versions.push(...versionOf(entry[1]));
+        if (++keys >= keysMax) break;
+        // Further leaves of the index block the event loop.
+        if (keys % limits.slowReadKeysMax === 0 && this.#nowMs() - startMs > quickMs) break;
       }
-      return found;
     });
     await this.#backend.load('history', versions);
+    return keys;
   }
 
   async #all(
@@ -227,7 +244,7 @@ export class ReadAhead {
     const changed = [...keys, ...held];
     if (this.#wantsPrevious) await this.#keys([], [...changed, ...valued]);
     else await this.#keys(changed, valued);
-    for (const range of ranges) await this.#range(range);
+    for (const range of ranges) await this.#range(range, limits.slowReadKeysMax, true);
   }
 
   async #keys(keys: readonly Uint8Array[], valued: readonly Uint8Array[]): Promise<void> {

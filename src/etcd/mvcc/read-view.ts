@@ -58,8 +58,7 @@ export function beginRange(point: ReadPoint, query: RangeQuery, bytesMax: number
     return answer(point, [], 0, count);
   }
   if (query.rangeEnd.length === 0) return readOne(point, query, revision);
-  const isValueSort = query.sortTarget === RangeRequest_SortTarget.VALUE;
-  const form: EntryForm = query.keysOnly && !isValueSort ? 'keys' : 'full';
+  const form = formOf(query);
   const entriesMax = entriesWanted(query);
   // With filters or sorting, the response size is known only at the end.
   const isAnswer = limitsFirst(query) && isKeyOrder(query);
@@ -67,6 +66,11 @@ export function beginRange(point: ReadPoint, query: RangeQuery, bytesMax: number
   const scan = new RangeScan(point, { range, revision, form, entriesMax, bytesMax: scanBytesMax });
   const result = (): RangeResult => listResult(point, query, scan);
   return { kind: 'list', scan, result };
+}
+
+/** Sorting by value needs the values, even if the response leaves them out. */
+export function formOf({ keysOnly, sortTarget }: Partial<RangeQuery>): EntryForm {
+  return keysOnly === true && sortTarget !== RangeRequest_SortTarget.VALUE ? 'keys' : 'full';
 }
 
 function answer(
@@ -82,12 +86,12 @@ function answer(
 function readOne(point: ReadPoint, query: RangeQuery, revision: number): RangeRead {
   const { txn, index } = point;
   const record = index.get(txn, query.key);
-  const isValueSort = query.sortTarget === RangeRequest_SortTarget.VALUE;
-  const form: EntryForm = query.keysOnly && !isValueSort ? 'keys' : 'full';
+  const form = formOf(query);
   const found = record && liveKeyValue(txn, query.key, record, revision, form);
   if (found === undefined) return answer(point, [], 0, 0);
   const entry = entryOf(found);
-  if (!hasFilters(query) && !(isValueSort && query.keysOnly)) return answer(point, [entry], 1, 1);
+  if (!hasFilters(query) && !(form === 'full' && query.keysOnly))
+    return answer(point, [entry], 1, 1);
   const { chunks, length } = arrange([entry], query);
   return answer(point, chunks, length, 1);
 }

@@ -3,7 +3,6 @@ import { test } from 'node:test';
 import { StateMachine } from '../../../test/support/member/state-machine.ts';
 import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
 import { utf8Bytes } from '../../base/bytes.ts';
-import { systemClock } from '../../base/clock.ts';
 import {
   decodeRangeRequest,
   encodeRangeRequest,
@@ -157,26 +156,4 @@ test('sorted entries count against the size limit, and filtered-out ones do not'
   assert.equal(few.length, 4);
   const sorted = rangeRequest({ ...everything, sortOrder: 2 });
   await assert.rejects(async () => await store.rangeInSlices(sorted), tooLarge);
-});
-
-test('slices shrink while clients write, unless other work already fills the turns', async () => {
-  const turnsOfList = async (isWriting: boolean, turnMs: number): Promise<number> => {
-    let turns = 0;
-    const machine: StateMachine = new StateMachine(new MemoryBackend(), {
-      clock: { ...systemClock, monotonicMs: () => turns * turnMs },
-      readBounds: { keysMax: 1_000, bytesMax: SLICE_BYTES, answerBytesMax: 1_000_000 },
-      yieldToLoop: () => {
-        turns += 1;
-        if (isWriting) machine.apply({ put: { key: b('other') } });
-        return Promise.resolve();
-      },
-    });
-    writeAll(machine, 'a');
-    const list = await machine.state.store.rangeInSlices(rangeRequest(everything));
-    assert.equal(list.length, KEYS);
-    return turns;
-  };
-  const alone = await turnsOfList(false, 0.1);
-  assert.ok((await turnsOfList(true, 0.1)) > 2 * alone);
-  assert.equal(await turnsOfList(true, 5), alone);
 });

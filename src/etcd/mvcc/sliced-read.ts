@@ -1,10 +1,8 @@
 import { sizeOf } from '../../base/bytes.ts';
-import type { Clock } from '../../base/clock.ts';
 import type { ReadTxn } from '../backend/backend.ts';
 import { limits } from '../config/limits.ts';
 import { answerTooLarge } from '../errors.ts';
 import { type RangeScan, ReadBudget } from './range-scan.ts';
-import type { ReadAhead } from './read-ahead.ts';
 import type { RangeQuery, ReadPoint } from './read-point.ts';
 import { beginRange, isPointRead, type RangeResult, readKey } from './read-view.ts';
 
@@ -19,55 +17,10 @@ export type ReadBounds = {
   readonly answerBytesMax: number;
 };
 
-const boundsDefault: ReadBounds = { ...limits.readSlice, answerBytesMax: limits.answerBytesMax };
-
-/** Limits slices to a few keys while the store is disk-bound. */
-export function diskAwareBounds(
-  bounds = boundsDefault,
-  ahead: Pick<ReadAhead, 'isWorth'>,
-): ReadBounds {
-  return {
-    ...bounds,
-    get keysMax() {
-      return ahead.isWorth ? Math.min(limits.slowReadKeysMax, bounds.keysMax) : bounds.keysMax;
-    },
-  };
-}
-
-/** The approximate duration of a full slice, and the smallest share worth a slice's overhead. */
-const fullSliceMs = 2;
-const shareMin = 1 / 8;
-/** Clients count as writing for this long after the revision has changed. */
-const writingMs = 1_000;
-
-/**
- * Shortens slices while clients write, because a write takes several event-loop turns and waits for
- * a slice in each. A slice still gets about as much time as the other work of its turn, so a busy
- * member does not starve long reads.
- */
-export class SlicePace {
-  readonly #clock: Clock | undefined;
-  #revision: number | undefined;
-  #wroteMs = Number.NEGATIVE_INFINITY;
-  #endedMs = Number.NEGATIVE_INFINITY;
-
-  constructor(clock: Clock | undefined) {
-    this.#clock = clock;
-  }
-
-  /** Runs the next slice of `read`; `revision` is the store's current one. */
-  run(read: SlicedRead<unknown>, txn: ReadTxn, revision: number): void {
-    const clock = this.#clock;
-    if (clock === undefined) return read.read(txn);
-    const nowMs = clock.monotonicMs();
-    // The write happened at some time after the previous slice, which may be long ago.
-    if (revision !== this.#revision) this.#wroteMs = this.#endedMs;
-    this.#revision = revision;
-    const share = Math.min(Math.max((nowMs - this.#endedMs) / fullSliceMs, shareMin), 1);
-    read.read(txn, nowMs - this.#wroteMs < writingMs ? share : 1);
-    this.#endedMs = clock.monotonicMs();
-  }
-}
+export const readBoundsDefault: ReadBounds = {
+  ...limits.readSlice,
+  answerBytesMax: limits.answerBytesMax,
+};
 
 type BegunList = { readonly scan: RangeScan; readonly result: () => RangeResult };
 
@@ -91,11 +44,11 @@ export class SlicedRead<T> {
     this.#take(steps.next());
   }
 
-  /** The range that the next slice starts with. */
-  get next(): Pick<RangeQuery, 'key' | 'rangeEnd'> | undefined {
+  /** What the next slice starts with. The rest of a list has no limit: its index is paged in. */
+  get next(): RangeQuery | undefined {
     const query = this.#query;
     const key = this.#list?.scan.next;
-    return query && key ? { key, rangeEnd: query.rangeEnd } : query;
+    return query && key ? { ...query, key, limit: 0 } : query;
   }
 
   get isComplete(): boolean {
@@ -119,22 +72,23 @@ export class SlicedRead<T> {
     lists.fill = undefined;
   }
 
-  /** Reads one slice, of at most `share` of the full size. Every `txn` must see the same state. */
-  read(txn: ReadTxn, share = 1): void {
-    const { keysMax, bytesMax } = this.#bounds;
-    const budget = new ReadBudget(
-      Math.min(keysMax, limits.readSlice.keysMax * share),
-      bytesMax * share,
-    );
+  /**
+   * Reads one slice of at most `loadedKeys`, and returns how many keys it took from the store.
+   * Every `txn` must see the same state.
+   */
+  read(txn: ReadTxn, loadedKeys: number): number {
+    const keysMax = Math.min(this.#bounds.keysMax, loadedKeys);
+    const budget = new ReadBudget(keysMax, this.#bounds.bytesMax);
     while (this.#query !== undefined && !budget.isSpent) {
       const result = this.#rangeOf(txn, this.#query, budget);
-      if (result === undefined) return;
+      if (result === undefined) break;
       this.#list = undefined;
       const bytes = sizeOf(result.chunks);
       this.#resultBytes += bytes;
       if (this.ranges > 1) this.#point.room?.(this.#resultBytes, bytes);
       this.#take(this.#steps.next(result));
     }
+    return keysMax - budget.keys;
   }
 
   /** Returns undefined if the range needs another slice. */

@@ -2,6 +2,7 @@ import { assert } from '../../base/assert.ts';
 import { emptyBytes } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
 import { Pace } from '../../base/pace.ts';
+import { StepSize } from '../../base/step-size.ts';
 import type { Backend, PinnedRead, WriteTxn } from '../backend/backend.ts';
 import { isAttached } from '../backend/lease-keys.ts';
 import { type Limits, limits } from '../config/limits.ts';
@@ -25,13 +26,7 @@ import { ReadAhead } from './read-ahead.ts';
 import type { AnswerRoom, RangeQuery, ReadPoint } from './read-point.ts';
 import { isPointRead, type RangeResult, readKey, readRange } from './read-view.ts';
 import { etcdRevisionKey, historyKey, mainOf, subOf } from './revision.ts';
-import {
-  diskAwareBounds,
-  type ReadBounds,
-  type ReadSteps,
-  SlicedRead,
-  SlicePace,
-} from './sliced-read.ts';
+import { type ReadBounds, type ReadSteps, readBoundsDefault, SlicedRead } from './sliced-read.ts';
 import { MvccWriteTxn } from './write-txn.ts';
 
 export type { Change } from './change.ts';
@@ -58,7 +53,7 @@ export type Leaving = { readonly hasLeft: boolean };
 export type StoreOptions = {
   /** Lets other work of the event loop run; background work calls it between its steps. */
   readonly yieldToLoop: () => Promise<void>;
-  /** Paces compactions and long reads while clients write; without it they run at full speed. */
+  /** Paces compactions while clients write; without it they run at full speed. */
   readonly clock?: Clock;
   readonly compactionBatch?: CompactionBatch;
   /** Defaults to the values in limits.ts. */
@@ -117,7 +112,6 @@ export class MvccStore {
   readonly #longReads = new Slots(limits.longListsMax);
   readonly #lists: BlockCache;
   readonly #readBounds: ReadBounds;
-  readonly #slicePace: SlicePace;
   /** The tail of the queue of slices waiting for an event-loop turn. */
   #lastTurn: Promise<void> = Promise.resolve();
 
@@ -126,13 +120,12 @@ export class MvccStore {
     this.#options = options;
     this.isLoading = options.isLoading === true;
     this.#mayHoldOrphans = backend.read(mayHoldOrphans);
-    this.#slicePace = new SlicePace(options.clock);
     this.#lists = new BlockCache(options.listCache ?? limits.listCache);
     this.counts = options.counts ?? new StoreCounts();
     const marks = backend.read(readMarks);
     this.#index = backend.read((txn) => new KeyIndex(txn));
     this.ahead = new ReadAhead(backend, this.#index, options);
-    this.#readBounds = diskAwareBounds(options.readBounds, this.ahead);
+    this.#readBounds = options.readBounds ?? readBoundsDefault;
     this.#finishedRevision = marks.finished;
     this.#compactRevision = Math.max(marks.finished, marks.scheduled);
     this.#openedCompactRevision = this.#compactRevision;
@@ -210,7 +203,7 @@ export class MvccStore {
   }
 
   /** Prefetches the start of a range, then waits for this reader's turn. */
-  async #loaded(query: SlicedRead<unknown>['next'], reader?: Leaving): Promise<void> {
+  async #loaded(query: RangeQuery | undefined, reader?: Leaving): Promise<void> {
     if (query !== undefined) await this.ahead.query(query, reader);
     await this.#nextTurn(reader);
   }
@@ -437,7 +430,8 @@ export class MvccStore {
     const read = new SlicedRead(this.#now(), steps(), this.#readBounds);
     if (read.isComplete) return read;
     try {
-      this.#backend.read((txn) => read.read(txn));
+      const loadedKeys = this.ahead.isWorth ? limits.slowReadKeysMax : Infinity;
+      this.#backend.read((txn) => read.read(txn, loadedKeys));
     } catch (error) {
       this.counts.ranges += read.ranges;
       throw error;
@@ -487,10 +481,14 @@ export class MvccStore {
     read.hold();
     try {
       await this.#readPinned(async (pin) => {
-        for (;;) {
-          await this.#loaded(this.ahead.isWorth ? read.next : undefined, reader);
-          this.#slicePace.run(read, pin, this.#currentRevision);
-          if (read.isComplete) return;
+        const steps = new StepSize(limits.slowListKeys);
+        for (let next = read.next; next !== undefined; next = read.next) {
+          const loaded = this.ahead.isWorth
+            ? await this.ahead.query(next, reader, steps.count)
+            : undefined;
+          await this.#nextTurn(reader);
+          const keys = read.read(pin, loaded?.keys ?? Infinity);
+          if (loaded !== undefined) steps.took(keys, loaded.ms);
         }
       });
     } finally {

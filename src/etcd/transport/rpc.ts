@@ -1,4 +1,5 @@
 import { concatBytes } from '../../base/bytes.ts';
+import { consumed } from '../../base/lent-buffers.ts';
 
 /**
  * A method, identified by its path, that takes and returns bytes. The gRPC server and the JSON
@@ -34,7 +35,10 @@ export interface Reply {
    * `body` must not change afterwards.
    */
   answer(head: Uint8Array, headEnd: number, body: Uint8Array): void;
-  /** Like `answer`, with the body in chunks. Long chunks are sent without copying. */
+  /**
+   * Like `answer`, with the body in chunks. Long chunks are sent without copying. They may be lent
+   * (base/lent-buffers.ts), so the caller must not keep them.
+   */
   answerInChunks(head: Uint8Array, headEnd: number, chunks: readonly Uint8Array[]): void;
   fail(error: unknown): void;
 }
@@ -46,7 +50,15 @@ export async function callUnary(
   call: Call,
 ): Promise<Uint8Array> {
   const parts = await callInParts(rpc, request, call);
-  return parts.length === 1 ? (parts[0] as Uint8Array) : concatBytes(parts);
+  return joinParts(parts);
+}
+
+/** Returns a response as one buffer. Its parts must not be read afterwards. */
+export function joinParts(parts: readonly Uint8Array[]): Uint8Array {
+  if (parts.length === 1) return parts[0] as Uint8Array;
+  const whole = concatBytes(parts);
+  for (const part of parts) consumed(part);
+  return whole;
 }
 
 /** Like `callUnary`, but does not concatenate the response's parts. */

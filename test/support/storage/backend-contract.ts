@@ -63,6 +63,23 @@ export function backendContract(name: string, open: () => Promise<Backend>): voi
     });
   });
 
+  claim('a borrowed entry of any length outlasts other reads', async (backend) => {
+    const lengths = [1, 32, 33, 512, 513, backendKeyBytesMax];
+    const entries = lengths.map((n) => [Buffer.alloc(n, 'k'), Buffer.alloc(n - 1, n)] as const);
+    backend.write((txn) => {
+      for (const [key, value] of entries) txn.put('index', key, value);
+    });
+    seed(backend);
+    await backend.drain();
+    const found = backend.read((txn) =>
+      Array.from(txn.range('index', emptyBytes, undefined, { isBorrowed: true }), (entry) => {
+        assert.equal(pairs(txn, 'a', 'b'), 'a=A');
+        return entry.map((bytes) => Buffer.from(bytes));
+      }),
+    );
+    assert.deepEqual(found, entries);
+  });
+
   claim('a walk over keys ends at the one behind them', async (backend) => {
     seed(backend);
     await backend.load('meta', [b('a'), b('none')]);

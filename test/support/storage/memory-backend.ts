@@ -149,6 +149,9 @@ export class MemoryBackend implements CommittingBackend {
   }
 }
 
+/** The last borrowed entry. The next one spoils it, so that a reader that keeps it fails. */
+let borrowed: readonly Uint8Array[] = [];
+
 class MemoryTxn implements WriteTxn, PinnedRead {
   readonly #tables: () => Tables;
   readonly #writable: ((bucket: Bucket) => Table) | undefined;
@@ -183,8 +186,14 @@ class MemoryTxn implements WriteTxn, PinnedRead {
     const table = this.#tables()[bucket];
     const found = table.slice(position(table, from), to && position(table, to));
     if (options?.reverse === true) found.reverse();
-    for (const [key, value] of found.slice(0, options?.limit))
-      yield [Uint8Array.from(key), Uint8Array.from(value)];
+    for (const [key, value] of found.slice(0, options?.limit)) {
+      const entry = [Uint8Array.from(key), Uint8Array.from(value)] as const;
+      if (options?.isBorrowed === true) {
+        for (const bytes of borrowed) bytes.fill(0xee);
+        borrowed = entry;
+      }
+      yield entry;
+    }
   }
 
   count(bucket: Bucket, from: Uint8Array, to: Uint8Array | undefined): number {

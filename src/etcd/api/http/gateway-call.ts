@@ -25,10 +25,15 @@ export class GatewayCall implements Call {
   underWay: Cancelable | undefined;
   readonly remoteAddress: string | undefined;
   readonly localAddress: string | undefined;
+  /** Hears of an abort without the cost of a signal. */
+  #onAbort: ((reason: unknown) => void) | undefined;
   readonly #clock: Clock;
   readonly #headers: IncomingMessage['headers'];
-  readonly #controller = new AbortController();
-  readonly #answered = new AbortController();
+  // Created lazily, because most calls use neither a signal nor a deadline.
+  #controller: AbortController | undefined;
+  readonly #timer: AbortController | undefined;
+  #aborted: { readonly reason: unknown } | undefined;
+  #isAnswered = false;
 
   /** Throws InvalidArgument if the request's headers are malformed. */
   constructor({ request, response }: Exchange, clock: Clock) {
@@ -40,16 +45,32 @@ export class GatewayCall implements Call {
     const timeoutMs = parseTimeoutMs(this.#header('grpc-timeout'));
     this.deadlineMs = clock.monotonicMs() + timeoutMs;
     if (timeoutMs <= timerMsMax) {
-      clock.after(Math.max(timeoutMs, 0), this.#answered.signal).then(
+      this.#timer = new AbortController();
+      clock.after(Math.max(timeoutMs, 0), this.#timer.signal).then(
         () => this.abort(callDeadlineExceeded),
         () => {},
       );
     }
-    response.once('close', () => this.abort(callCanceled));
+    response.on('close', () => this.abort(callCanceled));
   }
 
   get signal(): AbortSignal {
+    if (this.#controller === undefined) {
+      this.#controller = new AbortController();
+      if (this.#aborted !== undefined) this.#controller.abort(this.#aborted.reason);
+    }
     return this.#controller.signal;
+  }
+
+  /** Settles as `work` does, or rejects with the reason if the call is aborted first. */
+  untilAborted<T>(work: Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      work.then(resolve, reject);
+      this.#onAbort = reject;
+      // Work that has already settled still wins.
+      const aborted = this.#aborted;
+      if (aborted !== undefined) queueMicrotask(() => reject(aborted.reason));
+    });
   }
 
   /**
@@ -70,14 +91,17 @@ export class GatewayCall implements Call {
   }
 
   abort(reason: unknown): void {
-    if (this.#answered.signal.aborted) return;
-    this.#controller.abort(reason);
+    if (this.#isAnswered) return;
+    this.#aborted ??= { reason };
+    this.#onAbort?.(reason);
+    this.#controller?.abort(reason);
     this.underWay?.cancel();
   }
 
   /** Marks the call as answered; later aborts have no effect. */
   close(): void {
-    this.#answered.abort();
+    this.#isAnswered = true;
+    this.#timer?.abort();
     this.onClose();
   }
 

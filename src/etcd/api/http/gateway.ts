@@ -1,13 +1,24 @@
 import type { Readable } from 'node:stream';
 import type { FastifyInstance } from 'fastify';
-import { concatBytes } from '../../../base/bytes.ts';
 import type { Clock } from '../../../base/clock.ts';
 import type { Log } from '../../../base/log.ts';
 import { Code } from '../../errors.ts';
 import type { MethodDescriptor } from '../../proto/descriptor.ts';
 import { services } from '../../proto/generated/descriptors.ts';
-import { callInParts, type RpcTable, type StreamRpc, type UnaryRpc } from '../../transport/rpc.ts';
-import { isUnforeseen, messageTooLarge, type Status, statusOf } from '../../transport/status.ts';
+import {
+  callInParts,
+  joinParts,
+  type RpcTable,
+  type StreamRpc,
+  type UnaryRpc,
+} from '../../transport/rpc.ts';
+import {
+  callCanceled,
+  isUnforeseen,
+  messageTooLarge,
+  type Status,
+  statusOf,
+} from '../../transport/status.ts';
 import { GatewayCall } from './gateway-call.ts';
 import { type Exchange, type GatewayResponse, httpExchange } from './gateway-exchange.ts';
 import { GatewayStream, streamHeaders } from './gateway-stream.ts';
@@ -83,14 +94,14 @@ async function answerUnary(
     options.calls.enter(call, 'unary');
     const message = await readOne(options, method, exchange);
     call.assertInTime();
-    const parts = await untilAborted(call, (open) => callInParts(rpc, message, open));
+    const parts = await call.untilAborted(callInParts(rpc, message, call));
     if (isLong(parts)) {
       const chunks = longJson(method, parts);
       response = exchange.takeOver();
       response.writeHead(200, streamHeaders);
       await sendLong(response, chunks, call.signal);
     } else {
-      const json = messageToJson(method.response, method.decodeResponse(joined(parts)));
+      const json = messageToJson(method.response, method.decodeResponse(joinParts(parts)));
       exchange.send(200, json, { 'grpc-metadata-content-type': 'application/grpc' });
     }
   } catch (error) {
@@ -104,31 +115,7 @@ async function answerUnary(
 
 function longJson(method: MethodDescriptor, parts: readonly Uint8Array[]): Iterable<string> {
   if (method.response === 'etcdserverpb.RangeResponse') return rangeJson(parts);
-  return messageJson(method.response, method.decodeResponse(joined(parts)));
-}
-
-function joined(parts: readonly Uint8Array[]): Uint8Array {
-  return parts.length === 1 ? (parts[0] as Uint8Array) : concatBytes(parts);
-}
-
-/** Returns the result of `run`, or rejects with the abort reason if the call is aborted first. */
-async function untilAborted(
-  call: GatewayCall,
-  run: (call: GatewayCall) => Promise<readonly Uint8Array[]>,
-): Promise<readonly Uint8Array[]> {
-  const { signal } = call;
-  let stopWaiting = () => {};
-  const aborted = new Promise<never>((_, reject) => {
-    const onAbort = () => reject(signal.reason as Error);
-    if (signal.aborted) onAbort();
-    signal.addEventListener('abort', onAbort, { once: true });
-    stopWaiting = () => signal.removeEventListener('abort', onAbort);
-  });
-  try {
-    return await Promise.race([run(call), aborted]);
-  } finally {
-    stopWaiting();
-  }
+  return messageJson(method.response, method.decodeResponse(joinParts(parts)));
 }
 
 async function answerStream(
@@ -229,20 +216,42 @@ function pumpRequests(
 async function readOne(
   options: GatewayOptions,
   method: MethodDescriptor,
-  { body, doesBodyEnd }: Exchange,
+  exchange: Exchange,
 ): Promise<Uint8Array> {
   const splitter = new JsonSplitter(options.receiveBytesMax * jsonGrowth);
-  let first: string | undefined;
-  // An error leaves the loop; the rest of the body is then discarded and the connection is kept.
-  for await (const chunk of body.iterator({ destroyOnReturn: false })) {
-    // What follows the first value is read and ignored, so that the connection stays usable.
-    if (first === undefined) first = firstOf(splitter.push(chunk as Buffer));
-    if (first !== undefined && !doesBodyEnd) break;
-  }
-  // A WebSocket is read on, so that the call ends when its client leaves.
-  body.resume();
-  first ??= firstOf(splitter.finish());
-  return encodeRequest(options, method, first ?? '{}');
+  const text = (await firstValue(exchange, splitter)) ?? firstOf(splitter.finish());
+  return encodeRequest(options, method, text ?? '{}');
+}
+
+/**
+ * What follows the first value or an error is read and ignored, so that the connection stays usable
+ * and a WebSocket's call ends when its client leaves.
+ */
+function firstValue(
+  { body, doesBodyEnd }: Exchange,
+  splitter: JsonSplitter,
+): Promise<string | undefined> {
+  return new Promise((resolve, reject) => {
+    let first: string | undefined;
+    let isWanted = true;
+    body.on('data', (chunk: Buffer) => {
+      if (!isWanted) return;
+      try {
+        first = firstOf(splitter.push(chunk));
+        isWanted = first === undefined;
+        if (!isWanted && !doesBodyEnd) resolve(first);
+      } catch (error) {
+        isWanted = false;
+        reject(error);
+      }
+    });
+    body.on('end', () => resolve(first));
+    const closed = (): void => {
+      if (!body.readableEnded) reject(callCanceled);
+    };
+    if (body.destroyed) closed();
+    else body.on('close', closed);
+  });
 }
 
 function firstOf(texts: Iterable<string>): string | undefined {

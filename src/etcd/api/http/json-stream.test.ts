@@ -39,6 +39,12 @@ test(`how the bytes arrive makes no difference (seed ${seed})`, () => {
   fc.assert(property, { seed });
 });
 
+test('a byte order mark is dropped only at the start of the body', () => {
+  const chunks = (...texts: string[]): Buffer[] => texts.map((text) => Buffer.from(text));
+  assert.deepEqual(split(chunks('', '\ufeff{}')), ['{}']);
+  assert.deepEqual(split(chunks('{"a":"', '\ufeff"}')), ['{"a":"\ufeff"}']);
+});
+
 test('an empty body has no value, an unfinished one is refused', () => {
   assert.deepEqual(split([]), []);
   assert.deepEqual(split([Buffer.from(' \n')]), []);

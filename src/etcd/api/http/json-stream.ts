@@ -1,3 +1,5 @@
+import { isAscii } from 'node:buffer';
+import { latin1Text } from '../../../base/bytes.ts';
 import { Code, StatusError } from '../../errors.ts';
 import { messageTooLarge } from '../../transport/status.ts';
 
@@ -8,7 +10,9 @@ import { messageTooLarge } from '../../transport/status.ts';
  */
 export class JsonSplitter {
   readonly #bytesMax: number;
-  readonly #decoder = new TextDecoder();
+  /** Created at the first byte beyond ASCII, because it costs as much as a short request. */
+  #decoder: InstanceType<typeof TextDecoder> | undefined;
+  #hasBegun = false;
   /** The chunks of an incomplete value. Each chunk is scanned only once. */
   #begun: string[] = [];
   #begunLength = 0;
@@ -26,12 +30,19 @@ export class JsonSplitter {
    * still delivered. The caller must consume them all before the next push.
    */
   push(chunk: Uint8Array): Iterable<string> {
-    return this.#take(this.#decoder.decode(chunk, { stream: true }));
+    return this.#take(this.#decode(chunk));
+  }
+
+  #decode(chunk: Uint8Array): string {
+    // Only a byte order mark at the very start is dropped.
+    if (!isAscii(chunk)) this.#decoder ??= new TextDecoder('utf-8', { ignoreBOM: this.#hasBegun });
+    this.#hasBegun ||= chunk.length > 0;
+    return this.#decoder?.decode(chunk, { stream: true }) ?? latin1Text(chunk);
   }
 
   /** Ends the input. Throws if a value is incomplete. */
   *finish(): Iterable<string> {
-    yield* this.#take(this.#decoder.decode());
+    yield* this.#take(this.#decoder?.decode() ?? '');
     if (this.#begun.join('').trim() !== '')
       throw new StatusError(Code.invalidArgument, 'unexpected EOF');
   }

@@ -3,6 +3,7 @@ import { Duplex } from 'node:stream';
 import { test } from 'node:test';
 import { turns } from '../../../../test/support/manual-clock.ts';
 import { testSeed } from '../../../../test/support/seed.ts';
+import { borrowBuffer, lendUntil } from '../../../base/lent-buffers.ts';
 import { seededRandom } from '../../../base/random.ts';
 import { limits } from '../../config/limits.ts';
 import { Output, OutputBlocks } from './output.ts';
@@ -52,6 +53,28 @@ class CountedBlocks extends OutputBlocks {
     return block;
   }
 }
+
+test('a lent buffer is reused only after the socket has taken its bytes', async () => {
+  const socket = new SlowSocket();
+  const output = new Output(socket, new OutputBlocks());
+  const buffer = borrowBuffer();
+  const [first, last] = [buffer.subarray(0, 5_000), buffer.subarray(5_000, 5_010)];
+  lendUntil(last, buffer);
+  output.reference(first);
+  output.chunkEnded(first);
+  output.append(last);
+  output.chunkEnded(last);
+  output.reclaim();
+  assert.ok(borrowBuffer() !== buffer);
+  output.flush();
+  assert.ok(borrowBuffer() !== buffer);
+  socket.takeAll();
+  await turns(1);
+  output.reclaim();
+  assert.ok(borrowBuffer() === buffer);
+  output.reclaim();
+  assert.ok(borrowBuffer() !== buffer);
+});
 
 test('sockets that share a block pool each get their own bytes, however slow they are', async () => {
   const seed = testSeed();

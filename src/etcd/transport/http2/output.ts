@@ -1,5 +1,6 @@
 import type { Duplex } from 'node:stream';
 import { FreeBuffers } from '../../../base/free-buffers.ts';
+import { consumed, endsLoan } from '../../../base/lent-buffers.ts';
 import { limits } from '../../config/limits.ts';
 
 /*
@@ -50,6 +51,8 @@ export class Output {
   #partsBytes = 0;
   /** Oldest first. */
   #full: FullBlock[] = [];
+  /** Chunks that end a loan, with their end offsets in the output. Oldest first. */
+  #lent: { readonly chunk: Uint8Array; readonly end: number }[] = [];
   /** Total bytes written to the socket. */
   #writtenBytes = 0;
 
@@ -79,11 +82,16 @@ export class Output {
     this.at += bytes.length;
   }
 
-  /** Appends without a copy: the bytes must never change. */
+  /** Appends without a copy: the bytes must not change until they are sent. */
   reference(bytes: Uint8Array): void {
     this.#closePart();
     this.#parts.push(bytes);
     this.#partsBytes += bytes.length;
+  }
+
+  /** Notes that all of a response's chunk is in the output. `reclaim` returns a lent buffer. */
+  chunkEnded(chunk: Uint8Array): void {
+    if (endsLoan(chunk)) this.#lent.push({ chunk, end: this.#writtenBytes + this.#partsBytes });
   }
 
   /** Sends everything in one write. */
@@ -123,6 +131,10 @@ export class Output {
       sent += 1;
     }
     if (sent > 0) this.#full.splice(0, sent);
+    while (this.#lent[0] !== undefined && this.#lent[0].end <= sentBytes) {
+      consumed(this.#lent[0].chunk);
+      this.#lent.shift();
+    }
     if (unsentBytes > 0 || this.#partsBytes > 0 || this.at > this.#from) return;
     this.#blocks.give(this.block);
     this.#fill(noBlock);
@@ -132,6 +144,7 @@ export class Output {
     this.#parts = [];
     this.#partsBytes = 0;
     this.#full = [];
+    this.#lent = [];
     this.#fill(noBlock);
   }
 

@@ -295,6 +295,7 @@ export class Sender {
       left -= taken;
       queue.offset += taken;
       if (queue.offset < chunk.length) break;
+      output.chunkEnded(chunk);
       queue.offset = 0;
       queue.chunksSent++;
     }
