@@ -87,3 +87,17 @@ export function prefixEnd(prefix: Uint8Array): Uint8Array {
   end[at] = (prefix[at] ?? 0) + 1;
   return end;
 }
+
+/** FNV-1a with a final mix, so that any of its 32 bits can select a slot of a hash table. */
+export function hashBytes(bytes: Uint8Array, start = 0, end = bytes.length): number {
+  let hash = 0x811c9dc5 | 0;
+  for (let at = start; at < end; at++) hash = Math.imul(hash ^ (bytes[at] as number), 0x01000193);
+  hash = Math.imul(hash ^ (hash >>> 15), 0x2c1b3c6d);
+  return hash ^ (hash >>> 13);
+}
+
+/** Memory of its own that is not zeroed: the caller must overwrite all that it hands on. */
+export function uninitializedBytes(length: number): Uint8Array {
+  const { buffer, byteOffset } = Buffer.allocUnsafeSlow(length);
+  return new Uint8Array(buffer, byteOffset, length);
+}

@@ -18,6 +18,11 @@ export class Slab {
     return this.#used;
   }
 
+  /** Like `take`, without the cost of a view. */
+  keep(end: number): void {
+    this.#used = end;
+  }
+
   /** A view of what was written. The next `reserve` starts at its end. */
   take(start: number, end: number): Uint8Array {
     this.#used = end;

@@ -1,4 +1,5 @@
 import { assert } from '../../base/assert.ts';
+import { hashBytes } from '../../base/bytes.ts';
 import { comparePlaced, copyBytes } from '../../base/cursor.ts';
 import { type NumberedKeys, sortByKey } from './key-sort.ts';
 import type { TreeBuilder } from './tree-builder.ts';
@@ -50,7 +51,7 @@ export class HeldIndex implements NumberedKeys {
     if (2 * this.#count >= this.#slots.length) this.#grow();
     const slots = this.#slots;
     const mask = slots.length - 1;
-    const hash = hashOf(key, start, end);
+    const hash = hashBytes(key, start, end);
     this.#hash = hash;
     for (let slot = hash & mask; ; slot = (slot + 1) & mask) {
       const found = slots[slot] as number;
@@ -157,12 +158,4 @@ export class HeldIndex implements NumberedKeys {
   #u16(at: number): number {
     return this.#fields.getUint16(at, true);
   }
-}
-
-/** FNV-1a with a final mix, because the low bits select the slot and the high ones are the tag. */
-function hashOf(key: Uint8Array, start: number, end: number): number {
-  let hash = 0x811c9dc5 | 0;
-  for (let at = start; at < end; at++) hash = Math.imul(hash ^ (key[at] as number), 0x01000193);
-  hash = Math.imul(hash ^ (hash >>> 15), 0x2c1b3c6d);
-  return hash ^ (hash >>> 13);
 }

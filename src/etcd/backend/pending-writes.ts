@@ -1,4 +1,5 @@
 import { broken } from '../../base/assert.ts';
+import { hashBytes } from '../../base/bytes.ts';
 import { comparePlaced } from '../../base/cursor.ts';
 import { FreeBuffers } from '../../base/free-buffers.ts';
 import {
@@ -133,11 +134,7 @@ class Place implements PlacedChange {
 }
 
 export function hashKey(bucket: Bucket, key: Uint8Array): number {
-  // FNV-1a with a final mix, because only the low bits select the slot.
-  let hash = Math.imul(0x811c9dc5 ^ bucketNumber(bucket), 0x01000193);
-  for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ (key[i] as number), 0x01000193);
-  hash = Math.imul(hash ^ (hash >>> 15), 0x2c1b3c6d);
-  return hash ^ (hash >>> 13);
+  return hashBytes(key) ^ bucketNumber(bucket);
 }
 
 export function assertKey(key: Uint8Array): void {

@@ -1,6 +1,14 @@
+import { emptyBytes } from '../../base/bytes.ts';
 import { Slab } from '../../base/slab.ts';
 import { isTombstone, keyValueOf, readHistoryHeader } from './history-record.ts';
-import { deletedKeyValue, keyOf, parseKeyValue } from './key-value.ts';
+import type { IndexUpdate, LiveKey } from './index-record.ts';
+import {
+  deletedKeyValue,
+  keyOf,
+  keyValueOverheadBytesMax,
+  parseKeyValue,
+  writeKeyValue,
+} from './key-value.ts';
 import type { Revision } from './revision.ts';
 
 /** One change as watchers see it. */
@@ -16,6 +24,57 @@ export type Change = {
   /** The key's live version before this change; undefined when there was none. */
   readonly previous: Revision | undefined;
 };
+
+const keyValues = new Slab();
+
+/** The change of a put. Its KeyValue, which copies the value, is built only if it is asked for. */
+export class Put implements Change {
+  readonly type = 0;
+  readonly main: number;
+  readonly sub: number;
+  readonly key: Uint8Array;
+  readonly previous: Revision | undefined;
+  readonly #value: Uint8Array;
+  readonly #createRevision: number;
+  readonly #version: number;
+  readonly #lease: bigint;
+  #keyValue: Uint8Array | undefined;
+
+  /** Copies `live`. The bytes of `key` and `value` must never change. */
+  constructor(key: Uint8Array, value: Uint8Array, live: LiveKey, previous: Revision | undefined) {
+    this.main = live.main;
+    this.sub = live.sub;
+    this.key = key;
+    this.previous = previous;
+    this.#value = value;
+    this.#createRevision = live.createRevision;
+    this.#version = live.version;
+    this.#lease = live.lease;
+  }
+
+  get isCreate(): boolean {
+    return this.previous === undefined;
+  }
+
+  get keyValue(): Uint8Array {
+    if (this.#keyValue === undefined) {
+      const start = keyValues.reserve(this.keyValueBytesMax);
+      this.#keyValue = keyValues.take(start, this.writeKeyValue(keyValues.bytes, start));
+    }
+    return this.#keyValue;
+  }
+
+  get keyValueBytesMax(): number {
+    return keyValueOverheadBytesMax + this.key.length + this.#value.length;
+  }
+
+  /** Returns where it ends. */
+  writeKeyValue(to: Uint8Array, at: number): number {
+    const { key, main } = this;
+    const created = this.#createRevision;
+    return writeKeyValue(to, at, key, created, main, this.#version, this.#value, this.#lease);
+  }
+}
 
 const deletedKeys = new Slab();
 
@@ -33,16 +92,28 @@ export class Deletion implements Change {
   readonly #keyStart: number;
   readonly #keyEnd: number;
 
-  /** Copies `key` and `previous`. */
-  constructor(main: number, sub: number, key: Uint8Array, previous: Revision | undefined) {
+  /** Copies its arguments. `record` is the key's index record before the deletion. */
+  constructor(
+    main: number,
+    sub: number,
+    key: Uint8Array,
+    previous: Revision | undefined,
+    record: Uint8Array = emptyBytes,
+  ) {
     this.main = main;
     this.sub = sub;
     this.#previousMain = previous?.main ?? 0;
     this.#previousSub = previous?.sub ?? 0;
-    this.#keyStart = deletedKeys.reserve(key.length);
+    this.#keyStart = deletedKeys.reserve(key.length + record.length);
     this.#keyEnd = this.#keyStart + key.length;
     this.#bytes = deletedKeys.bytes;
-    deletedKeys.take(this.#keyStart, this.#keyEnd).set(key);
+    this.#bytes.set(key, this.#keyStart);
+    this.#bytes.set(record, this.#keyEnd);
+    deletedKeys.keep(this.#keyEnd + record.length);
+  }
+
+  readRecord(into: IndexUpdate): void {
+    into.read(this.#bytes, this.#keyEnd);
   }
 
   get type(): 1 {

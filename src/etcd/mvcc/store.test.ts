@@ -10,6 +10,7 @@ import { decodeRangeRequest } from '../proto/generated/etcdserverpb.ts';
 import { keyValuesIn } from './entry-run.ts';
 import { KeyIndex } from './key-index.ts';
 import { keyOf, parseKeyValue } from './key-value.ts';
+import { readKeyValue } from './live-version.ts';
 import type { RangeQuery } from './store.ts';
 import { versionAt } from './version-walk.ts';
 
@@ -301,4 +302,21 @@ void test('a compaction sleeps after the configured number of records', async ()
   fill(machine, 1_000);
   await machine.apply({ compaction: { revision: 901 } }).compaction?.done;
   assert.equal(rests, 5);
+});
+
+void test('a change gives the stored bytes after later writes of any size have reused the scratch', () => {
+  const machine = new StateMachine(new MemoryBackend());
+  const sizes = [10, 0, 600, 10, 100_000, 3_000_000, 10, 600];
+  const changes = sizes.flatMap((size, at) => {
+    return machine.apply({ put: { key: b(`k${at % 3}`), value: Buffer.alloc(size, at) } }).changes;
+  });
+  machine.apply({ deleteRange: { key: b('k'), rangeEnd: b('l') } });
+  assert.equal(changes.length, sizes.length);
+  for (const [at, { main, sub, keyValue, isCreate }] of changes.entries()) {
+    const stored = machine.state.backend.read((txn) => readKeyValue(txn, main, sub));
+    assert.equal(Buffer.compare(keyValue, stored), 0);
+    const { value, version } = parseKeyValue(stored);
+    assert.ok(Buffer.alloc(sizes[at] as number, at).equals(value));
+    assert.deepEqual([version, isCreate], [1 + Math.floor(at / 3), at < 3]);
+  }
 });

@@ -1,9 +1,8 @@
-import { assert } from '../../base/assert.ts';
-import { Slab } from '../../base/slab.ts';
+import { ScratchBuffer } from '../../base/scratch-buffer.ts';
 import type { WriteTxn } from '../backend/backend.ts';
 import { attachKey, detachKey } from '../backend/lease-keys.ts';
 import { ValuePlace } from '../backend/value-place.ts';
-import { type Change, Deletion } from './change.ts';
+import { type Change, Deletion, Put } from './change.ts';
 import { historyHeaderBytesMax, writeHistoryHeader } from './history-record.ts';
 import {
   decodeLiveKey,
@@ -13,7 +12,7 @@ import {
   type LiveKey,
 } from './index-record.ts';
 import type { KeyIndex } from './key-index.ts';
-import { keyValueOverheadBytesMax, writeKeyOnly, writeKeyValue } from './key-value.ts';
+import { keyValueOverheadBytesMax, writeKeyOnly } from './key-value.ts';
 import { readKeyValue } from './live-version.ts';
 import type { AnswerRoom, RangeQuery } from './read-point.ts';
 import { keyRange } from './read-point.ts';
@@ -24,7 +23,7 @@ import { historyKeyBytes, type Revision, writeHistoryKey } from './revision.ts';
 type Revisions = { readonly currentRevision: number; readonly compactRevision: number };
 
 const noChanges: readonly Change[] = [];
-const records = new Slab();
+const scratchRecord = new ScratchBuffer();
 const scratchUpdate = new IndexUpdate();
 const scratchHead = new IndexHead();
 const scratchPlace = new ValuePlace();
@@ -125,48 +124,19 @@ export class MvccWriteTxn {
     const index = scratchUpdate;
     const isFound = this.#index.find(this.txn, key, scratchPlace);
     index.read(isFound ? scratchPlace.bytes : undefined, scratchPlace.start);
-    const { tombstone: wasTombstone, main: oldMain, sub: oldSub, lease: oldLease } = index;
+    const { tombstone: wasTombstone, lease: oldLease } = index;
     const isLive = index.exists && !wasTombstone;
-    const createRevision = isLive ? index.createRevision : main;
-    const version = index.version + 1;
-    index.addVersion(main, sub, this.#compactRevision);
-    index.tombstone = false;
-    index.createRevision = createRevision;
-    index.version = version;
+    const previous = isLive ? { main: index.main, sub: index.sub } : undefined;
+    const start = this.#beginVersion(main, sub, false, key.length + value.length);
+    if (!isLive) index.createRevision = main;
+    index.version += 1;
     index.lease = lease;
-    const begin = records.reserve(
-      historyHeaderBytesMax + keyValueOverheadBytesMax + key.length + value.length,
-    );
-    const { jumpMain, jumpSub } = index;
-    const record = records.bytes;
-    const start = writeHistoryHeader(
-      record,
-      begin,
-      main,
-      false,
-      oldMain,
-      oldSub,
-      wasTombstone,
-      jumpMain,
-      jumpSub,
-    );
-    const end = writeKeyValue(record, start, key, createRevision, main, version, value, lease);
-    writeHistoryKey(scratchKey, main, sub);
-    this.txn.append('history', scratchKey, records.take(begin, end));
-    this.#index.put(this.txn, key, index.encode(), wasTombstone);
+    const change = new Put(key, value, index, previous);
+    this.#storeVersion(key, change.writeKeyValue(scratchRecord.bytes, start), wasTombstone);
     if (oldLease !== lease) {
       if (oldLease !== 0n) detachKey(this.txn, oldLease, key);
       if (lease !== 0n) attachKey(this.txn, lease, key);
     }
-    const change: Change = {
-      type: 0,
-      main,
-      sub,
-      key,
-      keyValue: records.take(start, end),
-      isCreate: !isLive,
-      previous: isLive ? { main: oldMain, sub: oldSub } : undefined,
-    };
     this.#add(change);
     return change;
   }
@@ -187,7 +157,7 @@ export class MvccWriteTxn {
     for (const [found, bytes] of entries) {
       if (bytes === undefined || isTombstoneRecord(bytes)) continue;
       scratchHead.read(bytes);
-      deletions.push(new Deletion(main, firstSub + deletions.length, found, scratchHead));
+      deletions.push(new Deletion(main, firstSub + deletions.length, found, scratchHead, bytes));
     }
     for (const deletion of deletions) this.#delete(deletion);
     return deletions;
@@ -196,34 +166,42 @@ export class MvccWriteTxn {
   #delete(deletion: Deletion): void {
     const { main, sub, key } = deletion;
     const index = scratchUpdate;
-    assert(this.#index.find(this.txn, key, scratchPlace), 'a key to delete is in the index');
-    index.read(scratchPlace.bytes, scratchPlace.start);
-    const { main: oldMain, sub: oldSub, lease } = index;
-    index.addVersion(main, sub, this.#compactRevision);
-    index.tombstone = true;
+    deletion.readRecord(index);
+    const { lease } = index;
+    const start = this.#beginVersion(main, sub, true, key.length);
     index.createRevision = 0;
     index.version = 0;
     index.lease = 0n;
-    const begin = records.reserve(historyHeaderBytesMax + keyValueOverheadBytesMax + key.length);
-    const { jumpMain, jumpSub } = index;
-    const record = records.bytes;
-    const start = writeHistoryHeader(
-      record,
-      begin,
-      main,
-      true,
-      oldMain,
-      oldSub,
-      false,
-      jumpMain,
-      jumpSub,
-    );
-    const end = writeKeyOnly(record, start, key);
-    writeHistoryKey(scratchKey, main, sub);
-    this.txn.append('history', scratchKey, records.take(begin, end));
-    this.#index.put(this.txn, key, index.encode(), false);
+    this.#storeVersion(key, writeKeyOnly(scratchRecord.bytes, start, key), false);
     if (lease !== 0n) detachKey(this.txn, lease, key);
     this.#add(deletion);
+  }
+
+  /** Adds a version to `scratchUpdate`, and returns where its KeyValue goes in `scratchRecord`. */
+  #beginVersion(main: number, sub: number, tombstone: boolean, payloadBytes: number): number {
+    const index = scratchUpdate;
+    const { main: oldMain, sub: oldSub, tombstone: wasTombstone } = index;
+    index.addVersion(main, sub, this.#compactRevision);
+    index.tombstone = tombstone;
+    scratchRecord.reserve(historyHeaderBytesMax + keyValueOverheadBytesMax + payloadBytes);
+    return writeHistoryHeader(
+      scratchRecord.bytes,
+      0,
+      main,
+      tombstone,
+      oldMain,
+      oldSub,
+      wasTombstone,
+      index.jumpMain,
+      index.jumpSub,
+    );
+  }
+
+  /** Writes `scratchRecord` up to `end` to the history, and `scratchUpdate` to the index. */
+  #storeVersion(key: Uint8Array, end: number, wasTombstone: boolean): void {
+    writeHistoryKey(scratchKey, scratchUpdate.main, scratchUpdate.sub);
+    this.txn.append('history', scratchKey, scratchRecord.upTo(end));
+    this.#index.put(this.txn, key, scratchUpdate.encode(), wasTombstone);
   }
 
   #add(change: Change): void {

@@ -117,9 +117,16 @@ export function bytesOf(message: Encoded): Uint8Array {
   return out;
 }
 
+/** All puts of a transaction have the same response. */
+let lastPut = new SplicedMessage(0);
+let lastPutRevision = 0;
+
 export function putResponse(previous: Uint8Array | undefined, revision?: number): Encoded {
   if (previous !== undefined) return new SplicedMessage(revision).field(Tag.putPrevious, previous);
-  return revision === undefined ? emptyBytes : new SplicedMessage(revision);
+  if (revision === undefined) return emptyBytes;
+  if (revision !== lastPutRevision) lastPut = new SplicedMessage(revision);
+  lastPutRevision = revision;
+  return lastPut;
 }
 
 export function deleteResponse(

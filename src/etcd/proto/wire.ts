@@ -1,4 +1,4 @@
-import { emptyBytes } from '../../base/bytes.ts';
+import { emptyBytes, uninitializedBytes } from '../../base/bytes.ts';
 import { bigVarintBytes, varintBytes, writeBigVarint, writeVarint } from './fields.ts';
 
 /*
@@ -376,7 +376,7 @@ export class Writer {
 
   #room(size: number): Uint8Array {
     if (size === 0) return emptyBytes;
-    if (size > SHARED_MESSAGE_BYTES_MAX) return new Uint8Array(size);
+    if (size > SHARED_MESSAGE_BYTES_MAX) return uninitializedBytes(size);
     if (this.#sharedUsed + size > SHARED_BYTES) {
       this.#shared = new ArrayBuffer(SHARED_BYTES);
       this.#sharedUsed = 0;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { utf8Bytes } from '../../base/bytes.ts';
+import { hashBytes, utf8Bytes } from '../../base/bytes.ts';
 import { limits } from '../config/limits.ts';
 import {
   decodeInternalRaftRequest,
@@ -109,4 +109,13 @@ test('every member can decode a transaction that is accepted at any --max-txn-op
   };
   check(limits.txnDepthMax);
   assert.throws(() => check(limits.txnDepthMax + 1), { message: tooMany });
+});
+
+test('two keys with the same hash are no duplicate, and do not hide one', () => {
+  const [one, other] = ['781f49de', '401021bf'];
+  assert.equal(hashBytes(utf8Bytes(one)), hashBytes(utf8Bytes(other)));
+  const check = (...keys: string[]): void =>
+    checkTxn(decodeTxnRequest(encodeTxnRequest({ success: [...puts(50), ...keys.map(put)] })), 128);
+  check(one, other);
+  assert.throws(() => check(one, other, one), { message: duplicate });
 });

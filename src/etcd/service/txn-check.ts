@@ -1,4 +1,4 @@
-import { latin1Text } from '../../base/bytes.ts';
+import { hashBytes, latin1Text } from '../../base/bytes.ts';
 import { limits } from '../config/limits.ts';
 import { EtcdError } from '../errors.ts';
 import type {
@@ -42,9 +42,18 @@ export function checkTxn(request: TxnRequest, opsMax: number): void {
   if (mayOverlap(request.failure)) checkOverlaps(request.failure);
 }
 
-/** A single operation, as in most Kubernetes transactions, cannot overlap with another. */
+/**
+ * Rules out the usual cases cheaply: a single operation, as in most Kubernetes transactions, and a
+ * batch of puts whose keys have different hashes.
+ */
 function mayOverlap(ops: readonly RequestOp[]): boolean {
-  return ops.length > 1 || ops[0]?.requestTxn !== undefined;
+  if (ops.length <= 1) return ops[0]?.requestTxn !== undefined;
+  const hashes = new Set<number>();
+  for (const { requestPut } of ops) {
+    if (requestPut === undefined) return true;
+    hashes.add(hashBytes(requestPut.key));
+  }
+  return hashes.size < ops.length;
 }
 
 /** A nested transaction may use what its parent left of the budget. */

@@ -1,0 +1,27 @@
+/** Views up to this length are kept, because making one costs more than filling it. */
+const viewBytesMax = 512;
+/** A larger buffer is given up as soon as a smaller one will do. */
+const keptBytesMax = 2 * 1024 * 1024;
+
+/** A buffer for one byte string at a time, which its consumer copies at once. */
+export class ScratchBuffer {
+  bytes = new Uint8Array(0);
+  /** Kept apart, because reading an array's `buffer` is a call into the runtime. */
+  #memory = this.bytes.buffer;
+  readonly #views = Array.from<Uint8Array | undefined>({ length: viewBytesMax + 1 });
+
+  /** Makes `bytes` at least this long. Its contents may be lost. */
+  reserve(bytesMin: number): void {
+    const { length } = this.bytes;
+    if (length >= bytesMin && (length <= keptBytesMax || bytesMin > keptBytesMax)) return;
+    this.#memory = new ArrayBuffer(2 ** Math.ceil(Math.log2(bytesMin)));
+    this.bytes = new Uint8Array(this.#memory);
+    this.#views.fill(undefined);
+  }
+
+  /** A view of the first bytes. */
+  upTo(end: number): Uint8Array {
+    if (end > viewBytesMax) return new Uint8Array(this.#memory, 0, end);
+    return (this.#views[end] ??= new Uint8Array(this.#memory, 0, end));
+  }
+}
