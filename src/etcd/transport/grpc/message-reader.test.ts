@@ -94,3 +94,20 @@ test('unsupported message formats are refused in the words of gRPC', () => {
   }
   assert.throws(() => readAll([grpcMessage(Buffer.from('no gzip'), 1)], 'gzip'), StatusError);
 });
+
+test('a long message is copied once, but a crowded connection holds at most twice what came', () => {
+  const sent = grpcMessage(Buffer.alloc(100_000, 'abc'));
+  for (const isCrowded of [false, true]) {
+    const steps: number[] = [];
+    const retain = (bytes: number, share = 1): boolean =>
+      (!isCrowded || share === 1) && steps.push(bytes) > 0;
+    const reader = new MessageReader({ bytesMax: sent.length, encoding: 'identity', retain });
+    const messages: Uint8Array[] = [];
+    for (let end = 20_005; end <= sent.length; end += 20_000) {
+      reader.read(sent, end === 20_005 ? 0 : end - 20_000, end, (one) => messages.push(one));
+    }
+    assert.ok(sent.subarray(5).equals(Buffer.concat(messages)));
+    const growth = isCrowded ? [20_000, 20_000, 40_000, 20_000] : [100_000];
+    assert.deepEqual(steps, [...growth, -100_000]);
+  }
+});

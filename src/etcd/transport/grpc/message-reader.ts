@@ -1,5 +1,5 @@
 import { gunzipSync } from 'node:zlib';
-import { uint32At } from '../../../base/bytes.ts';
+import { uint32At, uninitializedBytes } from '../../../base/bytes.ts';
 import { Code, StatusError } from '../../errors.ts';
 import { messageTooLarge } from '../status.ts';
 
@@ -11,14 +11,19 @@ import { messageTooLarge } from '../status.ts';
 
 export const MESSAGE_PREFIX_BYTES = 5;
 const FIRST_CAPACITY_BYTES = 4_096;
+/**
+ * Each step of growth is an allocation and a copy, so a buffer grows by this factor while its
+ * connection holds less than a share of its limit. Otherwise it doubles.
+ */
+const FAST_GROWTH = { factor: 16, share: 1 / 32 };
 
 export type MessageEncoding = 'identity' | 'gzip';
 
 export type MessageReaderOptions = {
   readonly bytesMax: number;
   readonly encoding: MessageEncoding;
-  /** Accounts for buffered bytes; returns false if there are too many. */
-  readonly retain: (bytes: number) => boolean;
+  /** Accounts for buffered bytes; returns false if they exceed that share of the limit. */
+  readonly retain: (bytes: number, share?: number) => boolean;
 };
 
 /**
@@ -101,15 +106,23 @@ export class MessageReader {
   #gather(bytes: Buffer, at: number, length: number): void {
     if (length === 0) return;
     const needed = this.#have + length;
-    if (needed > this.#gathered.length) {
-      const wanted = Math.max(FIRST_CAPACITY_BYTES, this.#gathered.length * 2, needed);
-      const larger = Buffer.allocUnsafeSlow(Math.min(this.#length, wanted));
-      if (!this.#options.retain(larger.length - this.#gathered.length)) throw tooMuchHeld();
-      larger.set(this.#gathered.subarray(0, this.#have));
-      this.#gathered = new Uint8Array(larger.buffer, larger.byteOffset, larger.length);
-    }
+    const capacity = this.#gathered.length;
+    const fits =
+      needed <= capacity ||
+      this.#grow(needed * FAST_GROWTH.factor, FAST_GROWTH.share) ||
+      this.#grow(Math.max(capacity * 2, needed), 1);
+    if (!fits) throw tooMuchHeld();
     this.#gathered.set(bytes.subarray(at, at + length), this.#have);
     this.#have = needed;
+  }
+
+  #grow(wanted: number, share: number): boolean {
+    const capacity = Math.min(this.#length, Math.max(FIRST_CAPACITY_BYTES, wanted));
+    if (!this.#options.retain(capacity - this.#gathered.length, share)) return false;
+    const larger = uninitializedBytes(capacity);
+    larger.set(this.#gathered.subarray(0, this.#have));
+    this.#gathered = larger;
+    return true;
   }
 
   /** The size limit also applies to the decompressed message. */

@@ -63,7 +63,7 @@ export class StreamExchange implements StreamReader, RpcStream, WaitingCall {
     this.#reader = new MessageReader({
       bytesMax: owner.receiveBytesMax,
       encoding: head.encoding,
-      retain: (bytes) => stream.retain(bytes),
+      retain: (bytes, share) => stream.retain(bytes, share),
     });
   }
 

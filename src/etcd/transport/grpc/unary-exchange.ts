@@ -106,7 +106,7 @@ export class UnaryExchange extends OpenCall implements StreamReader, WaitingCall
     this.#reader ??= new MessageReader({
       bytesMax: this.#owner.receiveBytesMax,
       encoding,
-      retain: (held) => this.#stream.retain(held),
+      retain: (held, share) => this.#stream.retain(held, share),
     });
     try {
       this.#reader.read(bytes, start, end, (message) => {

@@ -172,8 +172,9 @@ export class StreamTable<Head> implements StreamOwner {
     this.#parts.written();
   }
 
-  retain(bytes: number): boolean {
-    if (bytes > 0 && this.#retainedBytes + bytes > limits.http2UnreadBytesMax) return false;
+  retain(bytes: number, share = 1): boolean {
+    const bytesMax = share * limits.http2UnreadBytesMax;
+    if (bytes > 0 && this.#retainedBytes + bytes > bytesMax) return false;
     this.#retainedBytes += bytes;
     return true;
   }

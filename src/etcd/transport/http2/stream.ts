@@ -28,7 +28,7 @@ export interface StreamOwner {
   ): boolean;
   reset(stream: Http2Stream, code: ErrorCode): void;
   giveBack(stream: Http2Stream, bytes: number): void;
-  retain(bytes: number): boolean;
+  retain(bytes: number, share?: number): boolean;
   work(delta: 1 | -1): void;
   readonly ends: ConnectionEnds;
 }
@@ -133,10 +133,10 @@ export class Http2Stream {
 
   /**
    * Counts buffered request bytes against the connection's limit; a negative number releases them.
-   * Returns false, and counts nothing, if the limit would be exceeded.
+   * Returns false, and counts nothing, if the limit, or that `share` of it, would be exceeded.
    */
-  retain(bytes: number): boolean {
-    return this.#owner.retain(bytes);
+  retain(bytes: number, share?: number): boolean {
+    return this.#owner.retain(bytes, share);
   }
 
   /**
