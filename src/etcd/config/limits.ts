@@ -291,7 +291,7 @@ export const limits = Object.freeze({
   walFormerSegmentBytes: 64_000_000,
   /** etcd's `--max-wals`: obsolete segments kept for inspection. */
   walSegmentsKeptDefault: 5,
-  /** Zeros written per fsync when preallocating a segment; bounds the delay for an append. */
+  /** Zeros per fsync when preallocating a segment, unless appends outrun it; they wait for each. */
   walFillStepBytes: 512 * 1024,
   /** Appends waiting for the disk. Consensus awaits each, so more indicate a bug and fail. */
   walWaitingAppendsMax: 10_000,

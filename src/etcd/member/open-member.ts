@@ -78,6 +78,7 @@ export async function openMember(
     walOptions: {
       clock,
       segmentBytes: environment.limits.walSegmentBytes,
+      fillStepBytes: environment.limits.walFillStepBytes,
       segmentsKept: config.walFilesMax,
       isSynced: config.isSynced,
       metrics: walMetrics(metrics, storage),

@@ -33,20 +33,31 @@ export function isTemporary(name: string): boolean {
  * Durably fills [from, to) with zeros. Syncing an overwrite changes no metadata and costs about a
  * tenth of syncing a growing file, and the space is guaranteed when an append needs it. Node has no
  * fallocate, which would leave the blocks marked unwritten anyway. The steps are small so that
- * appends to another file do not queue behind tens of megabytes.
+ * appends to another file do not queue behind tens of megabytes. They grow while the zeros are
+ * behind the offset that `dueAt` returns.
  */
 export async function fillWithZeros(
   file: DiskFile,
   from: number,
   to: number,
   stepBytes: number,
-  signal?: AbortSignal,
+  dueAt: () => number = () => 0,
 ): Promise<void> {
-  const zeros = Buffer.alloc(Math.min(stepBytes, Math.max(0, to - from)));
-  for (let at = from; at < to; at += stepBytes) {
-    signal?.throwIfAborted();
-    await file.writeDurably(zeros.subarray(0, Math.min(stepBytes, to - at)), at);
+  for (let at = from; at < to; ) {
+    const step = zeros(Math.min(to - at, Math.max(stepBytes, dueAt() - at)));
+    await file.writeDurably(step, at);
+    at += step.length;
   }
+}
+
+const zerosBytesMax = 4 * 1024 * 1024;
+/** Never written to, so the system gives it no memory. */
+let sharedZeros: Buffer | undefined;
+
+/** May return fewer. */
+function zeros(count: number): Buffer {
+  sharedZeros ??= Buffer.alloc(zerosBytesMax);
+  return sharedZeros.subarray(0, count);
 }
 
 /**
@@ -60,6 +71,8 @@ export class SegmentPipeline {
   readonly #stepBytes: number;
   readonly #stop = new AbortController();
   #next: Promise<PreparedSegment> | undefined;
+  /** How much of the next segment should be filled by now. */
+  #dueBytes = 0;
 
   constructor(disk: Disk, dir: string, segmentBytes: number, stepBytes: number) {
     this.#disk = disk;
@@ -68,15 +81,19 @@ export class SegmentPipeline {
     this.#stepBytes = stepBytes;
   }
 
-  /** Starts making the file for `seq` unless it is under way. A failure is reported by `take`. */
-  prepare(seq: number): void {
-    if (this.#next !== undefined) return;
+  /**
+   * Makes the file for `seq` while the current segment fills from one quarter to three quarters. In
+   * steps of a fixed size, large appends would outrun it. A failure is reported by `take`.
+   */
+  prepare(seq: number, usedBytes: number): void {
+    this.#dueBytes = 2 * (usedBytes - this.#segmentBytes / 4);
+    if (this.#dueBytes < 0 || this.#next !== undefined) return;
     this.#next = this.#make(seq);
     this.#next.catch(() => {});
   }
 
   async take(seq: number): Promise<PreparedSegment> {
-    this.prepare(seq);
+    this.prepare(seq, this.#segmentBytes);
     const next = this.#next as Promise<PreparedSegment>;
     this.#next = undefined;
     return await next;
@@ -100,7 +117,10 @@ export class SegmentPipeline {
     const path = `${this.#dir}/${seq % 2}.tmp`;
     const file = await this.#disk.open(path, 'create');
     try {
-      await fillWithZeros(file, 0, this.#segmentBytes, this.#stepBytes, this.#stop.signal);
+      await fillWithZeros(file, 0, this.#segmentBytes, this.#stepBytes, () => {
+        this.#stop.signal.throwIfAborted();
+        return this.#dueBytes;
+      });
     } catch (error) {
       await file.close();
       await this.#disk.remove(path);

@@ -518,3 +518,29 @@ test("an earlier version's longer segment is opened in place and cut at the next
   assert.ok((await (await disk.open(`${DIR}/${first}`, 'read')).size()) < 8_192);
   assert.equal((await reopen(disk)).entries.length, 32);
 });
+
+test('the next segment is filled without a gap, in larger steps only if appends outrun them', async () => {
+  const options = { segmentBytes: 16_384, fillStepBytes: 256 };
+  const fillSteps = async (entryBytes: number): Promise<number> => {
+    const lines: string[] = [];
+    const disk = loggingDisk(new MemoryDisk(), lines);
+    await disk.makeDir('/member');
+    const wal = await Wal.create(DIR, metadata, disk, options);
+    for (let index = 1; index * entryBytes <= options.segmentBytes; index++) {
+      await wal.append([entry(index, 1, entryBytes)], undefined, true);
+    }
+    await wal.close();
+    const writes = lines.join('\n').matchAll(/write durably \S+\/1\.tmp (\d+) bytes at (\d+)/g);
+    let [filled, steps] = [0, 0];
+    for (const [, bytes, at] of writes) {
+      if (filled === options.segmentBytes) break;
+      assert.equal(Number(at), filled);
+      filled += Number(bytes);
+      steps += 1;
+    }
+    assert.equal(filled, options.segmentBytes);
+    return steps;
+  };
+  assert.equal(await fillSteps(64), 64);
+  assert.ok((await fillSteps(4_096)) < 16);
+});

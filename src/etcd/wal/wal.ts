@@ -20,6 +20,8 @@ import { openTail } from './tail.ts';
 export type WalOptions = {
   /** A segment that has reached this size is followed by a new one. */
   readonly segmentBytes?: number;
+  /** The smallest step in which the next segment is filled. */
+  readonly fillStepBytes?: number;
   /** Segments kept even when no longer needed; etcd's `--max-wals`. 0 keeps all. */
   readonly segmentsKept?: number;
   /** If false, the disk skips syncs: the WAL writes no marks and tolerates holes when opened. */
@@ -231,7 +233,7 @@ export class Wal {
     this.#segmentsKept = options.segmentsKept ?? limits.walSegmentsKeptDefault;
     this.#clock = options.clock ?? systemClock;
     this.#metrics = options.metrics;
-    const step = limits.walFillStepBytes;
+    const step = options.fillStepBytes ?? limits.walFillStepBytes;
     this.#pipeline = new SegmentPipeline(disk, dir, this.#segmentBytes, step);
   }
 
@@ -317,7 +319,7 @@ export class Wal {
         await this.#write(batch);
         for (const append of batch) append.resolve();
         if (this.#offset >= this.#segmentBytes) await this.#cut();
-        else if (this.#offset >= this.#segmentBytes / 4) this.#pipeline.prepare(this.#nextSeq());
+        else this.#pipeline.prepare(this.#nextSeq(), this.#offset);
       } catch (error) {
         this.#fail(error, batch);
       }
