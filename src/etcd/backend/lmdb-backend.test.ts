@@ -18,6 +18,7 @@ import { rounds } from '../../../test/support/rounds.ts';
 import { testSeed } from '../../../test/support/seed.ts';
 import { backendContract } from '../../../test/support/storage/backend-contract.ts';
 import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
+import { systemClock } from '../../base/clock.ts';
 import { silentLog } from '../../base/log.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
 import { limits } from '../config/limits.ts';
@@ -389,3 +390,27 @@ for (const when of ['before', 'during'] as const) {
     await reopened.close();
   });
 }
+
+test('single reads see each commit, set no timer, leak no reader, and fail after closing', async (t) => {
+  const backend = await openAt(newDir());
+  const key = utf8Bytes('key');
+  const read = (): string => utf8Text(backend.latest.get('index', key) ?? new Uint8Array(0));
+  for (let i = 0; i <= limits.storeReadersMax; i++) {
+    const value = utf8Bytes(`${i}`);
+    if (i % 100 === 0) {
+      const writes = new PendingWrites(new ChunkPool(0));
+      writes.set('index', key, value);
+      await backend.commit([writes]);
+    } else {
+      backend.write((txn) => txn.put('index', key, value));
+    }
+    assert.equal(read(), `${i}`);
+  }
+  // This timer fires after the binding's.
+  await systemClock.after(1);
+  const timers = t.mock.method(globalThis, 'setTimeout');
+  read();
+  assert.equal(timers.mock.callCount(), 0);
+  await backend.close();
+  assert.throws(read, /closed database/);
+});
