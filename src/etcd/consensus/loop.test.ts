@@ -4,7 +4,10 @@ import { turns } from '../../../test/support/manual-clock.ts';
 import { LoopCluster } from '../../../test/support/raft/loop-cluster.ts';
 import { utf8Bytes } from '../../base/bytes.ts';
 import { limits } from '../config/limits.ts';
-import type { InternalRaftRequestInit } from '../proto/generated/etcdserverpb.ts';
+import {
+  encodeInternalRaftRequest,
+  type InternalRaftRequestInit,
+} from '../proto/generated/etcdserverpb.ts';
 import { MessageType } from '../proto/generated/raftpb.ts';
 
 const put = (key: string): InternalRaftRequestInit => ({
@@ -400,4 +403,36 @@ test('a request above the limit is refused before it is queued', async (t) => {
   const request = { put: { key: utf8Bytes('k'), value: new Uint8Array(20_000) } };
   await assert.rejects(cluster.of(1n).loop.propose(request), named('RequestTooLarge'));
   assert.equal(cluster.of(1n).proposals.pendingCount, 0);
+});
+
+test('a backlog is applied one batch a turn, to its end, without further input', async (t) => {
+  const cluster = await clusterOf(t, 1);
+  const member = cluster.of(1n);
+  const count = 2 * limits.raftApplyEntriesMax + 1;
+  member.raft.propose(Array(count - 1).fill(encodeInternalRaftRequest(put('a'))));
+  watched(member.loop.propose(put('last')));
+  const seen = new Set<number>();
+  for (let turn = 0; turn < 10; turn++) {
+    await turns(1);
+    seen.add(member.keys().length);
+  }
+  assert.ok(seen.has(count - 1) && seen.has(count), [...seen].join());
+});
+
+test('reads beyond the rounds in flight are asked for as soon as those end, without a tick', async (t) => {
+  const cluster = await clusterOf(t, 3);
+  const follower = cluster.of(2n);
+  const room = Promise.withResolvers<void>();
+  follower.room = room.promise;
+  await cluster.of(1n).loop.propose(put('a'));
+  let answered = 0;
+  for (let i = 0; i < 20; i++) {
+    watched(follower.loop.readBarrier().then(() => answered++));
+    await turns();
+  }
+  assert.equal(answered, 0);
+  follower.room = undefined;
+  room.resolve();
+  await turns();
+  assert.equal(answered, 20);
 });

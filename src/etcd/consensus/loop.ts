@@ -415,19 +415,23 @@ export class ConsensusLoop implements Consensus {
     // Callers that gave up while there was no leader must not leave their requests in the queue.
     if (this.#queued.length > 0) this.#queued = this.#stillAwaited();
     this.#retryIsDue = true;
-    this.#handIn(() => this.#options.raft.tick());
+    this.#run(() => this.#options.raft.tick());
     this.#drive();
   }
 
-  /** Runs an input to raft and schedules a drive. A throw means a broken invariant and is fatal. */
   #handIn(input: () => void): void {
+    this.#run(input);
+    this.#schedule();
+  }
+
+  /** Runs an input to raft. A throw means a broken invariant and is fatal. */
+  #run(input: () => void): void {
     if (this.#stopped) return;
     try {
       input();
     } catch (error) {
       this.#fail(error);
     }
-    this.#schedule();
   }
 
   #schedule(): void {
@@ -447,19 +451,17 @@ export class ConsensusLoop implements Consensus {
     try {
       this.#proposeQueued();
       this.#readIndex.askGathered();
-      for (;;) {
-        const ready = this.#options.raft.takeReady(this.#mayApply());
+      const { raft, machine } = this.#options;
+      // One bounded batch per turn, so that heartbeats and reads go on while a member catches up.
+      let hasApplied = false;
+      while (!this.#stopped) {
+        const ready = raft.takeReady(!hasApplied && this.#mayApply());
         if (ready === undefined) break;
         this.#perform(ready);
-        if (ready.apply !== undefined) {
-          // One bounded batch per turn, so that heartbeats and reads go on while a member catches
-          // up.
-          this.#schedule();
-          break;
-        }
+        if (ready.apply !== undefined) hasApplied = true;
       }
-      const { machine } = this.#options;
       if (machine.isLoading !== true) this.#readIndex.applied(machine.appliedIndex);
+      if ((hasApplied && raft.hasEntriesToApply) || this.#readIndex.canAsk) this.#schedule();
       this.#scheduleCommitBroadcast();
     } catch (error) {
       this.#fail(error);
@@ -611,11 +613,10 @@ export class ConsensusLoop implements Consensus {
     if (this.#commitBroadcastScheduled || !raft.commitIsUntold) return;
     this.#commitBroadcastScheduled = true;
     const index = raft.commitIndex;
-    const sent = clock.after(limits.raftCommitNewsMs, this.#stopping.signal).then(() => {
+    void clock.after(limits.raftCommitNewsMs).then(() => {
       this.#commitBroadcastScheduled = false;
       this.#handIn(() => raft.tellCommit(index));
     });
-    sent.catch(() => undefined); // The loop has stopped.
   }
 
   #softChanged(soft: SoftState): void {

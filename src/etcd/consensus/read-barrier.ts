@@ -81,10 +81,15 @@ export class ReadIndex {
     caller.waitsFor(waiter);
   }
 
+  /** True if callers have gathered and there is room for their round. */
+  get canAsk(): boolean {
+    return this.#gathering !== undefined && this.#asked.length < ROUNDS_IN_FLIGHT_MAX;
+  }
+
   /** Sends the gathered round's request. Called once per turn, after proposals were stepped. */
   askGathered(): void {
     const round = this.#gathering;
-    if (round === undefined || this.#asked.length >= ROUNDS_IN_FLIGHT_MAX) return;
+    if (round === undefined || !this.canAsk) return;
     this.#gathering = undefined;
     this.#asked.push(round);
     this.#ask(round);

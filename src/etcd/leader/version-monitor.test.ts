@@ -90,11 +90,12 @@ test('the leader decides at the start of its term and every four seconds, others
   assert.equal(proposed.length, 2);
 });
 
-test('a new leader dials no peer while the version cannot change', (t) => {
-  const { world, monitor } = setUp();
+test('a leader dials no peer while the version cannot change', async (t) => {
+  const { world, monitor, pass } = setUp();
   const servers = t.mock.property(world, 'servers');
   world.clusterVersion = '3.7.0';
   monitor.leadershipStarted();
+  await pass(4_000);
   assert.equal(servers.mock.accessCount(), 0);
   world.downgrade = to('3.6.0');
   monitor.leadershipStarted();

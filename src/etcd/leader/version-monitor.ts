@@ -56,15 +56,17 @@ export class VersionMonitor {
     this.#stops.length = 0;
   }
 
-  /**
-   * The first entry of this member's own term was applied. Dialing every peer delays the writes
-   * that have waited for the election, so it is left out if the version cannot change.
-   */
+  /** The first entry of this member's own term was applied. */
   leadershipStarted(): void {
+    void this.#decide();
+  }
+
+  /** Asking every peer costs an idle cluster time, and delays the writes after an election. */
+  #mayChange(): boolean {
     const { clusterVersion, downgrade } = this.#options;
     const own = maybeParseVersion(servedEtcdVersion);
     const isHighest = own !== undefined && clusterVersion() === versionText(own);
-    if (!isHighest || downgrade().enabled) void this.#decide();
+    return !isHighest || downgrade().enabled;
   }
 
   #step(): void {
@@ -75,7 +77,7 @@ export class VersionMonitor {
 
   async #decide(): Promise<void> {
     const { isLeader, term, log, proposeAsLeader, serverVersions } = this.#options;
-    if (this.#deciding || !isLeader()) return;
+    if (this.#deciding || !isLeader() || !this.#mayChange()) return;
     this.#deciding = true;
     try {
       const lowest = lowestVersion(await serverVersions());

@@ -127,7 +127,20 @@ abstract class Amounts<L extends string> extends SeriesTable<L, Amount> {
   }
 }
 
-export class Counter<L extends string> extends Amounts<L> {}
+export class Counter<L extends string> extends Amounts<L> {
+  /** Returns an `inc` that builds the labels of each key only once. It does not survive `reset`. */
+  by<K>(labelsOf: (key: K) => Labels<L>): (key: K, by: number) => void {
+    const known = new Map<K, Amount>();
+    return (key, by) => {
+      let amount = known.get(key);
+      if (amount === undefined) {
+        amount = this.at(labelsOf(key));
+        known.set(key, amount);
+      }
+      amount.value += by;
+    };
+  }
+}
 
 export class Gauge<L extends string> extends Amounts<L> {
   set(value: number): void;

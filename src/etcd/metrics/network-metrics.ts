@@ -94,20 +94,16 @@ type TransferEvent =
 
 /** Counts one member's peer traffic. Implements PeerMetrics of peer/transport.ts. */
 export class PeerMeter {
+  readonly sentBytes: (id: bigint, bytes: number) => void;
+  readonly receivedBytes: (id: bigint, bytes: number) => void;
   readonly #metrics: NetworkMetrics;
   readonly #local: string;
 
   constructor(metrics: NetworkMetrics, local: bigint) {
     this.#metrics = metrics;
     this.#local = formatId(local);
-  }
-
-  sentBytes(id: bigint, bytes: number): void {
-    this.#metrics.peerSentBytes.inc({ To: formatId(id) }, bytes);
-  }
-
-  receivedBytes(id: bigint, bytes: number): void {
-    this.#metrics.peerReceivedBytes.inc({ From: formatId(id) }, bytes);
+    this.sentBytes = metrics.peerSentBytes.by((id: bigint) => ({ To: formatId(id) }));
+    this.receivedBytes = metrics.peerReceivedBytes.by((id: bigint) => ({ From: formatId(id) }));
   }
 
   sendFailed(id: bigint): void {

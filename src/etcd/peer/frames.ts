@@ -88,9 +88,15 @@ export class ByteQueue {
 /** From this size on, a separate socket write is cheaper than a copy. */
 const UNCOPIED_BYTES_MIN = 16 * 1024;
 
+/** Bytes, or a number to be written as a big-endian uint64. */
+type Part = Uint8Array | number;
+
 /** Collects outgoing bytes, so that one write carries everything from one turn. */
 export class FrameWriter {
-  #parts: Uint8Array[] = [];
+  #chunks: Uint8Array[] = [];
+  /** The short parts that follow `#chunks`. */
+  #parts: Part[] = [];
+  #partBytes = 0;
   #length = 0;
 
   get length(): number {
@@ -98,43 +104,55 @@ export class FrameWriter {
   }
 
   byte(value: number): void {
-    this.bytes(Uint8Array.of(value));
+    this.#add(Uint8Array.of(value), 1);
   }
 
   uint64(value: number): void {
-    const bytes = Buffer.allocUnsafe(8);
-    bytes.writeUInt32BE(Math.floor(value / 0x1_0000_0000), 0);
-    bytes.writeUInt32BE(value % 0x1_0000_0000, 4);
-    this.bytes(bytes);
+    this.#add(value, 8);
   }
 
   bytes(value: Uint8Array): void {
-    if (value.length === 0) return;
-    this.#parts.push(value);
+    if (value.length < UNCOPIED_BYTES_MIN) return this.#add(value, value.length);
+    this.#join();
+    this.#chunks.push(value);
     this.#length += value.length;
   }
 
   /** Like `take`, but does not copy large buffers, so that all followers share them. */
   takeChunks(): Uint8Array[] {
-    const chunks: Uint8Array[] = [];
-    let from = 0;
-    for (const [at, part] of this.#parts.entries()) {
-      if (part.length < UNCOPIED_BYTES_MIN) continue;
-      if (at > from) chunks.push(Buffer.concat(this.#parts.slice(from, at)));
-      chunks.push(part);
-      from = at + 1;
-    }
-    if (from < this.#parts.length) chunks.push(Buffer.concat(this.#parts.slice(from)));
-    this.#parts = [];
+    this.#join();
+    const chunks = this.#chunks;
+    this.#chunks = [];
     this.#length = 0;
     return chunks;
   }
 
   take(): Uint8Array {
-    const all = Buffer.concat(this.#parts, this.#length);
+    return Buffer.concat(this.takeChunks());
+  }
+
+  #add(part: Part, bytes: number): void {
+    this.#parts.push(part);
+    this.#partBytes += bytes;
+    this.#length += bytes;
+  }
+
+  #join(): void {
+    if (this.#partBytes === 0) return;
+    const joined = Buffer.allocUnsafe(this.#partBytes);
+    let at = 0;
+    for (const part of this.#parts) {
+      if (typeof part === 'number') {
+        at = joined.writeUInt32BE(Math.floor(part / 0x1_0000_0000), at);
+        at = joined.writeUInt32BE(part >>> 0, at);
+      } else {
+        joined.set(part, at);
+        at += part.length;
+      }
+    }
+    this.#chunks.push(joined);
     this.#parts = [];
-    this.#length = 0;
-    return all;
+    this.#partBytes = 0;
   }
 }
 

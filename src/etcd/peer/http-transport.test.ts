@@ -8,6 +8,8 @@ import {
 } from '../../../test/support/network/peer-member.ts';
 import { until } from '../../../test/support/until.ts';
 import { type Message, MessageType } from '../proto/generated/raftpb.ts';
+import { FrameWriter } from './frames.ts';
+import { MessageStreamEncoder } from './message-stream.ts';
 import type { PeerHandlers } from './transport.ts';
 
 const eventually = (ask: () => boolean): Promise<true> => until(`${ask.toString()} to hold`, ask);
@@ -190,6 +192,34 @@ test('a malformed frame closes the stream and leaves the member running', async 
   await eventually(() => a.disconnects.length > 0 && sockets.length >= 4);
   assert.deepEqual(a.stepped, []);
 });
+
+for (const isChunked of [false, true]) {
+  test(`a ${isChunked ? 'chunked' : 'bare'} stream is read whole and in order`, async (t) => {
+    const terms = Array.from({ length: 6_000 }, (_, at) => at + 1);
+    const frames = new FrameWriter();
+    for (const term of terms) new MessageStreamEncoder().encode(vote(2n, 1n, term), frames);
+    const body = frames.take();
+    const rest = isChunked ? `Transfer-Encoding: chunked\r\n\r\n${body.length.toString(16)}` : '';
+    // More than one read's worth comes together with the headers.
+    const answers = [Buffer.concat([Buffer.from(`HTTP/1.1 200 OK\r\n${rest}\r\n`), body])];
+    const peer = createServer((socket) => {
+      socket.on('error', () => {});
+      socket.once('data', (request) => {
+        if (request.includes('/stream/message/')) socket.end(answers.pop() ?? '');
+      });
+    });
+    await new Promise<void>((resolve) => peer.listen(0, '127.0.0.1', resolve));
+    t.after(() => void peer.close());
+    const a = await member(t, 1n);
+    const { port } = peer.address() as { port: number };
+    a.transport.setPeers([{ id: 2n, peerUrls: [`http://127.0.0.1:${port}`] }], nobodyRemoved);
+    await eventually(() => a.disconnects.length > 0);
+    assert.deepEqual(
+      a.stepped.map(({ term }) => term),
+      terms,
+    );
+  });
+}
 
 test('stop ends everything, also with half-open peers around', async (t) => {
   const [a, b] = await pair(t);

@@ -233,6 +233,8 @@ test('raft answers name cluster and version, errors are plain text', async (t) =
   assert.equal(opened.headers['x-server-version'], '3.7.0');
   assert.equal(opened.headers['x-etcd-cluster-id'], '7');
   assert.equal(opened.headers['transfer-encoding'], 'chunked');
+  const bare = await ask(url, stream('message/2', { ...toUs, 'X-Etcd-Ts-Unchunked': '1' }));
+  assert.deepEqual([bare.status, bare.headers['transfer-encoding']], [200, undefined]);
   const refused = await ask(url, post({ ...identity, 'X-Etcd-Cluster-ID': '8' }, heartbeat));
   assert.equal(refused.headers['x-etcd-cluster-id'], '7');
   assert.equal(refused.headers['content-type'], 'text/plain; charset=utf-8');

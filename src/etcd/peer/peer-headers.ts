@@ -70,3 +70,9 @@ function majorMinor(version: string): number | undefined {
   const parts = /^([0-9]+)\.([0-9]+)\.[0-9]+(?:[-+].*)?$/.exec(version);
   return parts === null ? undefined : Number(parts[1]) * 1_000_000 + Number(parts[2]);
 }
+
+/**
+ * Asks for a stream whose body has no chunks and ends with the connection, so that both ends can
+ * use the bare socket. Go etcd ignores it.
+ */
+export const unchunkedHeader = 'x-etcd-ts-unchunked';

@@ -5,7 +5,7 @@ import { decodeMessage, type Message, MessageType } from '../proto/generated/raf
 import { formatId, maybeParseId } from '../proto/ids.ts';
 import type { PeerEndpointContext } from './endpoint.ts';
 import { answerError, answerMethodNotAllowed, readBody } from './http-answers.ts';
-import { findIncompatibility, header, readSender } from './peer-headers.ts';
+import { findIncompatibility, header, readSender, unchunkedHeader } from './peer-headers.ts';
 import { type IncomingSnapshot, isSnapshot, receiveSnapshotHead } from './snapshot-transfer.ts';
 
 /** POST /raft: one message; answered after raft has taken it. */
@@ -98,6 +98,10 @@ export function serveStream(
   if (!context.isPeer(from)) return refuseUnknown(from, request, response, context);
   if (header(request.headers, 'x-raft-to') !== formatId(identity.memberId)) {
     return refuse(request, response, context, 'to field mismatch');
+  }
+  if (header(request.headers, unchunkedHeader) !== '') {
+    response.removeHeader('Transfer-Encoding');
+    response.setHeader('Connection', 'close');
   }
   response.writeHead(200);
   response.flushHeaders();

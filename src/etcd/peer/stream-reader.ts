@@ -6,7 +6,7 @@ import { formatId } from '../proto/ids.ts';
 import { readBody } from './http-answers.ts';
 import type { StreamDecoder } from './message-stream.ts';
 import type { PeerDialer } from './peer-dialer.ts';
-import { identityHeaders } from './peer-headers.ts';
+import { identityHeaders, unchunkedHeader } from './peer-headers.ts';
 import type { PeerIdentity } from './transport.ts';
 import { ticksOf } from './transport.ts';
 import type { UrlPicker } from './url-picker.ts';
@@ -117,7 +117,11 @@ export class StreamReader {
     return new Promise<IncomingMessage>((resolve, reject) => {
       const path = `/raft/stream/${kind}/${formatId(identity.memberId)}`;
       const dialed = dialer.single(url, path, {
-        headers: { ...identityHeaders(identity), 'X-Raft-To': formatId(peerId) },
+        headers: {
+          ...identityHeaders(identity),
+          'X-Raft-To': formatId(peerId),
+          [unchunkedHeader]: '1',
+        },
         signal: this.#stop.signal,
       });
       dialed.setNoDelay(true);
@@ -147,7 +151,7 @@ export class StreamReader {
       waiting.push(message);
     };
     return new Promise((resolve) => {
-      body.on('data', (chunk: Buffer) => {
+      onBodyData(body, (chunk) => {
         this.#quietTicks = 0;
         this.#events.receivedBytes(chunk.length);
         try {
@@ -164,4 +168,17 @@ export class StreamReader {
       body.on('close', () => resolve('closed by the peer'));
     });
   }
+}
+
+/**
+ * Takes a body that ends with its connection straight from the socket, which spares each message
+ * the HTTP parser and a second stream. Go etcd, proxies and earlier versions send chunks.
+ */
+function onBodyData(body: IncomingMessage, take: (chunk: Buffer) => void): void {
+  const { headers, socket } = body;
+  body.on('data', take);
+  if ('transfer-encoding' in headers || 'content-length' in headers) return;
+  // What came with the headers goes first: `read` emits it as data.
+  while (body.read() !== null);
+  socket.removeAllListeners('data').on('data', take).resume();
 }

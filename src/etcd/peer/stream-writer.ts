@@ -1,4 +1,5 @@
 import type { ServerResponse } from 'node:http';
+import type { Writable } from 'node:stream';
 import { memoryShare } from '../../base/memory-share.ts';
 import { limits } from '../config/limits.ts';
 import type { Message } from '../proto/generated/raftpb.ts';
@@ -77,7 +78,7 @@ export class StreamWriter {
   tick(): void {
     const response = this.#response;
     if (response === undefined) return;
-    this.#stuckTicks = response.writableNeedDrain ? this.#stuckTicks + 1 : 0;
+    this.#stuckTicks = outputOf(response).writableNeedDrain ? this.#stuckTicks + 1 : 0;
     if (this.#stuckTicks > this.#stuckTicksMax) {
       response.destroy();
       return;
@@ -109,10 +110,11 @@ export class StreamWriter {
   #write(response: ServerResponse): void {
     if (this.#frames.length === 0) return;
     this.#events.sentBytes(this.#frames.length);
+    const output = outputOf(response);
     // Uncork to send now, in parallel with our WAL write. Node would wait for the end of the turn.
     const { socket } = response;
     socket?.cork();
-    for (const chunk of this.#frames.takeChunks()) response.write(chunk);
+    for (const chunk of this.#frames.takeChunks()) output.write(chunk);
     socket?.uncork();
   }
 
@@ -121,4 +123,9 @@ export class StreamWriter {
     this.close();
     this.#events.broken(reason);
   }
+}
+
+/** A response has no socket while it waits behind another one on its connection. */
+function outputOf(response: ServerResponse): Writable {
+  return response.chunkedEncoding ? response : (response.socket ?? response);
 }

@@ -166,6 +166,11 @@ export class Raft {
     return this.#ready.take(mayApply);
   }
 
+  /** The next Ready has entries to apply, if it may. */
+  get hasEntriesToApply(): boolean {
+    return this.#core.log.hasCommitted;
+  }
+
   /** A follower could commit more than it was told: `tellCommit` should be called soon. */
   get commitIsUntold(): boolean {
     return this.#core.commitIsUntold;
