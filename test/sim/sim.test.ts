@@ -53,9 +53,9 @@ describe('whole members under one seed', { concurrency: 2 }, () => {
 
   // Each search begins at the first seed that is known to find the fault, which saves time.
   for (const [repair, from, symptom] of [
-    ['complete-compaction', 16, /brings back|exports of .* differ|has not finished its compaction/],
+    ['complete-compaction', 17, /brings back|exports of .* differ|has not finished its compaction/],
     ['early-acknowledgement', 28, /gets snapshot after snapshot|has not caught up/],
-    ['patience', 71, /a needless election/],
+    ['patience', 107, /a needless election/],
     ['best-candidate', 7, /no write within|split the vote/],
   ] as const) {
     test(`the simulation finds the fault that comes back without ${repair}`, async () => {
