@@ -153,7 +153,7 @@ export class MvccWriteTxn {
     const entries =
       rangeEnd.length === 0
         ? [[key, this.#index.get(this.txn, key)] as const]
-        : this.#index.range(this.txn, range.from, range.to);
+        : this.#index.range(this.txn, range.from, range.to, { isBorrowed: true });
     for (const [found, bytes] of entries) {
       if (bytes === undefined || isTombstoneRecord(bytes)) continue;
       scratchHead.read(bytes);
