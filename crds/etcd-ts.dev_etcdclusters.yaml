@@ -2340,7 +2340,7 @@ spec:
                           message: "name goes with destination: an EtcdBackup already names its backup"
                     adopt:
                       type: object
-                      description: "Experimental: take over the etcd of a StatefulSet. Needs rbac.takeover in the chart."
+                      description: Take over the etcd of a StatefulSet. Needs rbac.takeover in the chart.
                       properties:
                         statefulSetRef:
                           type: object
@@ -4198,6 +4198,9 @@ spec:
                       description: The commands that are left to you.
                       items:
                         type: string
+                    anchorUID:
+                      type: string
+                      description: UID of the ConfigMap that co-owns the members while the way back is open.
                     source:
                       type: object
                       description: The record that the operator works from, once confirmed.

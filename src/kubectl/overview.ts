@@ -51,7 +51,7 @@ export async function overviewOf(call: Call, cluster: Cluster) {
     image: status.lastGoodTemplate?.image,
     authentication: auth?.status === 'Unknown' ? undefined : auth?.reason,
     ...{ members, certificates, schedules, backup: status.backup, underWay },
-    hasTls: spec.tls !== undefined,
+    hasTls: (spec.tls ?? status.tlsStages) !== undefined,
     findings: findingsOf(call, cluster, members, schedules?.length === 0),
     unread: [...unread],
   };

@@ -2,12 +2,14 @@
  * Real etcd 3.5, 3.6 and 3.7 in Helm releases that behave as the known charts do are taken over and
  * given back, while clients that know only the old names and credentials lose nothing.
  */
+
 import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { before, describe, type TestContext, test } from 'node:test';
 import type { KubernetesObject } from '@kubernetes/client-node';
+import { parse } from 'yaml';
 import { conditionIn } from '../../src/operator/api/conditions.ts';
 import { apiVersion, type EtcdClusterStatus } from '../../src/operator/api/etcd-cluster.ts';
 import { resources } from '../../src/operator/kubernetes-client/resources.ts';
@@ -80,8 +82,25 @@ async function hookJob(t: TestContext): Promise<void> {
 
 async function kamaji(t: TestContext): Promise<void> {
   const old = await install(t, 'kamaji', 3, 'etcd-3.6');
-  await old.takeOver();
-  await old.giveBack();
+  await makeClaim(old.namespace, 'backups');
+  await old.takeOver({ backup: { destination: { pvc: { claimName: 'backups' } } } });
+  await old.kubectl(
+    'patch',
+    'etcdcluster',
+    'new',
+    '--subresource=status',
+    '--type=merge',
+    '-p={"status":null}',
+  );
+  await old.reaches('Held', 'ClusterReady');
+  const pods = () =>
+    old.kubectl('get', 'pods', '-l=etcd-ts.dev/member', '-o=jsonpath={.items[*].metadata.uid}');
+  const running = await pods();
+  await old.kubectl('delete', 'etcdcluster', 'new', '--cascade=foreground', '--wait=false');
+  await old.says(/"memberCount":5/);
+  assert.equal(await pods(), running);
+  await until('the deletion', async () => (await old.status()) === undefined);
+  await old.isBack();
 }
 
 async function official(t: TestContext): Promise<void> {
@@ -181,7 +200,7 @@ class Release {
     });
   }
 
-  async takeOver(more = {}): Promise<void> {
+  async takeOver(more?: object): Promise<void> {
     const versions = () =>
       this.kubectl(
         'get',
@@ -194,15 +213,20 @@ class Release {
       size: this.#size,
       bootstrap: { adopt: { statefulSetRef: { name: 'old' }, ...more } },
     };
-    await applyManifest({
-      apiVersion,
-      kind: 'EtcdCluster',
-      metadata: { namespace: this.namespace, name: 'new' },
-      spec,
-    });
+    // Without further fields the plugin creates it.
+    if (more)
+      await applyManifest({
+        apiVersion,
+        kind: 'EtcdCluster',
+        metadata: { namespace: this.namespace, name: 'new' },
+        spec,
+      });
+    const manifest = await command('bin/kubectl-etcd', 'adopt', '-n', this.namespace, 'new', 'old');
     const { whatNext } = await this.reaches('Planned', 'AwaitingConfirmation');
     assert.equal(await versions(), untouched);
-    await command('sh', '-ec', whatNext.join('\n'));
+    await (more
+      ? command('sh', '-ec', whatNext.join('\n'))
+      : applyManifest(parse(manifest) as object));
     await this.reaches('Held', 'ClusterReady');
     this.#t.diagnostic(`there: ${await this.clients.check()}`);
     assert.doesNotMatch(await this.clients.run('etcdctl member list'), /old-/);
@@ -225,7 +249,12 @@ class Release {
       '--',
       'sh',
       '-c',
-      'ls /volume/before-takeover-*/member/snap/db',
+      'cd /volume/before-takeover-* && [ -s member/snap/db ] && [ member/snap/db -ot done ]',
+    );
+    await until(
+      'the new objects to go',
+      async () =>
+        (await this.kubectl('get', 'sts,svc,cm,pdb', '-l=etcd-ts.dev/cluster', '-o=name')) === '',
     );
     await this.helm('upgrade', 'old', this.chart);
     await this.remove();
@@ -266,6 +295,10 @@ function expellingJob({
 describe('takeovers', { skip, concurrency: 2 }, () => {
   before(prepare);
   test(
+    'kamaji: three members of 3.6 with mutual TLS go there, lose their status, and a foreground deletion gives them back',
+    kamaji,
+  );
+  test(
     'preStop: three members of 3.5 with JWTs go there, outlast an upgrade, and go back',
     preStop,
   );
@@ -273,7 +306,6 @@ describe('takeovers', { skip, concurrency: 2 }, () => {
     'hookJob: one member of 3.5 is backed up, goes there, its hook is blocked, and a deletion gives it back',
     hookJob,
   );
-  test('kamaji: three members of 3.6 with mutual TLS go there and back', kamaji);
   test(
     'official: three members of 3.7 go there although their release is uninstalled midway',
     official,

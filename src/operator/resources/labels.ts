@@ -105,6 +105,25 @@ export function ownerReference(cluster: EtcdCluster): V1OwnerReference {
   };
 }
 
+/**
+ * The owners of what members need to run. An open takeover adds a second one, so that they outlast
+ * a foreground deletion until the cluster is given back (features/takeover/safeguards.ts). On the
+ * way back it is the only one, because Kubernetes keeps removing a deleted owner.
+ */
+export function ownersOf(cluster: EtcdCluster): V1OwnerReference[] {
+  const { anchorUID: uid, phase } = cluster.status?.takeover ?? {};
+  if (uid === undefined) return [ownerReference(cluster)];
+  const anchor = {
+    apiVersion: 'v1',
+    kind: 'ConfigMap',
+    name: `${cluster.metadata.name}-takeover`,
+    uid,
+  };
+  return phase === 'GivingBack' || phase === 'Leaving'
+    ? [{ ...anchor, controller: true }]
+    : [ownerReference(cluster), anchor];
+}
+
 /** The metadata of an object that is deleted with its cluster. */
 export function childMetadata(cluster: EtcdCluster, name: string) {
   const { namespace } = cluster.metadata;
@@ -112,7 +131,7 @@ export function childMetadata(cluster: EtcdCluster, name: string) {
     name,
     namespace,
     labels: clusterLabels(cluster),
-    ownerReferences: [ownerReference(cluster)],
+    ownerReferences: ownersOf(cluster),
   };
 }
 

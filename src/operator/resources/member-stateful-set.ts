@@ -9,7 +9,7 @@ import {
 import { restoreHash, withoutRestore } from '../features/restore/founder-restore.ts';
 import { tlsText } from '../features/tls/flags.ts';
 import { contentHash } from './content-hash.ts';
-import { annotationKeys, memberLabels, memberSelector, ownerReference } from './labels.ts';
+import { annotationKeys, memberLabels, memberSelector, ownersOf } from './labels.ts';
 import { memberPodTemplate } from './member-pod.ts';
 import { containerName, peerServiceName } from './names.ts';
 
@@ -50,7 +50,7 @@ export function memberStatefulSet(cluster: EtcdCluster, plan: MemberPlan): V1Sta
         ...(plan.recovery && { [annotationKeys.recovery]: plan.recovery }),
         ...(plan.restore && { [annotationKeys.restoreHash]: restoreHash(plan.restore) }),
       },
-      ownerReferences: [ownerReference(cluster)],
+      ownerReferences: ownersOf(cluster),
     },
     spec: {
       replicas: 1,

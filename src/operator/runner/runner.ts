@@ -125,7 +125,7 @@ export class Runner {
 
   /** Runs one pass and resolves to the delay before the next. */
   async pass(stored: EtcdCluster): Promise<number> {
-    const cluster = withCarriedSpec(stored);
+    const cluster = withCarriedSpec((await this.#takeover?.recall(stored)) ?? stored);
     const { platform, settings, clock, metrics, order } = this.#options;
     const startedMs = clock.monotonicMs();
     let outcome = 'error';

@@ -5,8 +5,10 @@
  * - an old pod that is stopped as the leader, beside a dead voter, or without a comparison,
  * - an old member that is removed while its pod could restart,
  * - a returning member that starts empty under an old identity, or after the version has risen,
+ * - a retired pod that starts and empties its volume,
  * - fewer voters than the source had.
  */
+
 import type {
   KubernetesObject,
   V1EndpointSlice,
@@ -24,6 +26,7 @@ import {
   oldPassword,
 } from '../../support/operator/old-installations.ts';
 import { clusterOf } from '../../support/operator/operator-fixtures.ts';
+import type { Node } from './nodes.ts';
 import { emptyVolume, type Instance, type Listed, quorum, type Volume } from './objects.ts';
 import { OldApi } from './old-api.ts';
 import { World } from './world.ts';
@@ -44,11 +47,16 @@ export class OldWorld extends World {
   readonly #disks = new Map<string, Volume>();
   readonly #processes = new Map<string, Instance>();
   readonly #hashed = new Set<bigint>();
+  /** The pods that were retired. One whose StatefulSet is deleted just then is stopped twice. */
+  readonly #retired = new Set<string | undefined>();
   #hasRisen = false;
+  /** Whether the owner has struck in the one step of the way back that lifts the gate. */
+  #wasOpen = false;
 
   constructor(options: OldOptions, random: Random) {
     super(clusterOf({}), random);
     this.options = options;
+    for (let more = 2 + random.below(4); more > 0; more -= 1) this.nodes.add({});
     this.installation = oldInstallation(options);
     for (const object of objectsOf(this.installation)) this.#apiOf(object).create(object);
     this.old.create({ kind: 'EtcdCluster', metadata: { name: 'main', uid: 'uid-main' } });
@@ -89,7 +97,16 @@ export class OldWorld extends World {
     return Number(name === this.differing);
   }
 
+  /** An old pod stays with its volume. */
+  nodeOf(name: string): Node | undefined {
+    const { all } = this.nodes;
+    return name.startsWith('old-')
+      ? [...all.values()][Number(name.slice(4)) % all.size]
+      : all.get(this.instances.get(name)?.nodeName ?? '');
+  }
+
   override tick(): void {
+    this.#revise();
     for (const [at, name] of [...this.#disks.keys()].entries()) this.#control(name, at);
     for (const pod of this.old.list<V1Pod>('Pod')) this.#runPod(pod);
     if (this.objects.has('Service/main') && !this.old.get('Service', 'main')) {
@@ -104,7 +121,10 @@ export class OldWorld extends World {
     const isHeld = [...this.workloads.values()].some(({ template }) =>
       template.etcdOptions.includes('--hold-cluster-version=true'),
     );
-    this.#hasRisen ||= !isHeld && !this.members.some(({ peerUrl }) => peerUrl.includes('//old-'));
+    this.#hasRisen ||=
+      this.workloads.size > 0 &&
+      !isHeld &&
+      !this.members.some(({ peerUrl }) => peerUrl.includes('//old-'));
   }
 
   /** Helm runs the hook, and merges its manifests into the objects. Returns whether it got that far. */
@@ -139,7 +159,11 @@ export class OldWorld extends World {
       });
     const client = {
       get: (of: Kind, { name }: Named) => Promise.resolve(this.#apiOf(of).get(of.kind, name)),
-      list: ({ kind }: Kind) => wire.read('list', () => ({ items: this.old.list(kind) })),
+      list: ({ kind }: Kind) =>
+        wire.read('list', () => ({
+          items:
+            kind === 'PersistentVolumeClaim' ? [...this.volumes.values()] : this.old.list(kind),
+        })),
       create: ({ kind }: Kind, object: KubernetesObject) =>
         write(`create ${kind}`, () => this.#apiOf(object).create(object)),
       mergePatch: ({ kind }: Kind, { name }: Named, patch: V1StatefulSet) =>
@@ -147,7 +171,8 @@ export class OldWorld extends World {
           const { replicas = Infinity } = patch.spec ?? {};
           if (replicas < (this.statefulSet?.spec?.replicas ?? 0))
             this.#judgeStop(`old-${replicas}`, true);
-          this.old.patch(kind, name, patch);
+          if (kind === 'Secret') this.api.apply({ ...patch, kind, metadata: { name } });
+          else this.old.patch(kind, name, patch);
         }),
       delete: ({ kind }: Kind, { name }: Named) =>
         write(`delete ${kind}`, () => {
@@ -178,6 +203,9 @@ export class OldWorld extends World {
     if (!isForGood) return;
     if (running.length < Math.max(others.length, this.options.replicas))
       this.accuse(`retires ${name} while a voter is missing`);
+    const uid = this.old.get('Pod', name)?.metadata?.uid;
+    if (this.#retired.has(uid)) return;
+    this.#retired.add(uid);
     if (this.voters().some(({ id }) => !this.#hashed.has(id)))
       this.accuse(`retires ${name} without comparing hashes`);
     if (this.differing !== '') this.accuse(`retires ${name} although the hashes differ`);
@@ -196,13 +224,24 @@ export class OldWorld extends World {
     return this.members.find(({ peerUrl }) => peerUrl.includes(`//${name}.`));
   }
 
+  /** Without replicas a rollout is complete at once. Pods below the partition get that revision. */
+  #revise(): void {
+    const { spec, status } = this.statefulSet ?? {};
+    const updateRevision = JSON.stringify(spec?.template.spec?.schedulingGates ?? null);
+    const currentRevision =
+      spec?.replicas === 0 ? updateRevision : (status?.currentRevision ?? 'null');
+    if (spec) this.old.patch('StatefulSet', 'old', { status: { currentRevision, updateRevision } });
+  }
+
   /** The StatefulSet's controller, which leaves one that is being deleted alone. */
   #control(name: string, ordinal: number): void {
-    const { metadata, spec } = this.statefulSet ?? {};
+    const { metadata, spec, status } = this.statefulSet ?? {};
     if (isDeleted(this.statefulSet)) return;
     if (spec === undefined || ordinal >= (spec.replicas ?? 0)) return this.old.delete('Pod', name);
     const isUpdated = ordinal >= (spec.updateStrategy?.rollingUpdate?.partition ?? 0);
-    const schedulingGates = isUpdated ? spec.template.spec?.schedulingGates : undefined;
+    const schedulingGates = isUpdated
+      ? spec.template.spec?.schedulingGates
+      : (JSON.parse(status?.currentRevision ?? 'null') as object | null);
     const pod = this.old.get<V1Pod>('Pod', name);
     if (pod && isUpdated && !pod.spec?.schedulingGates !== !schedulingGates)
       this.old.delete('Pod', name);
@@ -225,6 +264,8 @@ export class OldWorld extends World {
     const name = pod.spec?.hostname ?? '';
     const process = this.#processes.get(name);
     const isRunning = process?.uid === uid;
+    const node = this.nodeOf(name);
+    if (node?.off && !pod.spec?.schedulingGates) return void this.#processes.delete(name);
     if (isRunning && (isDeleted(pod) || this.#listed(name)?.id !== process.memberId)) {
       const hasHook = podName === name && this.installation.container.lifecycle !== undefined;
       // The hook sometimes fails.
@@ -244,6 +285,7 @@ export class OldWorld extends World {
     Object.assign(member, { name, hasServed: true });
     this.#processes.set(name, { uid, memberId: member.id, stopping: 0 } as Instance);
     this.old.patch('Pod', podName, {
+      spec: { nodeName: node?.name },
       status: { podIP: name, conditions: [{ type: 'Ready', status: 'True' }] },
     });
   }
@@ -256,6 +298,11 @@ export class OldWorld extends World {
     if (!this.#hasScripts || this.options.replicas === 1 || !isWhole) return undefined;
     const peerUrl = this.installation.urls(2380).find((url) => url.includes(`//${name}.`)) ?? '';
     this.wipes += 1;
+    const { metadata, spec } = this.statefulSet ?? {};
+    const kept = Number(metadata?.annotations?.['etcd-ts.dev/replicas']);
+    this.#wasOpen ||= kept === 0 && !spec?.template.spec?.schedulingGates;
+    if (Number(name.slice(4)) >= kept && !this.#wasOpen)
+      this.accuse(`lets the retired ${name} empty its volume`);
     this.members.push({
       id: BigInt(this.nextId()),
       name,

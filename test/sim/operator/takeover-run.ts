@@ -1,14 +1,17 @@
 /**
  * One seed of a takeover (old-world.ts). The user confirms, and at a random pass gives the cluster
- * back or deletes it, or Helm uninstalls the release. Meanwhile pods restart, Helm upgrades, calls
- * fail and the operator is killed. A person types only what the status says.
+ * back or deletes it, or Helm uninstalls the release. Meanwhile pods restart, nodes lose power,
+ * Helm upgrades, the user updates and hibernates, the status is lost, calls fail and the operator
+ * is killed. A person types only what the status says.
  */
+
 import assert from 'node:assert/strict';
 import type { V1Service } from '@kubernetes/client-node';
 import { seededRandom } from '../../../src/base/random.ts';
 import { conditionIn } from '../../../src/operator/api/conditions.ts';
 import { isDeleted } from '../../../src/operator/features/takeover/progress.ts';
 import { oldKinds } from '../../support/operator/old-installations.ts';
+import { pick } from './draw.ts';
 import { quorum } from './objects.ts';
 import { OldWorld } from './old-world.ts';
 import { Operator, type OperatorOptions } from './operator.ts';
@@ -22,21 +25,22 @@ export async function runTakeover(
   { order }: Pick<OperatorOptions, 'order'> = {},
 ): Promise<ReadonlySet<string>> {
   const random = seededRandom(seed);
-  const pick = <T>(all: readonly T[]) => all[random.below(all.length)] as T;
   const options = {
-    kind: pick(oldKinds),
-    replicas: pick([1, 1, 2, 3, 3, 3, 5]),
+    kind: pick(random, oldKinds),
+    replicas: pick(random, [1, 1, 2, 3, 3, 3, 5]),
     namespace: 'db',
     image: 'old',
   };
   const world = new OldWorld(options, random);
   world.edit({
-    size: options.replicas + pick([0, 0, 0, 2]),
+    size: options.replicas + pick(random, [0, 0, 0, 2]),
     bootstrap: { adopt: { statefulSetRef: { name: 'old' } } },
   });
-  const story = new Story(world, pick(endings));
+  const story = new Story(world, pick(random, endings));
   const mishap = () =>
-    story.isRough && random.below(30) === 0 ? pick(['killed', 'failed'] as const) : undefined;
+    story.isRough && random.below(30) === 0
+      ? pick(random, ['killed', 'failed'] as const)
+      : undefined;
   const operator = new Operator(world, {
     order,
     mishap,
@@ -68,12 +72,15 @@ class Story {
   readonly #turn: number;
   readonly #hasFaults: boolean;
   #passes = 0;
+  #isFinishing = false;
+  #isAsleep = false;
 
   constructor(world: OldWorld, ending: Ending) {
     this.#world = world;
     this.#ending = ending;
     this.#turn = world.random.below(50 + 20 * world.options.replicas);
     this.#hasFaults = world.random.below(3) > 0;
+    if (world.random.below(10) === 0) world.set('podTemplate.spec.nodeSelector', { pool: 'none' });
     if (ending === 'differ') world.differing = 'main-1';
   }
 
@@ -91,7 +98,7 @@ class Story {
     return (
       !old.get('EtcdCluster', 'main') ||
       reason === 'GivenBack' ||
-      (this.#phase === 'Finished' && reason === 'ClusterStable')
+      (this.#phase === 'Finished' && cluster.status?.phase === 'Healthy')
     );
   }
 
@@ -102,10 +109,12 @@ class Story {
     this.#follow();
     if (this.#passes >= this.#turn && world.workloads.size > 0) this.#end();
     if (this.#hasFaults && this.isRough && world.random.below(15) === 0) this.#hurt();
+    if (this.#hasFaults && this.isRough && world.random.below(40) === 0) this.#meddle();
+    this.#judgeOwners();
     world.tick();
-    // Letting the version go is a rolling restart, which fewer than three members do not outlast.
-    const mayPause = this.#phase === 'Finished' && world.cluster.spec.size < 3;
-    if (mayPause) return;
+    this.#isFinishing ||= this.#phase === 'Finished';
+    this.#isAsleep &&= world.cluster.spec.hibernate === true || !world.allVotersRun();
+    if (this.#isAsleep) return;
     assert.ok(world.hasQuorum, 'the quorum is lost');
     const selector = world.old.get<V1Service>('Service', 'old')?.spec?.selector ?? {};
     const side = 'etcd-ts.dev/cluster' in selector ? 'main-' : 'old-';
@@ -118,6 +127,7 @@ class Story {
 
   judge(): void {
     // An old pod may be restarting.
+    this.#world.nodes.calm();
     for (let ticks = 0; ticks < 40; ticks += 1) this.#world.tick();
     const { old, members, installation, options, aliases, statefulSet, cluster, auth, wipes } =
       this.#world;
@@ -163,6 +173,9 @@ class Story {
       world.old.patch('StatefulSet', 'old', { spec: { replicas: Number(replicas) } });
       this.#note('scale');
     }
+    if ((reason === 'JoinFailed' || reason === 'RolledBack') && world.set('podTemplate', undefined))
+      this.#note(reason);
+    if (world.random.below(15) === 0) world.set('hibernate', undefined);
     if (message.endsWith('remove giveBack')) world.set('bootstrap.adopt.giveBack', undefined);
     if (reason === 'HashesDiffer' && world.set('bootstrap.adopt.giveBack', true))
       this.#note(reason);
@@ -188,6 +201,49 @@ class Story {
     };
   }
 
+  /** A foreground deletion collects whatever has no other owner than the EtcdCluster. */
+  #judgeOwners(): void {
+    const { old, api, objects, workloads } = this.#world;
+    if (
+      workloads.size === 0 ||
+      this.#isFinishing ||
+      this.#phase === 'Finished' ||
+      this.happened.has('lost status')
+    )
+      return;
+    const anchor = old.get('ConfigMap', 'main-takeover')?.metadata;
+    assert.ok(anchor && !anchor.ownerReferences, 'the second owner would be collected');
+    for (const one of [
+      ...objects.values(),
+      ...old.list('EndpointSlice'),
+      api.get('Secret', 'main-peer-tls'),
+    ]) {
+      const { name, ownerReferences: owners } = one?.metadata ?? {};
+      assert.ok(
+        owners?.some(({ uid }) => uid === anchor.uid) ?? true,
+        `${name} would be collected`,
+      );
+    }
+  }
+
+  /** The user meets the takeover with other features. */
+  #meddle(): void {
+    const world = this.#world;
+    const kind = pick(world.random, ['lost status', 'update', 'bad update', 'hibernate'] as const);
+    if (world.workloads.size === 0 || (kind.endsWith('update') && world.cluster.spec.size < 3))
+      return;
+    if (kind === 'lost status') {
+      if (world.cluster.status?.update || this.happened.has('bad update')) return;
+      world.cluster = { ...world.cluster, status: undefined };
+    } else if (kind === 'hibernate') {
+      world.set('hibernate', true);
+      this.#isAsleep = true;
+    } else if (kind === 'update')
+      world.set('etcdOptions', [`--snapshot-count=${1_000 + this.#passes}`]);
+    else world.set('podTemplate.spec.nodeSelector', { pool: 'none' });
+    this.#note(kind);
+  }
+
   /** A fault comes only when the cluster can bear it, so any loss of the quorum is the operator's. */
   #hurt(): void {
     const world = this.#world;
@@ -208,6 +264,13 @@ class Story {
       world.ourDown.size > 0;
     if (isStopping || voters.filter(({ id }) => world.runs(id)).length <= quorum(voters.length))
       return;
+    const node = world.nodeOf(name);
+    if (fault > 8 && node) {
+      const left = voters.filter((one) => world.runs(one.id) && world.nodeOf(one.name) !== node);
+      if (left.length < quorum(voters.length)) return;
+      world.nodes.powerOff(node, pick(world.random, [10_000, 60_000, 200_000]));
+      return this.#note('power loss');
+    }
     this.#note(name.startsWith('old-') ? 'old pod restarts' : 'new pod restarts');
     world.old.delete('Pod', name);
     if (fault === 4) world.loseVolume(name);

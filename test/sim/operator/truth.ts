@@ -6,17 +6,20 @@
  * one silent voter allows `Degraded=True`, and only the silence of all running voters allows
  * `Available=False` or `QuorumLost` of a cluster that serves, because any voter confirms a quorum.
  */
+
 import { conditionIn } from '../../../src/operator/api/conditions.ts';
 import type { EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
+import { withCarriedSpec } from '../../../src/operator/features/takeover/carried-spec.ts';
 import { volumeRefusal } from './admission.ts';
 import type { Listed } from './objects.ts';
 import { isFaultToleranceTrue, overdueNodes } from './placement.ts';
 import type { World } from './world.ts';
 
 export function untruthsOf(world: World, status: EtcdClusterStatus): readonly string[] {
-  const { spec, status: before } = world.cluster;
-  // These claims are about clusters that the operator runs alone.
-  if (spec.bootstrap?.adopt !== undefined) return [];
+  const { spec, status: before } = withCarriedSpec(world.cluster);
+  // Before and after a takeover, the cluster that serves is not this EtcdCluster's.
+  if (status.takeover && (status.phase === 'Creating' || status.takeover.phase === 'GivenBack'))
+    return [];
   const { phase } = status;
   const [available, degraded, progressing] = (
     ['Available', 'Degraded', 'Progressing'] as const

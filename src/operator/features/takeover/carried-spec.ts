@@ -2,7 +2,7 @@ import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { bytesOf } from '../../api/quantity.ts';
 import { anyMemberHost } from '../tls/names.ts';
 import { type SurfaceSpec, type TlsSurface, tlsFields } from '../tls/spec.ts';
-import { ownNames, tokenKeysPath } from './names.ts';
+import { holdOption, ownNames, tokenKeysPath } from './names.ts';
 import type { Phase, Source, TakeoverStatus } from './spec.ts';
 
 type Spec = EtcdCluster['spec'];
@@ -38,16 +38,17 @@ export function withCarriedSpec(cluster: EtcdCluster): EtcdCluster {
   const { source, phase = 'Planned' } = takeoverOf(cluster) ?? {};
   if (source === undefined) return cluster;
   const { tls: _, ...given } = cluster.spec;
-  const { auth, hibernate, fencedMembers, restore, networkPolicy, ...rest } = given;
+  const { auth, restore, ...held } = given;
+  const { hibernate, fencedMembers, networkPolicy, ...rest } = held;
   const [peer, client] = (['peer', 'client'] as const).map((one) =>
     surfaceOf(cluster, source, phase, one),
   );
   const postponed = {
+    // The old members could not return to a restored cluster, nor their scripts log in.
+    ...(phase !== 'Finished' && { auth, restore }),
     ...(isMoving(phase) && {
-      auth,
       hibernate,
       fencedMembers: fencedMembers?.length,
-      restore,
       networkPolicy,
     }),
     'tls.peer': !peer && cluster.spec.tls?.peer,
@@ -57,7 +58,9 @@ export function withCarriedSpec(cluster: EtcdCluster): EtcdCluster {
     // Beside two voters of ours, an old one can stop without costing the quorum.
     ...(isMoving(phase)
       ? { ...rest, size: Math.max(given.size, source.members.length, 2) }
-      : given),
+      : phase === 'Finished'
+        ? given
+        : held),
     ...((peer ?? client) && {
       tls: { clusterDomain: cluster.spec.tls?.clusterDomain, peer, client },
     }),
@@ -70,7 +73,7 @@ export function withCarriedSpec(cluster: EtcdCluster): EtcdCluster {
     storageSpec: storageOf(given.storageSpec, source, phase),
   };
   const warnings = Object.entries(postponed).flatMap(([field, value]) =>
-    value ? [`spec.${field} has no effect at this stage of the takeover`] : [],
+    value ? [`spec.${field} has no effect while the takeover is ${phase}`] : [],
   );
   // A deleted cluster is given back first, which takes all the usual steps.
   const metadata = {
@@ -85,7 +88,7 @@ function holding(cluster: EtcdCluster, { tls: { peer } }: Source): readonly stri
   const allowed = peer
     ? [`--peer-cert-allowed-hostname=${anyMemberHost(cluster)},${peer.serverName}`]
     : [];
-  return ['--hold-cluster-version=true', ...allowed];
+  return [holdOption, ...allowed];
 }
 
 function surfaceOf(

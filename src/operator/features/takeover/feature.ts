@@ -1,4 +1,4 @@
-import { type Cause, isoSeconds, type Verdict } from '../../api/conditions.ts';
+import { type Cause, isoSeconds, type Verdict, withMessage } from '../../api/conditions.ts';
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import { event } from '../../core/action.ts';
 import { reconcileLimits } from '../../core/limits.ts';
@@ -15,19 +15,40 @@ import {
   waitFor,
 } from '../../core/step.ts';
 import { ports } from '../../resources/names.ts';
-import { isMoving, isPlanning, takeoverOf } from './carried-spec.ts';
+import { isMoving, isOver, isPlanning, takeoverOf } from './carried-spec.ts';
 import { doing, planMove, reasonOf } from './moves.ts';
-import { isOldName } from './names.ts';
+import { holdOption, isOldName } from './names.ts';
 import { objectChanges } from './old-objects.ts';
 import { planOf } from './plan.ts';
 import { isDeleted, nextPhase, ownerStrike, progressOf } from './progress.ts';
+import { crowdedNodes, overdueLearner } from './troubles.ts';
 import { setting, whatNext } from './what-next.ts';
 
 export const takeover: Feature = {
   prepare,
   mode: ({ cluster }) =>
     isPlanning(cluster) || takeoverOf(cluster)?.phase === 'GivenBack' ? 'Standing' : undefined,
-  review: (input, outcome) => (outcome.then === 'continue' ? unfinished(input) : outcome),
+  // Letting the version go changes a flag, and fewer than three members cannot spare a restart.
+  intent: ({ cluster, state }, { workload, health }) => {
+    const { size, hibernate, fencedMembers } = cluster.spec;
+    if (
+      takeoverOf(cluster)?.phase !== 'Finished' ||
+      size >= 3 ||
+      hibernate ||
+      fencedMembers?.length
+    )
+      return undefined;
+    const isDue =
+      workload?.template?.etcdOptions.includes(holdOption) &&
+      !state.template.etcdOptions.includes(holdOption);
+    return isDue && health.isHealthy ? 'exchange' : undefined;
+  },
+  review: (input, outcome) => {
+    if (outcome.then === 'continue') return unfinished(input);
+    const progress = outcome.then === 'wait' && input.state.mode === 'Running' && progressOf(input);
+    const overdue = progress && overdueLearner(progress);
+    return overdue ? fail('JoinFailed', overdue) : outcome;
+  },
   report: (input, outcome, soFar) =>
     isPlanning(input.cluster) ? reportPlan(input, outcome) : reportProgress(input, soFar),
 };
@@ -37,7 +58,8 @@ export const keepOldObjects = step({ needs: [], modes: 'all' }, (input) => {
   const { cluster, state } = input;
   if (isPlanning(cluster) && state.mode === 'Standing') return awaitConfirmation(input);
   const progress = progressOf(input);
-  if (progress === undefined || state.mode === 'Paused') return proceed;
+  if (state.mode === 'Paused') return proceed;
+  if (progress === undefined) return awaitAnchor(input);
   const phase = nextPhase(progress);
   if (phase !== progress.phase)
     return waitFor(
@@ -46,8 +68,18 @@ export const keepOldObjects = step({ needs: [], modes: 'all' }, (input) => {
       reconcileLimits.recordWaitMs,
     );
   const next = objectChanges(progress).find(({ what }) => !progress.seen.failures?.has(what));
-  return next === undefined ? proceed : doing(progress, next);
+  return next === undefined ? awaitAnchor(input) : doing(progress, next);
 });
+
+/** Nothing is made for the first member before it can get its second owner. */
+function awaitAnchor(input: PlanInput): StepOutcome {
+  const { phase, anchorUID } = takeoverOf(input.cluster) ?? {};
+  if (phase !== 'Joining' || anchorUID || input.observed.workloads.length > 0) return proceed;
+  const cause = unfinished(input);
+  return cause.then === 'continue'
+    ? waitFor('TakingOver', 'the plan is confirmed', reconcileLimits.recordWaitMs)
+    : cause;
+}
 
 /** No member moves while an object that protects the move is missing. */
 export const moveMembers = step({ needs: ['quorum', 'login'] }, (input) => {
@@ -151,6 +183,12 @@ function withoutMembers({ reason, message }: Cause): readonly Verdict[] {
   ];
 }
 
+/** A spec that was changed while members moved has never run, and its rollout needs a way back. */
+function runningTemplate({ state }: PlanInput): EtcdClusterStatus['lastGoodTemplate'] {
+  const { template, templateHash: hash = '' } = state.leader?.workload ?? {};
+  return template && { hash, image: template.image, template: JSON.stringify(template) };
+}
+
 function reportProgress(input: PlanInput, soFar: EtcdClusterStatus): Report {
   const { cluster, observed, nowMs } = input;
   const before = takeoverOf(cluster);
@@ -161,10 +199,20 @@ function reportProgress(input: PlanInput, soFar: EtcdClusterStatus): Report {
   const since = phase === before.phase ? before.since : isoSeconds(nowMs);
   const { client } = source.tls;
   const host = client?.serverName ?? `${source.headless}.${cluster.metadata.namespace}.svc`;
+  const anchorUID = progress ? progress.seen.anchor?.metadata?.uid : before.anchorUID;
   const { hookJob, statefulSet } = observed.takeover ?? {};
   return {
     status: {
-      takeover: { ...before, phase, since, whatNext: whatNext(cluster, phase, source) },
+      takeover: {
+        ...before,
+        phase,
+        since,
+        anchorUID: isOver(phase) ? undefined : anchorUID,
+        whatNext: whatNext(cluster, phase, source),
+      },
+      ...(phase === 'Held' && {
+        lastGoodTemplate: soFar.lastGoodTemplate ?? runningTemplate(input),
+      }),
       // Backups read the old members until ours serve.
       ...(phase === 'Joining' && {
         endpoints: {
@@ -177,8 +225,11 @@ function reportProgress(input: PlanInput, soFar: EtcdClusterStatus): Report {
     conditions:
       phase === 'GivenBack'
         ? withoutMembers({ reason: phase, message: `StatefulSet ${source.name} runs the cluster` })
-        : [],
+        : isMoving(phase) && input.state.members.length === 0
+          ? withMessage(soFar, 'QuorumLost', `no quorum of StatefulSet ${source.name} answers`)
+          : [],
     warnings: [
+      ...(progress ? crowdedNodes(progress) : []),
       ...(isDeleted(hookJob)
         ? [
             `an upgrade or sync of the old release has tried to run Job ${source.hookJob}, and was blocked`,

@@ -10,18 +10,18 @@ import { backupKind } from '../backup/etcd-backup.ts';
 import { readCertificates, verdictOn, without } from '../tls/certificate-text.ts';
 import { peerSecretName, serverSecretName, tlsFiles } from '../tls/names.ts';
 import { oldName, ownNames } from './names.ts';
-import type { TakeoverAction } from './observed.ts';
-import { change, scaling } from './old-objects.ts';
+import { change, type TakeoverAction } from './observed.ts';
+import { scaling } from './old-objects.ts';
 import {
   differenceOf,
   hindranceOf,
   isComplete,
   isDeleted,
+  isGated,
   type OldMember,
   oldHindranceOf,
   ownerStrike,
   type Progress,
-  troubleOf,
   votersKey,
 } from './progress.ts';
 import { initialCluster, returnPod } from './return-pod.ts';
@@ -238,9 +238,7 @@ function bringBack(progress: Progress, set: V1StatefulSet, next: OldMember): Ste
   const hasStarted = member.listed.name !== '';
   // A voter's volume is up to date, whether it has just returned or was never removed.
   if (hasStarted && !member.isLearner) {
-    return pod
-      ? stop(progress, member, pod)
-      : doing(progress, scaling(progress, set, next.ordinal + 1));
+    return pod ? stop(progress, member, pod) : scaleUp(progress, set);
   }
   if (pod === undefined) {
     const object = returnPod(progress, set, next);
@@ -255,15 +253,31 @@ function bringBack(progress: Progress, set: V1StatefulSet, next: OldMember): Ste
   if (isOutdated || ['Failed', 'Succeeded'].includes(pod.status?.phase ?? ''))
     return stop(progress, member, pod);
   if (!hasStarted || !canPromote(state, member)) {
-    return waitFor(
-      'GivingBack',
-      `waiting for pod ${pod.metadata?.name} (${pod.status?.phase}): ${troubleOf(member)}`,
-    );
+    return waitFor('GivingBack', `waiting for pod ${pod.metadata?.name} to join and catch up`);
   }
   return act('GivingBack', [
     { kind: 'promote-member', memberName: name, memberId: member.listed.id, via: via(state) },
     event('Normal', 'MemberPromoted', `${name} has caught up and is now a voter`),
   ]);
+}
+
+/**
+ * Pods below the partition are made from the current revision. At zero replicas that has become the
+ * gated one, so the gate is lifted until the StatefulSet's controller has noticed.
+ */
+function scaleUp(progress: Progress, set: V1StatefulSet): StepOutcome {
+  const { kept, source } = progress;
+  const { metadata, spec, status } = set;
+  if (kept === 0 && isGated(spec?.template.spec)) {
+    const what = `restoring the template of StatefulSet ${source.name}`;
+    return doing(progress, { ...scaling(progress, set, 0, false), what });
+  }
+  const isCurrent =
+    status?.observedGeneration === metadata?.generation &&
+    status?.currentRevision === status?.updateRevision;
+  return kept > 0 || isCurrent
+    ? doing(progress, scaling(progress, set, kept + 1))
+    : waitFor('GivingBack', `waiting for the controller of StatefulSet ${source.name}`);
 }
 
 function hasSetting({ args = [], env = [] }: V1Container, list: string): boolean {

@@ -1,3 +1,4 @@
+import type { KubernetesObject } from '@kubernetes/client-node';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import type { Labels } from './spec.ts';
 
@@ -6,6 +7,16 @@ export const takeoverMark = 'etcd-ts.dev/takeover';
 
 /** On the old StatefulSet: the replicas that the operator last gave it. */
 export const replicasNote = 'etcd-ts.dev/replicas';
+
+/** Whether a takeover has begun with this object. */
+export function isMarked({ metadata }: KubernetesObject): boolean {
+  return (
+    metadata?.finalizers?.includes(takeoverMark) ||
+    metadata?.annotations?.[replicasNote] !== undefined
+  );
+}
+
+export const holdOption = '--hold-cluster-version=true';
 
 export const tokenKeysPath = '/etc/etcd-ts/token';
 
@@ -17,6 +28,7 @@ export function ownNames({ metadata: { name } }: EtcdCluster) {
     peer: `${name}-old-peer-ca`,
     client: `${name}-old-client-ca`,
     aliases: `${name}-old-names`,
+    safeguard: `${name}-takeover`,
     backup: `${name}-before-takeover`,
   };
 }

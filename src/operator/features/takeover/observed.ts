@@ -2,6 +2,7 @@ import type {
   KubernetesObject,
   V1EndpointSlice,
   V1Pod,
+  V1Secret,
   V1Service,
   V1StatefulSet,
 } from '@kubernetes/client-node';
@@ -25,6 +26,9 @@ export type ObservedTakeover = {
   readonly services: readonly V1Service[];
   readonly aliases?: V1EndpointSlice | undefined;
   readonly hookJob?: KubernetesObject | undefined;
+  /** See safeguards.ts. */
+  readonly anchor?: KubernetesObject | undefined;
+  readonly record?: V1Secret | undefined;
   /** The names of the copied Secrets that exist. */
   readonly copies: readonly string[];
   /** These two exist until the takeover is confirmed. */
@@ -36,7 +40,7 @@ export type ObservedTakeover = {
   readonly failures?: ReadonlyMap<string, string>;
 };
 
-export type TakeoverChange =
+type TakeoverChange =
   | { readonly do: 'create' | 'delete'; readonly object: KubernetesObject }
   /** A merge patch that applies only to the version that was observed. */
   | { readonly do: 'patch'; readonly object: KubernetesObject; readonly patch: ObjectPatch }
@@ -51,8 +55,13 @@ export type TakeoverChange =
 export type ObjectPatch = {
   readonly metadata?: object;
   readonly spec?: object;
+  readonly data?: object;
   readonly endpoints?: object;
 };
 
 /** `what` describes it for conditions and events. */
 export type TakeoverAction = { readonly kind: 'take-over'; readonly what: string } & TakeoverChange;
+
+export function change(what: string, how: TakeoverChange): TakeoverAction {
+  return { kind: 'take-over', what, ...how };
+}

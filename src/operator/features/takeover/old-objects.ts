@@ -4,17 +4,14 @@ import { belongsTo, childMetadata, clusterSelector, labelKeys } from '../../reso
 import { clientServiceName, fieldManager, ports } from '../../resources/names.ts';
 import { isMoving, isOver } from './carried-spec.ts';
 import { ownNames, replicasNote, takeoverMark } from './names.ts';
-import type { ObjectPatch, TakeoverAction, TakeoverChange } from './observed.ts';
-import { isDeleted, managerOf, type Progress } from './progress.ts';
+import { change, type ObjectPatch, type TakeoverAction } from './observed.ts';
+import { isDeleted, isGated, managerOf, type Progress } from './progress.ts';
+import { anchor, savedRecord } from './safeguards.ts';
 import type { OldService } from './spec.ts';
 
 /** What each phase wants of the objects around the members. None of it needs a quorum. */
 
 type Changes = readonly TakeoverAction[];
-
-export function change(what: string, how: TakeoverChange): TakeoverAction {
-  return { kind: 'take-over', what, ...how };
-}
 
 function patching(what: string, object: KubernetesObject, patch: ObjectPatch): TakeoverAction {
   return change(what, { do: 'patch', object, patch });
@@ -31,6 +28,8 @@ export function objectChanges(progress: Progress): Changes {
   const isAbandoned =
     phase === 'Finished' && (isDeleted(seen.stored) || !progress.cluster.spec.bootstrap?.adopt);
   const others = [
+    ...savedRecord(progress),
+    ...anchor(progress),
     // Kubernetes keeps the pods of a deleted StatefulSet for as long as a finalizer holds it.
     ...finalizer(
       set,
@@ -38,6 +37,7 @@ export function objectChanges(progress: Progress): Changes {
       phase === 'GivenBack' ? { annotations: { [replicasNote]: null } } : {},
     ),
     ...hookGuard(progress),
+    ...lostGate(progress),
     ...(isOver(phase) ? [] : secretCopies(progress)),
     ...(isAbandoned
       ? []
@@ -69,7 +69,7 @@ function secretCopies({ source, seen }: Progress): Changes {
  */
 function hookGuard({ cluster, state, phase, source, seen: { hookJob: job } }: Progress): Changes {
   const { hookJob: name } = source;
-  const isOurs = job !== undefined && belongsTo(cluster, job);
+  const isOurs = job?.metadata?.labels?.[labelKeys.cluster] === cluster.metadata.name;
   if (name === undefined || isOurs !== isOver(phase)) return [];
   if (job !== undefined) {
     const removal = change(`deleting Job ${name}`, { do: 'delete', object: job });
@@ -116,6 +116,9 @@ function service({ cluster, phase, source, seen }: Progress, old: OldService): C
       ? []
       : [change(`creating the deleted Service ${name} again`, { do: 'create', object })];
   }
+  // After a restore by a backup tool it is adopted for its labels, and would go with the cluster.
+  if (live.metadata?.ownerReferences?.some(({ uid }) => uid === cluster.metadata.uid))
+    return [patching(`disowning Service ${name}`, live, { metadata: { ownerReferences: null } })];
   const spec = { selector: { ...nulls(live.spec?.selector), ...selector } };
   if (phase === 'GivenBack') {
     const annotations = Object.fromEntries(
@@ -153,7 +156,7 @@ function aliases({ cluster, phase, source, seen, old, kept }: Progress): Changes
   if (address === undefined) return [];
   const names = old
     .slice(kept)
-    .filter(({ returnPod }) => phase !== 'GivingBack' || !returnPod)
+    .filter(({ returnPod, member }) => phase !== 'GivingBack' || !(returnPod ?? member))
     .map(({ name }) => name);
   const endpoints = names.map((hostname) => ({
     hostname,
@@ -176,23 +179,32 @@ function aliases({ cluster, phase, source, seen, old, kept }: Progress): Changes
   return [change(what, { do: 'create', object })];
 }
 
+/** An owner that replaces the whole StatefulSet takes the gate and the note away. */
+function lostGate(progress: Progress): Changes {
+  const { phase, set } = progress;
+  return phase === 'Held' && set?.spec?.replicas === 0 && !isGated(set.spec.template.spec)
+    ? [scaling(progress, set, 0)]
+    : [];
+}
+
 /**
- * Scales the old StatefulSet. On the way down its template gets a scheduling gate, from the
+ * Scales the old StatefulSet. While a pod is retired the template has a scheduling gate, from the
  * partition on: no running pod restarts, and a retired one cannot start if its owner scales up.
  */
 export function scaling(
-  { source, phase }: Progress,
+  { source }: Progress,
   set: V1StatefulSet,
   replicas: number,
+  hasGate = replicas < source.members.length,
 ): TakeoverAction {
-  const isDown = phase === 'Retiring';
   const others = (set.spec?.template.spec?.schedulingGates ?? []).filter(
     ({ name }) => name !== takeoverMark,
   );
-  const gates = isDown ? [...others, { name: takeoverMark }] : others;
-  const updateStrategy = isDown
-    ? { type: 'RollingUpdate', rollingUpdate: { partition: replicas } }
-    : { rollingUpdate: null, ...source.updateStrategy };
+  const gates = hasGate ? [...others, { name: takeoverMark }] : others;
+  const updateStrategy =
+    replicas < source.members.length
+      ? { type: 'RollingUpdate', rollingUpdate: { partition: replicas } }
+      : { rollingUpdate: null, ...source.updateStrategy };
   return patching(`scaling StatefulSet ${source.name} to ${replicas}`, set, {
     metadata: { annotations: { [replicasNote]: String(replicas) } },
     spec: {

@@ -116,7 +116,7 @@ function memberObstacles({ observed, state }: PlanInput, source: Source): readon
 }
 
 function stepsOf(
-  { cluster }: PlanInput,
+  { cluster, state }: PlanInput,
   { name, services, hookJob, headless }: Source,
 ): readonly string[] {
   const all = services.map((one) => one.name);
@@ -131,6 +131,11 @@ function stepsOf(
       ? `EtcdBackup ${ownNames(cluster).backup} is made and verified`
       : 'NO backup is made: set spec.bootstrap.adopt.backup for one',
     `${Math.max(cluster.spec.size, 2)} members join on new volumes, each as a learner first, and hold the cluster's version`,
+    ...(state.members.length === 3
+      ? [
+          'four members vote for a while, twice: a node that has two of them must not fail then, and status.warnings names it',
+        ]
+      : []),
     ...(ofClients ? [`hashes are compared, and Service ${ofClients} selects the new members`] : []),
     `the old pods stop one by one, each after a comparison of hashes; their names in ${headless} lead to the new members, and their volumes stay`,
     'you take etcd out of the old release and set finish, or you set giveBack',

@@ -10,7 +10,7 @@ import {
 import type { PlanInput } from '../../core/step.ts';
 import { fieldManager } from '../../resources/names.ts';
 import { isOver, takeoverOf } from './carried-spec.ts';
-import { oldName, replicasNote, returnPodName, takeoverMark } from './names.ts';
+import { isMarked, oldName, replicasNote, returnPodName, takeoverMark } from './names.ts';
 import type { ObservedTakeover } from './observed.ts';
 import type { Phase, Source } from './spec.ts';
 
@@ -49,12 +49,11 @@ export function slotsOf(source: Source, { statefulSet, pods }: ObservedTakeover)
   const slots = Array.from({ length: count }, (_, ordinal): Slot => {
     const name = oldName(source, ordinal);
     const pod = named(name);
-    const isGated = pod?.spec?.schedulingGates?.some((gate) => gate.name === takeoverMark);
     const isOthers = pod?.metadata?.ownerReferences?.some(({ uid }) => uid !== source.uid);
     return {
       ordinal,
       name,
-      pod: isGated || isOthers ? undefined : pod,
+      pod: isGated(pod?.spec) || isOthers ? undefined : pod,
       returnPod: named(returnPodName(source, ordinal)),
     };
   });
@@ -69,7 +68,8 @@ export function progressOf(input: PlanInput): Progress | undefined {
   const { source, phase = 'Planned', since = '' } = takeoverOf(input.cluster) ?? {};
   const seen = input.observed.takeover;
   if (source === undefined || seen === undefined || seen.problem !== undefined) return undefined;
-  const { set, slots, kept } = slotsOf(source, seen);
+  const { set, slots, kept: noted } = slotsOf(source, seen);
+  const kept = phase === 'Held' ? 0 : noted;
   // A pod that has removed and added itself has a new id, and at first no name.
   const old = slots.map((slot) => {
     const peerUrl = source.members[slot.ordinal]?.peerUrl ?? '';
@@ -102,6 +102,8 @@ function askedPhase({ cluster, phase, set, seen }: Progress): Phase | undefined 
     return phase === 'Leaving' ? 'Joining' : phase === 'GivingBack' ? 'Retiring' : undefined;
   }
   if (!giveBack && !isDeleted(seen.stored)) return undefined;
+  // The way back counts from the note, which is put back first if the owner has removed it.
+  if (phase === 'Held' && !isMarked(set)) return undefined;
   if (phase === 'Retiring' || phase === 'Held') return 'GivingBack';
   return phase === 'Joining' ? 'Leaving' : undefined;
 }
@@ -205,6 +207,10 @@ export function managerOf({ metadata }: KubernetesObject, field: string): string
     return manager !== fieldManager && fields?.['f:spec']?.[`f:${field}`] !== undefined;
   });
   return entry?.manager ?? 'another program';
+}
+
+export function isGated(spec: V1Pod['spec']): boolean {
+  return spec?.schedulingGates?.some(({ name }) => name === takeoverMark) === true;
 }
 
 export function isDeleted(object: KubernetesObject | undefined): boolean {

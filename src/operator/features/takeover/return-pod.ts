@@ -1,5 +1,5 @@
 import type { V1Container, V1Pod, V1StatefulSet } from '@kubernetes/client-node';
-import { ownerReference } from '../../resources/labels.ts';
+import { ownersOf } from '../../resources/labels.ts';
 import { oldName, returnPodName } from './names.ts';
 import { argumentsOf, mountOf, variableOf } from './old-settings.ts';
 import type { OldMember, Progress } from './progress.ts';
@@ -32,7 +32,7 @@ export function returnPod(progress: Progress, set: V1StatefulSet, old: OldMember
       namespace: cluster.metadata.namespace,
       labels: metadata?.labels ?? {},
       annotations: metadata?.annotations ?? {},
-      ownerReferences: [ownerReference(cluster)],
+      ownerReferences: ownersOf(cluster),
     },
     spec: {
       ...spec,

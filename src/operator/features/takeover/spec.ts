@@ -72,7 +72,7 @@ export type Source = {
 const { destination, encryption, serviceAccountName } = backupRunFields;
 
 export const adopt = object(
-  'Experimental: take over the etcd of a StatefulSet. Needs rbac.takeover in the chart.',
+  'Take over the etcd of a StatefulSet. Needs rbac.takeover in the chart.',
   {
     statefulSetRef: object('The StatefulSet, in this namespace.', { name: name('Its name.') }),
     confirm: blankable(
@@ -125,6 +125,9 @@ const takeover = reported('The plan and the progress of spec.bootstrap.adopt.', 
   steps: texts('What happens after the confirmation.'),
   obstacles: texts('What prevents the takeover, each with its remedy.'),
   whatNext: texts('The commands that are left to you.'),
+  anchorUID: text(
+    'UID of the ConfigMap that co-owns the members while the way back is open.',
+  ).optional(),
   source: anyObject<Source>('The record that the operator works from, once confirmed.').optional(),
 });
 

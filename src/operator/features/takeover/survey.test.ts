@@ -10,7 +10,9 @@ import {
 } from '../../../../test/support/operator/old-installations.ts';
 import { clusterOf, planOf } from '../../../../test/support/operator/operator-fixtures.ts';
 import { memberPodTemplate } from '../../resources/member-pod.ts';
-import { withCarriedSpec } from './carried-spec.ts';
+import { takeoverOf, withCarriedSpec } from './carried-spec.ts';
+import { replicasNote } from './names.ts';
+import { withSavedRecord } from './safeguards.ts';
 import type { Phase, TakeoverStatus } from './spec.ts';
 import { survey } from './survey.ts';
 
@@ -145,10 +147,27 @@ test('what would part old and new members waits, with a warning', () => {
     Object.keys(spec).filter((field) => field in carried('preStop', phase, spec).spec);
   assert.deepEqual((['Retiring', 'Held', 'Finished'] as const).map(fields), [
     [],
-    ['auth', 'hibernate'],
+    ['hibernate'],
     ['tls', 'auth', 'hibernate'],
   ]);
   assert.equal(carried('preStop', 'Retiring', spec).warnings.length, 3);
+});
+
+test('a saved record is not applied to a chart that was installed again', () => {
+  const cluster = clusterOf({ bootstrap: { adopt: { statefulSetRef: { name: 'old' } } } });
+  const recalled = (phase: Phase, metadata: object | undefined, hasVolumes: boolean) => {
+    const saved = { clusterID: 'c1', takeover: { phase, source: { name: 'old', uid: 'first' } } };
+    const record = { data: { status: btoa(JSON.stringify(saved)) } };
+    return takeoverOf(withSavedRecord(cluster, record, metadata && { metadata }, hasVolumes))
+      ?.source?.uid;
+  };
+  const restored = { uid: 'restored', annotations: { [replicasNote]: '0' } };
+  assert.equal(recalled('Held', restored, true), 'restored');
+  assert.equal(recalled('Finished', undefined, true), 'first');
+  assert.equal(recalled('Held', { uid: 'fresh' }, true), undefined);
+  assert.equal(recalled('Finished', undefined, false), undefined);
+  assert.equal(recalled('Finished', restored, true), undefined);
+  assert.equal(recalled('GivenBack', restored, true), undefined);
 });
 
 test('members hold the version and accept the old peers only until the end', () => {

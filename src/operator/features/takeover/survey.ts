@@ -12,7 +12,7 @@ import { isInMemory } from '../../core/state.ts';
 import { clusterLabels, clusterSelector } from '../../resources/labels.ts';
 import { clientServiceName, peerServiceName, ports } from '../../resources/names.ts';
 import { optionComplaint } from '../rollout/etcd-options.ts';
-import { replicasNote, selects, takeoverMark } from './names.ts';
+import { isMarked, selects } from './names.ts';
 import type { Survey } from './observed.ts';
 import {
   type Findings,
@@ -106,7 +106,8 @@ function whyUnreadable({ container, flags }: Search): string | undefined {
   return hasFile ? 'etcd has a configuration file' : undefined;
 }
 
-function ofStatefulSet({ cluster, name }: Search, { metadata, spec, status }: V1StatefulSet) {
+function ofStatefulSet({ cluster, name }: Search, set: V1StatefulSet) {
+  const { metadata, spec, status } = set;
   const owner = metadata?.ownerReferences?.find(({ controller }) => controller);
   const { replicas = 1, persistentVolumeClaimRetentionPolicy: retention } = spec ?? {};
   const ownLabels = { ...cluster.spec.podTemplate.metadata.labels, ...clusterLabels(cluster) };
@@ -114,8 +115,7 @@ function ofStatefulSet({ cluster, name }: Search, { metadata, spec, status }: V1
     owner &&
       `${owner.kind} ${owner.name} controls the StatefulSet and would undo each step: kubectl delete -n ${metadata?.namespace} ${owner.kind.toLowerCase()}.${owner.apiVersion.split('/')[0]} ${owner.name} --cascade=orphan`,
     metadata?.deletionTimestamp && 'the StatefulSet is being deleted: restore a backup instead',
-    (metadata?.finalizers?.includes(takeoverMark) ||
-      metadata?.annotations?.[replicasNote] !== undefined) &&
+    isMarked(set) &&
       'another EtcdCluster has begun to take the StatefulSet over: let it give the cluster back',
     [retention?.whenScaled, retention?.whenDeleted].includes('Delete') &&
       'Kubernetes would delete the old volumes: set persistentVolumeClaimRetentionPolicy to Retain',

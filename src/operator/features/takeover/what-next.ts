@@ -36,15 +36,23 @@ export function whatNext(cluster: EtcdCluster, phase: Phase, source: Source): re
   }
 }
 
-function outOfRelease(namespace: string, { name, release }: Source): readonly string[] {
+function outOfRelease(namespace: string, { name, release, copies }: Source): readonly string[] {
   if (release === undefined)
     return [
       `# To stay, remove StatefulSet ${name} and its Services from the manifests that you apply.`,
     ];
+  const secrets = new Set(
+    Object.values(copies).flatMap((keys) => Object.values(keys).map((one) => one.name)),
+  );
   return [
     `# To stay, if release ${release} is only etcd, make Helm forget it (uninstall would delete the clients' Secrets):`,
     `kubectl delete -n ${namespace} secret -l owner=helm,name=${release}`,
     '# If etcd is part of a larger chart, turn it off there instead, and set its old address as an external etcd:',
+    ...(secrets.size > 0
+      ? [
+          `kubectl annotate -n ${namespace} secret ${[...secrets].join(' ')} --overwrite helm.sh/resource-policy=keep`,
+        ]
+      : []),
     `helm upgrade -n ${namespace} ${release} CHART --reuse-values --set etcd.enabled=false`,
   ];
 }

@@ -18,16 +18,17 @@ import type { ClientOf } from '../../../member-client/member-client.ts';
 import type { MemberCredentials } from '../../../member-client/member-credentials.ts';
 import type { ExpectedMember } from '../../../member-client/member-identity.ts';
 import { isAuthRefusal } from '../../../member-client/user-tokens.ts';
-import { clusterSelector } from '../../../resources/labels.ts';
+import { clusterSelector, clusterSelectorText } from '../../../resources/labels.ts';
 import { ports } from '../../../resources/names.ts';
 import type { MemberTarget, Platform } from '../../../runner/platform.ts';
 import { rootUser } from '../../users/spec.ts';
 import { isMoving, isPlanning, takeoverOf } from '../carried-spec.ts';
-import { isOldName, oldName, ownNames } from '../names.ts';
+import { isOldName, oldName, ownNames, selects } from '../names.ts';
 import type { ObservedTakeover, TakeoverAction } from '../observed.ts';
 import { otherSecrets, secretText } from '../old-credentials.ts';
 import { referencesOf } from '../old-settings.ts';
 import { slotsOf } from '../progress.ts';
+import { withSavedRecord } from '../safeguards.ts';
 import type { Labels, Source } from '../spec.ts';
 import { refusal, survey } from '../survey.ts';
 
@@ -66,6 +67,33 @@ export class TakeoverIo {
     this.#clock = clock;
   }
 
+  /** Gives a confirmed takeover that has lost its status the saved record back. */
+  async recall(cluster: EtcdCluster): Promise<EtcdCluster> {
+    const { namespace } = cluster.metadata;
+    const adopt = cluster.spec.bootstrap?.adopt;
+    const record =
+      isPlanning(cluster) && adopt?.confirm && (await this.#safeguard(cluster, resources.secret));
+    if (!record) return cluster;
+    const [set, claims] = await Promise.all([
+      this.#client.get<V1StatefulSet>(resources.statefulSet, {
+        namespace,
+        name: adopt.statefulSetRef.name,
+      }),
+      this.#client.list(resources.volumeClaim, namespace, clusterSelectorText(cluster)),
+    ]);
+    return withSavedRecord(cluster, record, set, claims.items.length > 0);
+  }
+
+  /** A foreign object of this name counts as absent, so the status reports the failed creation. */
+  async #safeguard(
+    cluster: EtcdCluster,
+    resource: Resource,
+  ): Promise<KubernetesObject | undefined> {
+    const at = { namespace: cluster.metadata.namespace, name: ownNames(cluster).safeguard };
+    const object = await this.#client.get(resource, at);
+    return selects(clusterSelector(cluster), object?.metadata?.labels) ? object : undefined;
+  }
+
   /** Comes before the members are asked, so that their list shows what a stopped pod's hook did. */
   async read(cluster: EtcdCluster): Promise<void> {
     const { source, phase } = takeoverOf(cluster) ?? {};
@@ -73,6 +101,8 @@ export class TakeoverIo {
       this.#seen =
         source || isPlanning(cluster) ? await this.#readObjects(cluster, source) : undefined;
     } catch (error) {
+      // Without their pods' addresses the old members would count as down.
+      if (isMoving(phase) && !hasStatus(error, 403)) throw error;
       const advice = hasStatus(error, 403)
         ? '; install the operator’s chart with rbac.takeover=true'
         : '';
@@ -147,7 +177,7 @@ export class TakeoverIo {
         : this.#write(cluster, action));
       return true;
     } catch (error) {
-      if (hasStatus(error, 409)) return false;
+      if (hasStatus(error, 409) && action.do !== 'create') return false;
       this.#failures.set(action.what, {
         why: messageOf(error),
         untilMs: this.#clock.monotonicMs() + RETRY_MS,
@@ -232,12 +262,14 @@ export class TakeoverIo {
     // These come first: the operator needs root's password even without the rights for a takeover.
     if (source !== undefined)
       this.#secrets = await this.#contents(resources.secret, namespace, secretNames(source));
-    const [stored, aliases, statefulSet, hookJob, services] = await Promise.all([
+    const [stored, aliases, statefulSet, hookJob, services, anchor, record] = await Promise.all([
       get(resources.etcdCluster, cluster.metadata.name),
       get<V1EndpointSlice>(endpointSlice, ownNames(cluster).aliases),
       get<V1StatefulSet>(resources.statefulSet, name),
       source?.hookJob === undefined ? undefined : get(resources.job, source.hookJob),
       list<V1Service>(resources.service),
+      source && this.#safeguard(cluster, resources.configMap),
+      source && this.#safeguard(cluster, resources.secret),
     ]);
     if (stored?.metadata?.uid !== cluster.metadata.uid) throw new Error('the EtcdCluster is gone');
     const selector = source?.selector ?? statefulSet?.spec?.selector.matchLabels;
@@ -248,6 +280,8 @@ export class TakeoverIo {
       statefulSet,
       hookJob,
       services,
+      anchor,
+      record,
       pods,
       copies: [...this.#secrets.keys()],
     };

@@ -2,7 +2,7 @@ import type { V1Secret } from '@kubernetes/client-node';
 import { systemRandom } from '../../../../base/random.ts';
 import { issueCertificate } from '../../../../base/x509/issue-certificate.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
-import { clusterLabels, ownerReference } from '../../../resources/labels.ts';
+import { clusterLabels, ownersOf } from '../../../resources/labels.ts';
 import { secretNotes, tlsFiles } from '../names.ts';
 import type { Pair, PairPlan, SecretPlan } from '../secret-plan.ts';
 
@@ -31,7 +31,7 @@ export function secretOf(cluster: EtcdCluster, plan: SecretPlan): V1Secret {
         [secretNotes.changed]: String(plan.changedMs),
         [secretNotes.recipe]: plan.recipe,
       },
-      ownerReferences: [ownerReference(cluster)],
+      ownerReferences: ownersOf(cluster),
     },
     data: Object.fromEntries(data) as Record<string, string>,
   };

@@ -1,0 +1,91 @@
+import type { KubernetesObject, V1Secret, V1StatefulSet } from '@kubernetes/client-node';
+import { clusterStatus, type EtcdCluster, type EtcdClusterStatus } from '../../api/etcd-cluster.ts';
+import { clusterSelector, ownerReference } from '../../resources/labels.ts';
+import { isOver, takeoverOf } from './carried-spec.ts';
+import { isMarked, ownNames } from './names.ts';
+import { change, type TakeoverAction } from './observed.ts';
+import { isDeleted, type Progress } from './progress.ts';
+import type { TakeoverStatus } from './spec.ts';
+
+/** Two objects without an owner, which protect a takeover from what happens to its EtcdCluster. */
+
+type Saved = { readonly clusterID: string; readonly takeover: TakeoverStatus | undefined };
+
+function bareObject(cluster: EtcdCluster, kind: string): KubernetesObject {
+  const { namespace } = cluster.metadata;
+  const metadata = {
+    namespace,
+    name: ownNames(cluster).safeguard,
+    labels: clusterSelector(cluster),
+  };
+  return { apiVersion: 'v1', kind, metadata };
+}
+
+/**
+ * A foreground deletion collects the children before any finalizer has run, but spares those with a
+ * second owner. That is this empty ConfigMap. In the end it becomes a child itself.
+ */
+export function anchor({ cluster, phase, seen }: Progress): readonly TakeoverAction[] {
+  const { anchor: object } = seen;
+  const title = `ConfigMap ${ownNames(cluster).safeguard}`;
+  if (object === undefined) {
+    const creation = { do: 'create', object: bareObject(cluster, 'ConfigMap') } as const;
+    return isOver(phase) ? [] : [change(`creating ${title}`, creation)];
+  }
+  if (!isOver(phase) || object.metadata?.ownerReferences?.length) return [];
+  const patch = { metadata: { ownerReferences: [ownerReference(cluster)] } };
+  return [change(`releasing ${title}`, { do: 'patch', object, patch })];
+}
+
+/**
+ * Saves the record, because backup tools drop a status. It decides what the members run and which
+ * Secrets are copied, so it takes the right to write Secrets.
+ */
+export function savedRecord({ cluster, seen }: Progress): readonly TakeoverAction[] {
+  const { record: object } = seen;
+  const takeover = takeoverOf(cluster);
+  const record = { clusterID: cluster.status?.clusterID ?? '', takeover };
+  if (object ? versionOf(savedIn(object)) === versionOf(record) : isDeleted(seen.stored)) return [];
+  const text = JSON.stringify({ ...record, takeover: { ...takeover, anchorUID: undefined } });
+  const patch = { data: { status: Buffer.from(text).toString('base64') } };
+  const what = `saving the record in Secret ${ownNames(cluster).safeguard}`;
+  return object
+    ? [change(what, { do: 'patch', object, patch })]
+    : [change(what, { do: 'create', object: { ...bareObject(cluster, 'Secret'), ...patch } })];
+}
+
+function versionOf({ clusterID, takeover }: Partial<Saved>): string {
+  return [clusterID, takeover?.phase, takeover?.since].join();
+}
+
+function savedIn({ data }: V1Secret): Partial<Saved> {
+  try {
+    return { ...(JSON.parse(Buffer.from(data?.['status'] ?? '', 'base64').toString()) as Saved) };
+  } catch {
+    return {};
+  }
+}
+
+/**
+ * The cluster with its saved record. A chart that is installed again gets the same cluster id, so
+ * the record counts only beside the marked StatefulSet or, once that is gone, our volumes.
+ */
+export function withSavedRecord(
+  cluster: EtcdCluster,
+  record: V1Secret,
+  set: V1StatefulSet | undefined,
+  hasVolumes: boolean,
+): EtcdCluster {
+  const { clusterID, takeover } = savedIn(record);
+  const { source } = takeover ?? {};
+  if (!clusterID || !takeover || !source || takeover.phase === 'GivenBack') return cluster;
+  if (source.name !== cluster.spec.bootstrap?.adopt?.statefulSetRef.name) return cluster;
+  if (set ? !isMarked(set) || takeover.phase === 'Finished' : !hasVolumes) return cluster;
+  const status = {
+    ...(clusterStatus.parse({}) as EtcdClusterStatus),
+    clusterID,
+    // A restored StatefulSet has a new UID.
+    takeover: { ...takeover, source: { ...source, uid: set?.metadata?.uid ?? source.uid } },
+  };
+  return { ...cluster, status };
+}
