@@ -1,9 +1,11 @@
+import { copyBytes } from './cursor.ts';
+
 /** Views up to this length are kept, because making one costs more than filling it. */
 const viewBytesMax = 512;
 /** A larger buffer is given up as soon as a smaller one will do. */
 const keptBytesMax = 2 * 1024 * 1024;
 
-/** A buffer for one byte string at a time, which its consumer copies at once. */
+/** A buffer for one byte string at a time: each is valid until the next. */
 export class ScratchBuffer {
   bytes = new Uint8Array(0);
   /** Kept apart, because reading an array's `buffer` is a call into the runtime. */
@@ -21,7 +23,13 @@ export class ScratchBuffer {
 
   /** A view of the first bytes. */
   upTo(end: number): Uint8Array {
-    if (end > viewBytesMax) return new Uint8Array(this.#memory, 0, end);
-    return (this.#views[end] ??= new Uint8Array(this.#memory, 0, end));
+    if (end > viewBytesMax) return Buffer.from(this.#memory, 0, end);
+    return (this.#views[end] ??= Buffer.from(this.#memory, 0, end));
+  }
+
+  copyOf(source: Uint8Array, start: number, end: number): Uint8Array {
+    this.reserve(end - start);
+    copyBytes(source, start, end, this.bytes, 0);
+    return this.upTo(end - start);
   }
 }

@@ -1,5 +1,5 @@
 import { emptyBytes } from '../../base/bytes.ts';
-import { ScratchCopy } from '../../base/scratch-copy.ts';
+import { ScratchBuffer } from '../../base/scratch-buffer.ts';
 import type { Bucket, Entry, PinnedRead, RangeOptions, WriteTxn } from './backend.ts';
 import { assertKey } from './pending-writes.ts';
 import type { ValuePlace } from './value-place.ts';
@@ -26,13 +26,13 @@ export type Pin = { done(): void };
 const firstKey = Buffer.from([0]);
 const appendOption = { append: true };
 
-const scratchKey = new ScratchCopy();
-const scratchValue = new ScratchCopy();
+const scratchKey = new ScratchBuffer();
+const scratchValue = new ScratchBuffer();
 const lendingTables = new WeakMap<Db, Db>();
 /** Replaces the binding's decoders, which allocate. Any other read overwrites their input. */
 const lendingDecoders = {
-  readKey: (bytes: Uint8Array, start: number, end: number) => scratchKey.of(bytes, start, end),
-  decoder: { decode: (bytes: Uint8Array, length: number) => scratchValue.of(bytes, 0, length) },
+  readKey: (bytes: Uint8Array, start: number, end: number) => scratchKey.copyOf(bytes, start, end),
+  decoder: { decode: (bytes: Uint8Array, length: number) => scratchValue.copyOf(bytes, 0, length) },
   decoderCopies: true,
 };
 
