@@ -40,7 +40,7 @@ export function* mergeRange(
       if (order === 0) next = stored.next();
       if (value === undefined) continue;
       left -= 1;
-      yield [Buffer.from(key), Buffer.from(value)];
+      yield isBorrowed ? [key, value] : [Buffer.from(key), Buffer.from(value)];
     }
   } finally {
     stored.return?.();
