@@ -94,6 +94,8 @@ export const steps: readonly Step[] = [
   awaitRecord,
   settleFounders,
   recoverQuorum,
+  // An update may be the cure for a refused template, so its backup waits for no restart.
+  backUpFirst,
   rollOutStopped,
   recreateWorkloads,
   awaitTrialWithoutQuorum,
@@ -108,7 +110,6 @@ export const steps: readonly Step[] = [
   removeLeftovers,
   replaceLost,
   moveMembers,
-  backUpFirst,
   createWorkloads,
   awaitCanary,
   promoteLearner,

@@ -47,10 +47,10 @@ function isVolumeGone(facts: MemberFacts, medium: '' | 'Memory'): boolean {
 
 /**
  * Whether the member's claim is deleted but still held by its pod. Until the pod ends, the member
- * serves with all its data and may have the last copy.
+ * serves with all its data and may have the last copy, so one missed answer is no loss.
  */
 export function isOnLeavingVolume({ instance, report, volume, workload }: MemberFacts): boolean {
-  if (volume?.state !== 'deleting' || report === undefined) return false;
+  if (volume?.state !== 'deleting' || (report === undefined && !instance?.isReady)) return false;
   return instance?.isBeingDeleted === false && volume.id === workload?.volumeId;
 }
 
@@ -130,8 +130,7 @@ export function healthOf(
   if (workload.isBeingDeleted) return unhealthy('its workload is being deleted');
   if (instance === undefined) return unhealthy('no process yet');
   if (instance.isBeingDeleted) return unhealthy(stoppingReason(instance, facts.nowMs));
-  const isOfRevision = (workload.revision ?? instance.revision) === instance.revision;
-  if (instance.templateHash !== workload.templateHash || !isOfRevision) {
+  if (awaitsRestart(instance, workload)) {
     return unhealthy('waits for its restart with the new template');
   }
   if (obstacle !== undefined) return unhealthy(obstacle);
@@ -141,6 +140,12 @@ export function healthOf(
     return unhealthy(instance.heldBy ?? 'not ready');
   }
   return reportHealth(facts, report, listed);
+}
+
+/** Whether the process is older than its workload's template. */
+export function awaitsRestart(instance: ObservedInstance, workload: ObservedWorkload): boolean {
+  const isOfRevision = (workload.revision ?? instance.revision) === instance.revision;
+  return instance.templateHash !== workload.templateHash || !isOfRevision;
 }
 
 /** Explains a terminating pod. Only its node can confirm the end, and a dead node never does. */

@@ -23,13 +23,17 @@ function standingOf(
   outcome: StepOutcome,
   status: EtcdClusterStatus,
 ): [Standing | undefined, Cause] {
-  if (outcome.then === 'fail') return ['Stalled', outcome];
+  const { reason, message = '' } = status.update ?? {};
+  if (outcome.then === 'fail') {
+    // Alone, a refusal of the last good template would read as one of the spec.
+    const both = reason === 'RollbackBlocked' && outcome.reason !== reason;
+    return ['Stalled', both ? { reason, message: `${outcome.message}; ${message}` } : outcome];
+  }
   const asleep = conditionIn(status, 'Hibernated');
   if (asleep?.status === 'True' && cluster.spec.hibernate === true) return ['Ready', asleep];
   const lost = conditionIn(status, 'QuorumLost');
   if (lost?.status === 'True') return ['Stalled', lost];
   // A failed update stays reported while other work goes on.
-  const { reason, message = '' } = status.update ?? {};
   if (reason !== undefined) return ['Stalled', { reason, message }];
   const before = conditionIn(cluster.status, 'Ready');
   const wasReady =

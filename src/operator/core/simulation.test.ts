@@ -28,7 +28,7 @@ test('whatever happens, the cluster is never endangered, its status is true, and
     ...['try-restore', 'set-volume-aside', 'adopt-volume', 'grow-volume'],
     ...['Hibernating', 'wake', 'Fenced', 'FenceRefused', 'unfence'],
     ...['recover-quorum', 'accept-data-loss', 'compact, alarm disarm'],
-    ...['evicted', 'dead node', 'replaced for its node', 'MovingMember', 'accept a rewrite'],
+    ...['evicted', 'dead node', 'MovingMember', 'accept a rewrite'],
     ...['CanaryPassed', 'RolledBack', 'save-backup'],
     ...['raise the quota', 'label the pods', 'correct the account', 'correct the Service'],
   ];
@@ -37,6 +37,11 @@ test('whatever happens, the cluster is never endangered, its status is true, and
     [],
     'these never happened',
   );
+});
+
+test('a member is replaced for its dead node', async () => {
+  const happened = await runSeeds(15, 1, { only: ['nodeFaults'] });
+  assert.ok(happened.has('replaced for its node'));
 });
 
 test('the steps that need a quorum are safe in any order', async () => {

@@ -124,6 +124,8 @@ export class Nodes {
     const { length } = world.voters();
     // A lone member in memory may be evicted, and nothing brings its cluster back.
     if (world.isMemory() && (length === 1 || !world.hasSettled)) return;
+    // Nor can a budget save one from a drain that comes before a node's death is known.
+    if (world.isMemory() && left.some(({ stale }) => stale !== undefined)) return;
     if (length >= 3 && left.length < ready.length && left.length < quorum(length)) {
       world.accuse(`has a budget that lets a drain take the quorum with ${name}`);
     }

@@ -130,5 +130,6 @@ function describe({ outcome, actions, status }: ReconcileResult): string {
     return one.kind === 'emit-event' ? [] : [describeAction(one)];
   });
   const said = 'message' in outcome ? outcome.message : work.join(', ');
-  return `${status.phase} ${status.ready}: ${outcome.then} ${reason} ${said}`;
+  const update = status.update ? ` (${status.update.phase} ${status.update.failure ?? ''})` : '';
+  return `${status.phase} ${status.ready}${update}: ${outcome.then} ${reason} ${said}`;
 }

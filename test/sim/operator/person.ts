@@ -64,12 +64,19 @@ const commands: readonly Command[] = [
   {
     name: 'correct the update',
     pattern: /Correct the spec, or try it again: kubectl annotate .* main (\S+)=(\w+)$/m,
-    run: (world, key = '', value = '') => correctUpdate(world, false) && world.annotate(key, value),
+    run: (world, key = '', value = '') =>
+      correctUpdate(world, 'rolled back') && world.annotate(key, value),
   },
   {
     name: 'set a working image',
     pattern: /Set a working image of the new version/,
-    run: (world) => correctUpdate(world, true),
+    run: (world) => correctUpdate(world, 'newer data'),
+  },
+  {
+    name: 'correct the refused update',
+    pattern: /refuses the last good template\. Correct the spec, or try it again: .* (\S+)=(\w+)$/m,
+    run: (world, key = '', value = '') =>
+      correctUpdate(world, 'refused') && world.annotate(key, value),
   },
   {
     name: 'update without a backup',

@@ -1,6 +1,7 @@
 /** The promises about nodes (docs/kubernetes.md), judged from the world alone. */
 import { conditionIn } from '../../../src/operator/api/conditions.ts';
 import type { EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
+import { replaceAnnotation } from '../../../src/operator/features/replacement/feature.ts';
 import { hostLabel, type Node, zoneLabel } from './nodes.ts';
 import { quorum } from './objects.ts';
 import { reaches, takes } from './scheduler.ts';
@@ -20,7 +21,7 @@ function singlePoints(world: World, label: string): readonly string[] {
 /** Whether one node or zone can stop the cluster, although an even spread would prevent that. */
 export function hasNeedlessMajority(world: World): boolean {
   const { length } = world.voters();
-  const [workload] = world.workloads.values();
+  const [workload] = [...world.workloads.values(), ...world.instances.values()];
   const open = [...world.nodes.all.values()].filter((one) => takes(one, workload?.pod.spec));
   return [hostLabel, zoneLabel].some((label) => {
     const places = new Set(open.flatMap(({ labels }) => labels[label] ?? [])).size;
@@ -48,6 +49,7 @@ export function isFaultToleranceTrue(world: World, status: EtcdClusterStatus): b
 /** The nodes that have been off for a minute with a member that could run. */
 export function overdueNodes(world: World): readonly string[] {
   return world.voters().flatMap(({ name }) => {
+    if (world.cluster.spec.fencedMembers?.includes(name)) return [];
     const node = world.nodes.all.get(world.instances.get(name)?.nodeName ?? '');
     const isOverdue = node?.off && world.clock.wallMs() - node.off.sinceMs >= 60_000;
     const volume = world.volumes.get(name);
@@ -86,8 +88,10 @@ export function judgeReplacement(world: World, name: string): void {
   if (!volume || volume.memberId === 0n || volume.deleting || volume.retained) return;
   volume.isOwedRetention = !world.isMemory();
   const isBroken = volume.isDamaged || world.store.corrupt === volume.memberId;
-  // A member that is down is rebuilt to take it back across a data format.
-  const isRebuilt = volume.isNewer && !world.runs(volume.memberId);
+  // A member that is down is rebuilt on request, or to take it back across a data format.
+  const isAsked =
+    world.cluster.metadata.annotations[replaceAnnotation] === volume.memberId.toString(16);
+  const isRebuilt = (isAsked || volume.isNewer) && !world.runs(volume.memberId);
   if (isBroken || isRebuilt || world.isMemory()) return;
   const awaited = awaitedNodes(world, name);
   if (awaited === undefined) return world.accuse(`replaces ${name}, which could run`);

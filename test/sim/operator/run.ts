@@ -11,6 +11,7 @@ import { conditionIn, isoSeconds } from '../../../src/operator/api/conditions.ts
 import { steps } from '../../../src/operator/core/features.ts';
 import type { Step } from '../../../src/operator/core/step.ts';
 import { readEtcdBackup } from '../../../src/operator/features/backup/etcd-backup.ts';
+import { replaceAnnotation } from '../../../src/operator/features/replacement/feature.ts';
 import { clusterOf } from '../../support/operator/operator-fixtures.ts';
 import { accessChanges } from './access.ts';
 import { admissionChanges } from './admission.ts';
@@ -80,7 +81,7 @@ export async function runSeed(seed: number, options: RunOptions = {}): Promise<r
     await run.trouble();
     if (!options.isShuffled) await run.rest();
   } catch (cause) {
-    const lines = world.trace.filter((line, at) => line !== world.trace[at - 1]);
+    const lines = world.trace.filter((line, at, all) => !all.slice(at - 2, at).includes(line));
     const shown = lines.slice(-Number(process.env['TRACE'] ?? 40)).join('\n');
     const again = `npm run sim:operator -- --seed ${seed}${options.isShuffled ? ' --shuffled' : ''}`;
     throw new Error(`seed ${seed}: ${(cause as Error).message}\n${shown}\nagain: ${again}`, {
@@ -136,6 +137,7 @@ class Run {
       if (this.#has.rules && this.#chance(3)) this.#changeAdmission();
       if (!this.#has.memory && this.#chance(2)) this.#killAny();
       if (this.#chance(5)) this.#changeSpec();
+      if (this.#has.memberFaults && this.#chance(1)) this.#askForReplacement();
       if (this.#has.updates && this.#chance(4)) changeUpdate(world);
       if (this.#has.stops && !this.#has.memory && this.#chance(5)) this.#changeStops();
       if (this.#has.users && this.#chance(6)) this.#changeAccess();
@@ -273,6 +275,14 @@ class Run {
     const name = this.#pick([...instances.keys()]);
     trace.push(`fault: kill ${name}`);
     this.world.kill(name);
+  }
+
+  /** `kubectl etcd replace`, at any time. */
+  #askForReplacement(): void {
+    if (!this.world.isFormed) return;
+    const { id, name } = this.#pick(this.world.members);
+    this.world.trace.push(`replace ${name}`);
+    this.world.annotate(replaceAnnotation, id.toString(16));
   }
 
   #changeAccess(): void {

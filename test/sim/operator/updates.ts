@@ -115,12 +115,15 @@ export function judgeUpdate(
 }
 
 /** A person corrects a mistake only after its rollback, unless the status says that there is none. */
-export function correctUpdate(world: World, isBlocked: boolean): boolean {
-  if (!isBlocked && [...world.workloads.values()].some(({ template }) => flawOf(template)))
-    return false;
+export function correctUpdate(
+  world: World,
+  told: 'rolled back' | 'refused' | 'newer data',
+): boolean {
+  const isDue = told === 'rolled back' && world.cluster.status?.update?.phase === 'RolledBack';
+  if (isDue && [...world.workloads.values()].some(({ template }) => flawOf(template))) return false;
   const { image, etcdOptions } = world.cluster.spec;
   world.change({
-    ...((isBlocked || flawOf(image)) && { image: newer }),
+    ...((told === 'newer data' || flawOf(image)) && { image: newer }),
     ...(flawOf(etcdOptions) && { etcdOptions: [] }),
   });
   return true;

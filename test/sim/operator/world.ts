@@ -278,6 +278,7 @@ export class World {
     for (const [name, workload] of this.workloads) {
       const instance = this.instances.get(name);
       if (instance === undefined) {
+        if (this.isMemory()) this.volumes.delete(name);
         workload.refusal = this.admission.podRefusal(this, workload.pod);
         if (workload.refusal !== undefined) continue;
         this.#serial += 1;
@@ -304,8 +305,9 @@ export class World {
         });
         if (isMemory) this.volumes.set(name, emptyVolume(uid));
       } else if (isOutdated(instance, workload) && instance.stopping === 0) {
-        // The controller takes its time: the old pod looks healthy until then.
-        if (this.random.below(3) > 0) continue;
+        // The controller takes its time: the old pod looks healthy until then. It is still
+        // quicker than scheduler, image pull and start together.
+        if (instance.nodeName !== '' && this.random.below(3) > 0) continue;
         instance.stopping = 1 + this.random.below(2);
       }
     }
@@ -387,7 +389,8 @@ export class World {
       if (bootstrap.initialClusterState === 'new') this.#found(bootstrap);
       const listed = this.members.find((one) => plainUrl(one.peerUrl) === peerUrl);
       if (listed === undefined) {
-        instance.exited = true;
+        instance.exited = this.members.some(({ id }) => this.runs(id));
+        if (instance.exited) instance.lastOutput = 'error validating peerURLs';
         return;
       }
       if (listed.hasServed) {
@@ -455,7 +458,10 @@ export class World {
   /** Starts a different cluster, because a new token gives new ids. */
   #replace(): void {
     const isLeft = [...this.volumes.values()].some(
-      ({ memberId, retained }) => memberId !== 0n && !retained,
+      ({ memberId, retained, deleting }) =>
+        memberId !== 0n &&
+        !retained &&
+        (!deleting || this.members.some(({ id }) => id === memberId)),
     );
     if (this.isFormed && isLeft) this.accuse('restores beside what is left of the former cluster');
     Object.assign(this, { members: [], leader: 0n, isFormed: false, committed: 0 });

@@ -1,4 +1,5 @@
 import { event, stopAll, volumeNamed } from '../../core/action.ts';
+import { isOverdue } from '../../core/member-health.ts';
 import { act, proceed, step, waitFor } from '../../core/step.ts';
 
 /**
@@ -6,11 +7,14 @@ import { act, proceed, step, waitFor } from '../../core/step.ts';
  * class cannot change, and this one holds no data. Its workload goes first, because it records the
  * claim's identity.
  */
-export const replaceUnprovisioned = step({ needs: ['disks'] }, ({ cluster, state }) => {
+export const replaceUnprovisioned = step({ needs: ['disks'] }, ({ cluster, state, nowMs }) => {
   const { storageClassName } = cluster.spec.storageSpec;
-  const member = state.members.find(
-    ({ volume }) => volume?.awaits !== undefined && volume.awaits.className !== storageClassName,
-  );
+  // A pod on a dead node never ends, and a wait for it would hold up every later step.
+  const member = state.members
+    .filter(({ instance }) => !instance || !isOverdue(instance, nowMs))
+    .find(
+      ({ volume }) => volume?.awaits !== undefined && volume.awaits.className !== storageClassName,
+    );
   if (member?.volume === undefined) return proceed;
   const { name, volume, workload, instance } = member;
   if (workload?.isBeingDeleted === false) return act('ReplacingMember', stopAll([workload]));

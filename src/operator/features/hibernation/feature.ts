@@ -38,7 +38,7 @@ function fenceReport(input: PlanInput, soFar: EtcdClusterStatus): Report {
   const ill = members
     .flatMap((one) => (one.isHealthy ? [] : [`${one.name}: ${one.reason}`]))
     .join('; ');
-  const isDown = members.some((one) => one.reason === reason);
+  const isDown = members.some((one) => one.reason === reason && one.phase !== 'Removing');
   const message = [...granted.map((name) => `${name} is fenced`), ...refusals].join('; ');
   const isNews =
     refusals.length > 0 && conditionIn(input.cluster.status, 'Fenced')?.message !== message;

@@ -20,6 +20,7 @@ import { missingBackup } from '../restore/named-backups.ts';
 import { firstData, formedId, foundingToken } from '../restore/open-restore.ts';
 import { restoreTimeoutSeconds } from '../restore/spec.ts';
 import { hasTemplate } from '../rollout/template.ts';
+import { isFailing } from '../upgrades/judge-members.ts';
 import { changeId, passwordId } from '../users/observed.ts';
 import { rootUser } from '../users/spec.ts';
 import { rootSecret } from '../users/wanted-access.ts';
@@ -60,10 +61,8 @@ export const bootstrapMembers = step({ needs: ['unformed'] }, (input) => {
       const message = troubles === '' ? late : `${late}; ${troubles}`;
       return fail('Bootstrapping', message);
     }
-    return waitFor(
-      'Bootstrapping',
-      `${founders.length} members are starting${troubles === '' ? '' : `; ${troubles}`}`,
-    );
+    const who = founders.length === 1 ? `${founders[0]} is` : `${founders.length} members are`;
+    return waitFor('Bootstrapping', `${who} starting${troubles === '' ? '' : `; ${troubles}`}`);
   }
   return act('Bootstrapping', [...actions, announce(input, founders)]);
 });
@@ -118,9 +117,11 @@ function isUsable(volume: { readonly isRetained: boolean; readonly state: string
  * Whether a Memory founder is running or about to. It may be forming the cluster, and a restart
  * would lose its data. A founder on a claim can always be restarted.
  */
-function mayBeForming({ cluster }: PlanInput, member: MemberState | undefined): boolean {
-  if (!isInMemory(cluster) || member?.instance === undefined) return false;
-  return !member.instance.isGated && !isStuck(member.instance);
+function mayBeForming(input: PlanInput, member: MemberState | undefined): boolean {
+  if (!isInMemory(input.cluster) || member?.instance === undefined) return false;
+  const { instance } = member;
+  const hangs = instance.container.state === 'running' && isFailing(input, member);
+  return !instance.isGated && !isStuck(instance) && !hangs;
 }
 
 function announce({ cluster }: PlanInput, founders: readonly string[]): Action {

@@ -3,6 +3,7 @@ import { isRunning } from '../../core/member-health.ts';
 import { memberPlan } from '../../core/member-plans.ts';
 import { type MemberState, withReason } from '../../core/state.ts';
 import { act, proceed, step, waitFor } from '../../core/step.ts';
+import { cannotStart } from '../upgrades/judge-members.ts';
 import { recoveryOf } from './recovery.ts';
 
 /**
@@ -35,6 +36,8 @@ export const recoverQuorum = step({ needs: [], modes: ['Recovering'] }, (input) 
     const member = { ...memberPlan(input, name, workload), recovery: confirmation };
     return act('RecoveringQuorum', [{ kind: 'ensure-member', member }]);
   }
+  // It must answer before it is told, and rollOutStopped may bring that about.
+  if (survivor.intent === 'update' && cannotStart(input, survivor)) return proceed;
   const why = survivor.health.isHealthy ? '' : `: ${survivor.health.reason}`;
   return waitFor('RecoveringQuorum', `${name} is restarting as the only member${why}`);
 });

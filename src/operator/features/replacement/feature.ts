@@ -14,8 +14,12 @@ const downMsMin = 30_000;
 export const replacement: Feature = {
   intent: (input, member) => {
     if (!isAskedToLeave(input, member)) return undefined;
-    const before = input.cluster.status?.members.find(({ name }) => name === member.name);
+    const { status } = input.cluster;
+    const before = status?.members.find(({ name }) => name === member.name);
+    // Without a leader every member is unhealthy, and a ready pod outweighs a missed answer.
+    const isExcused = status?.leaderID === '' || member.instance?.isReady === true;
     const wasDown =
+      !isExcused &&
       before?.isHealthy === false &&
       input.nowMs - Date.parse(before.lastTransitionTime) >= downMsMin;
     return member.isLearner || (wasDown && !member.health.isHealthy) ? 'replace' : 'exchange';

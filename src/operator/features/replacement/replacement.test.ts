@@ -26,13 +26,13 @@ function asking(id: string, cluster = clusterOf({}, formed)): EtcdCluster {
 }
 
 /** Asks for main-1, which the status has shown as down for that long. */
-function downFor(ms: number): EtcdCluster {
+function downFor(ms: number, more: object = {}): EtcdCluster {
   const { status } = run(clusterOf({}, formed), oneDown);
   const members = status.members.map((one) => ({
     ...one,
     lastTransitionTime: isoSeconds(startMs - ms),
   }));
-  return asking('2', clusterOf({}, { status: { ...status, members } }));
+  return asking('2', clusterOf({}, { status: { ...status, members, ...more } }));
 }
 
 testRows([
@@ -77,5 +77,6 @@ test('a member leaves first only if it stays down and the others are a quorum', 
   );
   assert.doesNotMatch(doing(run(downFor(5_000), oneDown)), /remove-member/);
   assert.doesNotMatch(doing(run(downFor(30_000), { ...oneDown, 'main-2': down })), /remove-member/);
+  assert.doesNotMatch(doing(run(downFor(30_000, { leaderID: '' }), oneDown)), /remove-member/);
   assert.doesNotMatch(doing(run(asking('3'), oneDown)), /remove-member/);
 });

@@ -242,7 +242,7 @@ const rows: readonly Row[] = [
         },
       },
     },
-    'wait: 1 members are starting; main-0: waiting: ImagePullBackOff: no such image',
+    'wait: main-0 is starting; main-0: waiting: ImagePullBackOff: no such image',
     { leader: 0n },
   ],
   // ---- empty disks under old claims

@@ -1,12 +1,13 @@
 import { etcdTsVersion } from '../../../version.ts';
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
+import { isStuck } from '../../core/member-health.ts';
 import type { MemberPlan } from '../../core/member-plan.ts';
 import { canRemove } from '../../core/safety.ts';
 import { hasQuorum, type Intent, isInMemory, type MemberState } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
 import { splitReference } from '../rollout/image.ts';
 import { templateHash } from '../rollout/template.ts';
-import { cannotStart, isFailing } from './judge-members.ts';
+import { isFailing } from './judge-members.ts';
 
 /**
  * Keeps an older image off data that it cannot open. An image that crashes cannot be asked for its
@@ -50,10 +51,10 @@ function dataImageOf(
 }
 
 /** A pod that nothing holds up may start before the operator's next write, or may have just now. */
-function startingImage(input: PlanInput, member: MemberState): string | undefined {
-  const { workload, instance } = member;
+function startingImage({ workload, instance }: MemberState): string | undefined {
   const isOldPod = instance !== undefined && instance.templateHash !== workload?.templateHash;
-  return ((isOldPod || !cannotStart(input, member)) && workload?.image) || undefined;
+  const isHeldUp = instance ? isStuck(instance) || instance.heldBy : workload?.refusal;
+  return ((isOldPod || !isHeldUp) && workload?.image) || undefined;
 }
 
 /** The status remembers the images, because a volume outlasts its pod and its workload. */
@@ -82,7 +83,7 @@ export function requiredImage(input: PlanInput, member: MemberState): string | u
   const wanted = state.template.image;
   if (member.workload?.image === wanted || isInMemory(cluster) || !state.hasFormed)
     return undefined;
-  const image = startingImage(input, member) ?? dataImageOf(input, member);
+  const image = startingImage(member) ?? dataImageOf(input, member);
   if (image === undefined || image === wanted) return undefined;
   const mayBeLoading = !member.health.isHealthy && state.members.length > 1;
   const isSafe = opens(releaseOf(input, wanted), releaseOf(input, image), mayBeLoading);
@@ -109,9 +110,10 @@ export function rebuildIntent(input: PlanInput, member: MemberState): Intent | u
   const { state, cluster } = input;
   const kept = keptImage(input, member.name);
   if (kept === undefined || member.workload === undefined) return undefined;
-  if (member.health.isHealthy) return 'exchange';
+  if (member.health.isHealthy || member.instance?.isReady) return 'exchange';
   const hasFailed =
     isFailing(input, member) || cluster.status?.update?.failedMember === member.name;
-  if (hasFailed && hasQuorum(state) && canRemove(state, member)) return 'replace';
+  const hasRun = dataImageOf(input, member) !== state.template.image;
+  if (hasFailed && hasRun && hasQuorum(state) && canRemove(state, member)) return 'replace';
   return member.workload.templateHash === kept.templateHash ? 'keep' : 'update';
 }

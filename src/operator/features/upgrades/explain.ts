@@ -1,5 +1,7 @@
 import type { Cause } from '../../api/conditions.ts';
-import { hasQuorum } from '../../core/state.ts';
+import { describeAction } from '../../core/action.ts';
+import { memberPlan } from '../../core/member-plans.ts';
+import { hasQuorum, type MemberState } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
 import { requiredImage } from './data-format.ts';
 import { retryAnnotation, strategyByDefault, type UpdateStatus } from './spec.ts';
@@ -24,6 +26,10 @@ export function stallOf(input: PlanInput, update: UpdateStatus): Cause | undefin
     const message = `the update has stopped, and autoRollback is off: ${failure}. Correct the spec`;
     return { reason: 'UpdateFailed', message };
   }
+  if (state.members.some((one) => isRefusedOldTemplate(input, one))) {
+    const message = `the update has failed: ${failure}. The API server refuses the last good template. ${retry}`;
+    return { reason: 'RollbackBlocked', message };
+  }
   const blocked = state.members.find(
     (one) => one.workload && !one.report && requiredImage(input, one),
   );
@@ -35,6 +41,20 @@ export function stallOf(input: PlanInput, update: UpdateStatus): Cause | undefin
     `${requiredImage(input, blocked)} has written, and there is no quorum to rebuild ${blocked.name} from. ` +
     `Set a working image of the new version, or restore ${backup ?? 'a backup'} with spec.restore`;
   return { reason: 'RollbackBlocked', message };
+}
+
+/** A policy may be newer than the last good template. */
+function isRefusedOldTemplate(
+  input: PlanInput,
+  { name, workload, isUpdated }: MemberState,
+): boolean {
+  if (input.askedUpdate?.isHeld !== true || workload === undefined) return false;
+  if (isUpdated) return workload.refusal !== undefined;
+  const start = describeAction({
+    kind: 'ensure-member',
+    member: memberPlan(input, name, workload),
+  });
+  return input.observed.refusedWrites?.some(({ what }) => what === start) === true;
 }
 
 export function progressOf(input: PlanInput, update: UpdateStatus): string {

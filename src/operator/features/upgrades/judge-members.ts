@@ -1,4 +1,4 @@
-import { isStuck } from '../../core/member-health.ts';
+import { awaitsRestart, isStuck } from '../../core/member-health.ts';
 import { reasonOf } from '../../core/member-reason.ts';
 import { hasQuorum, type MemberState, quorumOf } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
@@ -25,16 +25,15 @@ export function changedMembers(
   );
   const recorded = (cluster.status?.members ?? []).filter(({ phase }) => phase !== 'Removing');
   const present = [...judged, ...state.members.filter(({ report }) => report !== undefined)];
-  const areTooFew = (all: typeof recorded): boolean =>
-    all.filter(({ name }) => present.some((one) => one.name === name)).length <
-    quorumOf(all.length);
-  const lacksVoters = !hasQuorum(state) && areTooFew(recorded.filter((one) => !one.isLearner));
+  const voters = recorded.filter(({ isLearner }) => !isLearner);
+  const { length } = voters.filter(({ name }) => present.some((one) => one.name === name));
+  const lacksVoters = !hasQuorum(state) && length < quorumOf(voters.length);
+  // The survivor of a recovery and the founder of a restore start without any other member.
+  const startsAlone = state.mode === 'Recovering' || !state.hasFormed;
   return judged.flatMap(({ name, instance, report, health: { isHealthy } }) => {
-    // Without a quorum no member gets ready, and a new one exits.
-    const isJoining = recorded.some((one) => one.name === name && one.isLearner);
-    // A learner may have been promoted since the last quorum, so a silent voter's excuse counts it.
-    const lacksOthers = lacksVoters && (isJoining || report !== undefined || areTooFew(recorded));
-    if (lacksOthers && (isJoining || instance?.container.state === 'running')) return [];
+    // Without a quorum a voter answers but does not get ready, and a new member exits.
+    const isJoining = !startsAlone && recorded.some((one) => one.name === name && one.isLearner);
+    if (lacksVoters && (isJoining || report !== undefined)) return [];
     const last = before.find((one) => one.name === name);
     const restartCount = instance?.restartCount ?? 0;
     const restarts = Math.max(0, restartCount - (last?.restartCount ?? restartCount));
@@ -48,6 +47,7 @@ export function changedMembers(
 function isChanged(input: PlanInput, member: MemberState, keptImage: string | undefined): boolean {
   const { template } = input.state;
   const { workload, isUpdated, health } = member;
+  if (workload?.isAltered && !health.isHealthy) return false;
   if (isUpdated || workload?.template === undefined) return isUpdated;
   const image = (health.isHealthy ? undefined : keptImage) ?? template.image;
   return isUnproven(input, member) && hasSameSettings(workload.template, { ...template, image });
@@ -62,16 +62,16 @@ function isUnproven({ cluster }: PlanInput, { workload }: MemberState): boolean 
   );
 }
 
-/** A dead node, a lost or refused volume, a stop, a manual edit, or data that is still loading. */
+/** A dead node, a lost or refused volume, a stop, or data that is still loading. */
 function hasOtherCause(input: PlanInput, member: MemberState): boolean {
   const { workload, instance, volume, report, loss, intent, health } = member;
   if (health.isHealthy) return false;
   if (intent === 'remove' || intent === 'stop' || report?.isLoading === true) return true;
-  if (workload?.isBeingDeleted !== false || workload.isAltered) return true;
+  if (workload?.isBeingDeleted !== false) return true;
   if ((loss ?? volume?.refusal ?? nodeTroubleOf(input, member)) !== undefined) return true;
   if (instance === undefined) return false;
   if (instance.restoringSinceMs !== undefined || instance.isNodeGone) return true;
-  return instance.isBeingDeleted || instance.templateHash !== workload.templateHash;
+  return instance.isBeingDeleted || awaitsRestart(instance, workload);
 }
 
 /** Says how the member has failed; undefined while it may still come up. */
@@ -110,13 +110,16 @@ export function isFailing(input: PlanInput, member: MemberState): boolean {
   if (container.state === 'terminated' && container.exitCode !== 0 && restartCount >= restartsMax)
     return true;
   const isIdle = report === undefined || isLearner || !(hasQuorum(state) || state.isElecting);
-  if (cluster.status?.update?.failedMember === name) return isIdle;
-  // No update judges a member that hangs on a template which the spec has left since.
+  if (cluster.status?.update?.failedMember === name && isUnproven(input, member)) return isIdle;
+  // No update judges a member that hangs after a manual edit, or on a template that the spec left.
   const before = cluster.status?.members.find((one) => one.name === name);
   const illMs = before?.isHealthy === false ? nowMs - Date.parse(before.lastTransitionTime) : 0;
   const { deadlineMs } = cluster.spec.updateStrategy ?? strategyByDefault;
-  if (illMs < Math.max(deadlineMs, stuckMsMax) || report !== undefined) return false;
-  return isUnproven(input, member) && !hasOtherCause(input, member);
+  if (illMs < Math.max(deadlineMs, stuckMsMax)) return false;
+  // An open stream, or an answer in the last pass, shows that it has only missed one.
+  if ((report ?? member.logEnd) !== undefined || before?.version) return false;
+  const isSuspect = member.workload?.isAltered === true || isUnproven(input, member);
+  return isSuspect && !hasOtherCause(input, member);
 }
 
 /** Whether the member is down for a cause that another template may end. */

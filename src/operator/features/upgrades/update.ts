@@ -65,10 +65,11 @@ function awaitStart(input: PlanInput, update: UpdateStatus): UpdateStatus {
 
 /** Whether there is no quorum, and another template may be what a member needs to start. */
 function isDown(input: PlanInput): boolean {
-  const { state } = input;
-  return (
-    !hasQuorum(state) && !state.isElecting && state.members.some((one) => cannotStart(input, one))
-  );
+  const { state, observed } = input;
+  if (hasQuorum(state) || state.isElecting) return false;
+  // In memory, a restore's founder has no object at all until its workload is admitted.
+  if (observed.workloads.length === 0 && observed.refusedWrites?.length) return true;
+  return state.members.some((one) => cannotStart(input, one));
 }
 
 /** What a pending update waits for. Begun beside an absent member, it would outlast its window. */

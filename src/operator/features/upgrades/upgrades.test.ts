@@ -115,6 +115,15 @@ const excuses: readonly (readonly [string, Record<string, MemberOptions>, Passes
   ],
   ['its volume is lost', { 'main-2': { ...on(next, {}), volume: false } }],
   ['it loads a snapshot', { 'main-2': { ...on(next), report: { isLoading: true } } }],
+  [
+    'its old pod lingers',
+    {
+      'main-2': {
+        ...on(next, { revision: 'old' }),
+        workload: { ...on(next).workload, revision: 'new' },
+      },
+    },
+  ],
   ['its pod is evicted', { 'main-2': on(next, { isBeingDeleted: true }) }],
   [
     'the others are down',
@@ -148,6 +157,25 @@ test('a member that hangs gets a spec that was reverted before the deadline', ()
   passes.after(0, { 'main-0': on(next, {}) });
   passes.spec = { ...good, size: 1 };
   assert.deepEqual(planned(passes.after(600))?.etcdOptions, []);
+});
+
+test('a member that hangs after a manual edit is put back without a quorum', () => {
+  const passes = changed(good, good, 1);
+  const hanging = on(good, {});
+  passes.after(0, { 'main-0': { ...hanging, workload: { ...hanging.workload, isAltered: true } } });
+  assert.equal(planned(passes.after(599)), undefined);
+  assert.equal(doing(passes.after(1)), 'ensure-member main-0');
+});
+
+test('a refused rollback says that the old template is meant, and a corrected spec heals', () => {
+  const passes = failed(next);
+  passes.more = { refusedWrites: [{ what: 'starting main-2', why: 'policy', atMs: 0 }] };
+  const result = passes.after(0);
+  assert.equal(stalled(result), 'RollbackBlocked');
+  assert.match(conditionIn(result.status, 'Stalled')?.message ?? '', /policy.*last good template/);
+  passes.more = {};
+  passes.spec = { ...good, etcdOptions: ['--snapshot-count=6'] };
+  assert.deepEqual(planned(passes.after(0))?.etcdOptions, ['--snapshot-count=6']);
 });
 
 test('the annotation tries the same spec again', () => {
@@ -186,6 +214,14 @@ test('an image that never ran is taken back in place, whatever its tag', () => {
   passes.after(0, { 'main-0': on(typo, waiting('ErrImagePull')) });
   passes.after(30);
   assert.equal(planned(passes.after(0))?.image, good.image);
+});
+
+test('a pod that may start at any moment keeps its newer image', () => {
+  const newer = { image: 'x:v0.4.0' };
+  const passes = changed({ ...next, ...newer }, good, 1);
+  passes.after(0, { 'main-0': on({ ...next, ...newer }, waiting('ContainerCreating')) });
+  passes.after(600);
+  assert.equal(planned(passes.after(0))?.image, newer.image);
 });
 
 test('a single member keeps the newer image, also in a new workload, until it is exchanged', () => {

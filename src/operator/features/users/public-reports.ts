@@ -6,6 +6,7 @@ import {
   type PublicReport,
   reportsIn,
 } from '../../core/observed.ts';
+import { quorumOf } from '../../core/state.ts';
 import type { StepInput } from '../../core/step.ts';
 import { identityOf } from '../membership/identity.ts';
 import { formedId, isSuccessors, openRestore } from '../restore/open-restore.ts';
@@ -26,7 +27,9 @@ export function withPublicReports(input: StepInput): StepInput {
   const isProbed = !isLed && formedId(cluster) !== '';
   const recorded = recordedMembers(input).map((one) => {
     const shown = guarded.find(({ memberName }) => memberName === one.name)?.report;
-    if (one.id !== '' || shown === undefined) return one;
+    if (shown === undefined) return one;
+    // The status may have missed a promotion.
+    if (one.id !== '') return { ...one, isLearner: one.isLearner && shown.isLearner };
     return { ...one, id: shown.memberId.toString(16), isLearner: shown.isLearner };
   });
   const identified = recorded.filter(({ id }) => id !== '');
@@ -36,6 +39,8 @@ export function withPublicReports(input: StepInput): StepInput {
     (leaderId === '' ? 0n : idOf(leaderId));
   // In the pass that enables authentication, some members have still reported their term.
   const term = Math.max(0, ...reports.map((report) => report.term));
+  // A token may be good at some members only. Their list is the true one.
+  const known = reports.find(({ memberList }) => memberList?.isConfirmed)?.memberList?.members;
   const viewOf = (memberName: string, shown: PublicReport, more: Partial<MemberReport>) => {
     const expected = identified.find(({ name }) => name === memberName);
     if (expected !== undefined && idOf(expected.id) !== shown.memberId) {
@@ -44,10 +49,12 @@ export function withPublicReports(input: StepInput): StepInput {
     }
     // What a confirmed list lacks is deleted, so it includes members that have not answered yet.
     const members = withVoters(
-      (shown.hasQuorum ? recorded : identified).map((member) => listedAs(input, member)),
+      (shown.hasQuorum ? withoutDeparted(input, recorded, shown) : identified).map((member) =>
+        listedAs(input, member),
+      ),
       shown.hasQuorum ? undefined : shown.voterIds,
     );
-    const report = { ...reportAs(shown, leader, term, members), ...more };
+    const report = { ...reportAs(shown, leader, term, known ?? members), ...more };
     return { kind: 'reported', memberName, report } as const;
   };
   const views = observed.views.map((view): MemberView => {
@@ -64,13 +71,33 @@ type Recorded = Pick<MemberStatus, 'name' | 'id' | 'isLearner'>;
 
 /** The ID is '' for a member that has never answered, as in a recreated cluster. */
 function recordedMembers({ cluster, observed }: StepInput): readonly Recorded[] {
-  if (openRestore(cluster) === undefined) {
+  const successors = observed.workloads.filter(({ bootstrap }) => isSuccessors(cluster, bootstrap));
+  if (openRestore(cluster) === undefined || successors.length === 0) {
     return (cluster.status?.members ?? []).filter(({ phase }) => phase !== 'Removing');
   }
   // During a restore, the recorded members belong to the old cluster but have the same names.
-  return observed.workloads
-    .filter(({ bootstrap }) => isSuccessors(cluster, bootstrap))
-    .map(({ memberName: name }) => ({ name, id: '', isLearner: false }));
+  return successors.map(({ memberName: name }) => ({ name, id: '', isLearner: false }));
+}
+
+/**
+ * The status may have missed a removal or a recovery. A voter of which nothing is left has departed
+ * if a member with a quorum does not count it, or could have no quorum if it did.
+ */
+function withoutDeparted(
+  input: StepInput,
+  recorded: readonly Recorded[],
+  { voterIds }: PublicReport,
+): readonly Recorded[] {
+  const { workloads, instances, volumes } = input.observed;
+  const remains = [...workloads, ...instances, ...volumes.filter(({ isRetained }) => !isRetained)];
+  const voters = recorded.filter(({ isLearner }) => !isLearner);
+  const gone = voters.filter(
+    ({ name }) => identityOf(input, name) && !remains.some((one) => one.memberName === name),
+  );
+  const mayCount = recorded.length - gone.length >= quorumOf(voters.length);
+  return recorded.filter(
+    (one) => !gone.includes(one) || (voterIds?.includes(idOf(one.id)) ?? mayCount),
+  );
 }
 
 /** The status may be behind or lost, so the voters that a member itself knows come first. */
