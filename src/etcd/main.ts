@@ -25,6 +25,7 @@ import {
   collectYoungBuffers,
   NodeMemory,
   releaseWhenIdle,
+  slowWhenIdle,
   trimAfterGrowth,
   tuneCollector,
 } from './member/process-memory.ts';
@@ -110,11 +111,12 @@ async function serve(config: Config, log: Log): Promise<number> {
   }
   const { member } = start;
   tuneCollector();
-  collectYoungBuffers(memory, systemClock);
+  const intervals = slowWhenIdle(memory, systemClock);
+  collectYoungBuffers(memory, intervals);
   collectAfterGrowth(memory, systemClock);
   trimAfterGrowth(memory, systemClock);
   const mappings = new ProcessMappings();
-  boundMappedStore(mappings, systemClock);
+  boundMappedStore(mappings, intervals);
   void systemClock.after(STARTED_MS).then(() => mappings.unmapProgram());
   void member.serving.then(() => notifyReady(process.env['NOTIFY_SOCKET'], log));
   const ended = await Promise.race([signal, member.stopped]);

@@ -1,13 +1,13 @@
 /**
- * Bounds the pages of files that count as this process's resident memory. lmdb reads through a
- * mapping, where every page that was ever touched would stay. An unmapped page remains in the
- * kernel's cache, first in line to be reclaimed, and the next access maps it again.
+ * Keeps the store's pages out of a container's working set, by which the kubelet evicts. lmdb reads
+ * through a mapping, where every page that was ever touched would stay. An unmapped page remains in
+ * the kernel's cache, first in line to be reclaimed, and the next access maps it again.
  */
 import { statSync } from 'node:fs';
 import { withCLibrary } from '../../base/c-library.ts';
-import type { Clock } from '../../base/clock.ts';
 import { dataName } from '../backend/prepare-file.ts';
 import { readIfThere } from '../io/read-if-there.ts';
+import type { Intervals } from './process-memory.ts';
 
 const MIB = 1024 * 1024;
 /** The store is unmapped when the mapped pages have grown by this much. */
@@ -30,7 +30,7 @@ export interface MappedFiles {
 }
 
 /** Sweeps over the store whenever its mapped pages have grown. */
-export function boundMappedStore(files: MappedFiles, clock: Clock): void {
+export function boundMappedStore(files: MappedFiles, clock: Intervals): void {
   let floorBytes = files.residentBytes();
   let offset = 0;
   clock.every(CHECK_MS, () => {

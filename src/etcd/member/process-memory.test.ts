@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ManualClock } from '../../../test/support/manual-clock.ts';
+import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
 import {
   collectAfterGrowth,
   collectUnderPressure,
@@ -8,19 +8,19 @@ import {
   NodeMemory,
   type ProcessMemory,
   releaseWhenIdle,
+  slowWhenIdle,
   trimAfterGrowth,
 } from './process-memory.ts';
 
 const MIB = 1024 * 1024;
 
 function fakeProcess() {
-  const now = { anonymous: 200, heap: 20, gaps: 2, buffers: 10, activeMs: 0 };
+  const now = { anonymous: 200, heap: 20, buffers: 10, activeMs: 0 };
   const calls: string[] = [];
   const memory: ProcessMemory = {
     anonymousBytes: () => now.anonymous * MIB,
     heapBytes: () => now.heap * MIB,
     oldBytes: () => now.heap * MIB,
-    gapBytes: () => now.gaps * MIB,
     bufferBytes: () => now.buffers * MIB,
     activeMs: () => now.activeMs,
     collect: (mode) => void calls.push(mode),
@@ -88,32 +88,29 @@ test('free memory is returned after growth, and not for as long as the size stay
   assert.deepEqual(callsWithin(60), []);
 });
 
-test('a grown heap is collected once it has settled, and then left alone', () => {
+test('a grown heap is collected, at most once in five seconds, and then left alone', async () => {
   const { now, memory, clock, callsWithin } = fakeProcess();
   collectAfterGrowth(memory, clock);
-  now.buffers += 20;
-  assert.deepEqual(callsWithin(0.25), [], 'buffers seen once may be young');
-  now.buffers -= 15;
+  now.buffers += 5;
   assert.deepEqual(callsWithin(10), []);
-  const stopGrowth = clock.every(250, () => (now.heap += 1.5));
-  assert.deepEqual(callsWithin(1.5), [], 'a heap that still grows is left to V8');
-  stopGrowth();
-  assert.deepEqual(callsWithin(1), ['beside']);
-  assert.deepEqual(callsWithin(60), ['trim', 'beside', 'trim']);
+  now.heap += 9;
+  assert.deepEqual(callsWithin(6), ['beside']);
+  await turns(2);
+  assert.deepEqual(callsWithin(60), ['trim', 'beside']);
   now.heap = 60;
   assert.deepEqual(callsWithin(60), [], 'a large heap is left to V8');
 });
 
-test('a sparse heap is collected once, even if its gaps stay', () => {
+test('checks run once a second while the member is idle', () => {
   const { now, memory, clock, callsWithin } = fakeProcess();
-  collectAfterGrowth(memory, clock);
+  const stop = slowWhenIdle(memory, clock).every(100, () => memory.trim());
+  callsWithin(1);
+  assert.equal(callsWithin(10).length, 10);
+  clock.every(100, () => (now.activeMs += 10));
+  callsWithin(1);
+  assert.equal(callsWithin(10).length, 100);
+  stop();
   assert.deepEqual(callsWithin(10), []);
-  now.gaps = 20;
-  assert.deepEqual(callsWithin(60), ['beside', 'trim']);
-  now.gaps = 2;
-  assert.deepEqual(callsWithin(10), []);
-  now.gaps = 20;
-  assert.deepEqual(callsWithin(60), ['beside', 'trim']);
 });
 
 test('a real collection beside the event loop ends, and frees old garbage', async () => {

@@ -20,20 +20,14 @@ const TRIMMED_GROWTH_BYTES = 4 * MIB;
 const COLLECTED_HEAP_BYTES_MAX = 64 * MIB;
 /** V8 lets 64 MiB and more of dead buffers accumulate, which smaller containers cannot afford. */
 const SMALL_CONTAINER_BYTES = 512 * MIB;
-/** Marking a larger heap for so little would cost too much processor time. */
-const OLD_GARBAGE = {
-  checkMs: 250,
-  growthBytes: 6 * MIB,
-  settledBytes: MIB,
-  gapBytes: 12 * MIB,
-  heapBytesMax: 48 * MIB,
-};
+/** Marking more often, or a larger heap, for so little would cost too much processor time. */
+const OLD_GARBAGE = { checkMs: 1_000, restMs: 5_000, growthBytes: 6 * MIB, heapBytesMax: 48 * MIB };
 const PRESSURE_CHECK_MS = 20;
 /** Growth of the buffers that is worth a young collection, which takes about a millisecond. */
 const YOUNG_BUFFER_BYTES = 4 * MIB;
 /** Buffers that grow more slowly than this, relative to the heap, wait for V8's own collection. */
 const BUFFER_BYTES_PER_HEAP_BYTE = 2;
-/** Buffers are checked often only while they grow, so that an idle member sleeps. */
+/** Buffers are checked often only while they grow. */
 const YOUNG_CHECK_MS = { growing: 4, quiet: 100 };
 
 export interface ProcessMemory {
@@ -42,8 +36,6 @@ export interface ProcessMemory {
   heapBytes(): number;
   /** The heap without its young generation. */
   oldBytes(): number;
-  /** The free parts of the old generation's pages. */
-  gapBytes(): number;
   /** Buffers outside the heap, dead ones included. */
   bufferBytes(): number;
   /** The total time that the event loop has worked. */
@@ -56,9 +48,35 @@ export interface ProcessMemory {
   trim(): void;
 }
 
+export type Intervals = Pick<Clock, 'every' | 'monotonicMs'>;
+
 /** `limitBytes` is 0 or huge if there is no limit. */
 function isSmall(limitBytes: number): boolean {
   return limitBytes > 0 && limitBytes < SMALL_CONTAINER_BYTES;
+}
+
+/** A clock whose short intervals last a second while the member is idle, so that it can sleep. */
+export function slowWhenIdle(memory: Pick<ProcessMemory, 'activeMs'>, clock: Clock): Intervals {
+  const every = (intervalMs: number, tick: () => void): (() => void) => {
+    let activeMs = memory.activeMs();
+    let stopFast: (() => void) | undefined = clock.every(intervalMs, tick);
+    const stopSlow = clock.every(1_000, () => {
+      const before = activeMs;
+      activeMs = memory.activeMs();
+      if (activeMs - before >= IDLE_MS) {
+        stopFast ??= clock.every(intervalMs, tick);
+        return;
+      }
+      stopFast?.();
+      stopFast = undefined;
+      tick();
+    });
+    return () => {
+      stopFast?.();
+      stopSlow();
+    };
+  };
+  return { every, monotonicMs: () => clock.monotonicMs() };
 }
 
 /** Releases memory once after each load that made the process grow. */
@@ -105,40 +123,28 @@ export function trimAfterGrowth(memory: ProcessMemory, clock: Clock): void {
 }
 
 /**
- * Collects a small old generation when it has grown, buffers included, and then settled. A new load
- * promotes many requests until its code is optimized, and almost none after that, so V8 would keep
- * them and their buffers for minutes. A collection that leaves large gaps is followed by another,
- * because V8 compacts only the pages that it knew to be sparse beforehand.
+ * Collects a small old generation when it has grown, buffers included. A new load promotes many
+ * requests until its code is optimized, and almost none after that, so V8 would keep them and their
+ * buffers for minutes.
  */
 export function collectAfterGrowth(memory: ProcessMemory, clock: Clock): void {
-  const { checkMs, growthBytes, settledBytes, gapBytes, heapBytesMax } = OLD_GARBAGE;
-  let lastOldBytes = memory.oldBytes();
-  let lastBytes = lastOldBytes + memory.bufferBytes();
-  let floorBytes = lastBytes;
-  let gapFloorBytes = 0;
-  let phase: 'watching' | 'collecting' | 'collected' = 'watching';
+  const { checkMs, restMs, growthBytes, heapBytesMax } = OLD_GARBAGE;
+  let floorBytes = memory.oldBytes() + memory.bufferBytes();
+  let restsUntilMs = 0;
   clock.every(checkMs, () => {
-    if (phase === 'collecting') return;
     const oldBytes = memory.oldBytes();
     const bytes = oldBytes + memory.bufferBytes();
-    if (phase === 'collected') {
-      phase = 'watching';
-      memory.trim();
+    floorBytes = Math.min(floorBytes, bytes);
+    if (clock.monotonicMs() < restsUntilMs) return;
+    if (bytes - floorBytes < growthBytes || oldBytes > heapBytesMax) return;
+    restsUntilMs = Infinity;
+    memory.collectBeside(() => {
+      restsUntilMs = clock.monotonicMs() + restMs;
       // A collection keeps what was made while it ran, so a much larger result gets another one.
       floorBytes += growthBytes;
-    }
-    floorBytes = Math.min(floorBytes, bytes);
-    // Young buffers come and go between two checks.
-    const hasGrown = Math.min(bytes, lastBytes) - floorBytes >= growthBytes;
-    const isSettled = Math.abs(oldBytes - lastOldBytes) < settledBytes;
-    [lastBytes, lastOldBytes] = [bytes, oldBytes];
-    const gaps = memory.gapBytes();
-    gapFloorBytes = Math.min(gapFloorBytes, gaps);
-    const isSparse = gaps - gapFloorBytes >= gapBytes;
-    if (!(hasGrown || isSparse) || !isSettled || oldBytes > heapBytesMax) return;
-    gapFloorBytes = gaps;
-    phase = 'collecting';
-    memory.collectBeside(() => (phase = 'collected'));
+      // V8 frees buffers on another thread.
+      void clock.after(checkMs / 4).then(() => memory.trim());
+    });
   });
 }
 
@@ -150,7 +156,7 @@ export function collectAfterGrowth(memory: ProcessMemory, clock: Clock): void {
  * A load that makes objects too is left to V8. A forced collection that meets V8's background
  * marking becomes a full one, which pauses longer and discards optimized code.
  */
-export function collectYoungBuffers(memory: ProcessMemory, clock: Clock): void {
+export function collectYoungBuffers(memory: ProcessMemory, clock: Intervals): void {
   let floorBytes = memory.bufferBytes();
   let heapFloorBytes = memory.heapBytes();
   let hasCollected = false;
@@ -233,11 +239,6 @@ export class NodeMemory implements ProcessMemory {
   oldBytes(): number {
     const spaces = getHeapSpaceStatistics().filter((space) => !space.space_name.startsWith('new'));
     return spaces.reduce((sum, space) => sum + space.space_used_size, 0);
-  }
-
-  gapBytes(): number {
-    const old = getHeapSpaceStatistics().find((space) => space.space_name === 'old_space');
-    return old === undefined ? 0 : old.physical_space_size - old.space_used_size;
   }
 
   bufferBytes(): number {

@@ -135,11 +135,11 @@ void test('a full cache keeps its blocks through one scan, and takes in a list t
   const chunkOf = (from: number, to: number): unknown =>
     machine.state.store.range(query({ key: keyAt(from), rangeEnd: keyAt(to) })).chunks[0];
   const cached = chunkOf(0, 10);
-  for (let from = 10; from < 390; from += 20) chunkOf(from, from + 20);
+  for (let from = 10; from < 190; from += 20) chunkOf(from, from + 20);
   assert.ok(chunkOf(0, 10) === cached);
   const isCached = (): boolean => new Set([chunkOf(390, 400), chunkOf(390, 400)]).size === 1;
   assert.ok(!isCached());
-  assert.ok(Array.from({ length: 20 }, isCached).at(-1));
+  assert.ok(Array.from({ length: 30 }, isCached).at(-1));
 });
 
 void test('a sliced list shows one state despite concurrent changes', async () => {

@@ -73,7 +73,7 @@ export class BlockCache {
     return this.bounds.bytesMax * filledShare - this.sizeBytes;
   }
 
-  /** Notes entries that were read from the store while the cache was full. */
+  /** Notes what a list has read from the store while the cache was full. */
   missed(bytes: number): void {
     this.#missedBytes += bytes;
   }

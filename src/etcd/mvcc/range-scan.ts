@@ -26,6 +26,8 @@ export class ReadBudget {
 
 /** The run size for uncached reads, where it matters little. */
 const runBytesDefault = 32 * 1024;
+/** A typical key with its record. It makes a range of deleted keys worth caching too. */
+const indexEntryBytes = 64;
 
 export type ScanQuery = {
   readonly range: KeyRange;
@@ -125,9 +127,9 @@ export class RangeScan {
     this.#hasUsedCache = true;
   }
 
-  /** Reads keys for this response alone, and returns the size of their entries. */
+  /** Reads keys for this response alone, and returns how many bytes that took from the store. */
   #passGap({ txn, index }: ReadPoint, gap: KeyRange, budget: ReadBudget): number {
-    const before = this.sizeBytes;
+    const { keys, bytes } = budget;
     this.#goTo(gap.to);
     for (const entry of index.range(txn, gap.from, gap.to, { isBorrowed: true })) {
       if (budget.isSpent || this.length === this.#query.entriesMax) {
@@ -137,7 +139,7 @@ export class RangeScan {
       this.#add(this.#uncached, txn, entry, budget);
     }
     this.#uncached.cut();
-    return this.sizeBytes - before;
+    return bytes - budget.bytes + (keys - budget.keys) * indexEntryBytes;
   }
 
   #readGap(point: ReadPoint, gap: KeyRange, budget: ReadBudget): ListBlock[] {

@@ -35,9 +35,13 @@ export function httpExchange({ raw }: FastifyRequest, reply: FastifyReply): Exch
       return reply.raw;
     },
     send: (httpStatus, json, headers) => {
-      reply.code(httpStatus).headers(headers).header('content-type', 'application/json');
-      // The body is sent as bytes, or the framework would add a charset that etcd does not send.
-      reply.send(Buffer.from(json));
+      // The framework would add a charset that etcd does not send. Text leaves with the head in
+      // one write.
+      const head = Object.assign(reply.getHeaders(), headers) as OutgoingHttpHeaders;
+      head['content-type'] = 'application/json';
+      head['content-length'] = Buffer.byteLength(json);
+      reply.raw.writeHead(httpStatus, head).end(json);
+      reply.hijack();
     },
   };
 }

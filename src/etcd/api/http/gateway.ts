@@ -56,10 +56,7 @@ export function registerGateway(app: FastifyInstance, options: GatewayOptions): 
         : answerStream(options, method, rpc, exchange);
     for (const route of method.routes) {
       routes.set(route, answer);
-      app.post(route, async (request, reply) => {
-        await answer(httpExchange(request, reply));
-        return reply;
-      });
+      app.post(route, (request, reply) => answer(httpExchange(request, reply)));
     }
   }
   const webSockets = new WebSockets(app, options.receiveBytesMax * jsonGrowth);

@@ -153,9 +153,9 @@ function admit(
     send(reply, { status: 421, body: `${refusal}\n`, nosniff: true });
     return false;
   }
+  const isUser = isNamed(socket) && client?.isAuthEnabled() === true;
   // The matched route is checked because a path can be spelled in many ways.
-  const isGateway = request.routeOptions.url?.startsWith('/v3/') === true;
-  if (isGateway && isNamed(socket) && client?.isAuthEnabled() === true) {
+  if (isUser && request.routeOptions.url?.startsWith('/v3/') === true) {
     send(reply, { status: 400, body: `${certificateIsIgnored}\n`, nosniff: true });
     return false;
   }
