@@ -35,8 +35,6 @@ import { RunningMember } from './member/running-member.ts';
 const stopWithStdinVariable = 'ETCDTS_STOP_WITH_STDIN';
 /** Timeout for stopping after a failure; the failed component may never close. */
 const FAILED_STOP_MS = 5_000;
-/** By this time the work that only a start does is over. */
-const STARTED_MS = 1_000;
 
 /** `etcd-ts server`: flags, signals and exit codes; nothing else. Returns the exit code. */
 export async function runServer(argv: readonly string[]): Promise<number> {
@@ -115,9 +113,7 @@ async function serve(config: Config, log: Log): Promise<number> {
   collectYoungBuffers(memory, intervals);
   collectAfterGrowth(memory, systemClock);
   trimAfterGrowth(memory, systemClock);
-  const mappings = new ProcessMappings();
-  boundMappedStore(mappings, intervals);
-  void systemClock.after(STARTED_MS).then(() => mappings.unmapProgram());
+  boundMappedStore(new ProcessMappings(), intervals);
   void member.serving.then(() => notifyReady(process.env['NOTIFY_SOCKET'], log));
   const ended = await Promise.race([signal, member.stopped]);
   switch (ended.kind) {

@@ -64,6 +64,5 @@ test('an unmapped store keeps its contents, unsynced ones too', { skip }, async 
   const residentBytes = process.memoryUsage.rss();
   mappings.unmap(store);
   assert.ok(process.memoryUsage.rss() < residentBytes - 10 * MIB);
-  mappings.unmapProgram();
   assert.ok(isWhole());
 });

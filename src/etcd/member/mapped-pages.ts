@@ -76,18 +76,6 @@ export class ProcessMappings implements MappedFiles {
     return undefined;
   }
 
-  /**
-   * Unmaps Node.js itself, most of which only the start has used. A mapping with private changes,
-   * such as relocations, stays: unmapping would discard them.
-   */
-  unmapProgram(): void {
-    for (const mapping of (readIfThere('/proc/self/smaps') ?? '').split(/^(?=\w+-\w+ )/m)) {
-      const [, start = '', end = '', path] = /^(\w+)-(\w+) r-.p [^/\n]*(.*)/.exec(mapping) ?? [];
-      const isUnchanged = /^Anonymous: +0 kB/m.test(mapping) && /^Swap: +0 kB/m.test(mapping);
-      if (path === process.execPath && isUnchanged) this.unmap(regionOf(start, end));
-    }
-  }
-
   unmap(region: Region): void {
     this.#advise ??=
       withCLibrary(({ dlopen }) => {

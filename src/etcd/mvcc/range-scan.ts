@@ -129,7 +129,7 @@ export class RangeScan {
 
   /** Reads keys for this response alone, and returns how many bytes that took from the store. */
   #passGap({ txn, index }: ReadPoint, gap: KeyRange, budget: ReadBudget): number {
-    const { keys, bytes } = budget;
+    const [keys, bytes] = [this.#keysRead, this.sizeBytes];
     this.#goTo(gap.to);
     for (const entry of index.range(txn, gap.from, gap.to, { isBorrowed: true })) {
       if (budget.isSpent || this.length === this.#query.entriesMax) {
@@ -139,7 +139,7 @@ export class RangeScan {
       this.#add(this.#uncached, txn, entry, budget);
     }
     this.#uncached.cut();
-    return bytes - budget.bytes + (keys - budget.keys) * indexEntryBytes;
+    return this.sizeBytes - bytes + (this.#keysRead - keys) * indexEntryBytes;
   }
 
   #readGap(point: ReadPoint, gap: KeyRange, budget: ReadBudget): ListBlock[] {
