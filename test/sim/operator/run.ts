@@ -176,6 +176,7 @@ class Run {
       calm =
         !this.person.follow(tick >= stoppedTicks) &&
         result?.outcome.then === 'continue' &&
+        conditionIn(result.status, 'Available')?.reason !== 'AlarmNoSpace' &&
         conditionIn(result.status, 'Progressing')?.reason !== 'WaitingForWindow'
           ? calm + 1
           : 0;

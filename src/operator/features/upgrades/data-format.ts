@@ -1,5 +1,6 @@
 import { etcdTsVersion } from '../../../version.ts';
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
+import type { Action } from '../../core/action.ts';
 import { isStuck } from '../../core/member-health.ts';
 import type { MemberPlan } from '../../core/member-plan.ts';
 import { canRemove } from '../../core/safety.ts';
@@ -58,10 +59,15 @@ function startingImage({ workload, instance }: MemberState): string | undefined 
 }
 
 /** The status remembers the images, because a volume outlasts its pod and its workload. */
-export function dataImagesOf(input: PlanInput): EtcdClusterStatus['dataImages'] {
+export function dataImagesOf(input: PlanInput, actions: readonly Action[] = []): EtcdClusterStatus['dataImages'] {
   if (isInMemory(input.cluster)) return undefined;
   const present = input.state.members.flatMap((member) => {
-    const image = dataImageOf(input, member);
+    const { name, workload, instance } = member;
+    // A pod may still start after its workload has got another image, which hides its own.
+    const isOvertaken =
+      instance?.templateHash === workload?.templateHash &&
+      actions.some((one) => one.kind === 'ensure-member' && one.member.name === name && one.member.image !== workload?.image);
+    const image = (isOvertaken ? startingImage(member) : undefined) ?? dataImageOf(input, member);
     return image === undefined || member.volume === undefined
       ? []
       : [{ volume: member.volume.id, image }];

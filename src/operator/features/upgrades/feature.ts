@@ -12,7 +12,7 @@ export const upgrades: Feature = {
   intent: rebuildIntent,
   report: (input, outcome, soFar) => {
     const { cluster, state, askedUpdate } = input;
-    const dataImages = dataImagesOf(input);
+    const dataImages = dataImagesOf(input, outcome.then === 'act' ? outcome.actions : []);
     const next = updateOf(input);
     if (next === undefined) return { status: { dataImages } };
     if (next.phase === 'Rolling' && soFar.lastGoodTemplate?.hash === state.templateHash) {

@@ -224,6 +224,13 @@ test('a pod that may start at any moment keeps its newer image', () => {
   assert.equal(planned(passes.after(0))?.image, newer.image);
 });
 
+test('the image of a pod that another image overtakes counts as having run', () => {
+  const passes = changed({ image: 'x:v0.4.1' });
+  const result = passes.after(0, { 'main-2': on({ image: 'x:v0.4.0' }, waiting('ContainerCreating')) });
+  assert.equal(planned(result)?.image, 'x:v0.4.1');
+  assert.equal(result.status.dataImages?.at(-1)?.image, 'x:v0.4.0');
+});
+
 test('a single member keeps the newer image, also in a new workload, until it is exchanged', () => {
   const newer = { image: 'x:v0.4.0' };
   const passes = failed({ ...next, ...newer }, good, 1);
