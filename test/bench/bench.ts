@@ -1,143 +1,111 @@
 /**
- * `make bench`: measures etcd-ts beside Go etcd in alternating pairs, checks the project's goals
- * and rewrites the tables of docs/benchmarks.md.
+ * `make bench`: measures etcd-ts beside Go etcd in alternating pairs and checks the project's
+ * goals. A whole run of five pairs or more rewrites the tables of docs/benchmarks.md and README.
  *
- *   --quick                 one short pair of the scenarios that have a goal; prints only
- *   ONLY=name[,name…]       the scenarios whose names start this way; prints only
- *   AGAINST=path[,path…]    other checkouts as opponents instead of Go etcd; prints only
- *   PAIRS=n                 n pairs of all but the long scenarios, without a time budget
- *   SECONDS_EACH=2          the length of a load
- *   BENCH_HUGE=1            adds ten million keys and a control plane with 20 GB of history
+ *   --quick                 one short pair of the scenarios that have a goal
+ *   ONLY=name[,name…]       the scenarios whose names start this way, long ones too
+ *   AGAINST=path[,path…]    other checkouts as opponents instead of Go etcd
+ *   PAIRS=5                 the pairs of all but the long scenarios
+ *   SECONDS_EACH=1          the length of a load
+ *   SEED=n                  the sizes and counts of an earlier run
+ *   BENCH_HUGE=1            adds the long scenarios, ten million keys and 20 GB of history
  */
 
 import { resolve } from 'node:path';
+import { systemRandom } from '../../src/base/random.ts';
+import { MemoryGroup } from '../support/processes/memory-group.ts';
 import { missingPeers, repositoryRoot } from '../support/processes/peers.ts';
 import { measuredBy, writeMarkedSection } from '../support/text/marked-section.ts';
 import { type Contender, goEtcd, install } from './contender.ts';
 import { missingH2load } from './load/h2load.ts';
 import { writeOverview } from './overview.ts';
-import { runPair } from './pairs.ts';
-import { formatGoals, formatReport, formatRow, type Row } from './report.ts';
-import type { Scale, Scenario } from './scenario.ts';
+import { compare } from './pairs.ts';
+import { formatGoals, formatReport, type Row } from './report.ts';
+import { isHuge, type Scenario } from './scenario.ts';
 import { controlPlaneScenarios } from './scenarios/control-plane.ts';
+import { everydayScenarios } from './scenarios/everyday.ts';
 import { growthScenarios } from './scenarios/growth.ts';
 import { leaseScenarios } from './scenarios/lease.ts';
 import { maintenanceScenarios } from './scenarios/maintenance.ts';
 import { putScenarios } from './scenarios/put.ts';
 import { rangeScenarios } from './scenarios/range.ts';
-import { snapshotFileScenarios } from './scenarios/snapshot-files.ts';
-import { threeMemberScenarios } from './scenarios/three-members.ts';
-import { tlsScenarios } from './scenarios/tls.ts';
-import { toolScenarios } from './scenarios/tool.ts';
 import { watchScenarios } from './scenarios/watch.ts';
 
 const all: readonly Scenario[] = [
+  ...everydayScenarios,
   ...rangeScenarios,
   ...putScenarios,
-  ...tlsScenarios,
-  ...toolScenarios,
   ...watchScenarios,
   ...leaseScenarios,
-  ...threeMemberScenarios,
-  ...snapshotFileScenarios,
-  ...growthScenarios,
   ...maintenanceScenarios,
+  ...growthScenarios,
   ...controlPlaneScenarios,
 ];
 
-/** Without PAIRS, another pair starts only if it should end within this time of the first's start. */
-const budgetSeconds = 630;
+const publishedPairsMin = 5;
+
+function refuse(why: string): never {
+  console.error(`bench: ${why}`);
+  process.exit(1);
+}
 
 const listOf = (variable: string): string[] =>
   (process.env[variable] ?? '').split(',').filter((word) => word !== '');
-const hasGoal = ({ goals = [] }: Scenario): boolean => goals.length > 0;
+
+function numberOf(variable: string, otherwise: number): number {
+  const value = Number(process.env[variable] || otherwise);
+  return value > 0 ? value : refuse(`${variable} must be a number above 0`);
+}
 
 const isQuick = process.argv.includes('--quick');
 const only = listOf('ONLY');
 const against = listOf('AGAINST');
-const scale: Scale = {
+const plan = {
   isQuick,
-  seconds: Number(process.env['SECONDS_EACH'] ?? (isQuick ? 0.2 : 2)),
+  seconds: numberOf('SECONDS_EACH', isQuick ? 0.2 : 1),
+  pairs: numberOf('PAIRS', isQuick ? 1 : publishedPairsMin),
+  seed: Math.ceil(numberOf('SEED', 1 + systemRandom.below(1_000_000))),
 };
-const pairCount = Number(process.env['PAIRS'] ?? (isQuick ? 1 : 3));
-const isBudgeted = process.env['PAIRS'] === undefined && only.length === 0;
 
-/** Under the time budget, a scenario without a goal gets one pair of half the length. */
-function shortened(scenario: Scenario): Scenario {
-  if (!isBudgeted || hasGoal(scenario)) return scenario;
-  const half = { ...scale, seconds: scale.seconds / 2 };
-  return { ...scenario, pairsMax: 1, run: (target) => scenario.run(target, half) };
+function isChosen({ name, isLong, goals = [] }: Scenario): boolean {
+  if (only.length > 0) return only.some((start) => name.startsWith(start));
+  return isQuick ? goals.length > 0 : isHuge || !isLong;
 }
 
-async function compare(
-  scenarios: readonly Scenario[],
-  ours: Contender,
-  theirs: Contender,
-): Promise<readonly Row[]> {
-  const endMs = performance.now() + budgetSeconds * 1000;
-  const rows = new Map<Scenario, Row>(
-    scenarios.map((scenario) => [scenario, { scenario, pairs: [] }]),
-  );
-  const secondsOf = new Map<Scenario, number>();
-  for (let pair = 0; pair < pairCount; pair += 1) {
-    const due = [...rows.values()]
-      .filter(
-        ({ scenario, failure }) => failure === undefined && pair < (scenario.pairsMax ?? Infinity),
-      )
-      .map(({ scenario }) => scenario);
-    const seconds = due.reduce((sum, scenario) => sum + (secondsOf.get(scenario) ?? 0), 0);
-    if (isBudgeted && performance.now() + seconds * 1000 > endMs) break;
-    for await (const [scenario, outcome] of runPair(due, { ours, theirs }, scale, pair)) {
-      const { pairs } = rows.get(scenario) as Row;
-      if (outcome.kind === 'failed') {
-        rows.set(scenario, { scenario, pairs, failure: outcome.reason });
-        process.exitCode = 1;
-        continue;
-      }
-      rows.set(scenario, { scenario, pairs: [...pairs, outcome.pair] });
-      secondsOf.set(scenario, outcome.seconds);
-      console.log(
-        formatRow({ scenario, pairs: [outcome.pair] }),
-        `${outcome.seconds.toFixed(0)} s`,
-      );
-    }
-  }
-  return [...rows.values()];
+async function rowsAgainst(theirs: Contender): Promise<readonly Row[]> {
+  const rows = await compare(chosen, { ours, theirs }, plan);
+  if (rows.some(({ failure }) => failure !== undefined)) process.exitCode = 1;
+  return rows;
 }
 
 function publish(rows: readonly Row[]): void {
-  const pairs = Math.max(...rows.map((row) => row.pairs.length));
-  const withoutGoal = isBudgeted ? '; rows without a goal have one pair of half the length' : '';
   const settings = isQuick
-    ? ', one short pair; a million stands for 20,000'
-    : `, pairs: ${pairs} (1 for long scenarios), ${scale.seconds} s a load${withoutGoal}`;
-  const by = measuredBy(isQuick ? 'make bench-quick' : 'make bench').replace(/\.$/, `${settings}.`);
+    ? 'one short pair; a million stands for 20,000'
+    : `${plan.pairs} pairs, ${plan.seconds} s a load, ${process.uptime().toFixed(0)} s in all`;
+  const command = `SEED=${plan.seed} make ${isQuick ? 'bench-quick' : 'bench'}`;
+  const by = measuredBy(command).replace(/\.$/, `, ${settings}.`);
   const text = `${by}\n\n${formatReport(rows)}\n\n${formatGoals(rows)}\n`;
   console.log(`\n${text}`);
-  if (isQuick || only.length > 0) return;
+  if (isQuick || only.length > 0 || rows.some(({ pairs }) => pairs.length < publishedPairsMin)) {
+    return console.log(
+      `Only a whole run with ${publishedPairsMin} pairs of each row is published.`,
+    );
+  }
   writeMarkedSection('docs/benchmarks.md', 'bench', text);
   writeOverview(text);
 }
 
-const missing = missingPeers('etcd', 'etcdctl', 'etcdutl', 'benchmark') || (await missingH2load());
-if (missing !== false) {
-  console.error(`bench: ${missing}`);
-  process.exit(1);
-}
-const chosen = all
-  .filter((scenario) =>
-    only.length === 0
-      ? !isQuick || hasGoal(scenario)
-      : only.some((start) => scenario.name.startsWith(start)),
-  )
-  .map(shortened);
-if (chosen.length === 0) {
-  console.error(`bench: ONLY must match one of\n${all.map(({ name }) => name).join('\n')}`);
-  process.exit(1);
-}
+const missing =
+  missingPeers('etcd', 'etcdctl', 'etcdutl', 'client-load') || (await missingH2load());
+if (missing !== false) refuse(missing);
+const chosen = all.filter(isChosen);
+if (chosen.length === 0)
+  refuse(`ONLY must match one of\n${all.map(({ name }) => name).join('\n')}`);
+console.log(`SEED=${plan.seed}`);
+if (!MemoryGroup.isPossible())
+  console.log('The working set is left out: control groups need root.');
 const ours = install('etcd-ts', repositoryRoot);
-if (against.length === 0) publish(await compare(chosen, ours, goEtcd));
+if (against.length === 0) publish(await rowsAgainst(goEtcd));
 for (const theirs of against.map((path) => install(path, resolve(path)))) {
-  const report = formatReport(await compare(chosen, ours, theirs));
-  console.log(`\nThis checkout / ${theirs.name}\n\n${report}\n`);
+  console.log(`\nThis checkout / ${theirs.name}\n\n${formatReport(await rowsAgainst(theirs))}\n`);
 }

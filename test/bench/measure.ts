@@ -5,11 +5,10 @@ import type { Target } from './target.ts';
 /** Runs `n` requests and returns their timings. */
 export type Load = (n: number) => Promise<LoadResult>;
 
-/**
- * Warms up with growing batches, estimates how many requests fill the time, and measures that many.
- * The warm-up lasts half the time per member, because new processes share the CPUs with their JIT
- * compilers.
- */
+/** The rate of each server's last load. */
+const rates = new WeakMap<Target, number>();
+
+/** Measures as many requests as fill the time. The first pair warms up with growing batches. */
 export async function measureLoad(
   target: Target,
   scale: Scale,
@@ -18,17 +17,15 @@ export async function measureLoad(
 ): Promise<Figures> {
   // Every slot makes several calls, or the figures would measure only the ramp-up.
   const least = 5 * shape.connections * shape.streams;
-  let count = least;
-  let warm = await load(count);
-  let warmSeconds = warm.seconds;
-  while (warmSeconds < (scale.seconds / 2) * target.members.length) {
-    const factor = Math.min(8, scale.seconds / 4 / warm.seconds);
-    count = Math.max(least, Math.ceil(count * factor));
-    warm = await load(count);
-    warmSeconds += warm.seconds;
+  const loadFor = async (seconds: number): Promise<LoadResult> => {
+    const result = await load(Math.max(least, Math.round((rates.get(target) ?? 0) * seconds)));
+    rates.set(target, result.requests / result.seconds);
+    return result;
+  };
+  for (let warm = 0; scale.pair === 0 && warm < scale.seconds; ) {
+    warm += (await loadFor(Math.min(warm, scale.seconds / 4))).seconds;
   }
-  const total = Math.max(least, Math.round((warm.requests / warm.seconds) * scale.seconds));
-  return await measureOnce(target, () => load(total));
+  return await measureOnce(target, () => loadFor(scale.seconds));
 }
 
 /** One load, with the members' CPU time and memory. */
@@ -43,6 +40,6 @@ export async function measureOnce(
     p50Ms: latencies.percentile(0.5),
     p99Ms: latencies.percentile(0.99),
     cpuMicros: ((target.cpuSeconds() - cpuBefore) * 1e6) / requests,
-    rssMib: target.memoryMib('VmRSS'),
+    ...target.memory(),
   };
 }

@@ -6,94 +6,96 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { repositoryRoot } from '../support/processes/peers.ts';
 import { writeMarkedSection } from '../support/text/marked-section.ts';
+import { columns, formatTable } from './report.ts';
+import { tables } from './scenario.ts';
 
-/** One of each kind, whether it looks good or not. */
-const shownTitles: readonly string[] = [
-  'Range, serializable, 50×20',
-  'Range, linearizable, 50×20',
-  'Range, serializable, 1×1',
-  'Range of 1,000 keys',
-  'Range of 10,000 keys',
-  'Put 256 B, 50×20',
-  'Put 256 B, 1×1',
-  'Put with lease, 50×20',
-  'Three members: Put, 50×20, leader',
-  'Three members: Put, 1×1, leader',
-  '1,000 watchers on one key: events',
-  '10,000 leases kept alive, 100 streams',
-];
-
-export type Cell = { readonly ours: string; readonly theirs: string; readonly ratio: number };
-export type OverviewRow = {
+/** `ratios` has the median, the least and the greatest. */
+type Cell = { readonly ours: string; readonly theirs: string; readonly ratios: readonly string[] };
+type OverviewRow = {
   readonly title: string;
-  readonly perSecond: Cell;
-  readonly p99Ms: Cell | undefined;
+  /** The heading of the row's first figure. */
+  readonly unit: string;
+  readonly figure: Cell;
   readonly cpuMicros: Cell | undefined;
-  readonly rssMib: Cell | undefined;
 };
 
-/** The chosen rows of the report's tables, in the order above; one that was not measured is left out. */
+/** All rows that etcd's Go client has made, whether they look good or not, and those at rest. */
 export function overviewRows(report: string): OverviewRow[] {
-  const found = new Map<string, OverviewRow>();
-  let columns: readonly string[] = [];
-  for (const line of report.split('\n')) {
-    if (!line.startsWith('|')) columns = [];
-    const [title = '', ...cells] = line
-      .split('|')
-      .slice(1, -1)
-      .map((cell) => cell.trim());
-    if (columns.length === 0) {
-      columns = cells;
-      continue;
-    }
-    const cellOf = (column: string): Cell | undefined => parseCell(cells[columns.indexOf(column)]);
-    const perSecond = cellOf('per second');
-    if (perSecond === undefined) continue;
-    const rest = { p99Ms: cellOf('p99 ms'), cpuMicros: cellOf('CPU µs') };
-    found.set(title, { title, perSecond, ...rest, rssMib: cellOf('resident MiB') });
-  }
-  return shownTitles.flatMap((title) => found.get(title) ?? []);
+  return report.split('\n\n').flatMap((table) => {
+    const [head = [], , ...rows] = table
+      .trim()
+      .split('\n')
+      .map((line) =>
+        line
+          .split('|')
+          .slice(1, -1)
+          .map((cell) => cell.trim()),
+      );
+    const isWhole = head[0] === tables.everyday || head[0] === tables.rest;
+    const shown = isWhole ? rows : rows.slice(0, head[0] === tables.writing ? 1 : 0);
+    return shown.flatMap((texts) => {
+      const cells = texts.map(parseCell);
+      const figure = cells.find((cell) => cell !== undefined);
+      const [title = '', unit = ''] = [texts[0], head[cells.indexOf(figure)]];
+      return figure
+        ? { title, unit, figure, cpuMicros: cells[head.indexOf(columns.cpuMicros)] }
+        : [];
+    });
+  });
 }
 
-function parseCell(text: string | undefined): Cell | undefined {
-  const [, ours, theirs, ratio] = /^(\S+) \/ (\S+) \(\*\*([\d.]+)\*\*\)$/.exec(text ?? '') ?? [];
-  if (ours === undefined || theirs === undefined) return undefined;
-  return { ours, theirs, ratio: Number(ratio) };
+function parseCell(text: string): Cell | undefined {
+  const [, ours, theirs, ...ratios] =
+    /^(\S+) \/ (\S+): \*\*(\S+)\*\* \((\S+)–(\S+)\)$/.exec(text) ?? [];
+  return ours === undefined || theirs === undefined ? undefined : { ours, theirs, ratios };
 }
 
 export function formatOverview(rows: readonly OverviewRow[]): string {
-  const ratio = (cell: Cell | undefined): string => cell?.ratio.toFixed(2) ?? '';
+  const ratio = ({ ratios: [median, ...spread] }: Cell): string =>
+    `**${median}** (${spread.join('–')})`;
+  const cellsOf = ({ figure }: OverviewRow) => [figure.ours, figure.theirs, ratio(figure)];
+  const head = ['etcd-ts', 'Go etcd', 'ratio'];
   return [
-    '|  | etcd-ts, per second | Go etcd, per second | ratio | p99 | CPU | memory |',
-    '|---|---|---|---|---|---|---|',
-    ...rows.map(({ title, perSecond, p99Ms, cpuMicros, rssMib }) => {
-      const cells = [title, perSecond.ours, perSecond.theirs, `**${ratio(perSecond)}**`];
-      return `| ${[...cells, ratio(p99Ms), ratio(cpuMicros), ratio(rssMib)].join(' | ')} |`;
-    }),
-  ].join('\n');
+    formatTable(
+      ['Per second: more is better', ...head, "ratio of the server's CPU"],
+      rows
+        .filter(isRate)
+        .map((row) => [row.title, ...cellsOf(row), row.cpuMicros ? ratio(row.cpuMicros) : '']),
+    ),
+    formatTable(
+      ['At rest: less is better', ...head],
+      rows
+        .filter((row) => !isRate(row))
+        .map((row) => [`${row.title}: ${row.unit}`, ...cellsOf(row)]),
+    ),
+  ].join('\n\n');
 }
 
+const isRate = ({ unit }: OverviewRow): boolean => unit === columns.perSecond;
+
 const width = 760;
-const labelWidth = 262;
+const labelWidth = 320;
 const barsWidth = 380;
 const rowHeight = 26;
 const top = 46;
 
-/** A bar per row: how many times as much as Go etcd, which is the line at 1. */
-export function drawOverview(rows: readonly OverviewRow[]): string {
-  const most = Math.max(2, ...rows.map(({ perSecond }) => Math.ceil(perSecond.ratio)));
+/** A bar per rate, with a line from the worst pair to the best. Go etcd is the line at 1. */
+export function drawOverview(all: readonly OverviewRow[]): string {
+  const rows = all.filter(isRate);
+  const most = Math.max(2, ...rows.map(({ figure }) => Math.ceil(Number(figure.ratios[2]))));
   const at = (ratio: number): number => labelWidth + (ratio / most) * barsWidth;
   const height = top + rows.length * rowHeight + 12;
-  const lines = rows.map(({ title, perSecond }, i) => {
+  const lines = rows.map(({ title, figure: { ours, theirs, ratios } }, i) => {
     const y = top + i * rowHeight;
-    const { ours, theirs, ratio } = perSecond;
+    const [ratio = 0, worst = 0, best = 0] = ratios.map(Number);
     const kind = ratio < 1 ? 'less' : 'more';
     const length = (at(ratio) - labelWidth).toFixed(1);
     return [
       `  <g><title>${ours} / ${theirs} per second</title>`,
       `    <text x="${labelWidth - 10}" y="${y + 13}" text-anchor="end">${title}</text>`,
       `    <rect class="${kind}" x="${labelWidth}" y="${y}" width="${length}" height="18" rx="2"/>`,
-      `    <text x="${(at(ratio) + 6).toFixed(1)}" y="${y + 13}">${ratio.toFixed(2)}</text></g>`,
+      `    <path class="spread" d="M${at(worst).toFixed(1)} ${y + 9}H${at(best).toFixed(1)}"/>`,
+      `    <text x="${(at(best) + 6).toFixed(1)}" y="${y + 13}">${ratio.toFixed(2)}</text></g>`,
     ].join('\n');
   });
   const marks = Array.from({ length: most + 1 }, (_, ratio) => {
@@ -112,18 +114,19 @@ export function drawOverview(rows: readonly OverviewRow[]): string {
     .mark { fill: #59636e }
     .grid { stroke: #d1d9e0 }
     .etcd { stroke: #1f2328; stroke-width: 2 }
-    .more { fill: #1a7f37 }
+    .spread { stroke: #1f2328 }
+    .more { fill: #2da44e }
     .less { fill: #bc4c00 }
     @media (prefers-color-scheme: dark) {
       text { fill: #f0f6fc }
       .mark { fill: #9198a1 }
       .grid { stroke: #3d444d }
-      .etcd { stroke: #f0f6fc }
+      .etcd, .spread { stroke: #f0f6fc }
       .more { fill: #3fb950 }
       .less { fill: #db6d28 }
     }
   </style>
-  <text class="head" x="8" y="18">Requests per second, Go etcd = 1</text>
+  <text class="head" x="8" y="18">Rates with a real client, Go etcd = 1</text>
 ${marks.join('\n')}
 ${lines.join('\n')}
 </svg>

@@ -1,78 +1,83 @@
 /** Runs each scenario on two servers in turn, so that a ratio holds on a busy machine too. */
 import { setTimeout } from 'node:timers/promises';
 import type { Contender } from './contender.ts';
-import { loadKeys } from './keyspace.ts';
-import type { Pair, Side } from './report.ts';
-import { type Figures, isHuge, keysAt, type Scale, type Scenario } from './scenario.ts';
+import { stopGoClient } from './load/go-client.ts';
+import { formatRow, type Pair, type Row, type Side } from './report.ts';
+import { type Figures, fresh, isHuge, type Scale, type Scenario } from './scenario.ts';
 import { Target } from './target.ts';
 
 /** A scenario that hangs on one server fails after this long. */
 const scenarioMsMax = (isHuge ? 120 : 3) * 60_000;
 
-export type Outcome =
-  | { readonly kind: 'measured'; readonly pair: Pair; readonly seconds: number }
-  | { readonly kind: 'failed'; readonly reason: string };
+type Plan = Omit<Scale, 'pair'> & { readonly pairs: number };
 
-/** Measures one pair of every scenario. The side that goes first alternates with `pair`. */
-export async function* runPair(
+/** Measures the scenarios server by server, and prints each row when it is done. */
+export async function compare(
   scenarios: readonly Scenario[],
-  contenders: Readonly<Record<Side, Contender>>,
-  scale: Scale,
-  pair: number,
-): AsyncGenerator<readonly [Scenario, Outcome]> {
-  const order: readonly Side[] = pair % 2 === 0 ? ['ours', 'theirs'] : ['theirs', 'ours'];
-  const groups = Map.groupBy(scenarios, (scenario) => scenario.server.sharedAs ?? scenario);
-  for (const group of groups.values()) {
-    const runners = new Map(order.map((side) => [side, new Runner(contenders[side], scale)]));
-    for (const scenario of group) yield [scenario, await measure(scenario, runners)];
-    for (const runner of runners.values()) await runner.close();
-  }
-}
-
-async function measure(scenario: Scenario, runners: ReadonlyMap<Side, Runner>): Promise<Outcome> {
-  const startMs = performance.now();
-  const pair: Record<Side, Figures> = { ours: {}, theirs: {} };
-  for (const [side, runner] of runners) {
-    try {
-      const late = setTimeout(scenarioMsMax, undefined, { ref: false }).then(() => {
-        throw new Error(`no result after ${scenarioMsMax / 1000} s`);
-      });
-      pair[side] = await Promise.race([runner.run(scenario), late]);
-    } catch (error) {
-      console.error(scenario.name, error, runner.logTail());
-      // Both sides restart, so that the group's next scenario finds the same data on each.
-      for (const each of runners.values()) await each.close();
-      const [cause] = String(error).split('\n');
-      return { kind: 'failed', reason: `${runner.contender.name}: ${cause}` };
+  { ours, theirs }: Readonly<Record<Side, Contender>>,
+  plan: Plan,
+): Promise<readonly Row[]> {
+  const rows: Row[] = [];
+  const runners = [new Runner('ours', ours), new Runner('theirs', theirs)];
+  for (const group of Map.groupBy(scenarios, ({ server }) => server).values()) {
+    for (const scenario of group) {
+      const startMs = performance.now();
+      const row = await measure(scenario, runners, plan);
+      stopGoClient();
+      console.log(formatRow(row), `${((performance.now() - startMs) / 1000).toFixed(0)} s`);
+      rows.push(row);
     }
+    for (const runner of runners) await runner.close();
   }
-  return { kind: 'measured', pair, seconds: (performance.now() - startMs) / 1000 };
+  return rows;
 }
 
-/** One side's server for a group of scenarios: started on demand, paused between its turns. */
-class Runner {
-  readonly contender: Contender;
-  readonly #scale: Scale;
-  #target: Target | undefined;
-  #keys = 0;
+/** The side that goes first alternates. */
+async function measure(scenario: Scenario, runners: readonly Runner[], plan: Plan): Promise<Row> {
+  const pairs: Pair[] = [];
+  for (let pair = 0; pair < (scenario.isLong ? 1 : plan.pairs); pair += 1) {
+    const figures: Record<Side, Figures> = { ours: {}, theirs: {} };
+    for (const runner of pair % 2 === 0 ? runners : runners.toReversed()) {
+      try {
+        const late = setTimeout(scenarioMsMax, undefined, { ref: false }).then(() => {
+          throw new Error(`no result after ${scenarioMsMax / 1000} s`);
+        });
+        figures[runner.side] = await Promise.race([runner.run(scenario, { ...plan, pair }), late]);
+      } catch (error) {
+        console.error(scenario.name, error, runner.logTail());
+        // Both sides restart, so that the group's next scenario finds the same data on each.
+        for (const each of runners) await each.close();
+        const [cause] = String(error).split('\n');
+        return { scenario, pairs: [], failure: `${runner.contender.name}: ${cause}` };
+      }
+    }
+    pairs.push(figures);
+  }
+  return { scenario, pairs };
+}
 
-  constructor(contender: Contender, scale: Scale) {
+/** One side's server: started on demand, paused between its turns. */
+class Runner {
+  readonly side: Side;
+  readonly contender: Contender;
+  #target: Target | undefined;
+
+  constructor(side: Side, contender: Contender) {
+    this.side = side;
     this.contender = contender;
-    this.#scale = scale;
   }
 
-  async run(scenario: Scenario): Promise<Figures> {
-    const { members, isSecured, sharedAs } = scenario.server;
-    this.#target ??= await Target.start(this.contender, members, isSecured);
+  async run(scenario: Scenario, scale: Scale): Promise<Figures> {
+    const { server } = scenario;
+    if (this.#target === undefined) {
+      const quotaGib = isHuge ? 100 : 16;
+      this.#target = await Target.start(this.contender, { ...server, quotaGib });
+      await server.fill?.(this.#target, scale);
+    }
     const target = this.#target;
     await target.resume();
-    const keys = keysAt(this.#scale, scenario.server.keys);
-    if (keys > this.#keys) {
-      await loadKeys(target, keys, { from: this.#keys });
-      this.#keys = keys;
-    }
-    const figures = await scenario.run(target, this.#scale);
-    await (sharedAs === undefined ? this.close() : target.pause());
+    const figures = await scenario.run(target, scale);
+    await (server === fresh ? this.close() : target.pause());
     return figures;
   }
 
@@ -83,6 +88,5 @@ class Runner {
   async close(): Promise<void> {
     await this.#target?.close();
     this.#target = undefined;
-    this.#keys = 0;
   }
 }

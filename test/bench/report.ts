@@ -1,4 +1,4 @@
-import type { FigureName, Figures, Goal, Scenario } from './scenario.ts';
+import { type FigureName, type Figures, type Goal, type Scenario, tables } from './scenario.ts';
 
 export type Side = 'ours' | 'theirs';
 /** What one pair measured: both servers, one right after the other. */
@@ -10,140 +10,97 @@ export type Row = {
   readonly failure?: string | undefined;
 };
 
-type Column = { readonly figure: FigureName; readonly title: string; readonly digits: number };
+export const columns: Readonly<Record<FigureName, string>> = {
+  perSecond: 'per second',
+  seconds: 'seconds',
+  millicores: 'millicores',
+  databaseMib: 'MiB on disk',
+  p50Ms: 'p50 ms',
+  p99Ms: 'p99 ms',
+  worstMs: 'worst ms',
+  cpuMicros: 'CPU µs',
+  clientMicros: "client's CPU µs",
+  workingSetMib: 'working set MiB',
+  anonMib: 'anonymous MiB',
+};
 
-const loadColumns: readonly Column[] = [
-  { figure: 'perSecond', title: 'per second', digits: 0 },
-  { figure: 'p50Ms', title: 'p50 ms', digits: 2 },
-  { figure: 'p99Ms', title: 'p99 ms', digits: 1 },
-  { figure: 'worstMs', title: 'worst ms', digits: 0 },
-  { figure: 'cpuMicros', title: 'CPU µs', digits: 1 },
-  { figure: 'rssMib', title: 'resident MiB', digits: 0 },
-];
+const line = (cells: readonly string[]): string => `| ${cells.join(' | ')} |`;
+const rounded = (value: number): string =>
+  value.toLocaleString('en', { maximumSignificantDigits: 3 });
 
-const sizeColumns: readonly Column[] = [
-  { figure: 'restartMs', title: 'first answer ms', digits: 0 },
-  { figure: 'seconds', title: 'seconds', digits: 2 },
-  { figure: 'anonMib', title: 'anonymous MiB', digits: 0 },
-  { figure: 'rssMib', title: 'resident MiB', digits: 0 },
-  { figure: 'databaseMib', title: 'database MiB', digits: 1 },
-];
-
-/** After a load, a member may hold this much memory, or as much as Go etcd if that is more. */
-const residentMibMax = 120;
-
-const isLoad = ({ pairs }: Row): boolean => pairs[0]?.theirs.perSecond !== undefined;
+export function formatTable(head: readonly string[], rows: readonly string[][]): string {
+  return rows.length === 0 ? '' : [head, head.map(() => '---'), ...rows].map(line).join('\n');
+}
 
 /** The tables of figures and the list of failures, as Markdown. */
 export function formatReport(all: readonly Row[]): string {
-  const rows = all.filter(({ failure }) => failure === undefined);
-  const parts = [
-    formatTable('', loadColumns, rows.filter(isLoad)),
-    formatTable(
-      'Starts and files',
-      sizeColumns,
-      rows.filter((row) => !isLoad(row)),
-    ),
-    formatFailures(all),
-  ];
-  return parts.filter((part) => part !== '').join('\n\n');
-}
-
-/** One scenario's line, for the terminal while the bench goes on. */
-export function formatRow(row: Row): string {
-  return rowCells(isLoad(row) ? loadColumns : sizeColumns, row);
-}
-
-function formatTable(title: string, columns: readonly Column[], rows: readonly Row[]): string {
-  if (rows.length === 0) return '';
-  const shown = columns.filter(({ figure }) =>
-    rows.some(({ pairs }) => pairs.some((pair) => pair.theirs[figure] !== undefined)),
-  );
-  return [
-    `| ${title} | ${shown.map((column) => column.title).join(' | ')} |`,
-    `|---|${shown.map(() => '---|').join('')}`,
-    ...rows.map((row) => rowCells(shown, row)),
-  ].join('\n');
-}
-
-function rowCells(columns: readonly Column[], row: Row): string {
-  const cells = columns.map((column) => cell(column, pairsFor(column.figure, row)));
-  return `| ${row.scenario.title} | ${cells.join(' | ')} |`;
-}
-
-/** Memory after a load counts from the first pair: later pairs skip some of the loads before it. */
-function pairsFor(figure: FigureName, row: Row): readonly Pair[] {
-  return figure === 'rssMib' && isLoad(row) ? row.pairs.slice(0, 1) : row.pairs;
-}
-
-/** `ours / theirs (ratio)`, medians of the pairs; the ratio is the median of the pairs' ratios. */
-function cell({ figure, digits }: Column, pairs: readonly Pair[]): string {
-  if (pairs.every((pair) => pair.theirs[figure] === undefined)) return '';
-  const of = (side: Side): string => {
-    const value = median(pairs.map((pair) => pair[side][figure] ?? NaN));
-    return value.toLocaleString('en', {
-      minimumFractionDigits: digits,
-      maximumFractionDigits: digits,
-    });
-  };
-  return `${of('ours')} / ${of('theirs')} (**${ratioOf(figure, pairs).toFixed(2)}**)`;
-}
-
-function ratioOf(figure: FigureName, pairs: readonly Pair[]): number {
-  return median(pairs.map((pair) => (pair.ours[figure] ?? NaN) / (pair.theirs[figure] ?? NaN)));
-}
-
-function formatFailures(rows: readonly Row[]): string {
-  return rows
-    .filter(({ failure }) => failure !== undefined)
-    .map(({ scenario, failure }) => `- Failed: ${scenario.title}: ${failure}`)
-    .join('\n');
-}
-
-export function formatGoals(rows: readonly Row[]): string {
-  const lines = rows.flatMap(({ scenario, pairs, failure }) =>
-    (scenario.goals ?? []).map((goal) =>
-      goalLine(scenario.title, goal, failure === undefined ? pairs : []),
-    ),
-  );
-  lines.push(...memoryGoalLines(rows));
-  if (lines.length === 0) return '';
-  return ['| goal, as ratio to Go etcd | goal | measured | |', '|---|---|---|---|', ...lines].join(
-    '\n',
-  );
-}
-
-function memoryGoalLines(rows: readonly Row[]): string[] {
-  const shares = rows.filter(isLoad).map(({ scenario, pairs: [first] }) => {
-    const allowed = Math.max(first?.theirs.rssMib ?? NaN, residentMibMax * scenario.server.members);
-    return (first?.ours.rssMib ?? NaN) / allowed;
+  const parts = Object.entries(tables).map(([table, title]) => {
+    const rows = all.filter(({ scenario, failure }) => scenario.table === table && !failure);
+    const figures = figuresOf(rows);
+    return formatTable(
+      [title, ...figures.map((figure) => columns[figure])],
+      rows.map(({ scenario, pairs }) => [
+        scenario.title,
+        ...figures.map((one) => cell(one, pairs)),
+      ]),
+    );
   });
-  if (shares.length === 0) return [];
-  const met = shares.filter((share) => share <= 1).length;
-  const cells = [
-    `Resident memory after each load, to Go etcd's or ${residentMibMax} MiB a member if more`,
-    '≤ 1',
-    `worst ${Math.max(...shares).toFixed(2)}; met in ${met} of ${shares.length}`,
-    met === shares.length ? 'met' : '**missed**',
-  ];
-  return [`| ${cells.join(' | ')} |`];
+  const failures = all.filter(({ failure }) => failure).map((row) => `- ${formatRow(row)}`);
+  return [...parts, failures.join('\n')].filter((part) => part !== '').join('\n\n');
 }
 
-function goalLine(title: string, goal: Goal, pairs: readonly Pair[]): string {
-  const column = [...loadColumns, ...sizeColumns].find(({ figure }) => figure === goal.figure);
-  const isAbsolute = goal.isAbsolute === true;
-  const spread = pairs
-    .map((pair) => (isAbsolute ? (pair.ours[goal.figure] ?? NaN) : ratioOf(goal.figure, [pair])))
-    .sort((a, b) => a - b);
-  const value = median(spread);
-  const digits = isAbsolute ? column?.digits : 2;
-  const isMet = value >= (goal.min ?? 0) && value <= (goal.max ?? Infinity);
-  const bound = goal.min !== undefined ? `≥ ${goal.min}` : `≤ ${goal.max}`;
-  const [least, most] = [spread[0] ?? NaN, spread.at(-1) ?? NaN];
-  const range = pairs.length > 1 ? ` (${least.toFixed(digits)} to ${most.toFixed(digits)})` : '';
-  const name = `${title}: ${column?.title}${isAbsolute ? ' (absolute)' : ''}`;
-  const cells = [name, bound, `${value.toFixed(digits)}${range}`];
-  return `| ${cells.join(' | ')} | ${isMet ? 'met' : '**missed**'} |`;
+/** One scenario's first figure, for the terminal while the bench goes on. */
+export function formatRow(row: Row): string {
+  const [first] = figuresOf([row]);
+  const result = first ? `${columns[first]} ${cell(first, row.pairs)}` : `failed: ${row.failure}`;
+  return `${row.scenario.title}: ${result}`;
+}
+
+function figuresOf(rows: readonly Row[]): readonly FigureName[] {
+  return (Object.keys(columns) as FigureName[]).filter((figure) =>
+    rows.some(({ pairs }) => pairs[0]?.ours[figure] !== undefined),
+  );
+}
+
+/** `ours / theirs: ratio (least–greatest)`. The ratio is the median of the pairs' ratios. */
+function cell(figure: FigureName, pairs: readonly Pair[]): string {
+  if (pairs[0]?.ours[figure] === undefined) return '';
+  const of = (side: Side): string => rounded(median(pairs.map((one) => one[side][figure] ?? NaN)));
+  const both = `${of('ours')} / ${of('theirs')}`;
+  return figure === 'clientMicros' ? both : `${both}: ${withSpread(ratiosOf(figure, pairs))}`;
+}
+
+function ratiosOf(figure: FigureName, pairs: readonly Pair[]): number[] {
+  return pairs.map(({ ours, theirs }) => (ours[figure] ?? NaN) / (theirs[figure] ?? NaN));
+}
+
+function withSpread(values: readonly number[]): string {
+  const spread = [Math.min(...values), Math.max(...values)].map((one) => one.toFixed(2));
+  return `**${median(values).toFixed(2)}** (${spread.join('–')})`;
+}
+
+/** The verdicts; the figures are in the other tables. */
+export function formatGoals(rows: readonly Row[]): string {
+  const lines = rows.flatMap(({ scenario: { title, goals = [] }, pairs }) =>
+    goals.map((goal) => [
+      title,
+      describe(goal),
+      isMet(goal, pairs) ? 'met' : '**missed**',
+    ]),
+  );
+  return formatTable(['Goals', 'to Go etcd', ''], lines);
+}
+
+function describe({ figure, min, max, isAbsolute }: Goal): string {
+  const bound = min === undefined ? `≤ ${max}` : `≥ ${min}`;
+  return `${columns[figure]} ${bound}${isAbsolute ? '' : '×'}`;
+}
+
+function isMet({ figure, isAbsolute, min = 0, max = Infinity }: Goal, pairs: readonly Pair[]) {
+  const value = median(
+    isAbsolute ? pairs.map(({ ours }) => ours[figure] ?? NaN) : ratiosOf(figure, pairs),
+  );
+  return value >= min && value <= max;
 }
 
 export function median(values: readonly number[]): number {

@@ -1,3 +1,4 @@
+import { loadKeys } from './keyspace.ts';
 import type { Target } from './target.ts';
 
 /** What a scenario can report. All but `perSecond` are better when smaller. */
@@ -6,14 +7,15 @@ export type Figures = {
   readonly p50Ms?: number;
   readonly p99Ms?: number;
   readonly worstMs?: number;
-  /** CPU time of all members, microseconds for one request. */
+  /** CPU time of all members, and of the client, for one of what `perSecond` counts. */
   readonly cpuMicros?: number;
-  /** Resident memory of all members right after the load. */
-  readonly rssMib?: number;
+  readonly clientMicros?: number;
+  readonly millicores?: number;
+  /** Of all members, right after the load. */
+  readonly workingSetMib?: number;
   readonly anonMib?: number;
   readonly databaseMib?: number;
-  readonly restartMs?: number;
-  /** Run time of a command. */
+  /** Run time of a command, or from a start to the first answer. */
   readonly seconds?: number;
 };
 export type FigureName = keyof Figures;
@@ -21,8 +23,12 @@ export type FigureName = keyof Figures;
 /** How much load: quick runs are for development and prove little. */
 export type Scale = {
   readonly isQuick: boolean;
-  /** How long a load should last, after a warm-up of half of it for each member. */
+  /** How long a load should last. */
   readonly seconds: number;
+  /** Draws the sizes and counts, alike for both servers. */
+  readonly seed: number;
+  /** Counts from 0. The first pair begins with a warm-up. */
+  readonly pair: number;
 };
 
 /** A goal of the project: the figure's ratio to Go etcd's, at least `min` or at most `max`. */
@@ -34,42 +40,53 @@ export type Goal = {
   readonly isAbsolute?: boolean;
 };
 
+export const atLeast = (min: number): Goal => ({ figure: 'perSecond', min });
+
+/** Scenarios with the same object share one server through all their pairs, except `fresh`. */
 export type ServerSpec = {
   readonly members: 1 | 3;
-  /** Keys written before anything is measured. */
-  readonly keys: number;
-  /**
-   * Scenarios that name the same server here share it within a pair, in the order of the list;
-   * missing keys are added before each. Without a name the scenario gets a new server.
-   */
-  readonly sharedAs?: string;
+  /** Writes the data before anything is measured. */
+  readonly fill?: (target: Target, scale: Scale) => Promise<unknown>;
   /** Adds an https port, `Target.securedEndpoint`. */
   readonly isSecured?: boolean;
 };
+
+/** The tables of the report, in their order. */
+export const tables = {
+  everyday: 'Everyday loads',
+  writing: 'Beside a writer',
+  rest: 'At rest',
+  starts: 'Starts',
+  ceiling: "The server's ceiling",
+} as const;
 
 export type Scenario = {
   /** For `ONLY=`: lower case with hyphens. */
   readonly name: string;
   readonly title: string;
+  readonly table: keyof typeof tables;
   readonly server: ServerSpec;
-  /** The maximum number of pairs, for a long scenario. */
-  readonly pairsMax?: number;
+  /** It takes too long for five pairs, so it runs only on request, once, and is not published. */
+  readonly isLong?: boolean;
   readonly goals?: readonly Goal[];
   run(target: Target, scale: Scale): Promise<Figures>;
 };
 
-/** Adds the scenarios that take tens of gigabytes and most of an hour. */
+/** Adds the long scenarios, also those that take tens of gigabytes and most of an hour. */
 export const isHuge = process.env['BENCH_HUGE'] === '1';
 
 export const loadedKeys = 10_000;
 
-export const loaded: ServerSpec = { members: 1, keys: loadedKeys, sharedAs: 'one' };
-export const threeLoaded: ServerSpec = { members: 3, keys: loadedKeys, sharedAs: 'three' };
-export const securedLoaded: ServerSpec = { ...loaded, isSecured: true, sharedAs: 'secured' };
-export const fresh: ServerSpec = { members: 1, keys: 0 };
-export const grownTo = (keys: number): ServerSpec => ({ members: 1, keys, sharedAs: 'grown' });
+export function withKeys(keys: number): ServerSpec {
+  return { members: 1, fill: (target, scale) => loadKeys(target, keysAt(scale, keys)) };
+}
+
+export const loaded: ServerSpec = { ...withKeys(loadedKeys), isSecured: true };
+export const million = withKeys(1_000_000);
+/** A new server for each pair. */
+export const fresh: ServerSpec = { members: 1 };
 
 /** The number of keys that stands for `keys` at this scale. */
 export function keysAt(scale: Scale, keys: number): number {
-  return scale.isQuick && keys > loadedKeys ? keys / 50 : keys;
+  return scale.isQuick && keys > loadedKeys ? Math.floor(keys / 50) : keys;
 }

@@ -11,13 +11,17 @@ import {
 import { EtcdClient } from '../support/etcd-client.ts';
 import { CertificateAuthority } from '../support/network/certificates.ts';
 import { MemberProcess } from '../support/processes/member-process.ts';
+import { MemoryGroup } from '../support/processes/memory-group.ts';
 import { until } from '../support/until.ts';
 import type { Contender } from './contender.ts';
 import { GrpcConnection } from './load/grpc-connection.ts';
-import { isHuge } from './scenario.ts';
 
-/** The same for both servers; everything else is left at its default. */
-const flags = [`--quota-backend-bytes=${(isHuge ? 100 : 16) * 2 ** 30}`];
+/** The same for both servers; all other flags are left at their defaults. */
+type Settings = {
+  readonly members: number;
+  readonly quotaGib: number;
+  readonly isSecured?: boolean;
+};
 
 const startTimeoutMs = 300_000;
 
@@ -27,10 +31,13 @@ export class Target {
   readonly folder: string;
   readonly members: readonly MemberProcess[];
   #client: EtcdClient | undefined;
+  #group: MemoryGroup | undefined;
   #isPaused = false;
   readonly #securedPort: number | undefined;
 
-  static async start(contender: Contender, size: 1 | 3, isSecured = false): Promise<Target> {
+  static async start(contender: Contender, settings: Settings): Promise<Target> {
+    const { members: size, quotaGib, isSecured } = settings;
+    const group = MemoryGroup.isPossible() ? new MemoryGroup() : undefined;
     const folder = mkdtempSync(join(tmpdir(), 'bench-'));
     const securedPort = isSecured ? await freePort() : undefined;
     const members: MemberProcess[] = [];
@@ -39,7 +46,11 @@ export class Target {
       members.push(
         new MemberProcess({
           kind: contender.launcher === undefined ? 'etcd' : 'etcd-ts',
-          flags: [...flags, ...securedFlags(folder, clientPort, securedPort)],
+          flags: [
+            `--quota-backend-bytes=${quotaGib * 2 ** 30}`,
+            ...securedFlags(folder, clientPort, securedPort),
+          ],
+          runBy: group?.runBy,
           launcher: contender.launcher,
           name: `m${i}`,
           dataDir: join(folder, `m${i}`),
@@ -50,6 +61,7 @@ export class Target {
       );
     }
     const target = new Target(contender, folder, members, securedPort);
+    target.#group = group;
     for (const member of members) member.start(target.#initialCluster(), 'new');
     try {
       await Promise.all(members.map((member) => member.ready()));
@@ -98,8 +110,8 @@ export class Target {
     return Math.max(...statuses.map((status) => status.header?.revision ?? 0));
   }
 
-  /** Returns the agreed leader and a follower (the leader itself in a cluster of one). */
-  async leader(): Promise<{ leader: string; follower: string }> {
+  /** The endpoint of the leader that all members name. */
+  async leader(): Promise<string> {
     return await until('all members name one leader', async () => {
       const leaders = new Set<bigint>();
       let leading: MemberProcess | undefined;
@@ -108,9 +120,7 @@ export class Target {
         leaders.add(status.leader);
         if (status.leader === status.header?.memberId) leading = member;
       }
-      if (leaders.size !== 1 || leading === undefined) return undefined;
-      const follower = this.members.find((member) => member !== leading) ?? leading;
-      return { leader: leading.endpoint, follower: follower.endpoint };
+      return leaders.size === 1 ? leading?.endpoint : undefined;
     });
   }
 
@@ -146,25 +156,34 @@ export class Target {
     return milliseconds;
   }
 
-  /** User and system time of all members so far; the kernel counts in hundredths of a second. */
+  /** Processor time of the members' threads so far, which the scheduler counts in nanoseconds. */
   cpuSeconds(): number {
-    let ticks = 0;
+    let [nanoseconds, ticks] = [0, 0];
     for (const { pid } of this.members) {
+      for (const thread of readdirSync(`/proc/${pid}/task`)) {
+        nanoseconds += Number.parseInt(
+          readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'utf8'),
+          10,
+        );
+      }
       const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
       const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
       ticks += Number(fields[11]) + Number(fields[12]);
     }
-    return ticks / 100;
+    // Only the coarse count of ticks includes threads that have ended.
+    return Math.max(nanoseconds / 1e9, ticks / 100);
   }
 
   /** Memory of all members together. The kernel cannot drop anonymous memory: no file backs it. */
-  memoryMib(field: 'VmRSS' | 'RssAnon'): number {
+  memory(): { readonly anonMib: number; readonly workingSetMib?: number } {
     let kib = 0;
     for (const { pid } of this.members) {
-      const status = readFileSync(`/proc/${pid}/status`, 'utf8');
-      kib += Number(new RegExp(`^${field}:\\s+(\\d+)`, 'm').exec(status)?.[1]);
+      kib += Number(/^RssAnon:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]);
     }
-    return kib / 1024;
+    return {
+      anonMib: kib / 1024,
+      ...(this.#group && { workingSetMib: this.#group.workingSetMib() }),
+    };
   }
 
   /** Blocks on disk of the first member's database, without WAL and snapshots. */
@@ -181,6 +200,7 @@ export class Target {
     await Promise.all(this.members.map((member) => member.kill('SIGKILL')));
     process.off('exit', this.#removeFolder);
     this.#removeFolder();
+    await this.#group?.remove();
   }
 
   #member(index: number): MemberProcess {

@@ -112,7 +112,7 @@ async function run(target: Target, scale: Scale, size: Size): Promise<Figures> {
       p99Ms: latencies.percentile(0.99),
       worstMs: latencies.percentile(1),
       cpuMicros: ((target.cpuSeconds() - cpuBefore) * 1e6) / updates,
-      rssMib: target.memoryMib('VmRSS'),
+      ...target.memory(),
     };
   } finally {
     watchers.close();
@@ -160,7 +160,8 @@ function controlPlane(name: string, title: string, size: Size): Scenario {
     name,
     title: `Control plane, ${title}: lease updates`,
     server: fresh,
-    pairsMax: 1,
+    table: 'ceiling',
+    isLong: true,
     goals: [
       { figure: 'perSecond', min: 13_000, isAbsolute: true },
       { figure: 'p99Ms', max: 50, isAbsolute: true },

@@ -1,5 +1,4 @@
 import {
-  decodeLeaseGrantResponse,
   decodeLeaseKeepAliveResponse,
   encodeLeaseGrantRequest,
   encodeLeaseKeepAliveRequest,
@@ -19,19 +18,13 @@ const streams = 100;
 const underWay = 10;
 
 async function keepAlives(target: Target, scale: Scale): Promise<Figures> {
-  const leases: bigint[] = [];
-  await runUnaryLoad(
-    [target.endpoint],
-    '/etcdserverpb.Lease/LeaseGrant',
-    crowd,
-    scale.isQuick ? 1_000 : 10_000,
-    {
-      next: () => encodeLeaseGrantRequest({ TTL: ttlSeconds }),
-      check: (_, bytes, from, to) => {
-        leases.push(decodeLeaseGrantResponse(bytes.subarray(from, to)).ID);
-      },
-    },
-  );
+  const leases = Array.from({ length: scale.isQuick ? 1_000 : 10_000 }, (_, at) => BigInt(at + 1));
+  if (scale.pair === 0) {
+    let ID = 0n;
+    await runUnaryLoad([target.endpoint], '/etcdserverpb.Lease/LeaseGrant', crowd, leases.length, {
+      next: () => encodeLeaseGrantRequest({ ID: (ID += 1n), TTL: ttlSeconds }),
+    });
+  }
   return await measureLoad(target, scale, { connections: streams, streams: underWay }, (total) =>
     keepAlive(target, leases, total),
   );
@@ -104,6 +97,7 @@ export const leaseScenarios: readonly Scenario[] = [
   {
     name: 'lease-keep-alive',
     title: '10,000 leases kept alive, 100 streams',
+    table: 'ceiling',
     server: loaded,
     goals: [{ figure: 'perSecond', min: 3 }],
     run: keepAlives,

@@ -5,20 +5,21 @@ import {
   encodeCompactionRequest,
   encodeRangeRequest,
 } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
-import { keyAt, loadKeys, putPath, putRequests, rangePath, runWrites } from '../keyspace.ts';
+import { keyAt, loadKeys, putRequests, rangePath } from '../keyspace.ts';
+import { runGoClient } from '../load/go-client.ts';
 import { GrpcConnection } from '../load/grpc-connection.ts';
 import { runH2load } from '../load/h2load.ts';
 import { PacedPuts } from '../load/paced-puts.ts';
-import { alone, crowd } from '../load/unary-load.ts';
+import { alone } from '../load/unary-load.ts';
 import type { Figures, Scale, Scenario } from '../scenario.ts';
-import { fresh, grownTo, keysAt } from '../scenario.ts';
+import { atLeast, keysAt, million } from '../scenario.ts';
 import type { Target } from '../target.ts';
 
 const keyCount = 10_000;
 /** Puts before and after the work, so that its beginning and end are seen as well. */
-const marginMs = 300;
+const marginMs = 100;
 /** Both servers still write to disk in the second after a load: let that end first. */
-const settleMs = 2_000;
+const settleMs = 1_200;
 
 /** Latencies of 500 puts a second while `work` goes on; throughput is what `work` says it did. */
 async function whileWriting(
@@ -26,16 +27,16 @@ async function whileWriting(
   scale: Scale,
   work: () => Promise<number>,
 ): Promise<Figures> {
-  await pause(scale.isQuick ? marginMs : settleMs);
+  if (scale.pair === 0) await pause(settleMs);
   const cpuBefore = target.cpuSeconds();
   const before = await target.revision();
   const puts = await PacedPuts.start(target.endpoint, putRequests(keyCount));
   const margin = (): Promise<unknown> => Promise.race([puts.failed, pause(marginMs)]);
-  let perSecond = 0;
+  let [done, perSecond] = [0, 0];
   try {
     await margin();
     const startMs = performance.now();
-    const done = await Promise.race([puts.failed, work()]);
+    done = await Promise.race([puts.failed, work()]);
     perSecond = done / ((performance.now() - startMs) / 1000);
     await margin();
     await puts.stop();
@@ -49,28 +50,41 @@ async function whileWriting(
     p50Ms: puts.latencies.percentile(0.5),
     p99Ms: puts.latencies.percentile(0.99),
     worstMs: puts.latencies.percentile(1),
-    cpuMicros: ((target.cpuSeconds() - cpuBefore) * 1e6) / puts.sent,
-    rssMib: target.memoryMib('VmRSS'),
+    cpuMicros: ((target.cpuSeconds() - cpuBefore) * 1e6) / done,
+    ...target.memory(),
   };
 }
 
-/** A million revisions of 10,000 keys, compacted to the newest; answered when all are gone. */
+/** Twenty versions of 10,000 keys, compacted to the newest; answered when all are gone. */
 async function compaction(target: Target, scale: Scale): Promise<Figures> {
-  const revisions = scale.isQuick ? 20_000 : 1_000_000;
-  const requests = putRequests(keyCount);
-  await runWrites(target, [target.endpoint], putPath, crowd, revisions, requests);
+  const versions = scale.isQuick ? 2 : 20;
+  for (let version = 0; version < versions; version += 1) await loadKeys(target, keyCount);
+  if (scale.pair > 0) await pause(settleMs);
   const revision = await target.revision();
   return await whileWriting(target, scale, async () => {
     const request = encodeCompactionRequest({ revision, physical: true });
     await target.client.call('/etcdserverpb.KV/Compact', request, decodeCompactionResponse);
-    return revisions;
+    return versions * keyCount;
   });
 }
 
-/** One client reads ranges of 100 MB and another lists all keys, each from its own process. */
+/** One Go client lists all keys, and another reads ranges of about 100 MB. */
+async function largeLists(target: Target, scale: Scale): Promise<Figures> {
+  return await whileWriting(target, scale, async () => {
+    const { units } = await runGoClient({
+      ...{ load: 'large-list', endpoint: target.endpoint, prefix: 'key-', workers: 2 },
+      ...{ seconds: 2 * scale.seconds, seed: scale.seed + scale.pair },
+      objects: keysAt(scale, 1_000_000),
+      batch: [keysAt(scale, 300_000), keysAt(scale, 400_000)],
+    });
+    return units;
+  });
+}
+
+/** The same from two processes that decode nothing. */
 async function largeReads(target: Target, scale: Scale): Promise<Figures> {
   return await whileWriting(target, scale, async () => {
-    const endMs = performance.now() + 2_000 * scale.seconds;
+    const endMs = performance.now() + 4_000 * scale.seconds;
     let keysRead = 0;
     const read = async (keys: number, keysOnly: boolean): Promise<void> => {
       const message = encodeRangeRequest({ key: keyAt(0), rangeEnd: keyAt(keys), keysOnly });
@@ -95,8 +109,7 @@ async function defragment(target: Target, scale: Scale): Promise<Figures> {
 }
 
 async function snapshot(target: Target, scale: Scale): Promise<Figures> {
-  const wantedMib = scale.isQuick ? 16 : 1_024;
-  await loadKeys(target, wantedMib * 64, { bytes: 16 * 1024 });
+  const wantedMib = (keysAt(scale, 1_000_000) * 256) / 2 ** 20;
   return await whileWriting(target, scale, async () => {
     const mebibytes = await receiveSnapshot(target.endpoint);
     if (mebibytes < wantedMib) throw new Error(`a snapshot of ${mebibytes} MiB`);
@@ -122,42 +135,39 @@ export async function receiveSnapshot(endpoint: string): Promise<number> {
   }
 }
 
+const common = { table: 'writing', server: million } as const;
+const listGoals = [atLeast(1), { figure: 'p50Ms', max: 1 }, { figure: 'p99Ms', max: 1 }] as const;
+
 export const maintenanceScenarios: readonly Scenario[] = [
   {
-    name: 'compaction',
-    title: 'Compaction of 1,000,000 revisions while writing: revisions',
-    server: fresh,
-    pairsMax: 1,
-    goals: [{ figure: 'worstMs', max: 0.5 }],
-    run: compaction,
+    name: 'large-lists',
+    title: 'List a million keys beside a writer: keys',
+    ...common,
+    goals: listGoals,
+    run: largeLists,
   },
   {
     name: 'large-reads',
-    title: 'Ranges of 100 MB and lists of 1,000,000 keys while writing: keys',
-    server: grownTo(1_000_000),
-    pairsMax: 1,
-    goals: [
-      { figure: 'p50Ms', max: 1 },
-      { figure: 'worstMs', max: 0.2 },
-    ],
+    title: 'The same with h2load',
+    ...common,
+    isLong: true,
+    goals: listGoals,
     run: largeReads,
   },
   {
-    name: 'defragment',
-    title: 'Defragment of 1,000,000 keys while writing: MiB',
-    server: grownTo(1_000_000),
-    pairsMax: 1,
-    run: defragment,
-  },
-  {
     name: 'snapshot',
-    title: 'Snapshot of 1 GiB while writing: MiB',
-    server: fresh,
-    pairsMax: 1,
-    goals: [
-      { figure: 'perSecond', min: 1 },
-      { figure: 'rssMib', max: 1 },
-    ],
+    title: 'Snapshot of a million keys: MiB',
+    ...common,
+    goals: [atLeast(1)],
     run: snapshot,
+  },
+  { name: 'defragment', title: 'Defragment a million keys: MiB', ...common, run: defragment },
+  {
+    name: 'compaction',
+    title: 'Compact 200,000 versions: versions',
+    table: 'writing',
+    server: { members: 1 },
+    goals: [{ figure: 'worstMs', max: 0.5 }],
+    run: compaction,
   },
 ];

@@ -47,10 +47,10 @@ async function fanOut(target: Target, scale: Scale): Promise<Figures> {
       return { requests: puts * count, seconds, latencies: new Latencies() };
     };
     await deliver(50);
-    const warm = await deliver(200);
+    const warm = await deliver(100);
     const puts = Math.ceil((warm.requests / count / warm.seconds) * scale.seconds);
     const figures = await measureOnce(target, () => deliver(puts));
-    const latencies = await putToLastEvent(target, watchers, put, count, scale.isQuick ? 20 : 200);
+    const latencies = await putToLastEvent(target, watchers, put, count, scale.isQuick ? 20 : 100);
     return { ...figures, p50Ms: latencies.percentile(0.5), p99Ms: latencies.percentile(0.99) };
   } finally {
     watchers.close();
@@ -80,32 +80,6 @@ async function putToLastEvent(
     return latencies;
   } finally {
     connection.close();
-  }
-}
-
-/** Every put wakes one of 10,000 watchers; the rate is that of puts and events alike. */
-async function manyKeys(target: Target, scale: Scale): Promise<Figures> {
-  const count = scale.isQuick ? 2_000 : 10_000;
-  const configs = Array.from({ length: count }, (_, i) => ({ key: keyAt(i) }));
-  const watchers = new Watchers(target.endpoint, plan(configs, 100));
-  try {
-    await watchers.created(count);
-    const requests = putRequests(count);
-    const deliver = async (puts: number): Promise<LoadResult> => {
-      const startMs = performance.now();
-      const arrived = watchers.delivered(watchers.events + puts);
-      const endpoints = [target.endpoint];
-      const [load] = await Promise.all([
-        runWrites(target, endpoints, putPath, crowd, puts, requests),
-        arrived,
-      ]);
-      return { ...load, seconds: (performance.now() - startMs) / 1000 };
-    };
-    const warm = await deliver(2_000);
-    const puts = Math.ceil((warm.requests / warm.seconds) * scale.seconds);
-    return await measureOnce(target, () => deliver(puts));
-  } finally {
-    watchers.close();
   }
 }
 
@@ -142,21 +116,17 @@ export const watchScenarios: readonly Scenario[] = [
   {
     name: 'watch-fan-out',
     title: '1,000 watchers on one key: events',
+    table: 'ceiling',
     server: loaded,
     goals: [{ figure: 'perSecond', min: 3 }],
     run: fanOut,
   },
   {
-    name: 'watch-many-keys',
-    title: '10,000 watchers on different keys: puts with their event',
-    server: loaded,
-    run: manyKeys,
-  },
-  {
     name: 'watch-catch-up',
     title: '100 streams catching up on 100,000 events: events',
     server: fresh,
-    pairsMax: 1,
+    table: 'ceiling',
+    isLong: true,
     run: catchUp,
   },
 ];

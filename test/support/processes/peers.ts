@@ -13,6 +13,7 @@ export type PeerProgram =
   | 'etcdutl'
   | 'benchmark'
   | 'h2spec'
+  | 'client-load'
   | 'client-workload';
 
 export const repositoryRoot = resolve(import.meta.dirname, '../../..');

@@ -3,6 +3,8 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { drawOverview, formatOverview, overviewRows } from '../../bench/overview.ts';
+import { formatReport } from '../../bench/report.ts';
+import type { Scenario } from '../../bench/scenario.ts';
 import { repositoryRoot } from '../processes/peers.ts';
 
 const read = (name: string): string => readFileSync(join(repositoryRoot, name), 'utf8');
@@ -15,23 +17,20 @@ test('README and its picture show what docs/benchmarks.md says', () => {
   assert.ok(bare(read('README.md')).includes(bare(formatOverview(rows))));
 });
 
-test('columns are found by their headings, and rows without figures are skipped', () => {
-  const report = [
-    '|  | per second | CPU µs |',
-    '|---|---|---|',
-    '| Range, serializable, 50×20 | 300 / 100 (**3.00**) | 5.0 / 20.0 (**0.25**) |',
-    '',
-    '| Restart on data | first answer ms |',
-    '|---|---|',
-    '| Put 256 B, 1×1 | 12 / 24 (**0.50**) |',
-  ].join('\n');
-  assert.deepEqual(overviewRows(report), [
-    {
-      title: 'Range, serializable, 50×20',
-      perSecond: { ours: '300', theirs: '100', ratio: 3 },
-      p99Ms: undefined,
-      cpuMicros: { ours: '5.0', theirs: '20.0', ratio: 0.25 },
-      rssMib: undefined,
-    },
-  ]);
+test('README gets the median and the spread of everyday rows, and no row of the ceiling', () => {
+  const pairs = [50, 90, 300, 80, 70].map((perSecond) => ({
+    ours: { perSecond },
+    theirs: { perSecond: 100 },
+  }));
+  const rows = (['ceiling', 'everyday'] as const).map((table) => ({
+    scenario: { title: table, table } as Scenario,
+    pairs,
+  }));
+  assert.deepEqual(
+    formatOverview(overviewRows(formatReport(rows)))
+      .trim()
+      .split('\n')
+      .slice(2),
+    ['| everyday | 80 | 100 | **0.80** (0.50–3.00) |  |'],
+  );
 });
