@@ -17,8 +17,8 @@ import { turns } from '../../../test/support/manual-clock.ts';
 import { rounds } from '../../../test/support/rounds.ts';
 import { testSeed } from '../../../test/support/seed.ts';
 import { backendContract } from '../../../test/support/storage/backend-contract.ts';
-import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
-import { systemClock } from '../../base/clock.ts';
+import { patienceMs } from '../../../test/support/until.ts';
+import { emptyBytes, utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import { silentLog } from '../../base/log.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
 import { limits } from '../config/limits.ts';
@@ -391,26 +391,25 @@ for (const when of ['before', 'during'] as const) {
   });
 }
 
-test('single reads see each commit, set no timer, leak no reader, and fail after closing', async (t) => {
+test('a count and a lookup see the same commit, also before its end is reported', async () => {
   const backend = await openAt(newDir());
   const key = utf8Bytes('key');
-  const read = (): string => utf8Text(backend.latest.get('index', key) ?? new Uint8Array(0));
-  for (let i = 0; i <= limits.storeReadersMax; i++) {
-    const value = utf8Bytes(`${i}`);
-    if (i % 100 === 0) {
-      const writes = new PendingWrites(new ChunkPool(0));
-      writes.set('index', key, value);
-      await backend.commit([writes]);
-    } else {
-      backend.write((txn) => txn.put('index', key, value));
-    }
-    assert.equal(read(), `${i}`);
+  const isWritten = (): boolean => {
+    const pin = backend.pin();
+    const value = pin.get('index', key);
+    pin.close();
+    return value !== undefined;
+  };
+  const writes = new PendingWrites(new ChunkPool(0));
+  writes.set('index', key, key);
+  const committed = backend.commit([writes]);
+  // The event loop must not turn, so this waits for the writing thread in microtasks.
+  for (const endMs = performance.now() + patienceMs; !isWritten(); await Promise.resolve()) {
+    assert.ok(performance.now() < endMs, 'the commit is written');
   }
-  // This timer fires after the binding's.
-  await systemClock.after(1);
-  const timers = t.mock.method(globalThis, 'setTimeout');
-  read();
-  assert.equal(timers.mock.callCount(), 0);
+  const found = Number(backend.latest.get('index', key) !== undefined);
+  const counts = [key, emptyBytes].map((from) => backend.latest.count('index', from, undefined));
+  await committed;
   await backend.close();
-  assert.throws(read, /closed database/);
+  assert.deepEqual(counts, [found, found]);
 });

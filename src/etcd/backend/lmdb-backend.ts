@@ -99,8 +99,6 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
   readonly #fd: number;
   readonly #txn: LmdbTxn;
   readonly #latest: LmdbTxn;
-  /** The binding's own reader is ended by a timer, which would wake the member after each read. */
-  readonly #lastCommit: { transaction: Pin | undefined };
   readonly #commits: CommitInstructions;
   readonly #gaps: FileGaps;
   /** The number of synchronous transactions so far. */
@@ -158,8 +156,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     this.#checkpointPin = this.#pinLatest();
     this.#dbs = openBuckets(this.#root);
     this.#txn = new LmdbTxn(this.#dbs, undefined);
-    this.#lastCommit = { transaction: this.#pinLatest() };
-    this.#latest = new LmdbTxn(this.#dbs, undefined, this.#lastCommit);
+    this.#latest = new LmdbTxn(this.#dbs, undefined, true);
     this.#commits = new CommitInstructions(writingThread(this.#root, this.#dbs));
     this.#sizeAtCheckpoint = this.sizeBytes();
   }
@@ -231,25 +228,13 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     if (this.#failure !== undefined) throw this.#failure;
     this.#writeCount += 1;
     try {
-      const result = this.#measured(fn);
-      this.#committed();
-      return result;
+      return this.#measured(fn);
     } catch (error) {
-      this.#forgetSizes();
       throw this.#writeFailure(error);
+    } finally {
+      this.#knownSizeBytes = undefined;
+      this.#knownInUseBytes = undefined;
     }
-  }
-
-  #committed(): void {
-    const { transaction } = this.#lastCommit;
-    this.#lastCommit.transaction = this.#pinLatest();
-    transaction?.done();
-    this.#forgetSizes();
-  }
-
-  #forgetSizes(): void {
-    this.#knownSizeBytes = undefined;
-    this.#knownInUseBytes = undefined;
   }
 
   #writeFailure(cause: unknown): unknown {
@@ -302,7 +287,10 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
       const startMs = meter?.clock.monotonicMs() ?? 0;
       const status = await this.#commits.run(part);
       if (status !== 0) nativeAddon.lmdbError(status);
-      this.#committed();
+      // The binding's cached read transaction may predate this commit.
+      (this.#root as unknown as Internals).resetReadTxn();
+      this.#knownSizeBytes = undefined;
+      this.#knownInUseBytes = undefined;
       meter?.committed((meter.clock.monotonicMs() - startMs) / 1_000);
       // The new pages are still in the processor's cache, and the next checkpoint need not wait.
       if (!this.#gaps.isFarBehind(this.#pageCount())) this.#gaps.fillRest(this.#pageCount());
@@ -399,9 +387,6 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     this.#isClosing = true;
     await Promise.allSettled([this.#loading, this.#flushing]);
     this.#checkpointPin.done();
-    this.#lastCommit.transaction?.done();
-    // A late read then gets the binding's error, and does not touch freed memory.
-    this.#lastCommit.transaction = undefined;
     await this.#root.close();
     closeSync(this.#fd);
   }

@@ -54,18 +54,15 @@ function lending(table: Db): Db {
 export class LmdbTxn implements WriteTxn, PinnedRead {
   readonly #dbs: Dbs;
   readonly #pin: Pin | undefined;
-  readonly #at: { transaction: Pin | undefined } | undefined;
+  readonly #at: { transaction: Pin } | undefined;
   readonly #isOfLastCommit: boolean;
 
-  /**
-   * `lastCommit` serves single reads, and its owner keeps it current. It promises that this
-   * instance is never used inside a write transaction.
-   */
-  constructor(dbs: Dbs, pin: Pin | undefined, lastCommit?: { transaction: Pin | undefined }) {
-    this.#isOfLastCommit = lastCommit !== undefined;
+  /** `isOfLastCommit` promises that this instance is never used inside a write transaction. */
+  constructor(dbs: Dbs, pin: Pin | undefined, isOfLastCommit = false) {
+    this.#isOfLastCommit = isOfLastCommit;
     this.#dbs = dbs;
     this.#pin = pin;
-    this.#at = pin === undefined ? lastCommit : { transaction: pin };
+    this.#at = pin === undefined ? undefined : { transaction: pin };
   }
 
   get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
