@@ -82,11 +82,7 @@ function withSpread(values: readonly number[]): string {
 /** The verdicts; the figures are in the other tables. */
 export function formatGoals(rows: readonly Row[]): string {
   const lines = rows.flatMap(({ scenario: { title, goals = [] }, pairs }) =>
-    goals.map((goal) => [
-      title,
-      describe(goal),
-      isMet(goal, pairs) ? 'met' : '**missed**',
-    ]),
+    goals.map((goal) => [title, describe(goal), isMet(goal, pairs) ? 'met' : '**missed**']),
   );
   return formatTable(['Goals', 'to Go etcd', ''], lines);
 }

@@ -1,4 +1,4 @@
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -186,11 +186,6 @@ export class Target {
     };
   }
 
-  /** Blocks on disk of the first member's database, without WAL and snapshots. */
-  databaseMib(): number {
-    return (diskBytes(this.#member(0).config.dataDir) - walBytes(this.folder)) / 1024 / 1024;
-  }
-
   logTail(): string {
     return this.members.map((member) => member.logTail(8)).join('\n');
   }
@@ -242,19 +237,6 @@ async function firstAnswer(endpoint: string): Promise<boolean> {
   } finally {
     connection.close();
   }
-}
-
-function walBytes(folder: string): number {
-  const wal = join(folder, 'm1/member/wal');
-  return existsSync(wal) ? diskBytes(wal) : 0;
-}
-
-function diskBytes(folder: string): number {
-  let bytes = 0;
-  for (const entry of readdirSync(folder, { withFileTypes: true, recursive: true })) {
-    if (entry.isFile()) bytes += statSync(join(entry.parentPath, entry.name)).blocks * 512;
-  }
-  return bytes;
 }
 
 const portFirst = 30_000;

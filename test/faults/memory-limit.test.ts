@@ -5,17 +5,9 @@
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import {
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  rmdirSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { basename, join } from 'node:path';
+import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
 import {
@@ -38,8 +30,8 @@ import { receiveSnapshot } from '../bench/scenarios/maintenance.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
 import { freePort } from '../support/network/ports.ts';
 import { MemberProcess } from '../support/processes/member-process.ts';
+import { MemoryGroup } from '../support/processes/memory-group.ts';
 import { repositoryRoot } from '../support/processes/peers.ts';
-import { until } from '../support/until.ts';
 import { assertSoundStores } from './sound-stores.ts';
 
 const deletePath = '/etcdserverpb.KV/DeleteRange';
@@ -48,22 +40,8 @@ const soakMs = (1_000 * Number(process.env['SOAK_SECONDS'] ?? 0)) / soakSpeed;
 const roundMs = soakSpeed === 1 ? 0 : 120_000 / soakSpeed;
 /** Of the rounds that ran, and only on a fast clock. */
 const timeoutShareMax = 0.02;
-const [groups, limitFile] = existsSync('/sys/fs/cgroup/cgroup.controllers')
-  ? ['/sys/fs/cgroup', 'memory.max']
-  : ['/sys/fs/cgroup/memory', 'memory.limit_in_bytes'];
-const skip = canLimitMemory() ? false : 'needs the right to create memory control groups';
+const skip = MemoryGroup.isPossible() ? false : 'needs the right to create memory control groups';
 let installed: Contender | undefined;
-
-function canLimitMemory(): boolean {
-  try {
-    const group = mkdtempSync(join(groups, 'memory-limit-'));
-    const hasLimit = existsSync(join(group, limitFile));
-    rmdirSync(group);
-    return hasLimit;
-  } catch {
-    return false;
-  }
-}
 
 /** On a fast clock everything takes long. */
 const spedUpFlags = [
@@ -85,9 +63,8 @@ async function startLimited(t: TestContext, size: number, limitMib: number, spee
   const folder = mkdtempSync(join(tmpdir(), 'memory-limit-'));
   const members: MemberProcess[] = [];
   for (let i = 1; i <= size; i += 1) {
-    const group = join(groups, `${basename(folder)}-${i}`);
-    mkdirSync(group);
-    writeFileSync(join(group, limitFile), String(limitMib * 1024 * 1024));
+    const group = new MemoryGroup();
+    group.limit(limitMib);
     const member = new MemberProcess({
       kind: 'etcd-ts',
       launcher: installed.launcher,
@@ -98,17 +75,14 @@ async function startLimited(t: TestContext, size: number, limitMib: number, spee
       peerPort: await freePort(),
       // A slow machine must cause neither an election nor a request timeout.
       flags: speed === 1 ? [`--election-timeout=${size === 1 ? 20_000 : 3_000}`] : spedUpFlags,
-      runBy: ['sh', '-c', `echo $$ >${group}/cgroup.procs && exec "$0" "$@"`, ...spedUp(speed)],
+      runBy: [...group.runBy, ...spedUp(speed)],
     });
     members.push(member);
     t.after(async () => {
       const how = member.isRunning ? undefined : await member.exited();
       if (how !== undefined && how !== 'code 0') t.diagnostic(`${how}\n${member.logTail(5)}`);
       await member.kill('SIGKILL');
-      await until('the control group is removed', () => {
-        rmdirSync(group);
-        return true;
-      });
+      await group.remove();
     });
   }
   t.after(() => rmSync(folder, { recursive: true, force: true }));

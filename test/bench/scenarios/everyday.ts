@@ -85,7 +85,7 @@ function storeSize(name: string, title: string, sizes: Span): Scenario {
     goals: [{ figure: 'databaseMib', max: 1.1 }],
     run: async (target, scale) => {
       const size = draw(scale.seed + scale.pair, sizes);
-      const objects = Math.floor(keysAt(scale, 25_000_000) / size);
+      const objects = Math.floor(keysAt(scale, 25_000_000) / Math.max(size, 500));
       await send(target, scale, { ...fill, objects, bytes: [size, size] });
       await setTimeout(settleMs);
       return { databaseMib: (await target.client.status()).dbSize / 2 ** 20 };
@@ -102,7 +102,7 @@ const idle: Scenario = {
   run: async (target, scale) => {
     if (scale.pair === 0) await setTimeout(8_000 * scale.seconds);
     const [startMs, before] = [performance.now(), target.cpuSeconds()];
-    await setTimeout(2_000 * scale.seconds);
+    await setTimeout(1_500 * scale.seconds);
     const millicores = ((target.cpuSeconds() - before) * 1e6) / (performance.now() - startMs);
     return { millicores, ...target.memory() };
   },

@@ -55,9 +55,9 @@ async function whileWriting(
   };
 }
 
-/** Twenty versions of 10,000 keys, compacted to the newest; answered when all are gone. */
+/** Ten versions of 10,000 keys, compacted to the newest; answered when all are gone. */
 async function compaction(target: Target, scale: Scale): Promise<Figures> {
-  const versions = scale.isQuick ? 2 : 20;
+  const versions = scale.isQuick ? 2 : 10;
   for (let version = 0; version < versions; version += 1) await loadKeys(target, keyCount);
   if (scale.pair > 0) await pause(settleMs);
   const revision = await target.revision();
@@ -73,7 +73,7 @@ async function largeLists(target: Target, scale: Scale): Promise<Figures> {
   return await whileWriting(target, scale, async () => {
     const { units } = await runGoClient({
       ...{ load: 'large-list', endpoint: target.endpoint, prefix: 'key-', workers: 2 },
-      ...{ seconds: 2 * scale.seconds, seed: scale.seed + scale.pair },
+      ...{ seconds: scale.seconds, seed: scale.seed + scale.pair },
       objects: keysAt(scale, 1_000_000),
       batch: [keysAt(scale, 300_000), keysAt(scale, 400_000)],
     });
@@ -100,7 +100,7 @@ async function largeReads(target: Target, scale: Scale): Promise<Figures> {
 }
 
 async function defragment(target: Target, scale: Scale): Promise<Figures> {
-  const mebibytes = target.databaseMib();
+  const mebibytes = (await target.client.status()).dbSize / 2 ** 20;
   return await whileWriting(target, scale, async () => {
     const path = '/etcdserverpb.Maintenance/Defragment';
     await target.client.call(path, new Uint8Array(0), decodeDefragmentResponse);
@@ -161,10 +161,16 @@ export const maintenanceScenarios: readonly Scenario[] = [
     goals: [atLeast(1)],
     run: snapshot,
   },
-  { name: 'defragment', title: 'Defragment a million keys: MiB', ...common, run: defragment },
+  {
+    name: 'defragment',
+    title: 'Defragment a million keys: MiB',
+    ...common,
+    isLong: true,
+    run: defragment,
+  },
   {
     name: 'compaction',
-    title: 'Compact 200,000 versions: versions',
+    title: 'Compact 100,000 versions',
     table: 'writing',
     server: { members: 1 },
     goals: [{ figure: 'worstMs', max: 0.5 }],

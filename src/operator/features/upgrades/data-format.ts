@@ -59,14 +59,22 @@ function startingImage({ workload, instance }: MemberState): string | undefined 
 }
 
 /** The status remembers the images, because a volume outlasts its pod and its workload. */
-export function dataImagesOf(input: PlanInput, actions: readonly Action[] = []): EtcdClusterStatus['dataImages'] {
+export function dataImagesOf(
+  input: PlanInput,
+  actions: readonly Action[] = [],
+): EtcdClusterStatus['dataImages'] {
   if (isInMemory(input.cluster)) return undefined;
   const present = input.state.members.flatMap((member) => {
     const { name, workload, instance } = member;
     // A pod may still start after its workload has got another image, which hides its own.
     const isOvertaken =
       instance?.templateHash === workload?.templateHash &&
-      actions.some((one) => one.kind === 'ensure-member' && one.member.name === name && one.member.image !== workload?.image);
+      actions.some(
+        (one) =>
+          one.kind === 'ensure-member' &&
+          one.member.name === name &&
+          one.member.image !== workload?.image,
+      );
     const image = (isOvertaken ? startingImage(member) : undefined) ?? dataImageOf(input, member);
     return image === undefined || member.volume === undefined
       ? []

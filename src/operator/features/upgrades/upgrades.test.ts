@@ -226,7 +226,9 @@ test('a pod that may start at any moment keeps its newer image', () => {
 
 test('the image of a pod that another image overtakes counts as having run', () => {
   const passes = changed({ image: 'x:v0.4.1' });
-  const result = passes.after(0, { 'main-2': on({ image: 'x:v0.4.0' }, waiting('ContainerCreating')) });
+  const result = passes.after(0, {
+    'main-2': on({ image: 'x:v0.4.0' }, waiting('ContainerCreating')),
+  });
   assert.equal(planned(result)?.image, 'x:v0.4.1');
   assert.equal(result.status.dataImages?.at(-1)?.image, 'x:v0.4.0');
 });
