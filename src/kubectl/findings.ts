@@ -1,6 +1,8 @@
 /** What a person should know about a cluster, the most urgent first, and what to type. */
 import { conditionIn } from '../operator/api/conditions.ts';
 import { type Condition, reconcileAnnotation } from '../operator/api/etcd-cluster.ts';
+import { takeoverOf } from '../operator/features/takeover/carried-spec.ts';
+import type { Phase } from '../operator/features/takeover/spec.ts';
 import { podName } from '../operator/resources/names.ts';
 import { type Cluster, typed } from './cluster.ts';
 import type { Call } from './command.ts';
@@ -29,6 +31,13 @@ const troubles: readonly (readonly [Condition['type'], Condition['status']])[] =
   ['FaultTolerant', 'False'],
 ];
 
+/** The phases in which a takeover waits for a person. */
+const takeoverWaits: Partial<Record<Phase, string>> = {
+  Planned: 'the takeover is only planned, and the old StatefulSet still runs the cluster',
+  Held: 'the takeover holds the old cluster version until you stay or go back',
+  GivenBack: 'the old StatefulSet runs the cluster again',
+};
+
 const nearlyFull = 0.8;
 
 export function findingsOf(
@@ -48,6 +57,14 @@ export function findingsOf(
     add(
       'the operator has not seen the newest spec; if this stays, check that it runs and watches this namespace',
     );
+  }
+  const takeover = takeoverOf(cluster);
+  const pending = takeover && takeoverWaits[takeover.phase];
+  if (pending) {
+    add(pending, takeover.whatNext.join('\n'));
+    for (const obstacle of takeover.obstacles) add(obstacle);
+    // The operator has no members in these phases, which is no trouble.
+    if (takeover.phase !== 'Held') return findings;
   }
   if (status.phase === 'Paused') {
     add(

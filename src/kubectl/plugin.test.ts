@@ -351,3 +351,11 @@ test('adopt asks for a plan, and confirms it only in the manifest that it prints
   }
   assert.deepEqual(await specOf('etcdCluster', 'old-ts'), spec);
 });
+
+test('status says that a held takeover waits, with its commands', async () => {
+  const lists = { found: [], carriedOver: [], dropped: [], steps: [], obstacles: [] };
+  const takeover = { ...lists, phase: 'Held', whatNext: ['# To stay:', 'kubectl patch'] };
+  const { plugin, api } = world({ auth: { enabled: true } }, { takeover });
+  api.refuseGet = refuse(403);
+  assert.match(await plugin('status'), /stay or go back\n +# To stay:\n +kubectl patch\n/);
+});

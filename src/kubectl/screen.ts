@@ -29,7 +29,10 @@ export function screenOf(overview: Overview, nowMs: number): readonly string[] {
     ...section('Under way', overview.underWay),
     ...section(
       'Needs attention',
-      findings.flatMap(({ what, next }) => [`- ${what}`, ...(next ? [`    ${next}`] : [])]),
+      findings.flatMap(({ what, next }) => [
+        `- ${what}`,
+        ...(next ? next.split('\n').map((line) => `    ${line}`) : []),
+      ]),
     ),
     ...section('Not read', overview.unread),
   ];

@@ -155,9 +155,9 @@ test('a list prefetches more while the disk is fast, and no values for keys only
     const { backend } = filled();
     const clock = new ManualClock();
     const sizes: number[] = [];
-    backend.load = async (bucket?: Bucket, keys: readonly Uint8Array[] = []) => {
+    backend.load = async (bucket?: Bucket, keys?: readonly Uint8Array[]) => {
       clock.advance(loadMs);
-      if (bucket === 'history' && keys.length > 0) sizes.push(keys.length);
+      if (bucket === 'history' && keys?.length) sizes.push(keys.length);
     };
     const { store } = new StateMachine(backend, { clock, waitsForDisk: () => true }).state;
     assert.equal((await store.rangeInSlices({ ...point, rangeEnd: b('l'), keysOnly })).length, 93);

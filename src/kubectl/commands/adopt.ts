@@ -67,7 +67,11 @@ async function planningCluster({
     await api.create<Stored>(resources.etcdCluster, {
       apiVersion,
       kind: clusterKind,
-      metadata,
+      // Without this annotation, applying the printed manifest gives a warning.
+      metadata: {
+        ...metadata,
+        annotations: { 'kubectl.kubernetes.io/last-applied-configuration': '{}' },
+      },
       spec,
     }),
   );
@@ -80,7 +84,10 @@ function linesOf(plan: TakeoverStatus): readonly string[] {
     Dropped: plan.dropped,
     Steps: plan.steps,
     Obstacles: plan.obstacles,
-    Next: plan.whatNext,
+    Next:
+      plan.phase === 'Planned' && plan.obstacles.length === 0
+        ? ['kubectl apply the manifest that this command prints']
+        : plan.whatNext,
   };
   return Object.entries(sections).flatMap(([title, lines]) =>
     lines.length === 0 ? [] : [`${title}:`, ...lines.map((line) => `  ${line}`)],

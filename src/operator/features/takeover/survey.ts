@@ -240,7 +240,10 @@ function volumeOf(
     obstacles.push(
       'the data is on no volumeClaimTemplate, so there would be no way back: restore a backup instead',
     );
-  else carriedOver.push(`volumes of at least ${size}${className ? `, of class ${className}` : ''}`);
+  else
+    carriedOver.push(
+      `volumes${className ? ` of class ${className}` : ''} with ${size}, or spec.storageSpec.volumeSizeRequest if that is more`,
+    );
   return { size, className };
 }
 

@@ -8,11 +8,11 @@ export function setting({ metadata: { namespace, name } }: EtcdCluster, adopt: o
   return `kubectl patch etcdclusters.etcd-ts.dev -n ${namespace} ${name} --type=merge -p '${patch}'`;
 }
 
-/** The commands that are left to the user, as the lines of a script. */
+/** The commands that are left to the user, each under a comment that says when. */
 export function whatNext(cluster: EtcdCluster, phase: Phase, source: Source): readonly string[] {
   const { namespace, name } = cluster.metadata;
   const remove = `kubectl delete -n ${namespace}`;
-  const back = ['# To give the cluster back:', setting(cluster, { giveBack: true })];
+  const back = ['# Only to give the cluster back:', setting(cluster, { giveBack: true })];
   switch (phase) {
     case 'Joining':
     case 'Retiring':
@@ -31,6 +31,14 @@ export function whatNext(cluster: EtcdCluster, phase: Phase, source: Source): re
         `${remove} etcdclusters.etcd-ts.dev ${name}`,
         `${remove} pvc,secret -l ${clusterSelectorText(cluster)}`,
       ];
+    case 'Finished': {
+      const labels = Object.entries(source.selector).map((pair) => pair.join('='));
+      const services = source.services.map((one) => one.name).join(', ');
+      return [
+        `# Clients need Services ${services} and their Secrets: keep those. This lists what the old pods have left:`,
+        `kubectl get -n ${namespace} pvc,pdb,networkpolicy -l ${labels.join()}`,
+      ];
+    }
     default:
       return [];
   }

@@ -104,9 +104,9 @@ export class TakeoverIo {
       // Without their pods' addresses the old members would count as down.
       if (isMoving(phase) && !hasStatus(error, 403)) throw error;
       const advice = hasStatus(error, 403)
-        ? '; install the operator’s chart with rbac.takeover=true'
+        ? 'the operator’s chart needs --set rbac.takeover=true: '
         : '';
-      const problem = `the old objects cannot be read: ${messageOf(error)}${advice}`;
+      const problem = `${advice}the old objects cannot be read: ${messageOf(error)}`;
       this.#seen = { pods: [], services: [], copies: [], ...this.#seen, problem };
     }
     this.#source = source ?? this.#seen?.survey?.source;
