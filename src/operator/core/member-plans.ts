@@ -30,6 +30,7 @@ export function memberPlan(
   const { peerUrl } = identity;
   const initial = bootstrap.initialCluster.find((one) => one.name === name)?.peerUrl ?? peerUrl;
   const restore = bootstrap.initialClusterState === 'new' ? firstData(cluster) : undefined;
+  const kept = keptImage(input, name);
   return {
     ...{ name, bootstrap, volumeId, ...identity, ...state.template },
     // A member on an empty disk must find its own URL in its initial cluster list.
@@ -37,8 +38,8 @@ export function memberPlan(
     ...quotaOf(input, name),
     claimName: observed.volumes.find(({ id }) => id === volumeId)?.name,
     ...(restore && { restore }),
-    templateHash: founderHash(state.templateHash, restore),
-    ...keptImage(input, name),
+    ...kept,
+    templateHash: founderHash((kept ?? state).templateHash, restore),
   };
 }
 

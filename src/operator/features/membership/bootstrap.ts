@@ -20,6 +20,7 @@ import { missingBackup } from '../restore/named-backups.ts';
 import { firstData, formedId, foundingToken } from '../restore/open-restore.ts';
 import { restoreTimeoutSeconds } from '../restore/spec.ts';
 import { hasTemplate } from '../rollout/template.ts';
+import { keptImage } from '../upgrades/data-format.ts';
 import { isFailing } from '../upgrades/judge-members.ts';
 import { changeId, passwordId } from '../users/observed.ts';
 import { rootUser } from '../users/spec.ts';
@@ -153,12 +154,12 @@ function foundersOf(input: PlanInput): readonly string[] {
 }
 
 /** Compares the restore source as well as the template, since either may have been corrected. */
-function isAsWanted(
-  { cluster, state }: PlanInput,
-  workload: ObservedWorkload | undefined,
-): boolean {
+function isAsWanted(input: PlanInput, workload: ObservedWorkload | undefined): boolean {
+  if (workload === undefined) return false;
+  const { cluster, state } = input;
   const source = firstData(cluster);
-  if (workload === undefined || !hasTemplate(cluster, state, workload)) return false;
+  const { templateHash } = keptImage(input, workload.memberName) ?? state;
+  if (!hasTemplate(cluster, { ...state, templateHash }, workload)) return false;
   return workload.restoreHash === (source && restoreHash(source));
 }
 

@@ -95,8 +95,9 @@ export function dataImagesOf(
 export function requiredImage(input: PlanInput, member: MemberState): string | undefined {
   const { cluster, state, askedUpdate } = input;
   const wanted = state.template.image;
-  if (member.workload?.image === wanted || isInMemory(cluster) || !state.hasFormed)
-    return undefined;
+  // A restore's founder has data before its cluster has formed.
+  const hasData = state.hasFormed || cluster.status?.restoring !== undefined;
+  if (member.workload?.image === wanted || isInMemory(cluster) || !hasData) return undefined;
   const image = startingImage(member) ?? dataImageOf(input, member);
   if (image === undefined || image === wanted) return undefined;
   const mayBeLoading = !member.health.isHealthy && state.members.length > 1;
