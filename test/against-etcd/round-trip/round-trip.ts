@@ -1,6 +1,6 @@
 /**
  * Moves a million keys between etcd-ts and Go etcd through snapshots and backups; every hash must
- * match. Prints the tables of docs/benchmarks.md: time and peak memory of the tools, and a leader's
+ * match. Prints two tables: time and peak memory of the tools, and a leader's
  * put latency during a backup. KEYS=100000 is quicker.
  */
 

@@ -36,7 +36,7 @@ export const recoverQuorum = step({ needs: [], modes: ['Recovering'] }, (input) 
     const member = { ...memberPlan(input, name, workload), recovery: confirmation };
     return act('RecoveringQuorum', [{ kind: 'ensure-member', member }]);
   }
-  // It must answer before it is told, and rollOutStopped may bring that about.
+  // A recovery needs a survivor that answers, so rollOutStopped first updates one that is stuck.
   if (survivor.intent === 'update' && cannotStart(input, survivor)) return proceed;
   const why = survivor.health.isHealthy ? '' : `: ${survivor.health.reason}`;
   return waitFor('RecoveringQuorum', `${name} is restarting as the only member${why}`);
