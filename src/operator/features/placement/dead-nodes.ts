@@ -5,7 +5,7 @@ import { canRemove } from '../../core/safety.ts';
 import { hasQuorum, isInMemory, type MemberState } from '../../core/state.ts';
 import type { PlanInput, StepInput } from '../../core/step.ts';
 import type { ObservedNode } from './observed.ts';
-import { matches } from './scheduling.ts';
+import { isEligible, matches, repels } from './scheduling.ts';
 
 /** Concludes from nodes and volume affinities what a node's failure means for a member. */
 
@@ -41,13 +41,16 @@ export type NodeTrouble = {
   readonly why: string;
   /** Its silent node, or the last to fall silent of those that reach its volume. */
   readonly node: ObservedNode | undefined;
+  /** What helps when the member cannot be replaced, if that is not the node's deletion. */
+  readonly remedy?: string;
 };
 
 /** Why a member's node or volume keeps it from serving, until a node returns. */
 export function nodeTroubleOf(
-  { observed }: StepInput,
+  input: StepInput,
   { instance, volume }: Placed,
 ): NodeTrouble | undefined {
+  const { observed } = input;
   const node = observed.nodes?.get(instance?.nodeName ?? '');
   if (node?.silentSinceMs !== undefined) {
     return {
@@ -63,13 +66,37 @@ export function nodeTroubleOf(
     terms === undefined ? (volume.selectedNode ?? one.name) === one.name : matches(one, terms);
   const isWaiting =
     instance.container.state === 'waiting' && instance.container.reason === 'Unschedulable';
-  if (!isWaiting || someNode(observed, (one) => one.silentSinceMs === undefined && reaches(one)))
-    return undefined;
-  const [last] = [...observed.nodes.values()]
-    .filter(reaches)
-    .sort((a, b) => (b.silentSinceMs ?? 0) - (a.silentSinceMs ?? 0));
+  if (!isWaiting) return undefined;
+  const near = [...observed.nodes.values()].filter(reaches);
+  const ready = near.filter(({ silentSinceMs }) => silentSinceMs === undefined);
+  if (ready.length > 0) return crowdingOf(input, ready);
+  const [last] = near.sort((a, b) => (b.silentSinceMs ?? 0) - (a.silentSinceMs ?? 0));
   const cause = last === undefined ? '' : `: node ${last.name} does not respond`;
   return { node: last, why: `no ready node can reach its volume ${volume.name}${cause}` };
+}
+
+/** While a pod is away, other members may take all nodes that reach its volume. */
+function crowdingOf(input: StepInput, near: readonly ObservedNode[]): NodeTrouble | undefined {
+  const { cluster, observed } = input;
+  const rivalOn = (node: ObservedNode) =>
+    observed.instances.find((one) => repels(input, one, node));
+  // A cordon ends, so such a node is waited for.
+  const rivals = near.filter((one) => isEligible(cluster, uncordoned(one))).map(rivalOn);
+  const [rival] = rivals;
+  if (rival === undefined || rivals.includes(undefined)) return undefined;
+  if (!someNode(observed, (one) => isEligible(cluster, one) && !rivalOn(one))) return undefined;
+  return {
+    node: undefined,
+    why: `the anti-affinity of ${rival.memberName} keeps it off the nodes that reach its volume`,
+    remedy: `if both need that node, remove the required anti-affinity; then: kubectl delete pod -n ${cluster.metadata.namespace} ${rival.name}`,
+  };
+}
+
+function uncordoned(node: ObservedNode): ObservedNode {
+  return {
+    ...node,
+    taints: node.taints.filter(({ key }) => !key.startsWith('node.kubernetes.io/')),
+  };
 }
 
 function someNode({ nodes }: Observed, holds: (node: ObservedNode) => boolean): boolean {
@@ -96,9 +123,12 @@ export function fateOf(
   if (!hasQuorum(state) || !canRemove(state, member)) {
     // Only the Node's deletion frees the pod and its volume, or shows that the volume is lost.
     const advice = trouble.node
-      ? `; if the node is permanently lost: kubectl delete node ${trouble.node.name}`
-      : '';
-    return { isDue: false, text: `the others are no quorum without it${advice}` };
+      ? `if the node is permanently lost: kubectl delete node ${trouble.node.name}`
+      : trouble.remedy;
+    return {
+      isDue: false,
+      text: `the others are no quorum without it${advice ? `; ${advice}` : ''}`,
+    };
   }
   const held = (why: string) => {
     const command = `kubectl delete pvc -n ${cluster.metadata.namespace} ${member.volume?.name}`;

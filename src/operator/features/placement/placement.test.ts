@@ -348,3 +348,24 @@ test('the reason of a pending member names the node that its volume waits for', 
   assert.match(status.members[1]?.reason ?? '', /^no ready node can reach .*: node b1 does not/);
   assert.match(conditionIn(status, 'Degraded')?.message ?? '', /node b1 does not respond/);
 });
+
+test('a member that another keeps off its only node is replaced, or the status frees the node', () => {
+  const pass = (matchLabels: object, all: string, more: object = {}) => {
+    const rule = { topologyKey: 'kubernetes.io/hostname', labelSelector: { matchLabels } };
+    const podAntiAffinity = { requiredDuringSchedulingIgnoredDuringExecution: [rule] };
+    const apart = cluster({ podTemplate: { spec: { affinity: { podAntiAffinity } } } }, ['main-1']);
+    const members = { ...pending, 'main-2': { instance: { nodeName: 'b1' } } };
+    return run(apart, members, {
+      ...nodes(all),
+      ...pinned('kubernetes.io/hostname', 'b1'),
+      ...more,
+    });
+  };
+  const ours = { 'etcd-ts.dev/cluster': 'main' };
+  const waits = 'wait: main-1: waiting: Unschedulable';
+  assert.equal(doing(pass(ours, 'a1 b1 c1')), replaced);
+  assert.equal(doing(pass(ours, 'a1 b1')), waits, 'a successor would find no node');
+  assert.equal(doing(pass({ app: 'other' }, 'a1 b1 c1')), waits, 'the rule is about other pods');
+  const { warnings } = pass(ours, 'a1 b1 c1', { isConfirmed: false, leader: 0n }).status;
+  assert.match(warnings.join(), /kubectl delete pod -n db main-2-0/);
+});

@@ -5,6 +5,9 @@ import type {
   V1Toleration,
 } from '@kubernetes/client-node';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import type { ObservedInstance } from '../../core/observed.ts';
+import type { StepInput } from '../../core/step.ts';
+import { memberLabels } from '../../resources/labels.ts';
 import type { ObservedNode } from './observed.ts';
 
 /** The scheduler's hard rules, as far as they follow from a node's labels and taints. */
@@ -34,6 +37,28 @@ export function isLeaving({ spec }: EtcdCluster, { taints }: ObservedNode): bool
           (!key || key === taint.key) &&
           (operator === 'Exists' || value === (taint.value ?? '')),
       ),
+  );
+}
+
+/** Whether a pod's required anti-affinity keeps the other members off `node`. */
+export function repels(
+  { cluster, observed }: StepInput,
+  { memberName, nodeName }: ObservedInstance,
+  node: ObservedNode,
+): boolean {
+  const its = observed.nodes?.get(nodeName);
+  const workload = observed.workloads.find((one) => one.memberName === memberName);
+  const { metadata, spec } = (workload?.template ?? cluster.spec).podTemplate;
+  const labels = { ...metadata.labels, ...memberLabels(cluster, memberName) };
+  const rules = (spec.affinity as V1Affinity | undefined)?.podAntiAffinity
+    ?.requiredDuringSchedulingIgnoredDuringExecution;
+  return (rules ?? []).some(
+    ({ topologyKey, labelSelector }) =>
+      labelSelector !== undefined &&
+      node.labels[topologyKey] !== undefined &&
+      node.labels[topologyKey] === its?.labels[topologyKey] &&
+      Object.entries(labelSelector.matchLabels ?? {}).every(([key, one]) => labels[key] === one) &&
+      (labelSelector.matchExpressions ?? []).every((one) => holds(one, labels[one.key])),
   );
 }
 
