@@ -13,6 +13,7 @@ import {
   type ListedMember,
   type MemberReport,
   type MemberView,
+  newestConfirmedList,
   type Observed,
   type ObservedInstance,
   type ObservedWorkload,
@@ -106,22 +107,6 @@ function clusterIds(
   if (ids.size <= 1) return { clusterId, clusterIdConflict: undefined };
   const texts = [...ids].map((id) => id.toString(16)).sort();
   return { clusterId, clusterIdConflict: texts.join(', ') };
-}
-
-/** Every confirmed list was true once; the one applied furthest is the latest. */
-function newestConfirmedList(reports: readonly MemberReport[]): ClusterState['list'] {
-  let newest: MemberReport | undefined;
-  for (const report of reports) {
-    if (report.memberList?.isConfirmed !== true) continue;
-    if (newest === undefined || isFurther(report, newest)) newest = report;
-  }
-  return newest?.memberList?.members;
-}
-
-function isFurther(a: MemberReport, b: MemberReport): boolean {
-  return a.raftAppliedIndex !== b.raftAppliedIndex
-    ? a.raftAppliedIndex > b.raftAppliedIndex
-    : a.term > b.term;
 }
 
 /** The highest reported term, and its leader if any member knows one. */

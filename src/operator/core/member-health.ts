@@ -70,6 +70,12 @@ function endsWith(
   return reasons.some((reason) => output.search(reason) >= 0);
 }
 
+/** The server ends with 0 only when it is told to stop, or learns that it is no longer a member. */
+export function endsAsRemoved({ container, restartCount, lastEnd }: ObservedInstance): boolean {
+  const isRepeated = restartCount >= reconcileLimits.crashRestartsMin;
+  return isRepeated && container.state !== 'running' && lastEnd.endsWith('(exit code 0)');
+}
+
 /**
  * Drops the lines that quote clients: the audit log, slow requests, and a first line whose start is
  * cut off. A key must neither pass for a message of the server nor reach the status.
@@ -126,7 +132,8 @@ export function healthOf(
     const own = obstacle ?? (instance && !report && !facts.hasList ? facts.unreachable : undefined);
     return unhealthy(own ?? (facts.hasList ? 'not in the member list' : 'has no quorum'));
   }
-  if (workload === undefined) return foreignHealth(facts);
+  // The pod of a deleted workload answers until the garbage collector gets to it.
+  if (workload === undefined) return instance ? unhealthy('has no workload') : foreignHealth(facts);
   if (workload.isBeingDeleted) return unhealthy('its workload is being deleted');
   if (instance === undefined) return unhealthy('no process yet');
   if (instance.isBeingDeleted) return unhealthy(stoppingReason(instance, facts.nowMs));
@@ -276,12 +283,15 @@ export function isStuck({ container }: ObservedInstance): boolean {
   return container.state === 'waiting' && lastingReasons.has(container.reason);
 }
 
+export function lacksImage({ container }: ObservedInstance): boolean {
+  return container.state === 'waiting' && pullReasons.includes(container.reason);
+}
+
+const pullReasons = ['ImagePullBackOff', 'ErrImagePull', 'ErrImageNeverPull', 'InvalidImageName'];
+
 const lastingReasons: ReadonlySet<string> = new Set([
   'CrashLoopBackOff',
-  'ImagePullBackOff',
-  'ErrImagePull',
-  'ErrImageNeverPull',
-  'InvalidImageName',
+  ...pullReasons,
   'CreateContainerConfigError',
   'CreateContainerError',
   'RunContainerError',

@@ -264,6 +264,14 @@ export function reportsIn({ views }: Observed): readonly MemberReport[] {
   return views.flatMap((view) => (view.kind === 'reported' ? [view.report] : []));
 }
 
+/** Every confirmed list was true once; the one applied furthest is the latest. */
+export function newestConfirmedList(reports: readonly MemberReport[]) {
+  const [newest] = reports
+    .filter(({ memberList }) => memberList?.isConfirmed)
+    .sort((a, b) => b.raftAppliedIndex - a.raftAppliedIndex || b.term - a.term);
+  return newest?.memberList?.members;
+}
+
 export function isLoginRefused(observed: Observed): boolean {
   return [observed.access, ...reportsIn(observed)].some((one) => one?.isLoginRefused);
 }

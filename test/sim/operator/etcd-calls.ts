@@ -5,7 +5,7 @@ import { AlarmType } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
 import { ForgetLeaderResponse_Outcome } from '../../../src/etcd/proto/generated/etcdtspb.ts';
 import { plainUrl } from '../../../src/operator/core/member-plan.ts';
 import { addressOf } from '../../support/operator/operator-fixtures.ts';
-import { quorum } from './objects.ts';
+import { endAsRemoved, quorum } from './objects.ts';
 import { OldWorld } from './old-world.ts';
 import { judgeReplacement } from './placement.ts';
 import { type Handler, on, refuse } from './rpc.ts';
@@ -79,7 +79,8 @@ function remove(world: World, member: World['members'][number]): void {
   const rest = world.voters().filter((one) => one !== member);
   if (!member.isLearner) {
     if (member.id === world.leader) world.accuse(`removes the leader ${member.name}`);
-    if (rest.filter(({ id }) => world.runs(id)).length < quorum(rest.length)) {
+    const stays = (name: string): boolean => !world.instances.has(name) || !world.isLeaving(name);
+    if (rest.filter(({ id, name }) => world.runs(id) && stays(name)).length < quorum(rest.length)) {
       world.accuse(`removes ${member.name}, although the others are no quorum`);
     }
     if (world instanceof OldWorld) world.judgeRemoval(member);
@@ -88,6 +89,6 @@ function remove(world: World, member: World['members'][number]): void {
   world.members = world.members.filter((one) => one !== member);
   world.ourDown.delete(member.name);
   for (const instance of world.instances.values()) {
-    if (instance.memberId === member.id) Object.assign(instance, { memberId: 0n, exited: true });
+    if (instance.memberId === member.id) endAsRemoved(instance);
   }
 }

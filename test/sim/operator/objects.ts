@@ -64,6 +64,8 @@ export type Volume = {
   affinity?: { readonly key: string; readonly value: string };
   /** Whether an image with a newer data format has run on it. */
   isNewer?: boolean;
+  /** Whether its workload has had such an image, which the operator cannot tell from the former. */
+  wasGivenNewer?: boolean;
   /** Whether the server refuses to start on it. */
   isDamaged?: boolean;
   /** Since when its pod has had no running node. */
@@ -87,6 +89,8 @@ export type Instance = {
   pod: V1PodTemplateSpec;
   /** '' until the pod is scheduled. */
   nodeName: string;
+  /** Whether the scheduler has looked at the pod. */
+  wasTried?: boolean;
   /** What kubelet last reported, while its node is down. */
   stale?: { readonly container: ObservedInstance['container']; isReady: boolean } | undefined;
   /** The end of the grace period of a pod that no kubelet stops. */
@@ -127,6 +131,12 @@ export function isOutdated(instance: Instance, workload: Workload): boolean {
   );
 }
 
+export function endAsRemoved(instance: Instance): void {
+  const container = { state: 'terminated', reason: 'Completed', exitCode: 0 } as const;
+  const symptoms = { container, lastEnd: 'Completed (exit code 0)' };
+  Object.assign(instance, { memberId: 0n, exited: true, symptoms });
+}
+
 export function quorum(voters: number): number {
   return Math.floor(voters / 2) + 1;
 }
@@ -159,10 +169,10 @@ export function listOf(members: readonly Listed[]): readonly ListedMember[] {
 }
 
 export function containerOf(instance: Instance): ObservedInstance['container'] {
-  const { exited, memberId, lastOutput, stale, nodeName, gated } = instance;
+  const { exited, memberId, lastOutput, stale, nodeName, wasTried } = instance;
   if (stale !== undefined) return stale.container;
   if (nodeName === '')
-    return { state: 'waiting', reason: gated ? 'SchedulingGated' : 'Unschedulable' };
+    return { state: 'waiting', reason: wasTried ? 'Unschedulable' : 'SchedulingGated' };
   if (exited) return { state: 'terminated', reason: 'Error', exitCode: 1 } as const;
   if (memberId !== 0n) return { state: 'running', startedMs: 0 } as const;
   const reason = lastOutput === '' ? 'ContainerCreating' : stuckReason;

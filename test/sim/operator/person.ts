@@ -107,6 +107,14 @@ const resumptions: readonly Command[] = [
       hasQuorum && Object.assign(volumes.get(name) ?? {}, { deleting: true }),
   },
   {
+    name: 'free a node',
+    pattern: /remove the required anti-affinity; then: kubectl delete pod -n db (\S+)-0/,
+    run: (world, name = '') => {
+      world.set('podTemplate.spec.affinity', undefined);
+      world.kill(name);
+    },
+  },
+  {
     name: 'wake',
     pattern: /set spec\.hibernate to false/,
     run: (world) => world.change({ hibernate: false }),

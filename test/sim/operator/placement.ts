@@ -4,7 +4,7 @@ import type { EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.t
 import { replaceAnnotation } from '../../../src/operator/features/replacement/feature.ts';
 import { hostLabel, type Node, zoneLabel } from './nodes.ts';
 import { quorum } from './objects.ts';
-import { reaches, takes } from './scheduler.ts';
+import { isRepelling, reaches, takes } from './scheduler.ts';
 import type { World } from './world.ts';
 
 /** The nodes or zones without which the voters are no quorum. */
@@ -60,15 +60,18 @@ export function overdueNodes(world: World): readonly string[] {
 }
 
 /** The nodes that this pod waits for, which may be none; undefined if a running one can take it. */
-function awaitedNodes(
-  { nodes, instances, volumes }: World,
-  name: string,
-): readonly Node[] | undefined {
+function awaitedNodes(world: World, name: string): readonly Node[] | undefined {
+  const { nodes, instances, volumes } = world;
   const instance = instances.get(name);
   const able = [...nodes.all.values()].filter((one) =>
     instance?.nodeName ? one.name === instance.nodeName : reaches(one, volumes.get(name)),
   );
-  return instance && able.every(({ off }) => off !== undefined) ? able : undefined;
+  if (instance === undefined) return undefined;
+  const running = able.filter(({ off }) => off === undefined);
+  if (running.length === 0) return able;
+  const fitting = running.filter((one) => takes({ ...one, cordon: undefined }, instance.pod.spec));
+  const isCrowdedOut = fitting.length > 0 && fitting.every((one) => isRepelling(world, one));
+  return instance.nodeName === '' && isCrowdedOut ? [] : undefined;
 }
 
 /** Called with each stored status, because the operator cannot know what happens between two. */
@@ -91,7 +94,7 @@ export function judgeReplacement(world: World, name: string): void {
   // A member that is down is rebuilt on request, or to take it back across a data format.
   const isAsked =
     world.cluster.metadata.annotations[replaceAnnotation] === volume.memberId.toString(16);
-  const isRebuilt = (isAsked || volume.isNewer) && !world.runs(volume.memberId);
+  const isRebuilt = (isAsked || volume.wasGivenNewer) && !world.runs(volume.memberId);
   if (isBroken || isRebuilt || world.isMemory()) return;
   const awaited = awaitedNodes(world, name);
   if (awaited === undefined) return world.accuse(`replaces ${name}, which could run`);

@@ -6,7 +6,7 @@ import { recoveryByDefault } from '../../../src/operator/features/recovery/spec.
 import { secretOf } from '../../../src/operator/features/tls/io/secret-of.ts';
 import { askForMore, emptyVolume, quorum, type Volume, workloadOf } from './objects.ts';
 import { judgeReplacement } from './placement.ts';
-import { saveBackup } from './updates.ts';
+import { noteImage, saveBackup } from './updates.ts';
 import type { World } from './world.ts';
 
 /** `stored` is what admission has made of the object that the action applies. */
@@ -185,6 +185,7 @@ function ensureMember(world: World, plan: MemberPlan, stored: KubernetesObject):
   const next = workloadOf(plan, present?.uid ?? `workload-${world.nextId()}`, stored);
   if (present !== undefined && present.revision !== next.revision) judgeRestart(world, name);
   world.workloads.set(name, next);
+  noteImage(world.volumes.get(name), plan.image);
 }
 
 function judgeRestart(world: World, name: string): void {

@@ -26,6 +26,16 @@ export function takes(node: Node, spec: V1PodSpec | undefined): boolean {
   );
 }
 
+/** A required anti-affinity also holds against later pods that have none. */
+export function isRepelling({ nodes }: World, { name }: Node): boolean {
+  return nodes
+    .podsOn(name)
+    .some(
+      ([, { pod }]) =>
+        pod.spec?.affinity?.podAntiAffinity?.requiredDuringSchedulingIgnoredDuringExecution,
+    );
+}
+
 /** The name of the pod's node; '' if none fits. */
 export function schedule(world: World, { pod: { spec } }: Instance, volume: Volume): string {
   const { nodes, instances, random } = world;
@@ -51,6 +61,7 @@ export function schedule(world: World, { pod: { spec } }: Instance, volume: Volu
       takes(node, spec) &&
       reaches(node, volume) &&
       (apart ?? []).every((rule) => beside(node, rule).length === 0) &&
+      !isRepelling(world, node) &&
       spread.every(
         (rule) =>
           rule.whenUnsatisfiable === 'ScheduleAnyway' ||

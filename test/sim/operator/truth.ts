@@ -29,7 +29,16 @@ export function untruthsOf(world: World, status: EtcdClusterStatus): readonly st
   const serves = world.hasQuorum && !world.store.isFull && world.store.corrupt === undefined;
   const isSeen = world.hasQuorum && voters.some(answers);
   const isWhole = serves && voters.every(({ id }) => world.runs(id));
-  const isSeenWell = serves && voters.every((one) => answers(one) && !world.isLeaving(one.name));
+  // Without a login, the operator cannot tell a removal that its status has missed from a failure.
+  const hasMissedRemoval =
+    status.warnings.some((one) => one.includes('rejects the operator')) &&
+    before?.members.some(
+      ({ name, phase }) => phase !== 'Removing' && !world.members.some((one) => one.name === name),
+    );
+  const isSeenWell =
+    serves &&
+    !hasMissedRemoval &&
+    voters.every((one) => answers(one) && !world.isLeaving(one.name));
   // The spec cannot be reached without a user, and Progressing says why.
   const isBlocked = progressing?.status === 'False' && progressing.reason === degraded?.reason;
   const isFormed = (before?.clusterID ?? '') !== '' && before?.restoring === undefined;

@@ -43,6 +43,10 @@ export function changeUpdate(world: World): void {
   if (cluster.status?.lastGoodTemplate) world.change({ updateStrategy, ...pick(random, changes) });
 }
 
+export function noteImage(volume: Volume | undefined, image: string): void {
+  if (volume && image.includes(newer)) volume.wasGivenNewer = true;
+}
+
 /** One attempt of kubelet. Returns whether the pod's own settings keep the server from serving. */
 export function failsToStart(
   world: World,

@@ -33,6 +33,7 @@ import { Nodes } from './nodes.ts';
 import {
   containerOf,
   emptyVolume,
+  endAsRemoved,
   type Instance,
   isOutdated,
   type Listed,
@@ -305,9 +306,10 @@ export class World {
         });
         if (isMemory) this.volumes.set(name, emptyVolume(uid));
       } else if (isOutdated(instance, workload) && instance.stopping === 0) {
-        // The controller takes its time: the old pod looks healthy until then. It is still
-        // quicker than scheduler, image pull and start together.
-        if (instance.nodeName !== '' && this.random.below(3) > 0) continue;
+        // The controller takes its time: the old pod looks healthy until then. In memory it
+        // is taken to be quicker than scheduler, image pull and start together.
+        const isQuick = this.isMemory() && instance.nodeName === '';
+        if (!isQuick && this.random.below(3) > 0) continue;
         instance.stopping = 1 + this.random.below(2);
       }
     }
@@ -328,8 +330,8 @@ export class World {
       }
       if (instance.gated || instance.memberId !== 0n) continue;
       if (instance.exited) {
-        // Kubelet restarts the server, which refuses the empty disk every time.
-        if (instance.lastOutput !== '') instance.restarts += 1;
+        // Kubelet restarts the server, which ends in the same way every time.
+        if (instance.lastOutput || instance.symptoms?.lastEnd) instance.restarts += 1;
         continue;
       }
       if (!this.#place(name, instance)) continue;
@@ -346,6 +348,7 @@ export class World {
   /** Returns whether the pod has a running node and its volume. */
   #place(name: string, instance: Instance): boolean {
     const volume = this.volumes.get(name);
+    instance.wasTried = true;
     if (volume === undefined || (volume.deleting && !this.isMemory())) return false;
     if (instance.nodeName === '') {
       instance.nodeName = schedule(this, instance, volume);
@@ -412,10 +415,7 @@ export class World {
     if (instance.recovery !== undefined && volume.recovery !== instance.recovery) {
       this.#goOnAlone(name, volume, instance.recovery);
     }
-    if (!this.members.some(({ id }) => id === volume.memberId)) {
-      instance.exited = true;
-      return;
-    }
+    if (!this.members.some(({ id }) => id === volume.memberId)) return endAsRemoved(instance);
     instance.memberId = volume.memberId;
   }
 

@@ -56,6 +56,12 @@ testRows([
   ],
   ['a fenced follower stops', fencing('main-1'), three, 'delete-member main-1'],
   ['a fenced leader hands over first', fencing('main-0'), three, 'move-leader main-0 to main-1'],
+  [
+    'no removal counts on a fenced member whose pod still answers',
+    fenced({ size: 2 }),
+    { ...three, 'main-1': { workload: false } },
+    'wait: waiting for main-1 before removing a member',
+  ],
   ['a fenced member stays stopped', fenced(), { ...three, 'main-1': stopped }, 'nothing'],
   [
     'a second fence would cost the quorum',

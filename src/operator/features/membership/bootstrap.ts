@@ -155,7 +155,7 @@ function foundersOf(input: PlanInput): readonly string[] {
 
 /** Compares the restore source as well as the template, since either may have been corrected. */
 function isAsWanted(input: PlanInput, workload: ObservedWorkload | undefined): boolean {
-  if (workload === undefined) return false;
+  if (workload === undefined || workload.isAltered) return false;
   const { cluster, state } = input;
   const source = firstData(cluster);
   const { templateHash } = keptImage(input, workload.memberName) ?? state;

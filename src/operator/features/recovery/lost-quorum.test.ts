@@ -10,14 +10,17 @@ import {
 } from '../../../../test/support/operator/operator-fixtures.ts';
 import { stateOf } from '../../core/derive-state.ts';
 import type { ListedMember, MemberView } from '../../core/observed.ts';
-import { type LostQuorum, lostQuorumOf } from './lost-quorum.ts';
+import { lostQuorumOf, silentMembers } from './lost-quorum.ts';
 
 const lost: MemberOptions = { volume: false, report: false };
 const silent: MemberOptions = { report: false };
 
 type Seen = MemberOptions & { readonly log?: readonly [term: number, index: number] };
 
-function found(members: readonly Seen[], isConfirmed = false): LostQuorum | undefined {
+const found = (members: readonly Seen[], isConfirmed = false) =>
+  lostQuorumOf(...seen(members, isConfirmed));
+
+function seen(members: readonly Seen[], isConfirmed = false) {
   const cluster = clusterOf({ size: 3 }, { status: { clusterID: 'c1' } });
   const named = Object.fromEntries(members.map((member, at) => [`main-${at}`, member]));
   const streams = members.map(({ log: [lastTerm, lastIndex] = [2, 100] }, at) =>
@@ -26,7 +29,7 @@ function found(members: readonly Seen[], isConfirmed = false): LostQuorum | unde
   const leader = isConfirmed ? 1n : 0n;
   const observed = observedOf(cluster, named, { isConfirmed, leader, streams });
   const input = { cluster, observed, nowMs: startMs, settings: podSettings };
-  return lostQuorumOf(stateOf(input), cluster);
+  return [stateOf(input), cluster] as const;
 }
 
 test('a quorum is lost for good when too few voters have data, and the furthest log is named', () => {
@@ -57,6 +60,8 @@ test('a quorum that could come back is never called lost for good', () => {
   assert.equal(found([{}, silent, lost, lost, lost]), undefined, 'a longer log may be there');
   assert.equal(found([lost, lost, lost]), undefined, 'nothing is left to go on with');
   assert.equal(found([{}, lost, lost], true), undefined, 'a quorum has answered');
+  const unnamed = { ...silent, listed: { name: '' } };
+  assert.deepEqual(silentMembers(...seen([{}, unnamed, lost])), [], 'it may be the silent one');
   const led = { report: { leader: 2n } };
   assert.equal(found([led, lost, lost]), undefined, 'a member still hears a leader');
   const learner = { listed: { isLearner: true }, volume: false, report: false } as const;

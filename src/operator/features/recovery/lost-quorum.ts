@@ -59,7 +59,12 @@ function assess(
     // Foreign members are not observed, so they may be healthy and connected.
     return name === '' || (recordOf(cluster, name) ?? maybeOrdinal(cluster, name)) !== undefined;
   });
-  if (voters.length - lost.length >= quorumOf(voters.length)) return { silent };
+  // A voter without a name may be any silent member that the list does not name.
+  const unsure = Math.min(
+    lost.filter(({ name }) => name === '').length,
+    silent.filter(({ name }) => !voters.some((one) => one.name === name)).length,
+  );
+  if (voters.length - lost.length + unsure >= quorumOf(voters.length)) return { silent };
   const quorum: LostQuorum = {
     voterCount: voters.length,
     lost: lost

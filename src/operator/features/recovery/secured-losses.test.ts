@@ -91,6 +91,20 @@ const losses: Readonly<Record<string, Loss>> = {
       stop(world, 'main-4', { container: waiting('ContainerCreating') });
     },
   },
+  'the second of two volumes is gone, and the status has missed its promotion': {
+    ...{ size: 2, staying: 1, typed: recovery },
+    cause: (world) => {
+      Object.assign(world.cluster.status?.members[1] ?? {}, { isLearner: true });
+      lose(world, 'main-1');
+    },
+  },
+  'a volume is gone, and the status has missed the removal of another member': {
+    ...{ staying: 1, typed: ['retained', ...recovery] },
+    cause: (world) => {
+      world.members = world.members.filter(({ name }) => name !== 'main-2');
+      lose(world, 'main-1');
+    },
+  },
   'every volume is gone': {
     staying: 0,
     cause: (world) => {

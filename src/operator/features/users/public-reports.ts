@@ -1,8 +1,11 @@
 import type { MemberStatus } from '../../api/etcd-cluster.ts';
+import { reconcileLimits } from '../../core/limits.ts';
+import { endsAsRemoved } from '../../core/member-health.ts';
 import {
   type ListedMember,
   type MemberReport,
   type MemberView,
+  newestConfirmedList,
   type PublicReport,
   reportsIn,
 } from '../../core/observed.ts';
@@ -40,7 +43,7 @@ export function withPublicReports(input: StepInput): StepInput {
   // In the pass that enables authentication, some members have still reported their term.
   const term = Math.max(0, ...reports.map((report) => report.term));
   // A token may be good at some members only. Their list is the true one.
-  const known = reports.find(({ memberList }) => memberList?.isConfirmed)?.memberList?.members;
+  const known = newestConfirmedList(reports);
   const viewOf = (memberName: string, shown: PublicReport, more: Partial<MemberReport>) => {
     const expected = identified.find(({ name }) => name === memberName);
     if (expected !== undefined && idOf(expected.id) !== shown.memberId) {
@@ -52,7 +55,7 @@ export function withPublicReports(input: StepInput): StepInput {
       (shown.hasQuorum ? withoutDeparted(input, recorded, shown) : identified).map((member) =>
         listedAs(input, member),
       ),
-      shown.hasQuorum ? undefined : shown.voterIds,
+      shown.hasQuorum ? undefined : (shown.voterIds ?? likelyVoters(input, identified)),
     );
     const report = { ...reportAs(shown, leader, term, known ?? members), ...more };
     return { kind: 'reported', memberName, report } as const;
@@ -98,6 +101,29 @@ function withoutDeparted(
   return recorded.filter(
     (one) => !gone.includes(one) || (voterIds?.includes(idOf(one.id)) ?? mayCount),
   );
+}
+
+/**
+ * Members of 0.2.0 and earlier do not show their voters, and the status may have missed the last
+ * change. A removed member shows by how it ends. A learner was promoted if a quorum of the recorded
+ * voters has long answered and elects no leader.
+ */
+function likelyVoters(
+  { cluster: { status }, observed, nowMs }: StepInput,
+  recorded: readonly Recorded[],
+): readonly bigint[] {
+  const all = recorded.filter(
+    ({ name }) => !observed.instances.some((one) => one.memberName === name && endsAsRemoved(one)),
+  );
+  const voters = all.filter(({ isLearner }) => !isLearner);
+  const { length } = (status?.members ?? []).filter(
+    ({ id, phase, lastTransitionTime }) =>
+      voters.some((one) => one.id === id) &&
+      phase === 'Unhealthy' &&
+      nowMs - Date.parse(lastTransitionTime) >= reconcileLimits.startingMs,
+  );
+  const wasPromoted = status?.leaderID === '' && length >= quorumOf(voters.length);
+  return (wasPromoted ? all : voters).map(({ id }) => idOf(id));
 }
 
 /** The status may be behind or lost, so the voters that a member itself knows come first. */
