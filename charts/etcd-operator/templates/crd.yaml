@@ -5722,7 +5722,10 @@ spec:
                         description: UID of the volume.
                       image:
                         type: string
-                        description: The image that last ran on it.
+                        description: The image that last ran on it, or may have.
+                      givenImage:
+                        type: string
+                        description: A later image of its member, which has not been seen to run yet.
                 failover:
                   type: object
                   description: The last fast failover.

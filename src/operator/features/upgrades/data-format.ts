@@ -1,14 +1,14 @@
 import { etcdTsVersion } from '../../../version.ts';
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
-import type { Action } from '../../core/action.ts';
-import { isStuck } from '../../core/member-health.ts';
+import { lacksImage } from '../../core/member-health.ts';
 import type { MemberPlan } from '../../core/member-plan.ts';
 import { canRemove } from '../../core/safety.ts';
 import { hasQuorum, type Intent, isInMemory, type MemberState } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
+import { withoutBorrowing } from '../restore/founder-restore.ts';
 import { splitReference } from '../rollout/image.ts';
 import { templateHash } from '../rollout/template.ts';
-import { isFailing } from './judge-members.ts';
+import { isFailing, staysDown } from './judge-members.ts';
 
 /**
  * Keeps an older image off data that it cannot open. An image that crashes cannot be asked for its
@@ -40,46 +40,33 @@ function releaseOf({ settings }: PlanInput, image: string): number | undefined {
   return found === null ? undefined : release(Number(found[1]), Number(found[2]));
 }
 
-/** An image that was never pulled or scheduled has not touched the data. */
+type DataImage = Omit<NonNullable<EtcdClusterStatus['dataImages']>[number], 'volume'>;
+
+/**
+ * A pod may start and vanish between two passes, so a workload's image counts as soon as it is
+ * given. Only a failed pull takes that back.
+ */
 function dataImageOf(
   { cluster }: PlanInput,
   { workload, instance, volume }: MemberState,
-): string | undefined {
-  const isCurrent = instance !== undefined && instance.templateHash === workload?.templateHash;
-  const hasRun = isCurrent && (instance.container.state !== 'waiting' || instance.lastEnd !== '');
-  if (hasRun && workload.image !== '') return workload.image;
-  return cluster.status?.dataImages?.find((one) => one.volume === volume?.id)?.image;
-}
-
-/** A pod that nothing holds up may start before the operator's next write, or may have just now. */
-function startingImage({ workload, instance }: MemberState): string | undefined {
-  const isOldPod = instance !== undefined && instance.templateHash !== workload?.templateHash;
-  const isHeldUp = instance ? isStuck(instance) || instance.heldBy : workload?.refusal;
-  return ((isOldPod || !isHeldUp) && workload?.image) || undefined;
+): DataImage {
+  const before = cluster.status?.dataImages?.find((one) => one.volume === volume?.id) ?? {};
+  const { image: ran, givenImage }: DataImage = before;
+  if (!workload?.image) return before;
+  const pod = instance?.templateHash === workload.templateHash ? instance : undefined;
+  if (pod && (pod.container.state !== 'waiting' || pod.lastEnd !== ''))
+    return { image: workload.image };
+  const image = givenImage === workload.image ? ran : (givenImage ?? ran);
+  const isOpen = image !== workload.image && !(pod && lacksImage(pod));
+  return { image, ...(isOpen && { givenImage: workload.image }) };
 }
 
 /** The status remembers the images, because a volume outlasts its pod and its workload. */
-export function dataImagesOf(
-  input: PlanInput,
-  actions: readonly Action[] = [],
-): EtcdClusterStatus['dataImages'] {
+export function dataImagesOf(input: PlanInput): EtcdClusterStatus['dataImages'] {
   if (isInMemory(input.cluster)) return undefined;
-  const present = input.state.members.flatMap((member) => {
-    const { name, workload, instance } = member;
-    // A pod may still start after its workload has got another image, which hides its own.
-    const isOvertaken =
-      instance?.templateHash === workload?.templateHash &&
-      actions.some(
-        (one) =>
-          one.kind === 'ensure-member' &&
-          one.member.name === name &&
-          one.member.image !== workload?.image,
-      );
-    const image = (isOvertaken ? startingImage(member) : undefined) ?? dataImageOf(input, member);
-    return image === undefined || member.volume === undefined
-      ? []
-      : [{ volume: member.volume.id, image }];
-  });
+  const present = input.state.members.flatMap((member) =>
+    member.volume ? [{ volume: member.volume.id, ...dataImageOf(input, member) }] : [],
+  );
   // A withdrawn restore brings back the volumes that it has set aside.
   const { restoring, dataImages = [] } = input.cluster.status ?? {};
   const aside = dataImages.filter(
@@ -98,7 +85,7 @@ export function requiredImage(input: PlanInput, member: MemberState): string | u
   // A restore's founder has data before its cluster has formed.
   const hasData = state.hasFormed || cluster.status?.restoring !== undefined;
   if (member.workload?.image === wanted || isInMemory(cluster) || !hasData) return undefined;
-  const image = startingImage(member) ?? dataImageOf(input, member);
+  const { image: ran, givenImage: image = ran } = dataImageOf(input, member);
   if (image === undefined || image === wanted) return undefined;
   const mayBeLoading = !member.health.isHealthy && state.members.length > 1;
   const isSafe = opens(releaseOf(input, wanted), releaseOf(input, image), mayBeLoading);
@@ -117,18 +104,24 @@ export function keptImage(
   return { image, templateHash: templateHash(cluster, { ...state.template, image }) };
 }
 
+export function hasAllButImage(input: PlanInput, { name, workload }: MemberState): boolean {
+  const kept = keptImage(input, name);
+  if (kept === undefined || workload?.isAltered !== false) return false;
+  return withoutBorrowing(workload.templateHash) === kept.templateHash;
+}
+
 /**
- * Such a member is rebuilt from the others. If it is down and they need its vote, it gets all
- * of the template but the image, which may bring it up.
+ * Such a member is rebuilt from the others. If they need its vote, or its image has not been tried,
+ * it first gets all of the template but the image, which may bring it up.
  */
 export function rebuildIntent(input: PlanInput, member: MemberState): Intent | undefined {
   const { state, cluster } = input;
-  const kept = keptImage(input, member.name);
-  if (kept === undefined || member.workload === undefined) return undefined;
+  if (!member.workload || requiredImage(input, member) === undefined) return undefined;
   if (member.health.isHealthy || member.instance?.isReady) return 'exchange';
-  const hasFailed =
-    isFailing(input, member) || cluster.status?.update?.failedMember === member.name;
-  const hasRun = dataImageOf(input, member) !== state.template.image;
-  if (hasFailed && hasRun && hasQuorum(state) && canRemove(state, member)) return 'replace';
-  return member.workload.templateHash === kept.templateHash ? 'keep' : 'update';
+  const hasTheRest = hasAllButImage(input, member);
+  const hasFailed = dataImageOf(input, member).givenImage
+    ? hasTheRest && staysDown(input, member)
+    : isFailing(input, member) || cluster.status?.update?.failedMember === member.name;
+  if (hasFailed && hasQuorum(state) && canRemove(state, member)) return 'replace';
+  return hasTheRest ? 'keep' : 'update';
 }

@@ -3,7 +3,8 @@ import { describeAction } from '../../core/action.ts';
 import { memberPlan } from '../../core/member-plans.ts';
 import { hasQuorum, type MemberState } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
-import { requiredImage } from './data-format.ts';
+import { hasAllButImage, requiredImage } from './data-format.ts';
+import { staysDown } from './judge-members.ts';
 import { retryAnnotation, strategyByDefault, type UpdateStatus } from './spec.ts';
 import { backupOf, backupPlaceOf, startWait } from './update.ts';
 
@@ -30,26 +31,30 @@ export function stallOf(input: PlanInput, update: UpdateStatus): Cause | undefin
     const message = `the update has failed: ${failure}. The API server refuses the last good template. ${retry}`;
     return { reason: 'RollbackBlocked', message };
   }
-  const blocked = state.members.find(
-    (one) => one.workload && !one.report && requiredImage(input, one),
+  const blocked = blockedByData(input, backup);
+  return blocked === undefined
+    ? { reason: 'RolledBack', message: `the update is rolled back: ${failure}. ${retry}` }
+    : { reason: 'RollbackBlocked', message: `the update has failed: ${failure}. ${blocked}` };
+}
+
+/** What to do if a member that the quorum needs stays down with the image that it must keep. */
+export function blockedByData(input: PlanInput, backup = 'a backup'): string | undefined {
+  const { state } = input;
+  if (hasQuorum(state)) return undefined;
+  const blocked = state.members.find((one) => hasAllButImage(input, one) && staysDown(input, one));
+  return (
+    blocked &&
+    `${state.template.image} may not open the data of ${requiredImage(input, blocked)}, and there ` +
+      `is no quorum to rebuild ${blocked.name} from. Set a working image of the new version, or ` +
+      `restore ${backup} with spec.restore`
   );
-  if (blocked === undefined || hasQuorum(state)) {
-    return { reason: 'RolledBack', message: `the update is rolled back: ${failure}. ${retry}` };
-  }
-  const message =
-    `the update has failed: ${failure}. ${state.template.image} may not open what ` +
-    `${requiredImage(input, blocked)} has written, and there is no quorum to rebuild ${blocked.name} from. ` +
-    `Set a working image of the new version, or restore ${backup ?? 'a backup'} with spec.restore`;
-  return { reason: 'RollbackBlocked', message };
 }
 
 /** A policy may be newer than the last good template. */
-function isRefusedOldTemplate(
-  input: PlanInput,
-  { name, workload, isUpdated }: MemberState,
-): boolean {
+function isRefusedOldTemplate(input: PlanInput, member: MemberState): boolean {
+  const { name, workload, isUpdated } = member;
   if (input.askedUpdate?.isHeld !== true || workload === undefined) return false;
-  if (isUpdated) return workload.refusal !== undefined;
+  if (isUpdated || hasAllButImage(input, member)) return workload.refusal !== undefined;
   const start = describeAction({
     kind: 'ensure-member',
     member: memberPlan(input, name, workload),

@@ -1,18 +1,26 @@
 import { type Action, event } from '../../core/action.ts';
-import type { Feature } from '../../core/step.ts';
+import { type Feature, fail } from '../../core/step.ts';
 import { waitingReport } from '../maintenance/windows.ts';
 import { dataImagesOf, rebuildIntent } from './data-format.ts';
-import { progressOf, stallOf } from './explain.ts';
+import { blockedByData, progressOf, stallOf } from './explain.ts';
 import { withHeldSpec } from './held-spec.ts';
 import type { UpdateStatus } from './spec.ts';
 import { updateOf } from './update.ts';
 
+const outages = ['WaitingForQuorum', 'RecoveringQuorum', 'Bootstrapping'];
+
 export const upgrades: Feature = {
   prepare: withHeldSpec,
   intent: rebuildIntent,
+  // A manifest that was reverted by hand has no update that would explain the outage.
+  review: (input, outcome) => {
+    if (outcome.then !== 'wait' || !outages.includes(outcome.reason)) return outcome;
+    const blocked = updateOf(input)?.phase !== 'RolledBack' && blockedByData(input);
+    return blocked ? fail('RollbackBlocked', `${outcome.message}. ${blocked}`) : outcome;
+  },
   report: (input, outcome, soFar) => {
     const { cluster, state, askedUpdate } = input;
-    const dataImages = dataImagesOf(input, outcome.then === 'act' ? outcome.actions : []);
+    const dataImages = dataImagesOf(input);
     const next = updateOf(input);
     if (next === undefined) return { status: { dataImages } };
     if (next.phase === 'Rolling' && soFar.lastGoodTemplate?.hash === state.templateHash) {

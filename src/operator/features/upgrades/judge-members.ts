@@ -100,7 +100,7 @@ export function failureOf(
 
 /** Whether the member's process serves nothing and will not, so that ending it costs no vote. */
 export function isFailing(input: PlanInput, member: MemberState): boolean {
-  const { cluster, state, nowMs } = input;
+  const { cluster, state } = input;
   const { name, instance, report, isLearner, health } = member;
   if (instance?.isBeingDeleted !== false) return false;
   if (isStuck(instance)) return true;
@@ -110,8 +110,17 @@ export function isFailing(input: PlanInput, member: MemberState): boolean {
   if (container.state === 'terminated' && container.exitCode !== 0 && restartCount >= restartsMax)
     return true;
   const isIdle = report === undefined || isLearner || !(hasQuorum(state) || state.isElecting);
-  if (cluster.status?.update?.failedMember === name && isUnproven(input, member)) return isIdle;
+  // A rollback that a new spec has ended may have brought its member up already.
+  const { failedMember, phase } = cluster.status?.update ?? {};
+  const isOver = phase === 'RolledBack' && input.askedUpdate?.isHeld !== true;
+  if (failedMember === name && !isOver && isUnproven(input, member)) return isIdle;
   // No update judges a member that hangs after a manual edit, or on a template that the spec left.
+  return hangs(input, member);
+}
+
+function hangs(input: PlanInput, member: MemberState): boolean {
+  const { cluster, nowMs } = input;
+  const { name, report } = member;
   const before = cluster.status?.members.find((one) => one.name === name);
   const illMs = before?.isHealthy === false ? nowMs - Date.parse(before.lastTransitionTime) : 0;
   const { deadlineMs } = cluster.spec.updateStrategy ?? strategyByDefault;
@@ -128,4 +137,12 @@ export function cannotStart(input: PlanInput, member: MemberState): boolean {
   return (
     isFailing(input, member) || (member.instance?.heldBy ?? member.workload?.refusal) !== undefined
   );
+}
+
+/** Whether the member's present template has had its chance, and has not brought it up. */
+export function staysDown(input: PlanInput, member: MemberState): boolean {
+  const { workload, instance, report } = member;
+  if (report !== undefined || instance?.isReady || hasOtherCause(input, member)) return false;
+  if (instance === undefined) return workload?.refusal !== undefined;
+  return isStuck(instance) || Boolean(instance.lastEnd || instance.heldBy) || hangs(input, member);
 }

@@ -83,7 +83,8 @@ const updateStatus = reported('A change of the template that waits, is under way
 
 const dataImage = reported('', {
   volume: text('UID of the volume.'),
-  image: text('The image that last ran on it.'),
+  image: text('The image that last ran on it, or may have.').optional(),
+  givenImage: text('A later image of its member, which has not been seen to run yet.').optional(),
 });
 
 export const upgradesFields = {

@@ -208,10 +208,27 @@ for (const [from, to, size, expected] of [
   });
 }
 
-test('an image that never ran is taken back in place, whatever its tag', () => {
+test('a manifest that is reverted across a data format still says what to do', () => {
+  const passes = failed({ image: 'x:v0.3.0' }, { image: 'x:v0.1.0' }, 1);
+  passes.spec = { image: 'x:v0.1.0', size: 1 };
+  const result = passes.after(1);
+  assert.deepEqual([planned(result), stalled(result)], [undefined, 'RollbackBlocked']);
+});
+
+test('a rollback is not called blocked while the old options may bring the member up', () => {
+  const newer = { image: 'x:v0.4.0' };
+  const passes = failed({ ...next, ...newer }, good, 1);
+  const after = (member: MemberOptions) => stalled(passes.after(1, { 'main-0': member }));
+  assert.equal(stalled(passes.after(0)), 'RolledBack');
+  assert.equal(after(on(newer, waiting('ContainerCreating'))), 'RolledBack');
+  assert.equal(after(on(newer, crashed)), 'RollbackBlocked');
+});
+
+test('an image that cannot be pulled is taken back in place, whatever its tag', () => {
   const typo = { image: 'x:v9.0.0' };
   const passes = changed(typo, good, 1);
-  passes.after(0, { 'main-0': on(typo, waiting('ErrImagePull')) });
+  passes.after(0, { 'main-0': on(typo, waiting('ContainerCreating')) });
+  passes.after(1, { 'main-0': on(typo, waiting('ErrImagePull')) });
   passes.after(30);
   assert.equal(planned(passes.after(0))?.image, good.image);
 });
@@ -230,8 +247,27 @@ test('the image of a pod that another image overtakes counts as having run', () 
     'main-2': on({ image: 'x:v0.4.0' }, waiting('ContainerCreating')),
   });
   assert.equal(planned(result)?.image, 'x:v0.4.1');
-  assert.equal(result.status.dataImages?.at(-1)?.image, 'x:v0.4.0');
+  const later = passes.after(1, { 'main-2': on({ image: 'x:v0.4.1' }, waiting('ErrImagePull')) });
+  assert.equal(later.status.dataImages?.at(-1)?.image, 'x:v0.4.0');
 });
+
+for (const [what, held] of [
+  [
+    'refused',
+    (spec: object) => ({ workload: { ...on(spec).workload, refusal: 'quota' }, instance: false }),
+  ],
+  ['without a node', (spec: object) => on(spec, waiting('Unschedulable'))],
+] as const satisfies readonly (readonly [string, (spec: object) => MemberOptions])[]) {
+  test(`a pod that is ${what} may follow one that ran unseen, so its image stays`, () => {
+    const newer = { image: 'x:v0.4.0' };
+    const passes = changed({ ...next, ...newer });
+    passes.after(0, { 'main-2': held({ ...next, ...newer }) });
+    passes.after(600);
+    const plan = planned(passes.after(0));
+    assert.deepEqual([plan?.image, plan?.etcdOptions], [newer.image, []]);
+    assert.equal(doing(passes.after(1, { 'main-2': held(newer) })), rebuilt);
+  });
+}
 
 test('a single member keeps the newer image, also in a new workload, until it is exchanged', () => {
   const newer = { image: 'x:v0.4.0' };
