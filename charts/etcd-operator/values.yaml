@@ -69,12 +69,15 @@ metrics:
     enabled: false
     interval: 30s
     labels: {}
-  # Alerts on backups that fail or are too old; needs the Prometheus operator, too.
+  # Alerts on backups that fail or are too old; needs serviceMonitor, or a scrape of your own.
   prometheusRule:
     enabled: false
     labels: {}
     # Maximum age of the last good backup, for clusters with a schedule or an EtcdBackup.
     backupHours: 26
+    # The page that alerts link to, with their name in lower case as the anchor. Default: the
+    # project's docs/monitoring.md.
+    runbookUrl: ""
 
 resources:
   requests:

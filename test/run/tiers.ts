@@ -172,7 +172,7 @@ export const longSuites: readonly Suite[] = [
     tools: withPeers,
   },
   { name: 'ctl', files: ['test/against-etcd/etcdctl/{ctl,check}.test.ts'], tools: withPeers },
-  { name: 'alerts', files: ['test/integration/alerts/*.test.ts'], tools: ['prometheus'] },
+  { name: 'alerts', files: ['test/integration/alerts/*.test.ts'], tools: ['prometheus', 'helm'] },
   { name: 'certificates', files: ['test/against-etcd/certificates/*.test.ts'], tools: withPeers },
   { name: 'clients', files: ['test/clients/*.test.ts'], tools: withPeers },
   { name: 'interop', files: ['test/clients/interop/*.test.ts'], tools: ['bundle', 'h2load'] },

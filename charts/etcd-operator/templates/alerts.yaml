@@ -1,6 +1,10 @@
-{{- /* Values that an upgrade takes from an older release do not name it. */}}
+{{- /* Values that an upgrade takes from an older release lack it, or its fields. */}}
 {{- with .Values.metrics.prometheusRule }}
 {{- if .enabled }}
+{{- $runbook := .runbookUrl | default "https://github.com/etcd-ts/etcd-ts/blob/main/docs/monitoring.md" }}
+{{- /* A scrape without honorLabels moves the cluster's namespace to exported_namespace. */}}
+{{- $perCluster := "max by (namespace, exported_namespace, name)" }}
+{{- $namespace := "{{ or $labels.exported_namespace $labels.namespace }}" }}
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
@@ -15,23 +19,29 @@ spec:
   groups:
     - name: etcd-backups
       rules:
+        # The last value bridges a restart of the operator, which would reset each "for".
         - alert: EtcdBackupFailed
-          # The last value bridges a restart of the operator, which would reset the time below.
           expr: >-
-            (max by (namespace, name) (etcd_ts_operator_backup_ready)
-            or max by (namespace, name) (last_over_time(etcd_ts_operator_backup_ready[10m]))) == 0
+            ({{ $perCluster }} (etcd_ts_operator_backup_ready)
+            or {{ $perCluster }} (last_over_time(etcd_ts_operator_backup_ready[10m]))) == 0
           for: 15m
           labels:
             severity: warning
           annotations:
-            summary: 'EtcdCluster {{`{{ $labels.namespace }}/{{ $labels.name }}`}} has no good new backup'
-            description: 'kubectl -n {{`{{ $labels.namespace }}`}} get etcdbackups,etcdbackupschedules says why.'
+            summary: 'EtcdCluster {{ $namespace }}/{{`{{ $labels.name }}`}} has no good new backup'
+            description: 'kubectl -n {{ $namespace }} get etcdbackups,etcdbackupschedules says why.'
+            runbook_url: {{ print $runbook "#etcdbackupfailed" | quote }}
         - alert: EtcdBackupTooOld
-          expr: max by (namespace, name) (etcd_ts_operator_backup_age_seconds{kind="successful"}) > {{ mulf .backupHours 3600 }}
+          expr: >-
+            ({{ $perCluster }} (etcd_ts_operator_backup_age_seconds{kind="successful"})
+            or {{ $perCluster }} (last_over_time(etcd_ts_operator_backup_age_seconds{kind="successful"}[10m])))
+            > {{ mulf (.backupHours | default 26) 3600 }}
           for: 5m
           labels:
             severity: critical
           annotations:
-            summary: 'The last good backup of EtcdCluster {{`{{ $labels.namespace }}/{{ $labels.name }}`}} is {{`{{ $value | humanizeDuration }}`}} old'
+            summary: 'The last good backup of EtcdCluster {{ $namespace }}/{{`{{ $labels.name }}`}} is {{`{{ $value | humanizeDuration }}`}} old'
+            description: 'kubectl -n {{ $namespace }} get etcdbackups,etcdbackupschedules says why.'
+            runbook_url: {{ print $runbook "#etcdbackuptooold" | quote }}
 {{- end }}
 {{- end }}

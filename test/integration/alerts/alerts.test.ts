@@ -3,9 +3,6 @@
  * A healthy cluster of the same name in another namespace is always there, and stays quiet.
  */
 import assert from 'node:assert/strict';
-import { mkdtempDisposableSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { test } from 'node:test';
 import type { Condition, EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
 import { alertRules } from '../../../src/operator/features/monitoring/alerts.ts';
@@ -13,7 +10,7 @@ import { clusterMetricNames } from '../../../src/operator/features/monitoring/se
 import { type AlertName, alertNames } from '../../../src/operator/features/monitoring/spec.ts';
 import { hasProgram } from '../../run/tools.ts';
 import { clusterOf } from '../../support/operator/operator-fixtures.ts';
-import { RunningCommand } from '../../support/processes/running-command.ts';
+import { testRules } from './promtool.ts';
 import { always, condition, inputSeries, type Scene } from './scene.ts';
 
 type Given = Scene & { readonly status?: Partial<EtcdClusterStatus> };
@@ -270,26 +267,15 @@ const skip = !hasProgram('promtool') && 'needs promtool';
 
 for (const [claim, minute, given, firing] of rows) {
   test(claim, { skip }, async () => {
-    using folder = mkdtempDisposableSync(join(tmpdir(), 'alerts-'));
     const groups = [...groupsOf('db', given), ...groupsOf('other', {})];
-    const one = {
-      interval: '1m',
+    await testRules(groups, {
       input_series: [...inputSeries('db', given), ...inputSeries('other', {})],
       alert_rule_test: (groups[1]?.rules ?? []).map(({ alert, labels }) => ({
         eval_time: `${minute}m`,
         alertname: alert,
         exp_alerts: expected(alert, labels.severity, firing[alert]),
       })),
-    };
-    writeFileSync(join(folder.path, 'rules'), JSON.stringify({ groups }));
-    writeFileSync(
-      join(folder.path, 'test'),
-      JSON.stringify({ rule_files: ['rules'], tests: [one] }),
-    );
-    await using promtool = new RunningCommand('promtool', ['test', 'rules', 'test'], {
-      cwd: folder.path,
     });
-    assert.equal(await promtool.ended(), 0, promtool.output);
   });
 }
 

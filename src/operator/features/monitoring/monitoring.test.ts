@@ -46,12 +46,23 @@ test('clusters of one name in two namespaces share no series and no dashboard', 
   }
 });
 
+const read = (path: string) => readFileSync(join(repositoryRoot, path), 'utf8');
+
 test('every alert has a section of the manual with a command', () => {
-  const sections = readFileSync(join(repositoryRoot, 'docs/monitoring.md'), 'utf8').split('\n### ');
+  const ofChart = read('charts/etcd-operator/templates/alerts.yaml').match(/(?<=- alert: )\w+/g);
+  const sections = read('docs/monitoring.md').split('\n### ');
   const found = sections.slice(1).filter((text) => /^ {4}kubectl /m.test(text));
   assert.deepEqual(
     found.map((text) => text.split('\n')[0]),
-    alertNames,
+    [...alertNames, ...(ofChart ?? [])],
+  );
+});
+
+test('alerts link to the repository that publishes the image', () => {
+  const repository = /ghcr\.io\/(\S+)/.exec(read('charts/etcd-operator/values.yaml'))?.[1];
+  assert.equal(
+    rendered('a').rules[0]?.annotations.runbook_url,
+    `https://github.com/${repository}/blob/main/docs/monitoring.md#etcdquorumlost`,
   );
 });
 
