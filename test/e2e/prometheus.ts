@@ -17,9 +17,10 @@ import { api, applyManifest } from './kubernetes.ts';
 const texts = z.array(z.string());
 const relabeling = z.strictObject({
   action: z.string(),
-  sourceLabels: texts,
+  sourceLabels: texts.optional(),
   regex: z.string().optional(),
   targetLabel: z.string().optional(),
+  replacement: z.string().optional(),
 });
 /** Strict, so that no field goes untranslated. */
 const podMonitorSpec = z.strictObject({

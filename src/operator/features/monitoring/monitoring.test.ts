@@ -46,6 +46,12 @@ test('clusters of one name in two namespaces share no series and no dashboard', 
   }
 });
 
+test("the operator's series get the cluster's namespace also without honorLabels", () => {
+  const monitor = monitoringObjects(clusterOf({ monitoring: {} }), 'system')[1]?.wanted;
+  const relabelings = [{ targetLabel: 'namespace', replacement: 'db' }];
+  assert.partialDeepStrictEqual(monitor, { spec: { podMetricsEndpoints: [{ relabelings }] } });
+});
+
 const read = (path: string) => readFileSync(join(repositoryRoot, path), 'utf8');
 
 test('every alert has a section of the manual with a command', () => {

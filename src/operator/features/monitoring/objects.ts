@@ -98,10 +98,13 @@ function operatorMonitor(
   operatorNamespace: string,
 ) {
   const params = { cluster: [`${metadata.namespace}/${metadata.name}`] };
+  // A Prometheus may override honorLabels, and the target's namespace then replaces the series'.
+  const relabelings = [
+    { action: 'replace', targetLabel: 'namespace', replacement: metadata.namespace },
+  ];
   return {
     namespaceSelector: { matchNames: [operatorNamespace] },
     selector: { matchLabels: operatorLabels },
-    // Without honorLabels the operator's namespace would replace the cluster's.
-    podMetricsEndpoints: [{ port: 'metrics', interval, params, honorLabels: true }],
+    podMetricsEndpoints: [{ port: 'metrics', interval, params, honorLabels: true, relabelings }],
   };
 }
