@@ -4,10 +4,17 @@ import { clusterMetricNames, type Series, seriesOf } from './series.ts';
 import type { MonitoringSpec } from './spec.ts';
 
 /** The queries are keyed by their legend. A tile with the unit `name` shows that, not a value. */
-type Panel = readonly [title: string, unit: string, queries: Readonly<Record<string, string>>];
+type Panel = readonly [
+  title: string,
+  unit: string,
+  queries: Readonly<Record<string, string>>,
+  more?: { readonly description?: string; readonly thresholds?: ReturnType<typeof colors> },
+];
 
 const datasource = { type: 'prometheus', uid: '$datasource' };
 const window = '$__rate_interval';
+const faults =
+  'grpc_code=~"Unknown|Internal|Unavailable|ResourceExhausted|DeadlineExceeded|DataLoss"';
 /** Grafana's grid has 24 columns. */
 const grid = { columns: 24, tileHeight: 4, chart: { w: 8, h: 8 } };
 
@@ -18,34 +25,19 @@ export function dashboard(cluster: EtcdCluster, { interval, runbookUrl }: Monito
   const tiles = tilesOf(series, cluster);
   const edge = (at: number) => Math.round((at * grid.columns) / tiles.length);
   const { w, h } = grid.chart;
-  const panel = ([title, unit, queries]: Panel, instant: boolean) => ({
-    title,
-    datasource,
-    fieldConfig: {
-      defaults: {
-        unit: unit === 'name' ? 'none' : unit,
-        ...(instant ? { noValue: 'none' } : { min: 0 }),
-      },
-      overrides: [],
-    },
-    targets: Object.entries(queries).map(([legendFormat, expr], at) => ({
-      ...{ refId: 'ABCD'.charAt(at), datasource, expr, legendFormat },
-      ...{ interval, instant, range: !instant },
-    })),
-  });
   const panels = [
     ...tiles.map((one, at) => ({
-      ...panel(one, true),
+      ...panelOf(one, interval, true),
       type: 'stat',
       gridPos: { x: edge(at), y: 0, w: edge(at + 1) - edge(at), h: grid.tileHeight },
       options: {
         textMode: one[1] === 'name' ? 'name' : 'value',
-        colorMode: 'none',
+        colorMode: one[3]?.thresholds ? 'value' : 'none',
         graphMode: 'none',
       },
     })),
     ...chartsOf(series).map((one, at) => ({
-      ...panel(one, false),
+      ...panelOf(one, interval, false),
       type: 'timeseries',
       gridPos: {
         x: (at * w) % grid.columns,
@@ -82,9 +74,36 @@ export function dashboard(cluster: EtcdCluster, { interval, runbookUrl }: Monito
   };
 }
 
+function panelOf([title, unit, queries, more]: Panel, interval: string, instant: boolean) {
+  const defaults = {
+    unit: unit === 'name' ? 'none' : unit,
+    ...(unit === 'none' && { decimals: 0 }),
+    ...(instant ? { noValue: 'none' } : { min: 0 }),
+    thresholds: more?.thresholds,
+  };
+  return {
+    title,
+    description: more?.description,
+    datasource,
+    fieldConfig: { defaults, overrides: [] },
+    targets: Object.entries(queries).map(([legendFormat, expr], at) => ({
+      ...{ refId: 'ABCD'.charAt(at), datasource, expr, legendFormat },
+      ...{ interval, instant, range: !instant },
+    })),
+  };
+}
+
+/** Each color applies from its value on. The base color also stands for no value. */
+function colors(base: string, from: Readonly<Record<string, number>>) {
+  const steps = Object.entries(from).map(([color, value]) => ({ color, value }));
+  return { mode: 'absolute', steps: [{ color: base, value: null }, ...steps] };
+}
+
 function tilesOf(series: Series, { spec, status }: EtcdCluster): readonly Panel[] {
   const { member, operator, healthyVoters, used, quota, timestamp } = series;
   const ready = operator(clusterMetricNames.condition, 'type="Ready"');
+  const quorum = Math.floor(spec.size / 2) + 1;
+  const deadline = { thresholds: colors('red', { text: 0 }) };
   const tiles: Panel[] = [
     ['State', 'name', { '{{reason}}': `max by (reason) (${ready})` }],
     [
@@ -92,22 +111,38 @@ function tilesOf(series: Series, { spec, status }: EtcdCluster): readonly Panel[
       'name',
       { '{{member}}': `max by (member) (${member('etcd_server_is_leader')}) == 1` },
     ],
-    [`Healthy voters of ${spec.size}`, 'none', { voters: healthyVoters }],
-    ['Quota used', 'percentunit', { used: `${used} / ${quota}` }],
+    [
+      `Healthy voters of ${spec.size}`,
+      'none',
+      { voters: healthyVoters },
+      { thresholds: colors('red', { orange: quorum, green: spec.size }) },
+    ],
+    [
+      'Quota used',
+      'percentunit',
+      { used: `${used} / ${quota}` },
+      { thresholds: colors('green', { orange: 0.75, red: 0.9 }) },
+    ],
   ];
   if (status?.monitoring?.certificate)
     tiles.push([
       'Certificate expires in',
       's',
       { left: `${timestamp('certificateExpiry')} - time()` },
+      deadline,
     ]);
   if (status?.monitoring?.backupDueTime)
-    tiles.push(['Backup due within', 's', { left: `${timestamp('backupDue')} - time()` }]);
+    tiles.push([
+      'Backup due within',
+      's',
+      { left: `${timestamp('backupDue')} - time()` },
+      deadline,
+    ]);
   return tiles;
 }
 
 /** Three to a row: requests, raft, disk, contents, network and process. */
-function chartsOf({ member, quota, p99 }: Series): readonly Panel[] {
+function chartsOf({ member, p99 }: Series): readonly Panel[] {
   const rate = (...selector: Parameters<typeof member>) =>
     `rate(${member(...selector)}[${window}])`;
   const gauge = (metric: string, legend = '') => ({
@@ -116,9 +151,10 @@ function chartsOf({ member, quota, p99 }: Series): readonly Panel[] {
   const counter = (metric: string, legend = '') => ({
     [`{{member}}${legend}`]: `sum by (member) (${rate(metric)})`,
   });
-  const latency = (metric: string, by = 'member') => ({ [`{{${by}}}`]: p99(metric, by, window) });
-  const faults =
-    'grpc_code=~"Unknown|Internal|Unavailable|ResourceExhausted|DeadlineExceeded|DataLoss"';
+  // The comparison drops NaN, which would leave a legend without a line.
+  const latency = (metric: string, by = 'member') => ({
+    [`{{${by}}}`]: `${p99(metric, by, window)} >= 0`,
+  });
   const failed = rate('grpc_server_handled_total', 'grpc_type="unary"', faults);
   const unapplied =
     `${member('etcd_server_proposals_committed_total')} - ` +
@@ -148,8 +184,8 @@ function chartsOf({ member, quota, p99 }: Series): readonly Panel[] {
       {
         ...gauge('etcd_mvcc_db_total_size_in_use_in_bytes', ' in use'),
         ...gauge('etcd_mvcc_db_total_size_in_bytes', ' file'),
-        quota,
       },
+      { description: 'Only the part in use counts against the quota.' },
     ],
     ['WAL sync, p99', 's', latency('etcd_disk_wal_fsync_duration_seconds')],
     ['WAL writes', 'Bps', counter('etcd_disk_wal_write_bytes_total')],
@@ -168,6 +204,11 @@ function chartsOf({ member, quota, p99 }: Series): readonly Panel[] {
     ['Peer round trip, p99', 's', latency('etcd_network_peer_round_trip_time_seconds')],
     ['CPU cores', 'short', counter('process_cpu_seconds_total')],
     ['Memory that counts against the limit', 'bytes', gauge('etcd_ts_memory_anonymous_bytes')],
-    ['Event loop delay, p99', 's', gauge('nodejs_eventloop_lag_p99_seconds')],
+    [
+      'Event loop delay, p99',
+      's',
+      gauge('nodejs_eventloop_lag_p99_seconds'),
+      { description: 'It includes the sampling interval, so an idle member shows about 10 ms.' },
+    ],
   ];
 }
