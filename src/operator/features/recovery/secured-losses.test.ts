@@ -171,6 +171,23 @@ test('a recreated cluster that rejects the operator keeps the member that starts
   assert.deepEqual([world.violations, world.cluster.status?.ready], [[], '3/3']);
 });
 
+test('a user that is deleted by hand just after the operator’s new password comes back', async () => {
+  const world = new World(clusterOf({ size: 1, ...secured }), seededRandom(1));
+  const operator = new Operator(world);
+  world.api.apply({ kind: 'EtcdUser', metadata: { name: 'app' }, spec: { clusterRef: 'main' } });
+  await operator.settle();
+  assert.ok(world.auth.users.has('app'));
+  world.api.putPassword('main-operator-user', 'new');
+  world.tick(60_000);
+  operator.writes.length = 0;
+  for (let pass = 0; pass < 5 && !operator.writes.includes('UserChangePassword'); pass += 1)
+    await operator.pass();
+  assert.ok(operator.writes.includes('UserChangePassword'));
+  world.auth.setUser('app', undefined);
+  await operator.settle();
+  assert.ok(world.auth.users.has('app'));
+});
+
 /** Every process ends, and these members lose their volumes. */
 function lose(world: World, ...names: readonly string[]): void {
   for (const name of [...world.instances.keys()]) world.kill(name);

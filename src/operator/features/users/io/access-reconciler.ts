@@ -161,7 +161,8 @@ export class AccessReconciler {
       // All further calls use this user, so it needs its role immediately.
       const grant = { do: 'grant-role', user: operatorUser, role: rootRole } as const;
       await changeAccess(grant, member, undefined);
-      access.etcd.changed(grant, undefined);
+      // A repeated grant advances no revision, and counting it would hide one change by hand.
+      if (change.do === 'add-user') access.etcd.changed(grant, undefined);
     }
     access.tokens.forget(change.user);
   }

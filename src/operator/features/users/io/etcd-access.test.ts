@@ -45,6 +45,13 @@ test('one query is enough while there are no outside changes', async () => {
   assert.equal(await ask(access, etcd), 'AuthStatus UserGet Authenticate', 'changed by hand');
 });
 
+test('all is read again after an outage, which may have been a restore', async () => {
+  const [access, etcd] = [new EtcdAccess(), new Etcd()];
+  await ask(access, etcd);
+  access.lose();
+  assert.equal(await ask(access, etcd), 'AuthStatus UserGet Authenticate');
+});
+
 test('a rejected password counts as different until it is set', async () => {
   const [access, etcd] = [new EtcdAccess(), new Etcd()];
   etcd.password = 'stolen';

@@ -41,8 +41,10 @@ export class EtcdAccess {
     return { isEnabled, users: present(this.#users), roles: present(this.#roles) };
   }
 
+  /** The cluster may come back restored, with other users at the same auth revision. */
   lose(): void {
     this.#isKnown = false;
+    this.#status = undefined;
   }
 
   async ask(
@@ -86,6 +88,7 @@ export class EtcdAccess {
   /** Records a change by the operator. `password` is the user's new password. */
   changed(change: AccessChange, password: string | undefined): void {
     this.#ownChanges += 1;
+    if (change.do === 'delete-role') this.#users.clear();
     if ('user' in change) this.#users.delete(change.user);
     else if ('role' in change) this.#roles.delete(change.role);
     if (change.do === 'delete-user') this.#tried.delete(change.user);
