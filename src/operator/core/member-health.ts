@@ -41,6 +41,8 @@ function isVolumeGone(facts: MemberFacts, medium: '' | 'Memory'): boolean {
     return isGone || volume.id !== workload.volumeId;
   }
   if (listed === undefined) return false;
+  // A pod on a dead node holds a deleted claim, and with it the name of the next one.
+  if (volume?.state === 'deleting' && facts.instance !== undefined) return true;
   const hasStarted = listed.name !== '' || !listed.isLearner;
   return hasStarted && (isGone || medium === 'Memory');
 }

@@ -145,6 +145,7 @@ export class Person {
     const text = [world.cluster, ...world.api.declared().users]
       .flatMap(({ status }) => status?.conditions.map(({ message }) => message) ?? [])
       .concat(world.cluster.status?.warnings ?? [], world.cluster.status?.update?.message ?? [])
+      .concat(world.cluster.status?.members.map(({ name, reason }) => `${name}: ${reason}`) ?? [])
       .join('\n');
     const named = [...commands, ...(isResuming ? resumptions : [])].filter(
       ({ name, pattern, run }) => {

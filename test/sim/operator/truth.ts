@@ -16,7 +16,8 @@ import { isFaultToleranceTrue, overdueNodes } from './placement.ts';
 import type { World } from './world.ts';
 
 export function untruthsOf(world: World, status: EtcdClusterStatus): readonly string[] {
-  const { spec, status: before } = withCarriedSpec(world.cluster);
+  const { status: before } = world.cluster;
+  const { spec } = withCarriedSpec({ ...world.cluster, status: before ?? status });
   // Before and after a takeover, the cluster that serves is not this EtcdCluster's.
   if (status.takeover && (status.phase === 'Creating' || status.takeover.phase === 'GivenBack'))
     return [];
@@ -35,10 +36,12 @@ export function untruthsOf(world: World, status: EtcdClusterStatus): readonly st
     before?.members.some(
       ({ name, phase }) => phase !== 'Removing' && !world.members.some((one) => one.name === name),
     );
+  // A replacement retains the volume first, and goes on if the member comes up meanwhile.
+  const isGivenUp = ({ id }: Listed): boolean => world.volumeOf(id)?.keptUntilMs !== undefined;
   const isSeenWell =
     serves &&
     !hasMissedRemoval &&
-    voters.every((one) => answers(one) && !world.isLeaving(one.name));
+    voters.every((one) => answers(one) && !world.isLeaving(one.name) && !isGivenUp(one));
   // The spec cannot be reached without a user, and Progressing says why.
   const isBlocked = progressing?.status === 'False' && progressing.reason === degraded?.reason;
   const isFormed = (before?.clusterID ?? '') !== '' && before?.restoring === undefined;

@@ -372,16 +372,14 @@ export class World {
     const volume = this.volumes.get(name);
     const workload = this.workloads.get(name);
     if (volume === undefined || workload === undefined) return;
+    const restore = workload.bootstrap.initialClusterState === 'new' ? instance.restore : undefined;
+    // The init container keeps failing on a bad backup, unless the data is already there.
+    if (restore && restore.name !== 'good' && restore.name !== 'first' && volume.memberId === 0n)
+      return void Object.assign(instance, { lastOutput: 'there is no such backup' });
     if (failsToStart(this, name, instance, volume)) return;
     if (volume.isDamaged)
       return void Object.assign(instance, { exited: true, lastOutput: 'MDB_CORRUPTED' });
-    const { restore } = instance;
-    if (restore !== undefined && workload.bootstrap.initialClusterState === 'new') {
-      // The init container keeps failing on a bad backup, unless the data is already there.
-      if (restore.name !== 'good' && restore.name !== 'first' && volume.memberId === 0n) {
-        instance.lastOutput = 'there is no such backup';
-        return;
-      }
+    if (restore !== undefined) {
       instance.lastOutput = '';
       if (volume.memberId === 0n) this.restores.push(restore.name ?? '');
       instance.restored = true;
@@ -417,6 +415,8 @@ export class World {
     }
     if (!this.members.some(({ id }) => id === volume.memberId)) return endAsRemoved(instance);
     instance.memberId = volume.memberId;
+    // A process starts as a follower.
+    if (this.leader === volume.memberId) this.leader = 0n;
   }
 
   #goOnAlone(name: string, volume: Volume, word: string): void {

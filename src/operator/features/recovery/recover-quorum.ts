@@ -3,6 +3,7 @@ import { isRunning } from '../../core/member-health.ts';
 import { memberPlan } from '../../core/member-plans.ts';
 import { type MemberState, withReason } from '../../core/state.ts';
 import { act, proceed, step, waitFor } from '../../core/step.ts';
+import { hasAllButImage } from '../upgrades/data-format.ts';
 import { cannotStart } from '../upgrades/judge-members.ts';
 import { recoveryOf } from './recovery.ts';
 
@@ -31,7 +32,8 @@ export const recoverQuorum = step({ needs: [], modes: ['Recovering'] }, (input) 
   const survivor = members.find((one) => one.name === name);
   const workload = survivor?.workload;
   if (survivor === undefined || workload === undefined) return proceed;
-  const isTold = workload.recovery === confirmation && survivor.isUpdated;
+  const isTold =
+    workload.recovery === confirmation && (survivor.isUpdated || hasAllButImage(input, survivor));
   if (!isTold && (recovery.isCertain || workload.recovery === confirmation)) {
     const member = { ...memberPlan(input, name, workload), recovery: confirmation };
     return act('RecoveringQuorum', [{ kind: 'ensure-member', member }]);

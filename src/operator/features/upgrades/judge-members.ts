@@ -1,4 +1,4 @@
-import { awaitsRestart, isStuck } from '../../core/member-health.ts';
+import { awaitsRestart, isStuck, lacksImage } from '../../core/member-health.ts';
 import { reasonOf } from '../../core/member-reason.ts';
 import { hasQuorum, type MemberState, quorumOf } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
@@ -24,7 +24,7 @@ export function changedMembers(
     (one) => isChanged(input, one, keptImageOf(one)) && !hasOtherCause(input, one),
   );
   const recorded = (cluster.status?.members ?? []).filter(({ phase }) => phase !== 'Removing');
-  const present = [...judged, ...state.members.filter(({ report }) => report !== undefined)];
+  const present = state.members.filter(({ report }) => report !== undefined);
   const voters = recorded.filter(({ isLearner }) => !isLearner);
   const { length } = voters.filter(({ name }) => present.some((one) => one.name === name));
   const lacksVoters = !hasQuorum(state) && length < quorumOf(voters.length);
@@ -70,7 +70,8 @@ function hasOtherCause(input: PlanInput, member: MemberState): boolean {
   if (workload?.isBeingDeleted !== false) return true;
   if ((loss ?? volume?.refusal ?? nodeTroubleOf(input, member)) !== undefined) return true;
   if (instance === undefined) return false;
-  if (instance.restoringSinceMs !== undefined || instance.isNodeGone) return true;
+  const isRestoring = instance.restoringSinceMs !== undefined && !lacksImage(instance);
+  if (isRestoring || instance.isNodeGone) return true;
   return instance.isBeingDeleted || awaitsRestart(instance, workload);
 }
 

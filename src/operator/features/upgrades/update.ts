@@ -67,8 +67,9 @@ function awaitStart(input: PlanInput, update: UpdateStatus): UpdateStatus {
 function isDown(input: PlanInput): boolean {
   const { state, observed } = input;
   if (hasQuorum(state) || state.isElecting) return false;
-  // In memory, a restore's founder has no object at all until its workload is admitted.
-  if (observed.workloads.length === 0 && observed.refusedWrites?.length) return true;
+  // A restore's founder and a recovery's survivor start only once their workload is admitted.
+  const startsAlone = !state.hasFormed || state.mode === 'Recovering';
+  if (startsAlone && observed.refusedWrites?.length) return true;
   return state.members.some((one) => cannotStart(input, one));
 }
 

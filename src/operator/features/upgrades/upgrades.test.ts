@@ -90,6 +90,11 @@ test('a restart between two passes begins the canary time anew', () => {
 
 const troubles: readonly (readonly [string, MemberOptions, seconds: number])[] = [
   ['an image that cannot be pulled', on(next, waiting('ImagePullBackOff')), 30],
+  [
+    'such an image for a restore',
+    on(next, { ...waiting('ErrImagePull'), restoringSinceMs: 0 }),
+    30,
+  ],
   ['a refused pod', { workload: { ...on(next).workload, refusal: 'quota' }, instance: false }, 30],
   ['a pod without a node', on(next, waiting('Unschedulable')), 600],
   ['a process that hangs', on(next, {}), 600],
@@ -139,6 +144,13 @@ for (const [why, members, more] of excuses) {
     assert.equal(passes.after(3_600).status.update?.phase, 'Canary');
   });
 }
+
+test('of two changed members, the one that is down is blamed for the lost quorum', () => {
+  const passes = changed(next, good, 2);
+  passes.more = noQuorum;
+  passes.after(0, { 'main-0': on(next), 'main-1': on(next, waiting('Unschedulable')) });
+  assert.equal(passes.after(600).status.update?.failedMember, 'main-1');
+});
 
 test('a rollback stays reported through other work, until the template changes', () => {
   const passes = failed(next);
