@@ -3936,6 +3936,9 @@ spec:
                       givenImage:
                         type: string
                         description: A later image of its member, which has not been seen to run yet.
+                      firstPod:
+                        type: string
+                        description: UID of the first pod that was seen on a node with that image.
                 failover:
                   type: object
                   description: The last fast failover.

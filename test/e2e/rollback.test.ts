@@ -10,15 +10,14 @@ import {
   makeClaim,
   makeNamespace,
 } from './kubernetes.ts';
-import { TestedCluster } from './tested-cluster.ts';
+import { crashingOption, TestedCluster } from './tested-cluster.ts';
 
 const namespace = 'e2e-rollback';
 /** A move between nodes would replace pods that are to stay. */
 const placement = { rebalance: false };
-const missingKeys = '--auth-token=jwt,pub-key=/nowhere/a,priv-key=/nowhere/b,sign-method=RS256';
 const mistakes: readonly (readonly [object, RegExp])[] = [
-  [{ image: `${image}-mistyped` }, /could not start .*Image/],
-  [{ etcdOptions: [missingKeys] }, /nowhere/],
+  [{ image: image.replace(/:[^:]*$/, ':v9.0.0') }, /could not start .*Image/],
+  [{ etcdOptions: [crashingOption] }, /nowhere/],
   [
     { podTemplate: { spec: { resources: { limits: { memory: '20Mi' } } } } },
     /OOMKilled|out of memory|exit code 137/,
@@ -31,15 +30,18 @@ describe('updates', { concurrency: true }, () => {
     await makeNamespace(namespace);
   });
 
-  test('three members take each mistake back, and only the canary restarts', (t) =>
-    underLoad(t, 'three', 3, (cluster) => makeMistakes(t, cluster, 3)));
+  test('three members take each mistake back, only the canary restarts, and all move', (t) =>
+    underLoad(t, 'three', 3, async (cluster) => {
+      await makeMistakes(t, cluster, 3);
+      await changeClass(cluster, 3);
+    }));
 
   test('one member takes each mistake back', (t) =>
     underLoad(t, 'one', 1, (cluster) => makeMistakes(t, cluster, 1)));
 
   test('a member moves to another storage class, and is updated after a verified backup', (t) =>
     underLoad(t, 'moved', 1, async (cluster) => {
-      await changeClass(cluster);
+      await changeClass(cluster, 1);
       await updateAfterBackup(cluster);
     }));
 });
@@ -74,12 +76,7 @@ async function makeMistakes(t: TestContext, cluster: TestedCluster, size: number
   for (const [mistake, cause] of mistakes) {
     const pods = await cluster.podUids();
     await cluster.apply({ size, placement, ...mistake });
-    await cluster.statusWith(
-      'its last good template back',
-      ({ update, members, lastGoodTemplate }) =>
-        update?.phase === 'RolledBack' &&
-        members.every((one) => one.isHealthy && one.templateHash === lastGoodTemplate?.hash),
-    );
+    await cluster.rolledBack(size);
     const { status, reason, message = '' } = (await cluster.condition('Stalled')) ?? {};
     t.diagnostic(message);
     assert.deepEqual([status, reason], ['True', 'RolledBack']);
@@ -92,16 +89,22 @@ async function makeMistakes(t: TestContext, cluster: TestedCluster, size: number
   assert.deepEqual(await cluster.podUids(), pods);
 }
 
-async function changeClass(cluster: TestedCluster): Promise<void> {
+async function changeClass(cluster: TestedCluster, size: number): Promise<void> {
   const claims = ['pvc', '-n', namespace, '-l', `etcd-ts.dev/cluster=${cluster.name}`];
   const classes = () => kubectl('get', ...claims, '-o=jsonpath={.items[*].spec.storageClassName}');
-  const present = await classes();
+  const [present = ''] = (await classes()).split(' ');
   const all = await kubectl('get', 'sc', '-o=jsonpath={.items[*].metadata.name}');
   const storageClassName =
     all.split(' ').find((name) => name !== present) ?? (await copyClass(present));
   await cluster.patch({ storageSpec: { storageClassName, volumeSizeRequest: '1Gi' } });
-  await cluster.statusWith('only a new claim', async () => (await classes()) === storageClassName);
-  await cluster.settled(1);
+  for (let left = size - 1; left >= 0; left -= 1) {
+    await cluster.statusWith(
+      `${left} old claims`,
+      async () =>
+        (await classes()).split(' ').filter((one) => one !== storageClassName).length <= left,
+    );
+  }
+  await cluster.settled(size);
 }
 
 /** kind has only one class. */

@@ -27,6 +27,10 @@ export const operatorFailsOver = {
   etcdOptions: ['--fast-failover=false', '--election-timeout=3000'],
 };
 
+/** The server ends at every start, because these keys do not exist. */
+export const crashingOption =
+  '--auth-token=jwt,pub-key=/nowhere/a,priv-key=/nowhere/b,sign-method=RS256';
+
 export class TestedCluster {
   readonly namespace: string;
   readonly name: string;
@@ -83,6 +87,19 @@ export class TestedCluster {
       throw new Error(`${status?.phase} ${status?.ready}: ${JSON.stringify(status?.conditions)}`);
     };
     return until(`${this.name} has ${what}`, ask, limitMs);
+  }
+
+  /** Waits until an update has failed, and this many voters run the last good template. */
+  rolledBack(size: number) {
+    return this.statusWith(
+      'its last good template back',
+      ({ update, members, lastGoodTemplate }) =>
+        update?.phase === 'RolledBack' &&
+        members.length === size &&
+        members.every(
+          (one) => one.phase === 'Ready' && one.templateHash === lastGoodTemplate?.hash,
+        ),
+    );
   }
 
   /** Waits until the cluster is Healthy at that size, with TLS and users as its manifest says. */

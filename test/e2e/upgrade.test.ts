@@ -24,7 +24,7 @@ import {
 } from './kubernetes.ts';
 import { applicationOf, declareWriter, security } from './secured-cluster.ts';
 import { story } from './story.ts';
-import { TestedCluster } from './tested-cluster.ts';
+import { crashingOption, TestedCluster } from './tested-cluster.ts';
 
 const skip = missingRelease() || missingLoader;
 const volume = { pvc: { claimName: 'backups' }, prefix: 'main' };
@@ -96,9 +96,27 @@ for (const { version, commit } of releases) {
   );
 
   step(
+    `a failed upgrade rebuilds its canary, and ${version} does not start on that data`,
+    async () => {
+      const before = (await cluster.settled(3)).members;
+      await cluster.patch({ image, etcdOptions: [crashingOption] });
+      const { members, update } = await cluster.rolledBack(3);
+      const gone = before.filter(
+        ({ id, volume }) => !members.some((one) => one.id === id || one.volume === volume),
+      );
+      assert.deepEqual(
+        gone.map(({ name }) => name),
+        [update?.failedMember],
+      );
+      assert.equal([...(await cluster.podUids())].filter((uid) => pods.has(uid)).length, 2);
+    },
+    skip,
+  );
+
+  step(
     `members of ${version} are rolled to this version when the manifest says so`,
     async (t) => {
-      await cluster.patch({ image });
+      await cluster.patch({ image, etcdOptions: null });
       await cluster.settled(3);
       for (const { spec } of await cluster.pods()) assert.equal(spec?.containers[0]?.image, image);
       await cluster.assertKept(t, writer, application);

@@ -73,9 +73,8 @@ function endsWith(
 }
 
 /** The server ends with 0 only when it is told to stop, or learns that it is no longer a member. */
-export function endsAsRemoved({ container, restartCount, lastEnd }: ObservedInstance): boolean {
-  const isRepeated = restartCount >= reconcileLimits.crashRestartsMin;
-  return isRepeated && container.state !== 'running' && lastEnd.endsWith('(exit code 0)');
+export function endsAsRemoved(instance: ObservedInstance, nowMs: number): boolean {
+  return endsAgainAndAgain(instance, nowMs) && instance.lastEnd.endsWith('(exit code 0)');
 }
 
 /**
@@ -285,11 +284,23 @@ export function isStuck({ container }: ObservedInstance): boolean {
   return container.state === 'waiting' && lastingReasons.has(container.reason);
 }
 
+export function needsNode({ container }: ObservedInstance): boolean {
+  return container.state === 'waiting' && container.reason === 'Unschedulable';
+}
+
 export function lacksImage({ container }: ObservedInstance): boolean {
   return container.state === 'waiting' && pullReasons.includes(container.reason);
 }
 
-const pullReasons = ['ImagePullBackOff', 'ErrImagePull', 'ErrImageNeverPull', 'InvalidImageName'];
+const pullReasons = [
+  'ImagePullBackOff',
+  'ErrImagePull',
+  'ErrImageNeverPull',
+  'InvalidImageName',
+  'ImageInspectError',
+  'RegistryUnavailable',
+  'SignatureValidationFailed',
+];
 
 const lastingReasons: ReadonlySet<string> = new Set([
   'CrashLoopBackOff',

@@ -89,6 +89,6 @@ function remove(world: World, member: World['members'][number]): void {
   world.members = world.members.filter((one) => one !== member);
   world.ourDown.delete(member.name);
   for (const instance of world.instances.values()) {
-    if (instance.memberId === member.id) endAsRemoved(instance);
+    if (instance.memberId === member.id) endAsRemoved(instance, world.clock.wallMs());
   }
 }

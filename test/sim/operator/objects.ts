@@ -131,9 +131,9 @@ export function isOutdated(instance: Instance, workload: Workload): boolean {
   );
 }
 
-export function endAsRemoved(instance: Instance): void {
-  const container = { state: 'terminated', reason: 'Completed', exitCode: 0 } as const;
-  const symptoms = { container, lastEnd: 'Completed (exit code 0)' };
+export function endAsRemoved(instance: Instance, endedMs: number): void {
+  const container = { state: 'waiting', reason: stuckReason } as const;
+  const symptoms = { container, endedMs, lastEnd: 'Completed (exit code 0)' };
   Object.assign(instance, { memberId: 0n, exited: true, symptoms });
 }
 

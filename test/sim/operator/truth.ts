@@ -28,11 +28,15 @@ export function untruthsOf(world: World, status: EtcdClusterStatus): readonly st
   const voters = world.voters();
   const answers = ({ id, name }: Listed): boolean => world.runs(id) && !world.unanswered.has(name);
   const serves = world.hasQuorum && !world.store.isFull && world.store.corrupt === undefined;
-  const isSeen = world.hasQuorum && voters.some(answers);
+  const isRejected = status.warnings.some((one) => one.includes('rejects the operator'));
+  // Without a login, only the leader tells which member leads.
+  const isSeen =
+    world.hasQuorum &&
+    voters.some((one) => answers(one) && (!isRejected || one.id === world.leader));
   const isWhole = serves && voters.every(({ id }) => world.runs(id));
   // Without a login, the operator cannot tell a removal that its status has missed from a failure.
   const hasMissedRemoval =
-    status.warnings.some((one) => one.includes('rejects the operator')) &&
+    isRejected &&
     before?.members.some(
       ({ name, phase }) => phase !== 'Removing' && !world.members.some((one) => one.name === name),
     );

@@ -413,7 +413,8 @@ export class World {
     if (instance.recovery !== undefined && volume.recovery !== instance.recovery) {
       this.#goOnAlone(name, volume, instance.recovery);
     }
-    if (!this.members.some(({ id }) => id === volume.memberId)) return endAsRemoved(instance);
+    if (!this.members.some(({ id }) => id === volume.memberId))
+      return endAsRemoved(instance, this.clock.wallMs());
     instance.memberId = volume.memberId;
     // A process starts as a follower.
     if (this.leader === volume.memberId) this.leader = 0n;

@@ -29,7 +29,9 @@ export const ensureDisruptionBudget = step({ needs: [], modes: alsoInRecovery },
   const own = ownMembers(state);
   const isGrowing =
     own.length <= wantedMembers(input) && own.some((one) => one.isLearner && one.health.isHealthy);
-  const count = Math.max(input.cluster.spec.size, voters(state).length + Number(isGrowing));
+  // All founders vote, also if the size was lowered meanwhile.
+  const { length } = state.hasFormed ? voters(state) : input.observed.workloads;
+  const count = Math.max(input.cluster.spec.size, length + Number(isGrowing));
   return planObjects(input, [disruptionBudget(input.cluster, count)], 'DisruptionBudgetApplied');
 });
 

@@ -1,5 +1,5 @@
 import { isoSeconds } from '../../api/conditions.ts';
-import type { MemberFacts } from '../../core/member-health.ts';
+import { type MemberFacts, needsNode } from '../../core/member-health.ts';
 import type { Observed } from '../../core/observed.ts';
 import { canRemove } from '../../core/safety.ts';
 import { hasQuorum, isInMemory, type MemberState } from '../../core/state.ts';
@@ -64,9 +64,7 @@ export function nodeTroubleOf(
   // Without the right to read the volume, only the node that it was made for is known.
   const reaches = (one: ObservedNode): boolean =>
     terms === undefined ? (volume.selectedNode ?? one.name) === one.name : matches(one, terms);
-  const isWaiting =
-    instance.container.state === 'waiting' && instance.container.reason === 'Unschedulable';
-  if (!isWaiting) return undefined;
+  if (!needsNode(instance)) return undefined;
   const near = [...observed.nodes.values()].filter(reaches);
   const ready = near.filter(({ silentSinceMs }) => silentSinceMs === undefined);
   if (ready.length > 0) return crowdingOf(input, ready);

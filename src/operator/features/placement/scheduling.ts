@@ -53,7 +53,9 @@ export function repels(
   const rules = (spec.affinity as V1Affinity | undefined)?.podAntiAffinity
     ?.requiredDuringSchedulingIgnoredDuringExecution;
   return (rules ?? []).some(
-    ({ topologyKey, labelSelector }) =>
+    ({ topologyKey, labelSelector, ...scope }) =>
+      // A rule that names namespaces or label keys may be about other pods.
+      Object.keys(scope).length === 0 &&
       labelSelector !== undefined &&
       node.labels[topologyKey] !== undefined &&
       node.labels[topologyKey] === its?.labels[topologyKey] &&

@@ -2,6 +2,7 @@ import { etcdTsVersion } from '../../../version.ts';
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import { lacksImage } from '../../core/member-health.ts';
 import type { MemberPlan } from '../../core/member-plan.ts';
+import type { ObservedInstance } from '../../core/observed.ts';
 import { canRemove } from '../../core/safety.ts';
 import { hasQuorum, type Intent, isInMemory, type MemberState } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
@@ -44,21 +45,33 @@ type DataImage = Omit<NonNullable<EtcdClusterStatus['dataImages']>[number], 'vol
 
 /**
  * A pod may start and vanish between two passes, so a workload's image counts as soon as it is
- * given. Only a failed pull takes that back.
+ * given. That is taken back only where the image itself may be the mistake: its first pod cannot
+ * pull it, or is refused while no other member has run it.
  */
 function dataImageOf(
   { cluster }: PlanInput,
   { workload, instance, volume }: MemberState,
 ): DataImage {
-  const before = cluster.status?.dataImages?.find((one) => one.volume === volume?.id) ?? {};
-  const { image: ran, givenImage }: DataImage = before;
+  const all = cluster.status?.dataImages ?? [];
+  const before: DataImage = all.find((one) => one.volume === volume?.id) ?? {};
   if (!workload?.image) return before;
+  const givenImage = workload.image;
   const pod = instance?.templateHash === workload.templateHash ? instance : undefined;
-  if (pod && (pod.container.state !== 'waiting' || pod.lastEnd !== ''))
-    return { image: workload.image };
-  const image = givenImage === workload.image ? ran : (givenImage ?? ran);
-  const isOpen = image !== workload.image && !(pod && lacksImage(pod));
-  return { image, ...(isOpen && { givenImage: workload.image }) };
+  const { image, firstPod }: DataImage =
+    before.givenImage === givenImage ? before : { image: before.givenImage ?? before.image };
+  if (image === givenImage || (pod && hasRun(pod))) return { image: givenImage };
+  const isMistake = pod
+    ? lacksImage(pod)
+    : workload.refusal !== undefined && !all.some((one) => one.image === givenImage);
+  if (isMistake && (firstPod === undefined || firstPod === pod?.uid)) return { image };
+  const mayStart = pod?.container.state === 'waiting' && pod.nodeName !== '' && !pod.isBeingDeleted;
+  return { image, givenImage, firstPod: firstPod ?? (mayStart ? pod.uid : undefined) };
+}
+
+/** Kubelet also reports an end for the container of a deleted pod that never started. */
+function hasRun({ container, lastEnd, restartCount }: ObservedInstance): boolean {
+  if (container.state === 'running' || restartCount > 0) return true;
+  return lastEnd !== '' && !lastEnd.startsWith('ContainerStatusUnknown');
 }
 
 /** The status remembers the images, because a volume outlasts its pod and its workload. */

@@ -1,4 +1,4 @@
-import { awaitsRestart, isStuck, lacksImage } from '../../core/member-health.ts';
+import { awaitsRestart, isStuck, lacksImage, needsNode } from '../../core/member-health.ts';
 import { reasonOf } from '../../core/member-reason.ts';
 import { hasQuorum, type MemberState, quorumOf } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
@@ -33,7 +33,8 @@ export function changedMembers(
   return judged.flatMap(({ name, instance, report, health: { isHealthy } }) => {
     // Without a quorum a voter answers but does not get ready, and a new member exits.
     const isJoining = !startsAlone && recorded.some((one) => one.name === name && one.isLearner);
-    if (lacksVoters && (isJoining || report !== undefined)) return [];
+    const isExcused = report !== undefined || (isJoining && !(instance && lacksImage(instance)));
+    if (lacksVoters && isExcused) return [];
     const last = before.find((one) => one.name === name);
     const restartCount = instance?.restartCount ?? 0;
     const restarts = Math.max(0, restartCount - (last?.restartCount ?? restartCount));
@@ -92,8 +93,7 @@ export function failureOf(
   const illMs = nowMs - Date.parse(changed.since);
   if (illMs < stuckMsMax) return undefined;
   // An autoscaler may need minutes to add a node.
-  const needsNode = container?.state === 'waiting' && container.reason === 'Unschedulable';
-  if (workload?.refusal !== undefined || (instance && isStuck(instance) && !needsNode)) {
+  if (workload?.refusal !== undefined || (instance && isStuck(instance) && !needsNode(instance))) {
     return `${name} could not start (${why})`;
   }
   return illMs < deadlineMs ? undefined : `${name} missed the progress deadline (${why})`;
@@ -140,10 +140,13 @@ export function cannotStart(input: PlanInput, member: MemberState): boolean {
   );
 }
 
-/** Whether the member's present template has had its chance, and has not brought it up. */
+/** Whether the present pod has had its chance. A missing node or mount is not the image's fault. */
 export function staysDown(input: PlanInput, member: MemberState): boolean {
-  const { workload, instance, report } = member;
-  if (report !== undefined || instance?.isReady || hasOtherCause(input, member)) return false;
-  if (instance === undefined) return workload?.refusal !== undefined;
-  return isStuck(instance) || Boolean(instance.lastEnd || instance.heldBy) || hangs(input, member);
+  const { instance, report } = member;
+  if (!instance || report || instance.isReady || needsNode(instance)) return false;
+  if (hasOtherCause(input, member)) return false;
+  const { container, lastEnd } = instance;
+  const { deadlineMs } = input.cluster.spec.updateStrategy ?? strategyByDefault;
+  const isLate = container.state === 'running' && input.nowMs - container.startedMs >= deadlineMs;
+  return isStuck(instance) || lastEnd !== '' || (isLate && hangs(input, member));
 }

@@ -85,6 +85,7 @@ const dataImage = reported('', {
   volume: text('UID of the volume.'),
   image: text('The image that last ran on it, or may have.').optional(),
   givenImage: text('A later image of its member, which has not been seen to run yet.').optional(),
+  firstPod: text('UID of the first pod that was seen on a node with that image.').optional(),
 });
 
 export const upgradesFields = {

@@ -200,8 +200,8 @@ test('the annotation tries the same spec again', () => {
 
 test('without autoRollback a failure is reported until the member comes up', () => {
   const passes = failed({ ...next, updateStrategy: { autoRollback: false } });
-  const later = passes.after(1, { 'main-2': on(next, { restartCount: 3 }) });
-  assert.deepEqual([planned(later), stalled(later)], [undefined, 'UpdateFailed']);
+  const result = passes.after(1, { 'main-2': on(next, { restartCount: 3 }) });
+  assert.deepEqual([planned(result), stalled(result)], [undefined, 'UpdateFailed']);
   assert.equal(stalled(passes.after(1, { 'main-2': on(next) })), 'no');
 });
 
@@ -236,15 +236,6 @@ test('a rollback is not called blocked while the old options may bring the membe
   assert.equal(after(on(newer, crashed)), 'RollbackBlocked');
 });
 
-test('an image that cannot be pulled is taken back in place, whatever its tag', () => {
-  const typo = { image: 'x:v9.0.0' };
-  const passes = changed(typo, good, 1);
-  passes.after(0, { 'main-0': on(typo, waiting('ContainerCreating')) });
-  passes.after(1, { 'main-0': on(typo, waiting('ErrImagePull')) });
-  passes.after(30);
-  assert.equal(planned(passes.after(0))?.image, good.image);
-});
-
 test('a pod that may start at any moment keeps its newer image', () => {
   const newer = { image: 'x:v0.4.0' };
   const passes = changed({ ...next, ...newer }, good, 1);
@@ -259,27 +250,51 @@ test('the image of a pod that another image overtakes counts as having run', () 
     'main-2': on({ image: 'x:v0.4.0' }, waiting('ContainerCreating')),
   });
   assert.equal(planned(result)?.image, 'x:v0.4.1');
-  const later = passes.after(1, { 'main-2': on({ image: 'x:v0.4.1' }, waiting('ErrImagePull')) });
-  assert.equal(later.status.dataImages?.at(-1)?.image, 'x:v0.4.0');
+  const { status } = passes.after(1, {
+    'main-2': on({ image: 'x:v0.4.1' }, waiting('ErrImagePull')),
+  });
+  assert.equal(status.dataImages?.at(-1)?.image, 'x:v0.4.0');
 });
 
-for (const [what, held] of [
-  [
-    'refused',
-    (spec: object) => ({ workload: { ...on(spec).workload, refusal: 'quota' }, instance: false }),
-  ],
-  ['without a node', (spec: object) => on(spec, waiting('Unschedulable'))],
-] as const satisfies readonly (readonly [string, (spec: object) => MemberOptions])[]) {
-  test(`a pod that is ${what} may follow one that ran unseen, so its image stays`, () => {
-    const newer = { image: 'x:v0.4.0' };
-    const passes = changed({ ...next, ...newer });
-    passes.after(0, { 'main-2': held({ ...next, ...newer }) });
-    passes.after(600);
-    const plan = planned(passes.after(0));
-    assert.deepEqual([plan?.image, plan?.etcdOptions], [newer.image, []]);
-    assert.equal(doing(passes.after(1, { 'main-2': held(newer) })), rebuilt);
+const later = { image: 'x:v9.0.0' };
+const refused: MemberOptions = {
+  workload: { ...on(later).workload, refusal: 'policy' },
+  instance: false,
+};
+const pod = (uid: string, reason: string) => on(later, { uid, nodeName: 'a', ...waiting(reason) });
+const deleted = on(later, {
+  ...{ uid: 'first', isBeingDeleted: true, lastEnd: 'ContainerStatusUnknown (exit code 137)' },
+  container: { state: 'terminated', reason: 'ContainerStatusUnknown', exitCode: 137 },
+});
+const [starting, unpulled] = [pod('first', 'ContainerCreating'), pod('second', 'ErrImagePull')];
+for (const [what, seen, isTakenBack] of [
+  ['is refused', [refused], true],
+  ['cannot be pulled', [starting, pod('first', 'ImageInspectError')], true],
+  ['two pods cannot pull', [starting, pod('first', 'ErrImagePull'), deleted, unpulled], true],
+  ['may have run before its next pod was refused', [starting, refused], false],
+  ['may have run before its next pod could not pull it', [starting, unpulled], false],
+] as const) {
+  test(`a newer image that ${what} is ${isTakenBack ? '' : 'not '}taken back in place`, () => {
+    const passes = changed(later, good, 1);
+    for (const one of seen) passes.after(1, { 'main-0': one });
+    passes.after(30);
+    const result = passes.after(0);
+    assert.deepEqual(
+      [planned(result)?.image, stalled(result)],
+      isTakenBack ? [good.image, 'RolledBack'] : [undefined, 'RollbackBlocked'],
+    );
   });
 }
+
+test('a pod without a node keeps its image, and gets time to start with the old template', () => {
+  const passes = changed({ ...next, ...later });
+  passes.after(0, { 'main-2': on({ ...next, ...later }, waiting('Unschedulable')) });
+  passes.after(600);
+  const plan = planned(passes.after(0));
+  assert.deepEqual([plan?.image, plan?.etcdOptions], [later.image, []]);
+  assert.match(doing(passes.after(2, { 'main-2': starting })), /^wait: /);
+  assert.equal(doing(passes.after(2, { 'main-2': on(later) })), 'add-learner main-3');
+});
 
 test('a single member keeps the newer image, also in a new workload, until it is exchanged', () => {
   const newer = { image: 'x:v0.4.0' };

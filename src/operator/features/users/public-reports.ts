@@ -113,7 +113,8 @@ function likelyVoters(
   recorded: readonly Recorded[],
 ): readonly bigint[] {
   const all = recorded.filter(
-    ({ name }) => !observed.instances.some((one) => one.memberName === name && endsAsRemoved(one)),
+    ({ name }) =>
+      !observed.instances.some((one) => one.memberName === name && endsAsRemoved(one, nowMs)),
   );
   const voters = all.filter(({ isLearner }) => !isLearner);
   const { length } = (status?.members ?? []).filter(
