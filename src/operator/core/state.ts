@@ -138,6 +138,11 @@ export function isMeantToRun({ intent }: MemberState): boolean {
   return intent === 'keep' || intent === 'update' || intent === 'exchange';
 }
 
+/** Whether clients can use the member. A ready pod outweighs an answer that the operator missed. */
+export function isServing({ health, instance }: MemberState): boolean {
+  return health.isHealthy || instance?.isReady === true;
+}
+
 /** Sorts by rank, and within a rank from the highest ordinal down. */
 export function firstBy(
   members: readonly MemberState[],

@@ -28,8 +28,12 @@ export class TrialModel {
   }
 
   /** Whether the backup that the manifest names has passed. */
-  isPassed({ spec }: EtcdCluster): boolean {
-    return spec.restore !== undefined && this.#passed.has(restoreHash(spec.restore));
+  isPassed({ spec: { restore }, status }: EtcdCluster): boolean {
+    // An open restore keeps the pod settings of its trial unless the manifest gives others.
+    const pod = restore?.pod ?? status?.restoring?.source.pod;
+    return (
+      restore !== undefined && this.#passed.has(restoreHash({ ...restore, ...(pod && { pod }) }))
+    );
   }
 
   /** Returns false if another trial already has the name. */

@@ -6,6 +6,7 @@ import { canAdd, canPromote, disturbedVoter, planRemoval } from '../../core/safe
 import {
   firstBy,
   isMeantToRun,
+  isServing,
   type MemberState,
   ownMembers,
   via,
@@ -57,13 +58,13 @@ function scaleIn(input: PlanInput, own: readonly MemberState[]): StepOutcome {
     (member) =>
       Number(member.isLearner) * 16 +
       Number(isOnLeavingVolume(member) || isAskedToLeave(input, member)) * 8 +
-      Number(!member.health.isHealthy) * 4 +
+      Number(!isServing(member)) * 4 +
       Number(member.intent === 'exchange') * 2 +
       Number(member.intent !== 'keep'),
   );
   if (victim === undefined) return proceed;
   const disturbed = disturbedVoter(state, victim);
-  if (disturbed !== undefined && !victim.isLearner && victim.health.isHealthy) {
+  if (disturbed !== undefined && !victim.isLearner && isServing(victim)) {
     return waitFor('RemovingMember', `waiting for ${disturbed.name} before removing a member`);
   }
   const why = isAskedToLeave(input, victim)

@@ -1,4 +1,4 @@
-import type { MemberState } from '../../core/state.ts';
+import { isServing, type MemberState } from '../../core/state.ts';
 import type { Feature, PlanInput } from '../../core/step.ts';
 
 /** Names a member by its ID. No successor has that ID, so a leftover annotation does nothing. */
@@ -16,13 +16,12 @@ export const replacement: Feature = {
     if (!isAskedToLeave(input, member)) return undefined;
     const { status } = input.cluster;
     const before = status?.members.find(({ name }) => name === member.name);
-    // Without a leader every member is unhealthy, and a ready pod outweighs a missed answer.
-    const isExcused = status?.leaderID === '' || member.instance?.isReady === true;
+    // Without a leader every member is unhealthy.
     const wasDown =
-      !isExcused &&
+      status?.leaderID !== '' &&
       before?.isHealthy === false &&
       input.nowMs - Date.parse(before.lastTransitionTime) >= downMsMin;
-    return member.isLearner || (wasDown && !member.health.isHealthy) ? 'replace' : 'exchange';
+    return member.isLearner || (wasDown && !isServing(member)) ? 'replace' : 'exchange';
   },
 };
 

@@ -2,7 +2,7 @@ import type { Verdict } from '../../api/conditions.ts';
 import { bytesOf } from '../../api/quantity.ts';
 import { isOnLeavingVolume } from '../../core/member-health.ts';
 import { canRemove } from '../../core/safety.ts';
-import { type ClusterState, isInMemory, ownMembers } from '../../core/state.ts';
+import { type ClusterState, isInMemory, isServing, ownMembers } from '../../core/state.ts';
 import type { Feature, PlanInput } from '../../core/step.ts';
 import type { StorageWarning } from '../failover/observed.ts';
 import { isFailing } from '../upgrades/judge-members.ts';
@@ -20,7 +20,7 @@ export const storage: Feature = {
       return isFailing(input, member) && canRemove(input.state, member) ? 'replace' : 'exchange';
     }
     // A member that is down may need the new template first.
-    const isMoving = (isUpdated || member.health.isHealthy) && leavingMember(input) === member;
+    const isMoving = (isUpdated || isServing(member)) && leavingMember(input) === member;
     return isOnLeavingVolume(member) || isMoving ? 'exchange' : undefined;
   },
   report: (input, outcome) => {

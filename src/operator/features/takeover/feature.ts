@@ -3,6 +3,7 @@ import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import { event } from '../../core/action.ts';
 import { reconcileLimits } from '../../core/limits.ts';
 import type { MemberView } from '../../core/observed.ts';
+import { isServing } from '../../core/state.ts';
 import {
   type Feature,
   fail,
@@ -29,7 +30,7 @@ export const takeover: Feature = {
   mode: ({ cluster }) =>
     isPlanning(cluster) || takeoverOf(cluster)?.phase === 'GivenBack' ? 'Standing' : undefined,
   // Letting the version go changes a flag, and fewer than three members cannot spare a restart.
-  intent: ({ cluster, state }, { workload, health }) => {
+  intent: ({ cluster, state }, member) => {
     const { size, hibernate, fencedMembers } = cluster.spec;
     if (
       takeoverOf(cluster)?.phase !== 'Finished' ||
@@ -39,9 +40,9 @@ export const takeover: Feature = {
     )
       return undefined;
     const isDue =
-      workload?.template?.etcdOptions.includes(holdOption) &&
+      member.workload?.template?.etcdOptions.includes(holdOption) &&
       !state.template.etcdOptions.includes(holdOption);
-    return isDue && health.isHealthy ? 'exchange' : undefined;
+    return isDue && isServing(member) ? 'exchange' : undefined;
   },
   review: (input, outcome) => {
     if (outcome.then === 'continue') return unfinished(input);

@@ -4,7 +4,13 @@ import { lacksImage } from '../../core/member-health.ts';
 import type { MemberPlan } from '../../core/member-plan.ts';
 import type { ObservedInstance } from '../../core/observed.ts';
 import { canRemove } from '../../core/safety.ts';
-import { hasQuorum, type Intent, isInMemory, type MemberState } from '../../core/state.ts';
+import {
+  hasQuorum,
+  type Intent,
+  isInMemory,
+  isServing,
+  type MemberState,
+} from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
 import { withoutBorrowing } from '../restore/founder-restore.ts';
 import { splitReference } from '../rollout/image.ts';
@@ -130,7 +136,7 @@ export function hasAllButImage(input: PlanInput, { name, workload }: MemberState
 export function rebuildIntent(input: PlanInput, member: MemberState): Intent | undefined {
   const { state, cluster } = input;
   if (!member.workload || requiredImage(input, member) === undefined) return undefined;
-  if (member.health.isHealthy || member.instance?.isReady) return 'exchange';
+  if (isServing(member)) return 'exchange';
   const hasTheRest = hasAllButImage(input, member);
   const hasFailed = dataImageOf(input, member).givenImage
     ? hasTheRest && staysDown(input, member)

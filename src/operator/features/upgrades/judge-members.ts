@@ -1,6 +1,6 @@
 import { awaitsRestart, isStuck, lacksImage, needsNode } from '../../core/member-health.ts';
 import { reasonOf } from '../../core/member-reason.ts';
-import { hasQuorum, type MemberState, quorumOf } from '../../core/state.ts';
+import { hasQuorum, isServing, type MemberState, quorumOf } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
 import { nodeTroubleOf } from '../placement/dead-nodes.ts';
 import { hasSameSettings, lastGoodOf } from './held-spec.ts';
@@ -102,10 +102,10 @@ export function failureOf(
 /** Whether the member's process serves nothing and will not, so that ending it costs no vote. */
 export function isFailing(input: PlanInput, member: MemberState): boolean {
   const { cluster, state } = input;
-  const { name, instance, report, isLearner, health } = member;
+  const { name, instance, report, isLearner } = member;
   if (instance?.isBeingDeleted !== false) return false;
   if (isStuck(instance)) return true;
-  if (instance.isReady || health.isHealthy) return false;
+  if (isServing(member)) return false;
   const { container, restartCount } = instance;
   // `etcd-ts up` has no back-off state, and counts planned restarts, which end with 0.
   if (container.state === 'terminated' && container.exitCode !== 0 && restartCount >= restartsMax)
@@ -143,7 +143,7 @@ export function cannotStart(input: PlanInput, member: MemberState): boolean {
 /** Whether the present pod has had its chance. A missing node or mount is not the image's fault. */
 export function staysDown(input: PlanInput, member: MemberState): boolean {
   const { instance, report } = member;
-  if (!instance || report || instance.isReady || needsNode(instance)) return false;
+  if (!instance || report || isServing(member) || needsNode(instance)) return false;
   if (hasOtherCause(input, member)) return false;
   const { container, lastEnd } = instance;
   const { deadlineMs } = input.cluster.spec.updateStrategy ?? strategyByDefault;

@@ -30,10 +30,13 @@ export function withPublicReports(input: StepInput): StepInput {
   const isProbed = !isLed && formedId(cluster) !== '';
   const recorded = recordedMembers(input).map((one) => {
     const shown = guarded.find(({ memberName }) => memberName === one.name)?.report;
-    if (shown === undefined) return one;
+    if (shown !== undefined && one.id === '')
+      return { ...one, id: shown.memberId.toString(16), isLearner: shown.isLearner };
     // The status may have missed a promotion.
-    if (one.id !== '') return { ...one, isLearner: one.isLearner && shown.isLearner };
-    return { ...one, id: shown.memberId.toString(16), isLearner: shown.isLearner };
+    const votes =
+      shown?.isLearner === false ||
+      guarded.some(({ report }) => report.voterIds?.includes(idOf(one.id)));
+    return { ...one, isLearner: one.isLearner && !votes };
   });
   const identified = recorded.filter(({ id }) => id !== '');
   const leaderId = cluster.status?.leaderID ?? '';
