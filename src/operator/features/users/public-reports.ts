@@ -42,6 +42,7 @@ export function withPublicReports(input: StepInput): StepInput {
   const leaderId = cluster.status?.leaderID ?? '';
   const leader =
     guarded.find(({ report }) => report.isLeader)?.report.memberId ??
+    reports.find((report) => report.leader !== 0n)?.leader ??
     (leaderId === '' ? 0n : idOf(leaderId));
   // In the pass that enables authentication, some members have still reported their term.
   const term = Math.max(0, ...reports.map((report) => report.term));
