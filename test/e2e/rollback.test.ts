@@ -73,10 +73,11 @@ async function underLoad(
 }
 
 async function makeMistakes(t: TestContext, cluster: TestedCluster, size: number): Promise<void> {
+  const { members } = await cluster.settled(size);
   for (const [mistake, cause] of mistakes) {
     const pods = await cluster.podUids();
     await cluster.apply({ size, placement, ...mistake });
-    await cluster.rolledBack(size);
+    await cluster.rolledBack(members);
     const { status, reason, message = '' } = (await cluster.condition('Stalled')) ?? {};
     t.diagnostic(message);
     assert.deepEqual([status, reason], ['True', 'RolledBack']);

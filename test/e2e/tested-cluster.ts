@@ -89,16 +89,18 @@ export class TestedCluster {
     return until(`${this.name} has ${what}`, ask, limitMs);
   }
 
-  /** Waits until an update has failed, and this many voters run the last good template. */
-  rolledBack(size: number) {
+  /** Waits for a failed update, and for as many voters as `before` with the last good template. */
+  rolledBack(before: readonly { readonly templateHash: string }[]) {
     return this.statusWith(
       'its last good template back',
-      ({ update, members, lastGoodTemplate }) =>
-        update?.phase === 'RolledBack' &&
-        members.length === size &&
-        members.every(
-          (one) => one.phase === 'Ready' && one.templateHash === lastGoodTemplate?.hash,
-        ),
+      ({ update, members, lastGoodTemplate }) => {
+        // An earlier release gave the same template another hash.
+        const good = [lastGoodTemplate?.hash, ...before.map(({ templateHash }) => templateHash)];
+        const isBack = members.every(
+          (one) => one.phase === 'Ready' && good.includes(one.templateHash),
+        );
+        return update?.phase === 'RolledBack' && members.length === before.length && isBack;
+      },
     );
   }
 

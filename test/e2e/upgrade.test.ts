@@ -100,7 +100,7 @@ for (const { version, commit } of releases) {
     async () => {
       const before = (await cluster.settled(3)).members;
       await cluster.patch({ image, etcdOptions: [crashingOption] });
-      const { members, update } = await cluster.rolledBack(3);
+      const { members, update } = await cluster.rolledBack(before);
       const gone = before.filter(
         ({ id, volume }) => !members.some((one) => one.id === id || one.volume === volume),
       );
