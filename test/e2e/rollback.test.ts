@@ -98,13 +98,12 @@ async function changeClass(cluster: TestedCluster, size: number): Promise<void> 
   const storageClassName =
     all.split(' ').find((name) => name !== present) ?? (await copyClass(present));
   await cluster.patch({ storageSpec: { storageClassName, volumeSizeRequest: '1Gi' } });
-  for (let left = size - 1; left >= 0; left -= 1) {
-    await cluster.statusWith(
-      `${left} old claims`,
-      async () =>
-        (await classes()).split(' ').filter((one) => one !== storageClassName).length <= left,
-    );
-  }
+  const ids = new Set<string>();
+  await cluster.statusWith('only new claims', async ({ members }) => {
+    for (const { id } of members) if (id !== '') ids.add(id);
+    return (await classes()).split(' ').every((one) => one === storageClassName);
+  });
+  assert.ok(ids.size <= 2 * size, `${ids.size} members: a successor has left again`);
   await cluster.settled(size);
 }
 

@@ -29,6 +29,7 @@ export function clusterHandlers(world: World, name: string, ownId: bigint): read
       const intact = world.voters().filter(({ id }) => world.runs(id)).length + 1;
       if (intact < quorum(world.voters().length + 1)) world.accuse('promotes into a lost quorum');
       member.isLearner = false;
+      Object.assign(world.instances.get(member.name) ?? {}, { ticksToReady: 2 });
     }),
     on(Cluster.MemberRemove, ({ ID }) => remove(world, listed(ID))),
     on(Cluster.MemberUpdate, ({ ID, peerURLs: [peerUrl = ''] }) => {

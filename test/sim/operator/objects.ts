@@ -85,6 +85,8 @@ export type Instance = {
   revision: string;
   gated: boolean;
   ticksToRun: number;
+  /** Kubelet's probe notices a promotion only after these ticks. */
+  ticksToReady?: number;
   stopping: number;
   pod: V1PodTemplateSpec;
   /** '' until the pod is scheduled. */

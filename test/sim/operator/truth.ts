@@ -45,7 +45,13 @@ export function untruthsOf(world: World, status: EtcdClusterStatus): readonly st
   const isSeenWell =
     serves &&
     !hasMissedRemoval &&
-    voters.every((one) => answers(one) && !world.isLeaving(one.name) && !isGivenUp(one));
+    voters.every(
+      (one) =>
+        answers(one) &&
+        !world.isLeaving(one.name) &&
+        !isGivenUp(one) &&
+        !world.instances.get(one.name)?.ticksToReady,
+    );
   // The spec cannot be reached without a user, and Progressing says why.
   const isBlocked = progressing?.status === 'False' && progressing.reason === degraded?.reason;
   const isFormed = (before?.clusterID ?? '') !== '' && before?.restoring === undefined;

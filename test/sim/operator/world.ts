@@ -323,6 +323,7 @@ export class World {
         continue;
       }
       instance.stale = undefined;
+      if (instance.ticksToReady) instance.ticksToReady -= 1;
       if (instance.stopping > 0) {
         instance.stopping -= 1;
         if (instance.stopping === 0) this.endPod(name);
@@ -361,8 +362,8 @@ export class World {
   }
 
   /** The pod's Ready condition. */
-  isReady({ stale, memberId, stopping }: Instance): boolean {
-    if (stopping > 0) return false;
+  isReady({ stale, memberId, stopping, ticksToReady }: Instance): boolean {
+    if (stopping > 0 || ticksToReady) return false;
     return (
       stale?.isReady ?? (this.leader !== 0n && this.voters().some(({ id }) => id === memberId))
     );

@@ -21,7 +21,7 @@ import {
   step,
   waitFor,
 } from '../../core/step.ts';
-import { isAskedToLeave } from '../replacement/feature.ts';
+import { isAskedToLeave, isDown } from '../replacement/feature.ts';
 
 /**
  * Scales by one member at a time. A new member is added as a learner, gets a volume and a process
@@ -50,16 +50,20 @@ function scaleOut(input: PlanInput): StepOutcome {
   ]);
 }
 
-/** Prefers a learner, a member that a user has given up, an unhealthy, a moving or an outdated one. */
+/**
+ * Prefers a learner, a member that a user has given up, a failed, a moving, an unready or an
+ * outdated one. A successor is unready until its first probe, and must not leave again for that.
+ */
 function scaleIn(input: PlanInput, own: readonly MemberState[]): StepOutcome {
   const { cluster, state } = input;
   const victim = firstBy(
     own.filter((member) => isMeantToRun(member) || member.intent === 'replace'),
     (member) =>
-      Number(member.isLearner) * 16 +
-      Number(isOnLeavingVolume(member) || isAskedToLeave(input, member)) * 8 +
-      Number(!isServing(member)) * 4 +
-      Number(member.intent === 'exchange') * 2 +
+      Number(member.isLearner) * 32 +
+      Number(isOnLeavingVolume(member) || isAskedToLeave(input, member)) * 16 +
+      Number(isDown(input, member)) * 8 +
+      Number(member.intent === 'exchange') * 4 +
+      Number(!isServing(member)) * 2 +
       Number(member.intent !== 'keep'),
   );
   if (victim === undefined) return proceed;
@@ -67,9 +71,11 @@ function scaleIn(input: PlanInput, own: readonly MemberState[]): StepOutcome {
   if (disturbed !== undefined && !victim.isLearner && isServing(victim)) {
     return waitFor('RemovingMember', `waiting for ${disturbed.name} before removing a member`);
   }
-  const why = isAskedToLeave(input, victim)
-    ? 'its replacement was asked for'
-    : `the cluster is scaled to ${cluster.spec.size}`;
+  const cause =
+    victim.intent === 'exchange'
+      ? 'another member has taken its place'
+      : `the cluster is scaled to ${cluster.spec.size}`;
+  const why = isAskedToLeave(input, victim) ? 'its replacement was asked for' : cause;
   return planRemoval(state, victim, 'RemovingMember', why);
 }
 

@@ -14,18 +14,19 @@ const downMsMin = 30_000;
 export const replacement: Feature = {
   intent: (input, member) => {
     if (!isAskedToLeave(input, member)) return undefined;
-    const { status } = input.cluster;
-    const before = status?.members.find(({ name }) => name === member.name);
-    // Without a leader every member is unhealthy.
-    const wasDown =
-      status?.leaderID !== '' &&
-      before?.isHealthy === false &&
-      input.nowMs - Date.parse(before.lastTransitionTime) >= downMsMin;
-    return member.isLearner || (wasDown && !isServing(member)) ? 'replace' : 'exchange';
+    return member.isLearner || isDown(input, member) ? 'replace' : 'exchange';
   },
 };
 
 export function isAskedToLeave({ cluster }: PlanInput, { listed }: MemberState): boolean {
   const id = cluster.metadata.annotations[replaceAnnotation]?.toLowerCase().replace(/^0+/, '');
   return listed !== undefined && id === listed.id.toString(16);
+}
+
+/** Whether the member has served nothing for longer than a restart or a probe takes. */
+export function isDown({ cluster: { status }, nowMs }: PlanInput, member: MemberState): boolean {
+  const before = status?.members.find(({ name }) => name === member.name);
+  // Without a leader every member is unhealthy.
+  if (isServing(member) || status?.leaderID === '' || before?.isHealthy !== false) return false;
+  return nowMs - Date.parse(before.lastTransitionTime) >= downMsMin;
 }

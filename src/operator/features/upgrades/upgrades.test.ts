@@ -385,3 +385,11 @@ test('the image of a volume is remembered while a restore may bring that volume 
   };
   assert.deepEqual([remembered({ restoring: {} }), remembered({})], [dataImages, []]);
 });
+
+test('a successor that awaits its first probe stays, and one that stays down leaves', () => {
+  const older = { image: 'x:v0.1.0' };
+  const passes = changed(older);
+  const unready = { ...on(older, {}), report: {} };
+  assert.match(doing(passes.after(0, { 'main-3': unready })), /^wait: waiting for main-3/);
+  assert.equal(doing(passes.after(30)), 'remove-member main-3');
+});
