@@ -1,4 +1,5 @@
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import { quorumOf } from '../../core/state.ts';
 import { contentHash } from '../../resources/content-hash.ts';
 import { clusterMetricNames, type Series, seriesOf } from './series.ts';
 import type { MonitoringSpec } from './spec.ts';
@@ -102,7 +103,6 @@ function colors(base: string, from: Readonly<Record<string, number>>) {
 function tilesOf(series: Series, { spec, status }: EtcdCluster): readonly Panel[] {
   const { member, operator, healthyVoters, used, quota, timestamp } = series;
   const ready = operator(clusterMetricNames.condition, 'type="Ready"');
-  const quorum = Math.floor(spec.size / 2) + 1;
   const deadline = { thresholds: colors('red', { text: 0 }) };
   const tiles: Panel[] = [
     ['State', 'name', { '{{reason}}': `max by (reason) (${ready})` }],
@@ -115,7 +115,7 @@ function tilesOf(series: Series, { spec, status }: EtcdCluster): readonly Panel[
       `Healthy voters of ${spec.size}`,
       'none',
       { voters: healthyVoters },
-      { thresholds: colors('red', { orange: quorum, green: spec.size }) },
+      { thresholds: colors('red', { orange: quorumOf(spec.size), green: spec.size }) },
     ],
     [
       'Quota used',

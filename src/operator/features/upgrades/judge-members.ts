@@ -28,11 +28,10 @@ export function changedMembers(
   const voters = recorded.filter(({ isLearner }) => !isLearner);
   const { length } = voters.filter(({ name }) => present.some((one) => one.name === name));
   const lacksVoters = !hasQuorum(state) && length < quorumOf(voters.length);
-  // The survivor of a recovery and the founder of a restore start without any other member.
-  const startsAlone = state.mode === 'Recovering' || !state.hasFormed;
   return judged.flatMap(({ name, instance, report, health: { isHealthy } }) => {
     // Without a quorum a voter answers but does not get ready, and a new member exits.
-    const isJoining = !startsAlone && recorded.some((one) => one.name === name && one.isLearner);
+    const isJoining =
+      !startsAlone(input) && recorded.some((one) => one.name === name && one.isLearner);
     const isExcused = report !== undefined || (isJoining && !(instance && lacksImage(instance)));
     if (lacksVoters && isExcused) return [];
     const last = before.find((one) => one.name === name);
@@ -42,6 +41,11 @@ export function changedMembers(
     const since = isSame ? last.since : new Date(nowMs).toISOString();
     return [{ name, isHealthy, since, restartCount, crashes: (last?.crashes ?? 0) + restarts }];
   });
+}
+
+/** The survivor of a recovery and the founder of a restore start without any other member. */
+export function startsAlone({ state }: PlanInput): boolean {
+  return state.mode === 'Recovering' || !state.hasFormed;
 }
 
 /** A member that must keep its image can fail the rest of the template, but is no canary. */

@@ -4,7 +4,7 @@ import type { PlanInput } from '../../core/step.ts';
 import { windowWait } from '../maintenance/windows.ts';
 import { requiredImage } from './data-format.ts';
 import { hasSameSettings, isUnderWay, lastGoodOf } from './held-spec.ts';
-import { cannotStart, changedMembers, failureOf } from './judge-members.ts';
+import { cannotStart, changedMembers, failureOf, startsAlone } from './judge-members.ts';
 import type { UpdateBackup } from './observed.ts';
 import { strategyByDefault, type UpdateStatus } from './spec.ts';
 
@@ -68,8 +68,7 @@ function isDown(input: PlanInput): boolean {
   const { state, observed } = input;
   if (hasQuorum(state) || state.isElecting) return false;
   // A restore's founder and a recovery's survivor start only once their workload is admitted.
-  const startsAlone = !state.hasFormed || state.mode === 'Recovering';
-  if (startsAlone && observed.refusedWrites?.length) return true;
+  if (startsAlone(input) && observed.refusedWrites?.length) return true;
   return state.members.some((one) => cannotStart(input, one));
 }
 
