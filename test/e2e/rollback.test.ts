@@ -101,7 +101,7 @@ async function changeClass(cluster: TestedCluster, size: number): Promise<void> 
   const ids = new Set<string>();
   await cluster.statusWith('only new claims', async ({ members }) => {
     for (const { id } of members) if (id !== '') ids.add(id);
-    return (await classes()).split(' ').every((one) => one === storageClassName);
+    return (await classes()) === Array.from({ length: size }, () => storageClassName).join(' ');
   });
   assert.ok(ids.size <= 2 * size, `${ids.size} members: a successor has left again`);
   await cluster.settled(size);
