@@ -1,7 +1,10 @@
 /** Upgrades from every release: opening its data and backups, and rolling its members under load. */
 import assert from 'node:assert/strict';
+import { globSync, mkdirSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { seededRandom } from '../../src/base/random.ts';
+import { dataFormat, newerFormatExitCode } from '../../src/version.ts';
 import { Ledger } from '../faults/crash/ledger.ts';
 import { Load } from '../faults/crash/load.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
@@ -37,6 +40,42 @@ for (const { version } of releases) {
     (t) => restoresBackups(t, version),
   );
 }
+
+test('the server and `db` refuse data of a newer format, and change no file', { skip }, (t) =>
+  withCluster(t, { size: 1, kind: 'etcd-ts' }, async (cluster) => {
+    const member = cluster.member(0);
+    const { dataDir } = member.config;
+    await cluster.client(member).put('a', 'kept');
+    await member.kill('SIGKILL');
+    // A start removes a state that it does not know.
+    mkdirSync(join(dataDir, 'member/state/newer'));
+    const files = () =>
+      globSync(join(dataDir, 'member/{state,wal,snap}/**')).map((path) => [
+        path,
+        statSync(path).mtimeMs,
+      ]);
+    for (const [format, args, code, words] of [
+      [
+        `${dataFormat + 1}\n`,
+        ['server', '--data-dir'],
+        newerFormatExitCode,
+        /has data format \d+, and etcd-ts/,
+      ],
+      ['', ['server', '--data-dir'], newerFormatExitCode, /has an unknown data format/],
+      ['10', ['db', 'defrag'], 1, /has data format 10, and etcd-ts/],
+    ] as const) {
+      writeFileSync(join(dataDir, 'member/format'), format);
+      const before = files();
+      await using command = new RunningCommand(etcdTs, [...args, dataDir]);
+      assert.equal(await command.ended(), code, command.output);
+      assert.match(command.output, words);
+      assert.deepEqual(files(), before);
+    }
+    writeFileSync(join(dataDir, 'member/format'), `${dataFormat}`);
+    await cluster.restart(member);
+    assert.equal(await until('a read', () => cluster.client(member).get('a')), 'kept');
+  }),
+);
 
 /** Restarts the member on its data with the current version. */
 async function upgrade(cluster: ProcessCluster, index: number): Promise<MemberProcess> {

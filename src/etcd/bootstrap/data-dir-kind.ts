@@ -1,13 +1,15 @@
 import type { Log } from '../../base/log.ts';
+import { newerFormatExitCode } from '../../version.ts';
 import type { Disk } from '../io/disk.ts';
 import { beforeRecoveryName, keptName, stagingName } from './data-dir.ts';
+import { formatRefusal } from './newer-format.ts';
 
-/** A refusal to start, with the exit code that etcd uses for it. */
+/** A refusal to start, with its exit code: etcd's, where etcd has that refusal. */
 export class StartRefusal extends Error {
   override readonly name = 'StartRefusal';
-  readonly exitCode: 1 | 2;
+  readonly exitCode: number;
 
-  constructor(message: string, exitCode: 1 | 2) {
+  constructor(message: string, exitCode: number) {
     super(message);
     this.exitCode = exitCode;
   }
@@ -19,6 +21,8 @@ export class StartRefusal extends Error {
  */
 export async function checkDataDirKind(disk: Disk, root: string, log: Log): Promise<void> {
   if (!(await disk.exists(root))) return;
+  const refusal = await formatRefusal(disk, root);
+  if (refusal !== undefined) throw new StartRefusal(refusal, newerFormatExitCode);
   const names = (await disk.list(root)).toSorted();
   const isMember = names.includes('member');
   const isProxy = names.includes('proxy');

@@ -12,6 +12,7 @@ import { LmdbBackend, openLmdbToRead } from '../backend/lmdb-backend.ts';
 import { checkpointName, dataName, metaBytes } from '../backend/prepare-file.ts';
 import { DataDir, isOutline } from '../bootstrap/data-dir.ts';
 import { notedLearnersMax } from '../bootstrap/learner-limit.ts';
+import { formatRefusal } from '../bootstrap/newer-format.ts';
 import type { Disk, DiskLock } from '../io/disk.ts';
 import { DiskLockedError } from '../io/disk.ts';
 import { mayHoldOrphans } from '../mvcc/compaction.ts';
@@ -57,6 +58,8 @@ export async function withStoppedMember<T>(
 
 /** The folder of the state that the next start would open, unless that has yet to load its keys. */
 export async function wholeState(dir: DataDir, disk: Disk): Promise<string> {
+  const refusal = await formatRefusal(disk, dir.root);
+  if (refusal !== undefined) throw new DbRefusal(refusal);
   const path = await dir.currentState(disk);
   refuseOutline(path);
   return path;

@@ -1,4 +1,5 @@
 import type { Clock } from '../../base/clock.ts';
+import { dataFormat } from '../../version.ts';
 import type {
   Answer,
   Consensus,
@@ -99,5 +100,6 @@ function observed(status: ConsensusStatus, storageWarnings: readonly StorageWarn
     isLearner: status.isLearner,
     commitIndex: status.commitIndex,
     storageWarnings: storageWarnings.map(({ name, message }) => ({ name, message })),
+    dataFormat,
   });
 }

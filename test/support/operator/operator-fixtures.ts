@@ -254,6 +254,7 @@ export function streamOf(
     readonly lastTerm?: number;
     readonly lastIndex?: number;
     readonly storageWarnings?: readonly StorageWarning[];
+    readonly dataFormat?: number;
   } = {},
 ): ObservedStream {
   return {
@@ -269,6 +270,7 @@ export function streamOf(
       appliedIndex: 100,
       millisSinceLeaderHeard: more.silenceMs ?? 20,
       storageWarnings: more.storageWarnings ?? [],
+      dataFormat: more.dataFormat ?? 0,
       receivedMs: startMs - (more.ageMs ?? 10),
     },
   };

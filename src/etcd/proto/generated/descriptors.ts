@@ -501,6 +501,7 @@ export const messages: Readonly<Record<string, MessageDescriptor>> = {
     { name: 'is_learner', jsonName: 'isLearner', number: 9, type: 'bool', repeated: false },
     { name: 'commit_index', jsonName: 'commitIndex', number: 10, type: 'uint64', repeated: false },
     { name: 'storage_warnings', jsonName: 'storageWarnings', number: 11, type: 'message', repeated: true, typeName: 'etcdts.v1.StorageWarning' },
+    { name: 'data_format', jsonName: 'dataFormat', number: 12, type: 'uint32', repeated: false },
   ],
   'etcdts.v1.StorageWarning': [
     { name: 'name', jsonName: 'name', number: 1, type: 'string', repeated: false },

@@ -132,6 +132,8 @@ export interface ObserveResponse {
   readonly commitIndex: number;
   /** Reasons to move or change this member's storage; it serves all the same. */
   readonly storageWarnings: readonly StorageWarning[];
+  /** The newest data format that the member opens; it refuses later ones. 0 from 0.2.0 and earlier. */
+  readonly dataFormat: number;
 }
 export type ObserveResponseInit = {
   readonly header?: ResponseHeaderInit | undefined;
@@ -145,6 +147,7 @@ export type ObserveResponseInit = {
   readonly isLearner?: boolean | undefined;
   readonly commitIndex?: number | undefined;
   readonly storageWarnings?: readonly StorageWarningInit[] | undefined;
+  readonly dataFormat?: number | undefined;
 };
 
 export function encodeObserveResponse(m: ObserveResponseInit): Uint8Array {
@@ -167,6 +170,7 @@ function newObserveResponse(): Draft<ObserveResponse> {
     isLearner: false,
     commitIndex: 0,
     storageWarnings: [],
+    dataFormat: 0,
   };
 }
 
@@ -223,6 +227,10 @@ export function readObserveResponse(r: Reader, into: ObserveResponse | undefined
         r.leave(outer);
         break;
       }
+      case 96: {
+        m.dataFormat = r.uint32();
+        break;
+      }
       default:
         r.skip(tag);
     }
@@ -231,6 +239,9 @@ export function readObserveResponse(r: Reader, into: ObserveResponse | undefined
 }
 
 export function writeObserveResponse(w: Writer, m: ObserveResponseInit): void {
+  if (m.dataFormat !== undefined && m.dataFormat !== 0) {
+    w.uint(m.dataFormat); w.byte(96);
+  }
   if (m.storageWarnings !== undefined) {
     for (let i = m.storageWarnings.length - 1; i >= 0; i--) {
       const item = m.storageWarnings[i] as StorageWarningInit;

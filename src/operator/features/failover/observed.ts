@@ -24,6 +24,8 @@ export type FailoverReport = {
   readonly appliedIndex: number;
   readonly millisSinceLeaderHeard: number;
   readonly storageWarnings: readonly StorageWarning[];
+  /** 0 from members of 0.2.0 and earlier. */
+  readonly dataFormat: number;
   /** The edge's clock when it arrived; same clock as `nowMs`. */
   readonly receivedMs: number;
 };

@@ -140,6 +140,7 @@ export class FailoverStreams {
       appliedIndex: report.appliedIndex,
       millisSinceLeaderHeard: report.millisSinceLeader,
       storageWarnings: report.storageWarnings.slice(0, STORAGE_WARNINGS_MAX),
+      dataFormat: report.dataFormat,
       heardMs: this.#running.read(),
     };
     const changed = before?.leader !== report.leaderId || before.term !== report.term;
