@@ -8,6 +8,7 @@ import { replaceAnnotation } from '../operator/features/replacement/feature.ts';
 import { readCertificates } from '../operator/features/tls/certificate-text.ts';
 import { tlsFiles } from '../operator/features/tls/names.ts';
 import { mountedSecrets, securedSurfaces } from '../operator/features/tls/secret-names.ts';
+import { isUnderWay } from '../operator/features/upgrades/held-spec.ts';
 import { resources } from '../operator/kubernetes-client/resources.ts';
 import { type Cluster, declaredFor, isReady, podsOf, readSecret } from './cluster.ts';
 import type { Call } from './command.ts';
@@ -31,9 +32,13 @@ export async function overviewOf(call: Call, cluster: Cluster) {
   ]);
   const auth = conditionIn(status, 'AuthReady');
   const step = conditionIn(status, 'Progressing');
+  const { update } = status;
   const underWay = [
     ...(step?.status === 'True' || step?.reason === 'WaitingForWindow'
       ? [`${step.reason}: ${step.message}`]
+      : []),
+    ...(isUnderWay(update) && !update?.reason && update?.message !== step?.message
+      ? [`Update: ${update?.message}`]
       : []),
     ...members
       .filter(({ id }) => id === metadata.annotations[replaceAnnotation])

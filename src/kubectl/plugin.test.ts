@@ -120,6 +120,11 @@ test('a request that cannot be met names the cause and writes nothing', async ()
   }
 });
 
+test('status says that a rollback is coming', async () => {
+  const update = { specHash: 'a', phase: 'Canary', members: [], message: 'it is rolled back by 9' };
+  assert.match(await world({}, { update }).plugin('status'), /Under way\n.*rolled back by 9/);
+});
+
 test('a status from before the request is not taken for its success', async () => {
   for (const line of [
     'restart',

@@ -1,6 +1,7 @@
 /** Bad updates take themselves back, and volumes change their class, under load and side by side. */
 import assert from 'node:assert/strict';
 import { before, describe, type TestContext, test } from 'node:test';
+import { dataFormat } from '../../src/version.ts';
 import { ContinuousWriter } from './continuous-writer.ts';
 import {
   applyManifest,
@@ -15,8 +16,9 @@ import { crashingOption, TestedCluster } from './tested-cluster.ts';
 const namespace = 'e2e-rollback';
 /** A move between nodes would replace pods that are to stay. */
 const placement = { rebalance: false };
+const mistyped = { image: image.replace(/:[^:]*$/, ':v9.0.0') };
 const mistakes: readonly (readonly [object, RegExp])[] = [
-  [{ image: image.replace(/:[^:]*$/, ':v9.0.0') }, /could not start .*Image/],
+  [mistyped, /could not start .*Image/],
   [{ etcdOptions: [crashingOption] }, /nowhere/],
   [
     { podTemplate: { spec: { resources: { limits: { memory: '20Mi' } } } } },
@@ -33,6 +35,7 @@ describe('updates', { concurrency: true }, () => {
   test('three members take each mistake back, only the canary restarts, and all move', (t) =>
     underLoad(t, 'three', 3, async (cluster) => {
       await makeMistakes(t, cluster, 3);
+      await meetNewerData(cluster);
       await changeClass(cluster, 3);
     }));
 
@@ -88,6 +91,23 @@ async function makeMistakes(t: TestContext, cluster: TestedCluster, size: number
   await cluster.apply({ size, placement });
   assert.equal((await cluster.settled(size)).update, undefined);
   assert.deepEqual(await cluster.podUids(), pods);
+}
+
+/** The volumes look as if the image that cannot be pulled had run on them unseen. */
+async function meetNewerData(cluster: TestedCluster): Promise<void> {
+  const { members: before, lastGoodTemplate } = await cluster.settled(3);
+  assert.equal(lastGoodTemplate?.dataFormat, dataFormat);
+  const mark = `fs.writeFileSync('/var/lib/etcd/data/member/format', '${dataFormat + 1}')`;
+  for (const { name } of before)
+    await kubectl('exec', '-n', namespace, `${name}-0`, '--', 'node', '-e', mark);
+  await cluster.apply({ size: 3, placement, ...mistyped });
+  const { members, update } = await cluster.rolledBack(before);
+  assert.deepEqual(
+    before.flatMap(({ id, name }) => (members.some((one) => one.id === id) ? [] : name)),
+    [update?.failedMember],
+  );
+  await cluster.apply({ size: 3, placement });
+  await cluster.settled(3);
 }
 
 async function changeClass(cluster: TestedCluster, size: number): Promise<void> {

@@ -1876,6 +1876,7 @@ spec:
                   description: Image tag of the members, such as v0.3.0. Without it a new cluster gets that of the
                     operator and keeps it when the operator is upgraded. A version of etcd, such as
                     v3.5.21, is ignored with a warning in the status, unless imageRegistry is set.
+                    For any other tag, use image.
                   maxLength: 64
                   pattern: ^v?[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.-]+)?$
                 imageRegistry:
@@ -5652,6 +5653,10 @@ spec:
                     template:
                       type: string
                       description: Its image, options, pod template and TLS stage, as JSON.
+                    dataFormat:
+                      type: integer
+                      description: The newest data format that its image opens, if it says so.
+                      format: int64
                 assignedUserIds:
                   type: boolean
                   description: True if the pods leave their user IDs to the platform.
@@ -5729,6 +5734,9 @@ spec:
                       firstPod:
                         type: string
                         description: UID of the first pod that was seen on a node with that image.
+                      isUnstarted:
+                        type: boolean
+                        description: True if that pod could not pull the image, or was refused.
                 failover:
                   type: object
                   description: The last fast failover.

@@ -11,6 +11,7 @@ import { plainUrl } from './member-plan.ts';
 import {
   isLoginRefused,
   type ListedMember,
+  leaderOf,
   type MemberReport,
   type MemberView,
   newestConfirmedList,
@@ -107,13 +108,6 @@ function clusterIds(
   if (ids.size <= 1) return { clusterId, clusterIdConflict: undefined };
   const texts = [...ids].map((id) => id.toString(16)).sort();
   return { clusterId, clusterIdConflict: texts.join(', ') };
-}
-
-/** The highest reported term, and its leader if any member knows one. */
-function leaderOf(reports: readonly MemberReport[]): { term: number; leaderId: bigint } {
-  const term = Math.max(0, ...reports.map((report) => report.term));
-  const knowing = reports.find((report) => report.term === term && report.leader !== 0n);
-  return { term, leaderId: knowing?.leader ?? 0n };
 }
 
 /** Names of all members that are listed, run, or left something; each with its list entry. */

@@ -264,6 +264,13 @@ export function reportsIn({ views }: Observed): readonly MemberReport[] {
   return views.flatMap((view) => (view.kind === 'reported' ? [view.report] : []));
 }
 
+/** The highest reported term, and its leader if any member knows one. */
+export function leaderOf(reports: readonly MemberReport[]): { term: number; leaderId: bigint } {
+  const term = Math.max(0, ...reports.map((report) => report.term));
+  const knowing = reports.find((report) => report.term === term && report.leader !== 0n);
+  return { term, leaderId: knowing?.leader ?? 0n };
+}
+
 /** Every confirmed list was true once; the one applied furthest is the latest. */
 export function newestConfirmedList(reports: readonly MemberReport[]) {
   const [newest] = reports

@@ -1,12 +1,20 @@
 import { type Cause, conditionIn, type Standing, standingVerdicts } from '../api/conditions.ts';
 import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
+import { event } from './action.ts';
 import type { Feature, PlanInput, StepOutcome } from './step.ts';
 
 /** Sums the other conditions up as Ready, Reconciling and Stalled. */
 export const readiness: Feature = {
-  report: (input, outcome, soFar) => ({
-    conditions: standingVerdicts(...standingOf(input, outcome, soFar)),
-  }),
+  report: (input, outcome, soFar) => {
+    // A failed update has an event of its own.
+    const isRefused = outcome.then === 'fail' && outcome.reason !== soFar.update?.reason;
+    const before = conditionIn(input.cluster.status, 'Progressing');
+    const isNews = isRefused && before?.message !== outcome.message;
+    return {
+      conditions: standingVerdicts(...standingOf(input, outcome, soFar)),
+      events: isNews ? [event('Warning', 'Refused', outcome.message)] : [],
+    };
+  },
 };
 
 /** Work that leaves a ready cluster ready, unless its manifest has changed. */

@@ -44,6 +44,10 @@ test('a member is replaced for its dead node', async () => {
   assert.ok(happened.has('replaced for its node'));
 });
 
+test('an image that has run unseen is found out by the older one', async () => {
+  assert.ok((await runSeeds(12, 1, { only: ['updates'] })).has('newer data refused'));
+});
+
 test('the steps that need a quorum are safe in any order', async () => {
   await runSeeds(1_001, rounds(8), { isShuffled: true });
 });

@@ -8,6 +8,7 @@ import {
   startMs,
   streamOf,
 } from '../../../test/support/operator/operator-fixtures.ts';
+import { Passes } from '../../../test/support/operator/reconcile-rows.ts';
 import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import type { FailoverRecord } from '../features/failover/observed.ts';
 import { features } from './features.ts';
@@ -357,4 +358,18 @@ test('a member that fails on its own makes the cluster Degraded at once', () => 
   for (const outcome of [stable, adding]) {
     assert.equal(statusAfter(statusFor(three, healthy3, {}, outcome), unready).phase, 'Degraded');
   }
+});
+
+test('a pod whose new claim is not bound yet raises a warning only after 30 s, and once', () => {
+  const container = { state: 'waiting', reason: 'Unschedulable' } as const;
+  const joining: MemberOptions = {
+    ...{ listed: { isLearner: true, name: '' }, report: false, volume: { state: 'pending' } },
+    instance: { isReady: false, container, waitingSinceMs: startMs },
+  };
+  const passes = new Passes({ size: 4 }, { ...healthy3, 'main-3': joining });
+  const warns = (seconds: number) =>
+    passes
+      .after(seconds)
+      .actions.some((one) => one.kind === 'emit-event' && one.reason === 'MemberCannotStart');
+  assert.deepEqual([0, 29, 1, 1].map(warns), [false, false, true, false]);
 });

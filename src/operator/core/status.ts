@@ -153,9 +153,6 @@ function notices({ cluster, state }: PlanInput, outcome: StepOutcome): readonly 
       (text) => state.mode !== 'Deleting' && (isNewGeneration || !status.warnings.includes(text)),
     )
     .map((text) => event('Warning', 'PassedOver', text));
-  if (outcome.then === 'fail' && before?.message !== outcome.message) {
-    found.push(event('Warning', 'Refused', outcome.message));
-  }
   if (outcome.then === 'wait' && outcome.reason === 'Paused' && before?.reason !== 'Paused') {
     found.push(event('Normal', 'Paused', outcome.message));
   }

@@ -33,6 +33,8 @@ export type PlanInput = StepInput & { readonly state: ClusterState };
 export type ReconcileSettings = {
   /** `repository:tag` of the operator's own image: one image holds both programs. */
   readonly defaultImage: string;
+  /** True for `up`, whose members run this program whatever their image. */
+  readonly ignoresImages?: true;
   /** false: `up --no-failover`, or the operator's `--fast-failover=false`. */
   readonly fastFailover: boolean;
   readonly addresses: MemberAddresses;

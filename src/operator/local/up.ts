@@ -138,6 +138,7 @@ class Up {
         platform: this.#local,
         settings: {
           defaultImage: 'etcd-ts:local',
+          ignoresImages: true,
           fastFailover: options.failover,
           addresses: loopbackAddresses(options.basePort),
           advice: localAdvice(options.file, options.dir),

@@ -29,6 +29,7 @@ import { clusterHandlers } from './etcd-calls.ts';
 import { type Instance, listOf } from './objects.ts';
 import type { Wire } from './platform.ts';
 import { refuse } from './rpc.ts';
+import { formatOf } from './updates.ts';
 import type { World } from './world.ts';
 
 /**
@@ -88,7 +89,8 @@ export class WorldMembers implements Members {
       if (!workloads.has(memberName)) this.#streams.delete(memberName);
       else if (known.state.kind !== 'broken') this.#streams.set(memberName, { ...known, state });
     }
-    for (const [memberName, { uid: instanceUid, memberId }] of instances) {
+    for (const [memberName, instance] of instances) {
+      const { uid: instanceUid, memberId } = instance;
       const volume = this.#world.volumeOf(memberId);
       if (!this.#isReachable(memberName) || volume === undefined) continue;
       const isOpen = this.#streams.get(memberName)?.instanceUid === instanceUid;
@@ -96,6 +98,7 @@ export class WorldMembers implements Members {
       const last = {
         ...{ memberId, leader, term, appliedIndex: volume.index, storageWarnings: [] },
         ...{ lastTerm: volume.term, lastIndex: volume.index, receivedMs: nowMs },
+        dataFormat: formatOf(instance),
         millisSinceLeaderHeard: this.#world.hasQuorum ? 0 : nowMs - ledMs,
       };
       const state = { kind: 'connected', sinceMs: 0 } as const;

@@ -62,10 +62,12 @@ export type Volume = {
   selectedNode?: string;
   /** The label of the nodes that reach it; without one, all do. */
   affinity?: { readonly key: string; readonly value: string };
-  /** Whether an image with a newer data format has run on it. */
-  isNewer?: boolean;
-  /** Whether its workload has had such an image, which the operator cannot tell from the former. */
+  /** The format of the image that has last opened it. */
+  format?: number;
+  /** Whether its workload has had a newer image, which the operator cannot tell from a run. */
   wasGivenNewer?: boolean;
+  /** Whether an older image may come to refuse it: the newer ran unseen, or the manifest asked. */
+  mayRefuse?: boolean;
   /** Whether the server refuses to start on it. */
   isDamaged?: boolean;
   /** Since when its pod has had no running node. */

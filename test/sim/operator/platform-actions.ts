@@ -185,7 +185,7 @@ function ensureMember(world: World, plan: MemberPlan, stored: KubernetesObject):
   const next = workloadOf(plan, present?.uid ?? `workload-${world.nextId()}`, stored);
   if (present !== undefined && present.revision !== next.revision) judgeRestart(world, name);
   world.workloads.set(name, next);
-  noteImage(world.volumes.get(name), plan.image);
+  noteImage(world, world.volumes.get(name), plan.image);
 }
 
 function judgeRestart(world: World, name: string): void {

@@ -1,17 +1,21 @@
 /** Good and bad updates, and the promises of docs/upgrades.md, judged from the world alone. */
 import assert from 'node:assert/strict';
+import type { V1Container } from '@kubernetes/client-node';
 import { isoSeconds } from '../../../src/operator/api/conditions.ts';
 import type { EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
 import { readEtcdBackup } from '../../../src/operator/features/backup/etcd-backup.ts';
 import { readEtcdBackupSchedule } from '../../../src/operator/features/backup/etcd-backup-schedule.ts';
+import { newerFormatExitCode } from '../../../src/version.ts';
 import { podSettings } from '../../support/operator/operator-fixtures.ts';
 import { chance, pick } from './draw.ts';
 import type { Instance, Volume } from './objects.ts';
 import type { World } from './world.ts';
 
-/** The default image cannot open what this one has written. */
+/** No other image opens what this one has written. */
 const newer = 'registry.example/etcd-ts:v0.4.0';
-const flawPattern = /mistyped|crashes|hangs/;
+/** This one refuses newer data. The default image does not, and cannot open this one's either. */
+const guarding = 'registry.example/etcd-ts:v0.3.0';
+const flawPattern = /mistyped|withdrawn|crashes|hangs/;
 const windows = [{ schedule: '*/4 * * * *', duration: '1m' }];
 const destination = { s3: { bucket: 'backups' } };
 const schedule = {
@@ -20,6 +24,16 @@ const schedule = {
 };
 
 export const schedules = [readEtcdBackupSchedule(schedule)];
+
+/** What a member reports; 0 for the default image. */
+export function formatOf({ pod }: Instance): number {
+  const { image = '' } = serverOf(pod);
+  return image.includes(newer) ? 4 : image.includes(guarding) ? 3 : 0;
+}
+
+function serverOf(pod: Instance['pod']): Partial<V1Container> {
+  return pod.spec?.containers.find((one) => one.name === 'etcd') ?? {};
+}
 
 function flawOf(settings: unknown): string | undefined {
   return flawPattern.exec(JSON.stringify(settings) ?? '')?.[0];
@@ -35,7 +49,8 @@ export function changeUpdate(world: World): void {
   };
   const changes = [
     { image: pick(random, [newer, podSettings.defaultImage]) },
-    { image: `${newer}-${pick(random, ['mistyped', 'crashes'])}` },
+    { image: guarding },
+    { image: `${newer}-${pick(random, ['mistyped', 'withdrawn', 'withdrawn', 'crashes'])}` },
     { etcdOptions: [`--host-whitelist=${pick(random, ['crashes', 'hangs'])}`] },
     { etcdOptions: ['--host-whitelist=crashes'], image: newer },
   ];
@@ -43,8 +58,10 @@ export function changeUpdate(world: World): void {
   if (cluster.status?.lastGoodTemplate) world.change({ updateStrategy, ...pick(random, changes) });
 }
 
-export function noteImage(volume: Volume | undefined, image: string): void {
-  if (volume && image.includes(newer)) volume.wasGivenNewer = true;
+export function noteImage({ cluster }: World, volume: Volume | undefined, image: string): void {
+  if (volume === undefined) return;
+  if (image !== podSettings.defaultImage) volume.wasGivenNewer = true;
+  if (image === guarding && image === cluster.spec.image) volume.mayRefuse = true;
 }
 
 /** One attempt of kubelet. Returns whether the pod's own settings keep the server from serving. */
@@ -54,26 +71,34 @@ export function failsToStart(
   instance: Instance,
   volume: Volume,
 ): boolean {
-  const { image = '', args } =
-    instance.pod.spec?.containers.find((one) => one.name === 'etcd') ?? {};
+  const { image = '', args } = serverOf(instance.pod);
   const flaw = flawOf([image, args]);
-  if (flaw === 'mistyped') {
+  const format = formatOf(instance);
+  if (flaw === 'mistyped' || flaw === 'withdrawn') {
+    // A withdrawn image has run in a pod that nothing has seen, and cannot be pulled again.
+    if (flaw === 'withdrawn') Object.assign(volume, { format, mayRefuse: true });
     instance.symptoms = { container: { state: 'waiting', reason: 'ImagePullBackOff' } };
     return true;
   }
-  if (image.includes(newer)) volume.isNewer = true;
-  else if (volume.isNewer && volume.memberId !== 0n)
-    world.accuse(`starts ${image} on the newer data of ${name}`);
-  else volume.isNewer = false;
-  if (flaw === 'hangs') instance.symptoms = { container: { state: 'running', startedMs: 0 } };
-  if (flaw === 'crashes') {
-    instance.restarts += 1;
-    instance.symptoms = {
-      container: { state: 'waiting', reason: 'CrashLoopBackOff' },
-      lastEnd: 'Error (exit code 1)',
-    };
+  if ((volume.format ?? 0) > format && volume.memberId !== 0n) {
+    if (format === 0 || !volume.mayRefuse)
+      world.accuse(`starts ${image} on the newer data of ${name}`);
+    world.events.push('newer data refused');
+    crash(instance, newerFormatExitCode);
+    return true;
   }
+  volume.format = format;
+  if (flaw === 'hangs') instance.symptoms = { container: { state: 'running', startedMs: 0 } };
+  if (flaw === 'crashes') crash(instance, 1);
   return flaw !== undefined;
+}
+
+function crash(instance: Instance, exitCode: number): void {
+  instance.restarts += 1;
+  instance.symptoms = {
+    container: { state: 'waiting', reason: 'CrashLoopBackOff' },
+    lastEnd: `Error (exit code ${exitCode})`,
+  };
 }
 
 export function saveBackup(world: World, name: string): void {
@@ -126,8 +151,9 @@ export function correctUpdate(
   const isDue = told === 'rolled back' && world.cluster.status?.update?.phase === 'RolledBack';
   if (isDue && [...world.workloads.values()].some(({ template }) => flawOf(template))) return false;
   const { image, etcdOptions } = world.cluster.spec;
+  const isTooOld = world.cluster.status?.update?.failure?.includes(`code ${newerFormatExitCode}`);
   world.change({
-    ...((told === 'newer data' || flawOf(image)) && { image: newer }),
+    ...((told === 'newer data' || isTooOld || flawOf(image)) && { image: newer }),
     ...(flawOf(etcdOptions) && { etcdOptions: [] }),
   });
   return true;

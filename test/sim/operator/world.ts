@@ -14,7 +14,8 @@
  * - the deletion of a retained volume before its time, or of a replaced member's data at once,
  * - a replacement that is needless, early, or made while many nodes are silent (placement.ts),
  * - a disruption budget that lets a drain take the quorum,
- * - an older image on newer data, or an update without its window or its backup (updates.ts),
+ * - an older image that opens newer data, or is given data that the operator knew to be newer,
+ * - an update without its window or its backup (both in updates.ts),
  * - a failover from a leader that runs,
  * - authentication that is turned on while it would lock the operator out.
  */
@@ -154,7 +155,7 @@ export class World {
     this.clock.advance(ms);
     this.nodes.tick();
     this.#runWorkloads();
-    this.#runInstances();
+    this.#runInstances(ms);
     this.#elect();
     this.#connect();
     this.#replicate();
@@ -315,7 +316,7 @@ export class World {
     }
   }
 
-  #runInstances(): void {
+  #runInstances(ms: number): void {
     for (const [name, instance] of this.instances) {
       if (this.workloads.get(name)?.uid !== instance.owner) instance.stopping ||= 2;
       if (this.nodes.isDown(instance)) {
@@ -323,7 +324,8 @@ export class World {
         continue;
       }
       instance.stale = undefined;
-      if (instance.ticksToReady) instance.ticksToReady -= 1;
+      // A probe takes seconds, however far the clock leaps.
+      if (instance.ticksToReady) instance.ticksToReady = ms > 5_000 ? 0 : instance.ticksToReady - 1;
       if (instance.stopping > 0) {
         instance.stopping -= 1;
         if (instance.stopping === 0) this.endPod(name);

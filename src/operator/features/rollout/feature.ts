@@ -1,14 +1,16 @@
 import { type ClusterState, ownMembers } from '../../core/state.ts';
-import type { Feature } from '../../core/step.ts';
+import type { Feature, PlanInput } from '../../core/step.ts';
 
 export const rollout: Feature = {
   intent: (_, { workload, isUpdated }) => (workload && !isUpdated ? 'update' : undefined),
-  report: ({ cluster: { spec, status }, state }) => {
+  report: (input) => {
+    const { cluster, state } = input;
+    const { spec, status } = cluster;
     const good = ownMembers(state).filter(({ isUpdated, health }) => isUpdated && health.isHealthy);
     const { template, templateHash: hash } = state;
     const isAllGood = good.length === ownMembers(state).length && good.length >= spec.size;
     const lastGoodTemplate = isAllGood
-      ? { hash, image: template.image, template: JSON.stringify(template) }
+      ? { hash, image: template.image, template: JSON.stringify(template), ...formatOf(input) }
       : status?.lastGoodTemplate;
     const currentVersion = lowestVersion(state) ?? status?.currentVersion ?? '';
     const { assignedUserIds } = template;
@@ -17,6 +19,19 @@ export const rollout: Feature = {
     };
   },
 };
+
+/** What the members say of their image, once all run it. A stream may be closed for a while. */
+function formatOf({ cluster, observed, state }: PlanInput) {
+  const before = cluster.status?.lastGoodTemplate;
+  const said = ownMembers(state).flatMap(
+    ({ instance }) =>
+      observed.streams.find(({ instanceUid }) => instanceUid === instance?.uid)?.last?.dataFormat ??
+      [],
+  );
+  const kept = before?.image === state.template.image ? before.dataFormat : undefined;
+  const dataFormat = said.length > 0 ? Math.min(...said) : kept;
+  return dataFormat ? { dataFormat } : {};
+}
 
 function lowestVersion(state: ClusterState): string | undefined {
   const versions = state.members.flatMap(({ report }) =>

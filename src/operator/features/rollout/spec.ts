@@ -46,11 +46,12 @@ const image = {
     text(
       `Image tag of the members, such as v${etcdTsVersion}. Without it a new cluster gets ` +
         'that of the operator and keeps it when the operator is upgraded. A version of etcd, ' +
-        'such as v3.5.21, is ignored with a warning in the status, unless imageRegistry is set.',
+        'such as v3.5.21, is ignored with a warning in the status, unless imageRegistry is set. ' +
+        'For any other tag, use image.',
       {
         maxLength: 64,
         pattern: /^v?[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.-]+)?$/,
-        expected: 'a version such as v1.2.3',
+        expected: 'a version such as v1.2.3; for any other tag, use spec.image',
       },
     ),
   ),
@@ -220,6 +221,7 @@ export const rolloutFields = {
       hash: text('Its hash.'),
       image: text('Its image.'),
       template: text('Its image, options, pod template and TLS stage, as JSON.'),
+      dataFormat: integer('The newest data format that its image opens, if it says so.').optional(),
     }).optional(),
     assignedUserIds: flag('True if the pods leave their user IDs to the platform.').optional(),
     updatedMembers: integer('Members that run with the current template.').default(0),

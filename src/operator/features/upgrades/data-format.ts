@@ -1,4 +1,4 @@
-import { etcdTsVersion } from '../../../version.ts';
+import { etcdTsVersion, newerFormatExitCode } from '../../../version.ts';
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import { lacksImage } from '../../core/member-health.ts';
 import type { MemberPlan } from '../../core/member-plan.ts';
@@ -15,12 +15,13 @@ import type { PlanInput } from '../../core/step.ts';
 import { withoutBorrowing } from '../restore/founder-restore.ts';
 import { splitReference } from '../rollout/image.ts';
 import { templateHash } from '../rollout/template.ts';
+import { isUnderWay } from './held-spec.ts';
 import { isFailing, staysDown } from './judge-members.ts';
 
 /**
  * Keeps an older image off data that it cannot open. An image that crashes cannot be asked for its
  * format, so the tags decide. A release opens the data of all earlier ones, and a patch release
- * keeps the format.
+ * keeps the format. From 0.3 on, a server also refuses a newer format by itself.
  */
 
 /** Undefined if the versions do not tell. */
@@ -47,12 +48,29 @@ function releaseOf({ settings }: PlanInput, image: string): number | undefined {
   return found === null ? undefined : release(Number(found[1]), Number(found[2]));
 }
 
+/**
+ * Whether the image leaves data alone that it cannot open. 0.1 does not. 0.2 fails to only during
+ * the load of a snapshot, which a single member never gets.
+ */
+function guardsData(input: PlanInput, image: string): boolean {
+  const good = input.cluster.status?.lastGoodTemplate;
+  if (good?.image === image && good.dataFormat !== undefined) return true;
+  const oldest = input.state.members.length > 1 ? release(0, 3) : release(0, 2);
+  return (releaseOf(input, image) ?? 0) >= oldest;
+}
+
+/** Whether the member's own image has found a newer format on its volume. */
+export function refusesData({ workload, instance, report }: MemberState): boolean {
+  if (report !== undefined || instance?.templateHash !== workload?.templateHash) return false;
+  return new RegExp(`exit code ${newerFormatExitCode}\\b`).test(instance?.lastEnd ?? '');
+}
+
 type DataImage = Omit<NonNullable<EtcdClusterStatus['dataImages']>[number], 'volume'>;
 
 /**
  * A pod may start and vanish between two passes, so a workload's image counts as soon as it is
- * given. That is taken back only where the image itself may be the mistake: its first pod cannot
- * pull it, or is refused while no other member has run it.
+ * given. It is marked as unstarted where the image itself may be the mistake: its first pod cannot
+ * pull it, or is refused while no other member has run it. That is likely, and no proof.
  */
 function dataImageOf(
   { cluster }: PlanInput,
@@ -63,13 +81,15 @@ function dataImageOf(
   if (!workload?.image) return before;
   const givenImage = workload.image;
   const pod = instance?.templateHash === workload.templateHash ? instance : undefined;
+  const earlier = before.isUnstarted ? before.image : (before.givenImage ?? before.image);
   const { image, firstPod }: DataImage =
-    before.givenImage === givenImage ? before : { image: before.givenImage ?? before.image };
+    before.givenImage === givenImage ? before : { image: earlier };
   if (image === givenImage || (pod && hasRun(pod))) return { image: givenImage };
   const isMistake = pod
     ? lacksImage(pod)
     : workload.refusal !== undefined && !all.some((one) => one.image === givenImage);
-  if (isMistake && (firstPod === undefined || firstPod === pod?.uid)) return { image };
+  if (isMistake && (firstPod === undefined || firstPod === pod?.uid))
+    return { image, givenImage, isUnstarted: true };
   const mayStart = pod?.container.state === 'waiting' && pod.nodeName !== '' && !pod.isBeingDeleted;
   return { image, givenImage, firstPod: firstPod ?? (mayStart ? pod.uid : undefined) };
 }
@@ -96,19 +116,22 @@ export function dataImagesOf(input: PlanInput): EtcdClusterStatus['dataImages'] 
 
 /**
  * The image that the member must keep as long as it has its volume; undefined if it may get the
- * wanted one. Where the tags do not tell, a rollback assumes the worst, and a manifest is obeyed.
+ * wanted one. Where the tags do not tell, a rollback assumes the worst, unless the member's own
+ * image refuses the data; a manifest is obeyed.
  */
 export function requiredImage(input: PlanInput, member: MemberState): string | undefined {
-  const { cluster, state, askedUpdate } = input;
+  const { cluster, state, askedUpdate, settings } = input;
   const wanted = state.template.image;
+  if (member.workload?.image === wanted || settings.ignoresImages) return undefined;
   // A restore's founder has data before its cluster has formed.
   const hasData = state.hasFormed || cluster.status?.restoring !== undefined;
-  if (member.workload?.image === wanted || isInMemory(cluster) || !hasData) return undefined;
-  const { image: ran, givenImage: image = ran } = dataImageOf(input, member);
+  if (isInMemory(cluster) || !hasData) return undefined;
+  const { image: ran, givenImage = ran, isUnstarted } = dataImageOf(input, member);
+  const image = isUnstarted && guardsData(input, wanted) ? ran : givenImage;
   if (image === undefined || image === wanted) return undefined;
   const mayBeLoading = !member.health.isHealthy && state.members.length > 1;
   const isSafe = opens(releaseOf(input, wanted), releaseOf(input, image), mayBeLoading);
-  return (isSafe ?? askedUpdate?.isHeld !== true) ? undefined : image;
+  return (isSafe ?? (askedUpdate?.isHeld !== true || refusesData(member))) ? undefined : image;
 }
 
 /** What such a member's plan has instead of the template's, whichever step starts it. */
@@ -135,12 +158,17 @@ export function hasAllButImage(input: PlanInput, { name, workload }: MemberState
  */
 export function rebuildIntent(input: PlanInput, member: MemberState): Intent | undefined {
   const { state, cluster } = input;
+  const mayLeave = hasQuorum(state) && canRemove(state, member);
+  // During an update the refusal is the new template's failure, and the rollback mends it.
+  if (member.isUpdated && refusesData(member) && !isUnderWay(cluster.status?.update))
+    return mayLeave ? 'replace' : undefined;
   if (!member.workload || requiredImage(input, member) === undefined) return undefined;
   if (isServing(member)) return 'exchange';
   const hasTheRest = hasAllButImage(input, member);
-  const hasFailed = dataImageOf(input, member).givenImage
-    ? hasTheRest && staysDown(input, member)
+  const { givenImage, isUnstarted } = dataImageOf(input, member);
+  const hasFailed = givenImage
+    ? hasTheRest && (isUnstarted === true || staysDown(input, member))
     : isFailing(input, member) || cluster.status?.update?.failedMember === member.name;
-  if (hasFailed && hasQuorum(state) && canRemove(state, member)) return 'replace';
+  if (hasFailed && mayLeave) return 'replace';
   return hasTheRest ? 'keep' : 'update';
 }

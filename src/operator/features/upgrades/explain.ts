@@ -1,10 +1,10 @@
-import type { Cause } from '../../api/conditions.ts';
+import { type Cause, isoSeconds } from '../../api/conditions.ts';
 import { describeAction } from '../../core/action.ts';
 import { memberPlan } from '../../core/member-plans.ts';
 import { hasQuorum, type MemberState } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
-import { hasAllButImage, requiredImage } from './data-format.ts';
-import { staysDown } from './judge-members.ts';
+import { hasAllButImage, refusesData, requiredImage } from './data-format.ts';
+import { failsAtMs, staysDown } from './judge-members.ts';
 import { retryAnnotation, strategyByDefault, type UpdateStatus } from './spec.ts';
 import { backupOf, backupPlaceOf, startWait } from './update.ts';
 
@@ -32,21 +32,26 @@ export function stallOf(input: PlanInput, update: UpdateStatus): Cause | undefin
     return { reason: 'RollbackBlocked', message };
   }
   const blocked = blockedByData(input, backup);
+  const undone = input.askedUpdate?.undone.join(' and ') || 'their template';
+  const good = `The members go back to ${undone} (status.lastGoodTemplate)`;
   return blocked === undefined
-    ? { reason: 'RolledBack', message: `the update is rolled back: ${failure}. ${retry}` }
+    ? { reason: 'RolledBack', message: `the update is rolled back: ${failure}. ${good}. ${retry}` }
     : { reason: 'RollbackBlocked', message: `the update has failed: ${failure}. ${blocked}` };
 }
 
-/** What to do if a member that the quorum needs stays down with the image that it must keep. */
+/** What to do if a member that the quorum needs has no image that both runs and opens its data. */
 export function blockedByData(input: PlanInput, backup = 'a backup'): string | undefined {
   const { state } = input;
   if (hasQuorum(state)) return undefined;
-  const blocked = state.members.find((one) => hasAllButImage(input, one) && staysDown(input, one));
+  const blocked = state.members.find((one) =>
+    hasAllButImage(input, one) ? staysDown(input, one) : one.isUpdated && refusesData(one),
+  );
+  if (blocked === undefined) return undefined;
+  const newer = requiredImage(input, blocked);
+  const why = newer ? `may not open the data of ${newer}` : 'refuses the data of a newer release';
   return (
-    blocked &&
-    `${state.template.image} may not open the data of ${requiredImage(input, blocked)}, and there ` +
-      `is no quorum to rebuild ${blocked.name} from. Set a working image of the new version, or ` +
-      `restore ${backup} with spec.restore`
+    `${state.template.image} ${why}, and there is no quorum to rebuild ${blocked.name} from. ` +
+    `Set a working image of the new version, or restore ${backup} with spec.restore`
   );
 }
 
@@ -69,9 +74,15 @@ export function progressOf(input: PlanInput, update: UpdateStatus): string {
     const detail = backupOf(input, update)?.message;
     return `the update waits for backup ${update.backup}${detail ? `: ${detail}` : ''}`;
   }
+  const { canaryMs, autoRollback } = input.cluster.spec.updateStrategy ?? strategyByDefault;
+  const ill = members.find(({ isHealthy }) => !isHealthy);
+  if (ill !== undefined) {
+    const time = isoSeconds(failsAtMs(input, ill));
+    const end = `${autoRollback ? 'is rolled back' : 'stops'} by ${time}`;
+    return `${ill.name} has the new template; unless it becomes healthy, the update ${end}`;
+  }
   if (phase !== 'Canary') return 'the canary has passed; the others follow, the leader last';
-  const canary = members.find(({ isHealthy }) => isHealthy);
-  const { canaryMs } = input.cluster.spec.updateStrategy ?? strategyByDefault;
+  const [canary] = members;
   if (canary === undefined) return 'one member tries the new template';
   return `canary ${canary.name} must stay healthy for ${canaryMs / 1_000} s from ${canary.since}`;
 }

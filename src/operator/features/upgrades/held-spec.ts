@@ -38,10 +38,17 @@ export function withHeldSpec(input: StepInput): StepInput {
   const isHeld =
     (before?.phase === 'RolledBack' && before.specHash === specHash) ||
     (isGated && !isUnderWay(before) && !hasSameSettings({ ...asked, image }, good));
+  // The values of options and pod templates may be secret, and messages become events.
+  const undone = [
+    memberImage(cluster, settings.defaultImage, good.image) !== good.image && `image ${good.image}`,
+    contentHash(etcdOptions) !== contentHash(good.etcdOptions) && 'the earlier etcdOptions',
+    contentHash(podTemplate) !== contentHash(good.podTemplate) && 'the earlier podTemplate',
+    memorySize !== good.memorySize && `volumeSizeRequest ${good.memorySize}`,
+  ].filter((one) => one !== false);
   return {
     ...input,
     cluster: isHeld ? withSettings(cluster, good) : cluster,
-    askedUpdate: { specHash, isHeld, isNewImage: image !== good.image },
+    askedUpdate: { specHash, isHeld, isNewImage: image !== good.image, undone },
   };
 }
 

@@ -1,4 +1,10 @@
-import { awaitsRestart, isStuck, lacksImage, needsNode } from '../../core/member-health.ts';
+import {
+  awaitsRestart,
+  isOverdue,
+  isStuck,
+  lacksImage,
+  needsNode,
+} from '../../core/member-health.ts';
 import { reasonOf } from '../../core/member-reason.ts';
 import { hasQuorum, isServing, type MemberState, quorumOf } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
@@ -20,9 +26,14 @@ export function changedMembers(
   keptImageOf: (member: MemberState) => string | undefined,
 ): readonly ChangedMember[] {
   const { state, cluster, nowMs } = input;
-  const judged = state.members.filter(
-    (one) => isChanged(input, one, keptImageOf(one)) && !hasOtherCause(input, one),
-  );
+  const judged = state.members.filter((one) => {
+    // A template whose pods are evicted, or deleted by hand, before they come up must still fail.
+    const wasIll = before.some(({ name, isHealthy }) => name === one.name && !isHealthy);
+    const { instance } = one;
+    const isReplaced = wasIll && instance?.isBeingDeleted === true && !isOverdue(instance, nowMs);
+    const seen = isReplaced ? { ...one, instance: undefined } : one;
+    return isChanged(input, one, keptImageOf(one)) && !hasOtherCause(input, seen);
+  });
   const recorded = (cluster.status?.members ?? []).filter(({ phase }) => phase !== 'Removing');
   const present = state.members.filter(({ report }) => report !== undefined);
   const voters = recorded.filter(({ isLearner }) => !isLearner);
@@ -81,26 +92,32 @@ function hasOtherCause(input: PlanInput, member: MemberState): boolean {
 }
 
 /** Says how the member has failed; undefined while it may still come up. */
-export function failureOf(
-  { cluster, state, nowMs }: PlanInput,
-  changed: ChangedMember,
-): string | undefined {
-  const member = state.members.find(({ name }) => name === changed.name);
-  if (member === undefined || changed.isHealthy) return undefined;
-  const { name, instance, workload } = member;
-  const { deadlineMs } = cluster.spec.updateStrategy ?? strategyByDefault;
+export function failureOf(input: PlanInput, changed: ChangedMember): string | undefined {
+  const member = input.state.members.find(({ name }) => name === changed.name);
+  if (member === undefined || changed.isHealthy || member.instance?.isBeingDeleted)
+    return undefined;
+  const { name, instance } = member;
   const container = instance?.container;
   const why = reasonOf(member);
   if (changed.crashes >= restartsMax && container !== undefined && container.state !== 'running') {
     return `${name} kept crashing (${why})`;
   }
-  const illMs = nowMs - Date.parse(changed.since);
-  if (illMs < stuckMsMax) return undefined;
-  // An autoscaler may need minutes to add a node.
-  if (workload?.refusal !== undefined || (instance && isStuck(instance) && !needsNode(instance))) {
-    return `${name} could not start (${why})`;
-  }
-  return illMs < deadlineMs ? undefined : `${name} missed the progress deadline (${why})`;
+  if (input.nowMs < failsAtMs(input, changed)) return undefined;
+  const how = isUnstartable(member) ? 'could not start' : 'missed the progress deadline';
+  return `${name} ${how} (${why})`;
+}
+
+/** When an unhealthy member fails the update, if it stays as it is. */
+export function failsAtMs({ cluster, state }: PlanInput, { name, since }: ChangedMember): number {
+  const { deadlineMs } = cluster.spec.updateStrategy ?? strategyByDefault;
+  const isQuick = state.members.some((one) => one.name === name && isUnstartable(one));
+  return Date.parse(since) + Math.max(stuckMsMax, isQuick ? 0 : deadlineMs);
+}
+
+/** A pod without a node is not, because an autoscaler may need minutes to add one. */
+function isUnstartable({ workload, instance }: MemberState): boolean {
+  if (workload?.refusal !== undefined) return true;
+  return instance !== undefined && isStuck(instance) && !needsNode(instance);
 }
 
 /** Whether the member's process serves nothing and will not, so that ending it costs no vote. */

@@ -10,4 +10,6 @@ export type AskedUpdate = {
   readonly specHash: string;
   readonly isHeld: boolean;
   readonly isNewImage: boolean;
+  /** What a rollback puts back, in words. */
+  readonly undone: readonly string[];
 };

@@ -86,6 +86,7 @@ const dataImage = reported('', {
   image: text('The image that last ran on it, or may have.').optional(),
   givenImage: text('A later image of its member, which has not been seen to run yet.').optional(),
   firstPod: text('UID of the first pod that was seen on a node with that image.').optional(),
+  isUnstarted: flag('True if that pod could not pull the image, or was refused.').optional(),
 });
 
 export const upgradesFields = {

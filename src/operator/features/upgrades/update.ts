@@ -2,7 +2,7 @@ import { conditionIn } from '../../api/conditions.ts';
 import { hasQuorum, standstillOf, voters } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
 import { windowWait } from '../maintenance/windows.ts';
-import { requiredImage } from './data-format.ts';
+import { refusesData, requiredImage } from './data-format.ts';
 import { hasSameSettings, isUnderWay, lastGoodOf } from './held-spec.ts';
 import { cannotStart, changedMembers, failureOf, startsAlone } from './judge-members.ts';
 import type { UpdateBackup } from './observed.ts';
@@ -46,7 +46,7 @@ function awaitStart(input: PlanInput, update: UpdateStatus): UpdateStatus {
   const needsBackup =
     askedUpdate?.isNewImage === true &&
     cluster.spec.updateStrategy?.backup !== undefined &&
-    !state.members.some((one) => requiredImage(input, one));
+    !state.members.some((one) => requiredImage(input, one) ?? refusesData(one));
   if (isDown(input) && !needsBackup) return { ...begun, backup: undefined };
   if (update.failure !== undefined) return update;
   if (update.phase === 'BackingUp') {

@@ -4,6 +4,7 @@ import {
   clusterOf,
   hashOf,
   type MemberOptions,
+  streamOf,
   templateOf,
 } from '../../../../test/support/operator/operator-fixtures.ts';
 import { doing, Passes, settled } from '../../../../test/support/operator/reconcile-rows.ts';
@@ -285,6 +286,81 @@ for (const [what, seen, isTakenBack] of [
     );
   });
 }
+
+for (const [from, dataFormat, size, expected] of [
+  ['v0.3.0', 0, 3, 'ensure-member main-2'],
+  ['stable', 3, 1, 'ensure-member main-0'],
+  ['v0.2.0', 0, 1, 'ensure-member main-0'],
+  ['v0.2.0', 0, 3, rebuilt],
+  ['stable', 0, 3, rebuilt],
+  ['v0.1.0', 0, 3, rebuilt],
+  ['v0.1.0', 0, 1, 'RollbackBlocked'],
+] as const) {
+  test(`from an unpulled image to ${from} of format ${dataFormat}, size ${size}: ${expected}`, () => {
+    const passes = changed({ image: `x:${from}` }, { image: `x:${from}` }, size);
+    passes.more = { streams: [streamOf('main-0', 1n, 1n, { dataFormat })] };
+    passes.after(1);
+    // The format stays known without a stream.
+    passes.more = {};
+    passes.after(1);
+    passes.spec = { ...later, size };
+    passes.after(1, { [`main-${size - 1}`]: unpulled });
+    passes.after(30);
+    const result = passes.after(0);
+    assert.equal(result.outcome.then === 'act' ? doing(result) : stalled(result), expected);
+  });
+}
+
+const refusing = { ...crashed, lastEnd: 'Error (exit code 65)' };
+
+test('a member whose old image refuses its data is rebuilt, or the status asks for a newer', () => {
+  const refusedBy = (size: number) => {
+    const passes = changed(later, good, size);
+    passes.after(1, { [`main-${size - 1}`]: unpulled });
+    passes.after(30);
+    return [passes, passes.after(1, { [`main-${size - 1}`]: on(good, refusing) })] as const;
+  };
+  assert.equal(doing(refusedBy(3)[1]), rebuilt);
+  const [passes, result] = refusedBy(1);
+  assert.equal(stalled(result), 'RollbackBlocked');
+  assert.match(result.status.update?.message ?? '', /refuses the data of a newer release/);
+  // A cluster that is down can give no backup.
+  const updateStrategy = { backup: { scheduleRef: 'nightly' } };
+  passes.spec = { image: 'x:v9.0.1', size: 1, updateStrategy };
+  passes.after(1);
+  assert.equal(planned(passes.after(0))?.image, 'x:v9.0.1');
+});
+
+test('an older image that the manifest names, and that refuses the data, is taken back', () => {
+  const passes = changed(good, later, 1);
+  passes.after(0, { 'main-0': on(good, {}) });
+  passes.after(5, { 'main-0': on(good, refusing) });
+  assert.equal(planned(passes.after(0))?.image, later.image);
+});
+
+test('a canary whose pods are deleted before they come up still fails in time', () => {
+  const passes = changed(next);
+  const stuck = on(next, waiting('ImagePullBackOff'));
+  const { status } = passes.after(0, { 'main-2': stuck });
+  assert.match(status.update?.message ?? '', /main-2 .* is rolled back by 2026-11-01T00:00:30Z/);
+  passes.after(20, { 'main-2': on(next, { isBeingDeleted: true }) });
+  assert.equal(passes.after(10, { 'main-2': stuck }).status.update?.phase, 'RolledBack');
+});
+
+test('a rollback says what it puts back, in one event, and quotes no option', () => {
+  const passes = failed(
+    { ...next, image: 'x:v0.3.1' },
+    { ...good, etcdOptions: ['--host-whitelist=secret'] },
+  );
+  const { status, actions } = passes.after(1, {
+    'main-2': on({ ...good, etcdOptions: ['--host-whitelist=secret'] }),
+  });
+  assert.match(
+    status.update?.message ?? '',
+    /go back to image etcd-ts:v0.3.0 and the earlier etcdOptions \(/,
+  );
+  assert.deepEqual(actions, []);
+});
 
 test('a pod without a node keeps its image, and gets time to start with the old template', () => {
   const passes = changed({ ...next, ...later });

@@ -3,6 +3,7 @@ import { reconcileLimits } from '../../core/limits.ts';
 import { endsAsRemoved } from '../../core/member-health.ts';
 import {
   type ListedMember,
+  leaderOf,
   type MemberReport,
   type MemberView,
   newestConfirmedList,
@@ -39,13 +40,11 @@ export function withPublicReports(input: StepInput): StepInput {
     return { ...one, isLearner: one.isLearner && !votes };
   });
   const identified = recorded.filter(({ id }) => id !== '');
-  const leaderId = cluster.status?.leaderID ?? '';
+  // In the pass that enables authentication, some members have still reported their term.
+  const { term, leaderId } = leaderOf(reports);
   const leader =
     guarded.find(({ report }) => report.isLeader)?.report.memberId ??
-    reports.find((report) => report.leader !== 0n)?.leader ??
-    (leaderId === '' ? 0n : idOf(leaderId));
-  // In the pass that enables authentication, some members have still reported their term.
-  const term = Math.max(0, ...reports.map((report) => report.term));
+    (leaderId || idOf(cluster.status?.leaderID ?? ''));
   // A token may be good at some members only. Their list is the true one.
   const known = newestConfirmedList(reports);
   const viewOf = (memberName: string, shown: PublicReport, more: Partial<MemberReport>) => {

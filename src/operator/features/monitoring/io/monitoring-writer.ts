@@ -111,7 +111,8 @@ function failure(
   error: unknown,
 ): Outcome {
   if (hasStatus(error, 404) && kind !== 'ConfigMap') {
-    const message = `the kind ${kind} does not exist until the Prometheus operator's CRDs are installed`;
+    const message =
+      "PodMonitors and PrometheusRules need the Prometheus operator's CRDs, which are not installed";
     return { problem: { reason: 'PrometheusOperatorMissing', message } };
   }
   const object = `${kind} ${name}`;
