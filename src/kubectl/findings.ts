@@ -39,6 +39,8 @@ const takeoverWaits: Partial<Record<Phase, string>> = {
 };
 
 const nearlyFull = 0.8;
+/** Until then, a new cluster's waits are only what is under way. */
+const formingMsMax = 60_000;
 
 export function findingsOf(
   call: Call,
@@ -72,6 +74,10 @@ export function findingsOf(
       typed(call, 'annotate etcdcluster', name, `${reconcileAnnotation}-`),
     );
   }
+  const { reason: outage, lastTransitionTime = '' } = conditionIn(status, 'Available') ?? {};
+  const isYoung = call.clock.wallMs() - Date.parse(lastTransitionTime) < formingMsMax;
+  if (outage === 'NotFormed' && isYoung && conditionIn(status, 'Stalled')?.status !== 'True')
+    return findings;
   const isAsleep = status.phase === 'Hibernated';
   const nextByReason: Readonly<Record<string, string | undefined>> = {
     QuorumLost:

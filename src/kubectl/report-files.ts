@@ -4,6 +4,7 @@ import { stringify } from 'yaml';
 import { messageOf } from '../base/error-text.ts';
 import { httpGet } from '../base/net/http-get.ts';
 import { printable } from '../base/printable.ts';
+import { isoSeconds } from '../operator/api/conditions.ts';
 import { backupLabel } from '../operator/features/backup/backup-pod.ts';
 import { operatorSecret, rootSecret } from '../operator/features/users/wanted-access.ts';
 import { nameOf } from '../operator/kubernetes-client/kubernetes-client.ts';
@@ -73,7 +74,14 @@ export async function reportFiles(call: Call, cluster: Cluster) {
   if (hasLogs && call.flags.text('operator-namespace'))
     await add('logs/operator.log', operatorLog(call, cluster));
   const gaps = redaction.scrub(failures);
-  files.set('about.txt', textOf([`kubectl etcd ${etcdTsVersion}`, ...gaps]));
+  const about = [
+    `EtcdCluster ${call.namespace}/${cluster.name} at ${isoSeconds(call.clock.wallMs())}, by kubectl etcd ${etcdTsVersion}`,
+    'It has no Secret and no value from etcd. Logs of slow requests name keys and users.',
+    ...(files.has('objects/Event.yaml')
+      ? []
+      : ['It has no events: Kubernetes keeps them an hour.']),
+  ];
+  files.set('about.txt', textOf([...about, ...gaps]));
   return { files, gaps };
 }
 

@@ -106,6 +106,12 @@ async function meetNewerData(cluster: TestedCluster): Promise<void> {
     before.flatMap(({ id, name }) => (members.some((one) => one.id === id) ? [] : name)),
     [update?.failedMember],
   );
+  const kept = ['pvc', '-n', namespace, '-l', 'etcd-ts.dev/retained=true'];
+  assert.equal(
+    await kubectl('get', ...kept, '-o=jsonpath={.items[*].metadata.name}'),
+    `data-${update?.failedMember}-0`,
+  );
+  await kubectl('delete', ...kept);
   await cluster.apply({ size: 3, placement });
   await cluster.settled(3);
 }

@@ -3,10 +3,11 @@ import { identityOf } from '../features/membership/identity.ts';
 import { lossWithNode, nodeTroubleOf } from '../features/placement/dead-nodes.ts';
 import { formedId, openRestore } from '../features/restore/open-restore.ts';
 import { isUpdated, templateHash, wantedTemplate } from '../features/rollout/template.ts';
+import type { ObservedVolume } from '../features/storage/observed.ts';
 import { tlsStateOf } from '../features/tls/stages.ts';
 import { memberName } from '../resources/names.ts';
 import { reconcileLimits } from './limits.ts';
-import { healthOf, lossOf } from './member-health.ts';
+import { healthOf, lossOf, needsNode } from './member-health.ts';
 import { plainUrl } from './member-plan.ts';
 import {
   isLoginRefused,
@@ -40,8 +41,10 @@ export function stateOf(input: StepInput): ClusterState {
     const view = observed.views.find(isIts);
     const report = view?.kind === 'reported' ? view.report : undefined;
     const workload = observed.workloads.find(isIts);
-    const volume = observed.volumes.find((one) => isIts(one) && !one.isRetained);
-    const instance = newestInstance(observed.instances.filter(isIts), workload);
+    const volume = volumeOf(observed.volumes.filter(isIts), listed, workload);
+    const newest = newestInstance(observed.instances.filter(isIts), workload);
+    const isNew = !hasFormed || listed?.name === '' || volume?.state === 'pending';
+    const instance = isNew && volume?.refusal === undefined ? withGrace(newest, nowMs) : newest;
     const facts = { listed, workload, volume, instance, report };
     const identity = identityOf(input, name);
     const loss =
@@ -70,6 +73,29 @@ export function stateOf(input: StepInput): ClusterState {
     isLoginRefused: isLoginRefused(observed),
     leader: members.find(({ isLeader }) => isLeader),
   };
+}
+
+/**
+ * A user may retain a silent member's volume, and then the member returns and votes. That volume
+ * leaves like a deleted one. As a loss, it could keep the others from being a quorum for ever.
+ */
+function volumeOf(
+  volumes: readonly ObservedVolume[],
+  listed: ListedMember | undefined,
+  workload: ObservedWorkload | undefined,
+): ObservedVolume | undefined {
+  const own = volumes.find(({ isRetained }) => !isRetained);
+  const used = listed && volumes.find((one) => one.id === workload?.volumeId);
+  return (
+    own ?? (used && used.keptUntilMs === undefined ? { ...used, state: 'deleting' } : undefined)
+  );
+}
+
+/** The scheduler refuses every pod until its new claim is bound, which is no trouble at first. */
+function withGrace(instance: ObservedInstance | undefined, nowMs: number) {
+  if (instance === undefined || !needsNode(instance)) return instance;
+  if (nowMs - (instance.waitingSinceMs ?? 0) >= reconcileLimits.bindingMsMax) return instance;
+  return { ...instance, container: { state: 'waiting', reason: 'Pending' }, message: '' } as const;
 }
 
 function logEndOf({ streams }: Observed, instance: ObservedInstance | undefined) {

@@ -8,6 +8,8 @@ export const reconcileLimits = Object.freeze({
   electionMs: 10_000,
   /** How long a planned start may stay in one member phase before the cluster is Degraded. */
   startingMs: 60_000,
+  /** How long a provisioner may take to bind a new claim before its pod counts as stuck. */
+  bindingMsMax: 30_000,
   /** The most ordinals searched for a free name; retained volumes occupy names. */
   ordinalsMax: 1_000,
   /** Restarts on an empty disk before the data counts as lost; kubelet takes about 30 s. */

@@ -11,6 +11,7 @@ import {
 import { Passes } from '../../../test/support/operator/reconcile-rows.ts';
 import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import type { FailoverRecord } from '../features/failover/observed.ts';
+import { readInstance } from '../kubernetes/read-objects.ts';
 import { features } from './features.ts';
 import type { Observed } from './observed.ts';
 import { planInputOf } from './reconcile.ts';
@@ -361,10 +362,12 @@ test('a member that fails on its own makes the cluster Degraded at once', () => 
 });
 
 test('a pod whose new claim is not bound yet raises a warning only after 30 s, and once', () => {
-  const container = { state: 'waiting', reason: 'Unschedulable' } as const;
+  const conditions = [{ type: 'PodScheduled', status: 'False', reason: 'Unschedulable' }];
+  const pod = { metadata: { creationTimestamp: new Date(startMs) }, status: { conditions } };
+  const { container, waitingSinceMs = 0 } = readInstance(pod, false);
   const joining: MemberOptions = {
     ...{ listed: { isLearner: true, name: '' }, report: false, volume: { state: 'pending' } },
-    instance: { isReady: false, container, waitingSinceMs: startMs },
+    instance: { isReady: false, container, waitingSinceMs },
   };
   const passes = new Passes({ size: 4 }, { ...healthy3, 'main-3': joining });
   const warns = (seconds: number) =>

@@ -207,6 +207,8 @@ export function readInstance(pod: V1Pod, isNodeGone: boolean): ObservedInstance 
   // Until the restore has finished, its init container represents the member.
   const status = before === undefined || restored !== undefined ? own : before;
   const ended = status?.state?.terminated ?? status?.lastState?.terminated;
+  // A pod has no container statuses until it has a node.
+  const isUnstarted = own ? own.state?.waiting && own.restartCount === 0 : !pod.spec?.nodeName;
   return {
     memberName: pod.metadata?.labels?.[labelKeys.member] ?? '',
     uid: pod.metadata?.uid ?? '',
@@ -219,8 +221,7 @@ export function readInstance(pod: V1Pod, isNodeGone: boolean): ObservedInstance 
     container: readContainer(pod, status?.state),
     message: status?.state?.waiting?.message ?? schedulingOf(pod)?.message ?? '',
     ...given({ heldBy: holdingContainer(pod) }),
-    ...(own?.state?.waiting &&
-      own.restartCount === 0 && { waitingSinceMs: toMs(pod.metadata?.creationTimestamp) }),
+    ...(isUnstarted && { waitingSinceMs: toMs(pod.metadata?.creationTimestamp) }),
     restartCount: status?.restartCount ?? 0,
     lastOutput: ended?.message ?? '',
     lastEnd: ended === undefined ? '' : `${ended.reason} (exit code ${ended.exitCode})`,

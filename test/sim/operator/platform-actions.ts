@@ -197,7 +197,11 @@ function judgeRestart(world: World, name: string): void {
   if (others.length > 0) world.accuse(`restarts ${name} while ${others.join()} is down for it`);
   const down = world.voters().find(({ id }) => !world.runs(id));
   if (down && world.hasQuorum) world.accuse(`restarts ${name} while ${down.name} is down`);
-  if (listed.id === world.leader && world.voters().length > 1)
+  // Without a login no handover can be asked for, and the leader makes one as it stops.
+  const isRejected = world.cluster.status?.warnings.some((one) =>
+    one.includes('rejects the operator'),
+  );
+  if (listed.id === world.leader && world.voters().length > 1 && !isRejected)
     world.accuse(`restarts leader ${name}`);
   world.ourDown.add(name);
 }

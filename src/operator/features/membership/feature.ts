@@ -1,7 +1,7 @@
 import { isoSeconds } from '../../api/conditions.ts';
 import type { ClientEndpoints, MemberPhase, MemberStatus } from '../../api/etcd-cluster.ts';
 import { type Action, event } from '../../core/action.ts';
-import { isStuck, needsNode } from '../../core/member-health.ts';
+import { isStuck } from '../../core/member-health.ts';
 import { securedUrl } from '../../core/member-plan.ts';
 import { reasonOf } from '../../core/member-reason.ts';
 import type { ClusterState, MemberState } from '../../core/state.ts';
@@ -62,20 +62,11 @@ function recordedClusterId({ cluster, state }: PlanInput): string {
   return state.clusterId?.toString(16) ?? recorded;
 }
 
-/** The scheduler refuses every pod until its claim is bound, which takes a provisioner seconds. */
-const bindingMsMax = 30_000;
-
-function awaitsBinding({ nowMs }: PlanInput, { instance, volume }: MemberState): boolean {
-  if (instance === undefined || !needsNode(instance) || volume?.state !== 'pending') return false;
-  return volume.refusal === undefined && nowMs - (instance.waitingSinceMs ?? 0) < bindingMsMax;
-}
-
 /** An event for each member that cannot start, when that begins or its cause changes. */
-function memberNotices(input: PlanInput): readonly Action[] {
-  const { state, cluster } = input;
+function memberNotices({ state, cluster }: PlanInput): readonly Action[] {
   return state.members.flatMap((member): readonly Action[] => {
     const { name, instance } = member;
-    if (instance === undefined || !isStuck(instance) || awaitsBinding(input, member)) return [];
+    if (instance?.isBeingDeleted !== false || !isStuck(instance)) return [];
     const reason = reasonOf(member);
     const before = cluster.status?.members.find((one) => one.name === name)?.reason;
     if (before === reason) return [];
@@ -116,7 +107,7 @@ function memberStatus(input: PlanInput, member: MemberState, now: string): Membe
     volume: volume?.name ?? '',
     node: instance?.nodeName ?? '',
     ...(zone && { zone }),
-    reason: awaitsBinding(input, member) ? 'waits for its volume and a node' : reasonOf(member),
+    reason: reasonOf(member),
     lastTransitionTime: isSame ? before.lastTransitionTime : now,
   };
 }

@@ -346,6 +346,18 @@ const rows: readonly Row[] = [
     'remove-member main-1',
   ],
   [
+    'a member that votes on a volume that a user has retained gets a successor first',
+    three,
+    { ...healthy3, 'main-1': { volume: { isRetained: true } } },
+    'add-learner main-3',
+  ],
+  [
+    'a silent member whose volume a user has retained is removed',
+    three,
+    { ...healthy3, 'main-1': { ...down, volume: { isRetained: true } } },
+    'remove-member main-1',
+  ],
+  [
     'a damaged volume is not kept if the manifest says so',
     clusterOf({ size: 3, recovery: { keepDamagedVolumeFor: '0s' } }, formed),
     { ...healthy3, 'main-1': crashing(40) },

@@ -16,7 +16,7 @@ import { withoutBorrowing } from '../restore/founder-restore.ts';
 import { splitReference } from '../rollout/image.ts';
 import { templateHash } from '../rollout/template.ts';
 import { isUnderWay } from './held-spec.ts';
-import { isFailing, staysDown } from './judge-members.ts';
+import { isFailing, isStillFailed, staysDown } from './judge-members.ts';
 
 /**
  * Keeps an older image off data that it cannot open. An image that crashes cannot be asked for its
@@ -168,7 +168,7 @@ export function rebuildIntent(input: PlanInput, member: MemberState): Intent | u
   const { givenImage, isUnstarted } = dataImageOf(input, member);
   const hasFailed = givenImage
     ? hasTheRest && (isUnstarted === true || staysDown(input, member))
-    : isFailing(input, member) || cluster.status?.update?.failedMember === member.name;
+    : isFailing(input, member) || isStillFailed(input, member);
   if (hasFailed && mayLeave) return 'replace';
   return hasTheRest ? 'keep' : 'update';
 }

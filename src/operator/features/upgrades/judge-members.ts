@@ -140,13 +140,23 @@ export function isFailing(input: PlanInput, member: MemberState): boolean {
   return hangs(input, member);
 }
 
+function illMsOf({ cluster, nowMs }: PlanInput, { name }: MemberState): number {
+  const before = cluster.status?.members.find((one) => one.name === name);
+  return before?.isHealthy === false ? nowMs - Date.parse(before.lastTransitionTime) : 0;
+}
+
+/** Whether the member that failed the update has not come up since, if only as a learner. */
+export function isStillFailed(input: PlanInput, member: MemberState): boolean {
+  const isNamed = input.cluster.status?.update?.failedMember === member.name;
+  return isNamed && (member.report === undefined || illMsOf(input, member) >= stuckMsMax);
+}
+
 function hangs(input: PlanInput, member: MemberState): boolean {
-  const { cluster, nowMs } = input;
+  const { cluster } = input;
   const { name, report } = member;
   const before = cluster.status?.members.find((one) => one.name === name);
-  const illMs = before?.isHealthy === false ? nowMs - Date.parse(before.lastTransitionTime) : 0;
   const { deadlineMs } = cluster.spec.updateStrategy ?? strategyByDefault;
-  if (illMs < Math.max(deadlineMs, stuckMsMax)) return false;
+  if (illMsOf(input, member) < Math.max(deadlineMs, stuckMsMax)) return false;
   // An open stream, or an answer in the last pass, shows that it has only missed one.
   if ((report ?? member.logEnd) !== undefined || before?.version) return false;
   const isSuspect = member.workload?.isAltered === true || isUnproven(input, member);

@@ -469,3 +469,13 @@ test('a successor that awaits its first probe stays, and one that stays down lea
   assert.match(doing(passes.after(0, { 'main-3': unready })), /^wait: waiting for main-3/);
   assert.equal(doing(passes.after(30)), 'remove-member main-3');
 });
+
+test('a failed member that has come up after all is not given up before its first probe', () => {
+  const old = { image: 'etcd-ts:v0.1.0' };
+  const passes = failed(good, old);
+  const unready = { ...on(good), instance: { ...on(good).instance, isReady: false } };
+  passes.after(1, { 'main-2': on(good) });
+  const removes = (seconds: number) => doing(passes.after(seconds, { 'main-2': unready }));
+  assert.doesNotMatch(removes(1), /remove-member/);
+  assert.match(removes(30), /remove-member main-2/);
+});

@@ -112,7 +112,7 @@ function failure(
 ): Outcome {
   if (hasStatus(error, 404) && kind !== 'ConfigMap') {
     const message =
-      "PodMonitors and PrometheusRules need the Prometheus operator's CRDs, which are not installed";
+      "PodMonitors and PrometheusRules need the Prometheus operator's CRDs: install it, or switch spec.monitoring off";
     return { problem: { reason: 'PrometheusOperatorMissing', message } };
   }
   const object = `${kind} ${name}`;
