@@ -13,6 +13,8 @@ test('a schedule yields its next time', () => {
     ['*/20 * * * *', '2026-11-01T12:40'],
     ['5/20 12 * * *', '2026-11-01T12:45'],
     ['0 9-17/4 * * mon-fri', '2026-11-02T09:00'],
+    ['0 2 * Nov SAT', '2026-11-07T02:00'],
+    ['@weekly', '2026-11-08T00:00'],
     ['0 0 * * 7', '2026-11-08T00:00'],
     ['15,45 * 1 jan,dec *', '2026-12-01T00:15'],
     ['0 0 13 * fri', '2026-11-06T00:00'],
@@ -30,7 +32,7 @@ test('a schedule yields its next time', () => {
 });
 
 test('an invalid or impossible schedule has no next time', () => {
-  const wrong = ['', '* * * *', '60 * * * *', '* 24 * * *', '* * 0 * *', '*/0 * * * *', '@daily'];
+  const wrong = ['', '* * * *', '60 * * * *', '* 24 * * *', '* * 0 * *', '*/0 * * * *', '@reboot'];
   for (const text of [...wrong, '0 0 30 2 *', '0 5-3 * * *', '0 0 * * * *']) {
     assert.equal(nextCronMs(text, after), undefined, text);
   }

@@ -9,12 +9,24 @@ const fields = [
   { count: 7, value: '[0-7]|sun|mon|tue|wed|thu|fri|sat' },
 ];
 
+/** As in a CronJob. */
+const macros: Readonly<Record<string, string>> = {
+  '@hourly': '0 * * * *',
+  '@daily': '0 0 * * *',
+  '@midnight': '0 0 * * *',
+  '@weekly': '0 0 * * 0',
+  '@monthly': '0 0 1 * *',
+  '@yearly': '0 0 1 1 *',
+  '@annually': '0 0 1 1 *',
+};
+
 /** The CRD uses this pattern too. */
 export const cronPattern = new RegExp(
-  `^${fields
+  `^(${Object.keys(macros).join('|')}|${fields
     .map(({ value }) => `(\\*|(${value})(-(${value}))?)(/[1-9][0-9]?)?`)
     .map((item) => `${item}(,${item})*`)
-    .join(' +')}$`,
+    .join(' +')})$`,
+  'iu',
 );
 
 /** Returns the first match after `afterMs`; undefined if the schedule is invalid or never fires. */
@@ -24,7 +36,8 @@ export function nextCronMs(
   timeZone?: string,
 ): number | undefined {
   if (!cronPattern.test(schedule)) return undefined;
-  const parts = schedule.split(/ +/);
+  const lower = schedule.toLowerCase();
+  const parts = (macros[lower] ?? lower).split(/ +/);
   const accepted = parts.map(acceptedField);
   // As in cron, either day field may match only if neither begins with a star.
   const domAndDow = [parts[2], parts[4]].some((part) => part?.startsWith('*'));

@@ -8,6 +8,7 @@ import { hibernate } from '../features/hibernation/hibernate.ts';
 import { defragment } from '../features/maintenance/defragmentation.ts';
 import { maintenance } from '../features/maintenance/feature.ts';
 import { reclaimSpace } from '../features/maintenance/reclaim-space.ts';
+import { refuseWindows } from '../features/maintenance/windows.ts';
 import { awaitRecord, bootstrapMembers, settleFounders } from '../features/membership/bootstrap.ts';
 import { membership } from '../features/membership/feature.ts';
 import { promoteLearner, scaleMembers } from '../features/membership/scale.ts';
@@ -126,4 +127,5 @@ export const steps: readonly Step[] = [
   deleteExpiredVolume,
   reportUpdate,
   refuseMove,
+  refuseWindows,
 ];

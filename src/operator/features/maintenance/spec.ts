@@ -1,6 +1,7 @@
 import { cronPattern, nextCronMs } from '../../api/cron.ts';
 import { quantityComplaint, quantityValue } from '../../api/quantity.ts';
 import {
+  celText,
   checked,
   choice,
   duration,
@@ -15,9 +16,17 @@ import {
   unquoted,
 } from '../../api/schema.ts';
 
+/** A rule rather than a pattern, which the API server would quote in place of an explanation. */
 function cron(description: string) {
-  const expected = 'five fields of cron in lower case, such as "0 3 * * *"';
-  return text(description, { maxLength: 128, pattern: cronPattern, expected });
+  return checked(text(description, { maxLength: 128 }), {
+    rules: [
+      {
+        rule: `self.matches(${celText(`(?i)${cronPattern.source}`)})`,
+        message: 'must be five fields of cron, such as "0 2 * * sat", or a name such as @daily',
+        holds: (schedule) => cronPattern.test(schedule),
+      },
+    ],
+  });
 }
 
 /** In a stored cluster a wrong window never opens, and the status warns of it. */

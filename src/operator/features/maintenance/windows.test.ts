@@ -5,7 +5,8 @@ import {
   inputOf,
   observedOf,
 } from '../../../../test/support/operator/operator-fixtures.ts';
-import { doing, Passes } from '../../../../test/support/operator/reconcile-rows.ts';
+import { doing, formed, Passes, run } from '../../../../test/support/operator/reconcile-rows.ts';
+import { conditionIn } from '../../api/conditions.ts';
 import { windowWait } from './windows.ts';
 
 const nightly = { schedule: '30 2 * * *', duration: '1h', timeZone: 'Europe/Berlin' };
@@ -40,4 +41,17 @@ test('a defragmentation that falls due outside a window runs in the next', () =>
   const passes = new Passes({ size: 1, maintenance }, { 'main-0': {} });
   const done = [0, 1_800, 3_600].map((seconds) => doing(passes.after(seconds)));
   assert.deepEqual(done, ['nothing', 'nothing', 'defragment main-0']);
+});
+
+test('a window that never opens stalls the cluster only while something waits for it', () => {
+  const windows = [{ ...nightly, timeZone: 'Europe/Berln' }];
+  const stalled = (status: object) => {
+    const cluster = clusterOf({ size: 1 }, { status: { ...formed.status, ...status } });
+    const spec = { ...cluster.spec, maintenance: { nospace: 'ReportOnly', windows } } as const;
+    const found = conditionIn(run({ ...cluster, spec }, { 'main-0': {} }).status, 'Stalled');
+    return found?.status === 'True' && found.reason;
+  };
+  const storage = { volumeSizeRequest: '8Gi', otherClass: ['a'], tooLarge: [] };
+  const update = { specHash: 'a', phase: 'Pending', members: [] };
+  assert.deepEqual([{}, { update }, { storage }].map(stalled), [false, 'NoWindow', 'NoWindow']);
 });

@@ -1,7 +1,16 @@
 import { isoSeconds } from '../../api/conditions.ts';
 import { nextCronMs } from '../../api/cron.ts';
 import { toMs } from '../../api/schema.ts';
-import type { Report, StepInput, StepOutcome } from '../../core/step.ts';
+import {
+  fail,
+  proceed,
+  type Report,
+  type StepInput,
+  type StepOutcome,
+  step,
+} from '../../core/step.ts';
+
+const neverOpens = 'a maintenance window, but none ever opens: correct spec.maintenance.windows';
 
 /** Names the window that planned work waits for; undefined if one is open, or the spec has none. */
 export function windowWait({ cluster, nowMs }: StepInput): string | undefined {
@@ -13,10 +22,17 @@ export function windowWait({ cluster, nowMs }: StepInput): string | undefined {
   );
   const startMs = Math.min(...starts);
   if (windows.length === 0 || startMs <= nowMs) return undefined;
-  return starts.length === 0
-    ? 'a maintenance window, but none ever opens: correct spec.maintenance.windows'
-    : `the maintenance window at ${isoSeconds(startMs)}`;
+  return starts.length === 0 ? neverOpens : `the maintenance window at ${isoSeconds(startMs)}`;
 }
+
+/** An update or a move that no window will ever begin needs a person. */
+export const refuseWindows = step({ needs: ['quorum'] }, (input) => {
+  const { update, storage } = input.cluster.status ?? {};
+  const hasMoves = storage && storage.otherClass.length + storage.tooLarge.length > 0;
+  const what = update?.phase === 'Pending' ? 'the update' : hasMoves && 'the move to new volumes';
+  const isStuck = what && windowWait(input) === neverOpens;
+  return isStuck ? fail('NoWindow', `${what} waits for ${neverOpens}`) : proceed;
+});
 
 /** Such a wait is meant and may take days, so the cluster stays Ready. */
 export function waitingReport(

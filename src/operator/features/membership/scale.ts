@@ -74,7 +74,7 @@ function scaleIn(input: PlanInput, own: readonly MemberState[]): StepOutcome {
   const cause =
     victim.intent === 'exchange'
       ? 'another member has taken its place'
-      : `the cluster is scaled to ${cluster.spec.size}`;
+      : `the cluster ${victim.isLearner ? 'needs only' : 'is scaled to'} ${cluster.spec.size}`;
   const why = isAskedToLeave(input, victim) ? 'its replacement was asked for' : cause;
   return planRemoval(state, victim, 'RemovingMember', why);
 }
