@@ -1,5 +1,6 @@
 /** Finds, reads and changes the EtcdCluster that a command is about. */
 import type { KubernetesObject, V1Pod, V1Secret } from '@kubernetes/client-node';
+import { messageOf } from '../base/error-text.ts';
 import { inShell } from '../base/in-shell.ts';
 import { conditionIn } from '../operator/api/conditions.ts';
 import {
@@ -25,7 +26,9 @@ export type Cluster = EtcdCluster & {
   readonly stored: Stored;
 };
 
-export async function findCluster({ api, namespace, clusterName }: Call): Promise<Cluster> {
+/** `hint` follows the error for a name that no cluster has. */
+export async function findCluster(call: Call, hint = ''): Promise<Cluster> {
+  const { api, namespace, clusterName } = call;
   const { items } = await api
     .list<Stored>(resources.etcdCluster, namespace, '')
     .catch((error: unknown) => {
@@ -34,7 +37,14 @@ export async function findCluster({ api, namespace, clusterName }: Call): Promis
     });
   // `kubectl get -o name` puts the kind before the name.
   const name = clusterName?.replace(/^etcd[\w.-]*\//i, '');
-  return clusterOf(chooseOne(items, name, `namespace ${namespace}`, 'EtcdCluster'));
+  try {
+    return clusterOf(chooseOne(items, name, `namespace ${namespace}`, 'EtcdCluster'));
+  } catch (error) {
+    if (name === undefined || items.some(({ metadata }) => metadata?.name === name)) throw error;
+    const isMember = items.some(({ metadata }) => name.replace(/(-\d+)+$/, '') === metadata?.name);
+    const more = isMember ? '. This place takes a cluster, not a member; see --help' : hint;
+    throw new Error(`${messageOf(error)}${more}`);
+  }
 }
 
 /** The object of that name, or without a name the only one. */
@@ -65,8 +75,8 @@ export function clusterOf(stored: Stored): Cluster {
 }
 
 /** Refuses a hibernated cluster. */
-export async function findAwakeCluster(call: Call): Promise<Cluster> {
-  const cluster = await findCluster(call);
+export async function findAwakeCluster(call: Call, hint = ''): Promise<Cluster> {
+  const cluster = await findCluster(call, hint);
   if (cluster.spec.hibernate !== true) return cluster;
   throw new Error(
     `${cluster.name} hibernates; to start it: ${typed(call, 'etcd wake', cluster.name)}`,

@@ -3,8 +3,10 @@ import { conditionIn } from '../operator/api/conditions.ts';
 import { type Condition, reconcileAnnotation } from '../operator/api/etcd-cluster.ts';
 import { takeoverOf } from '../operator/features/takeover/carried-spec.ts';
 import type { Phase } from '../operator/features/takeover/spec.ts';
+import { statusOfDeclared } from '../operator/features/users/declared-access.ts';
+import { resources } from '../operator/kubernetes-client/resources.ts';
 import { podName } from '../operator/resources/names.ts';
-import { type Cluster, typed } from './cluster.ts';
+import { type Cluster, declaredFor, typed } from './cluster.ts';
 import type { Call } from './command.ts';
 
 export type Finding = { readonly what: string; readonly next?: string | undefined };
@@ -39,6 +41,7 @@ const takeoverWaits: Partial<Record<Phase, string>> = {
 };
 
 const nearlyFull = 0.8;
+const accessLinesMax = 5;
 /** Until then, a new cluster's waits are only what is under way. */
 const formingMsMax = 60_000;
 
@@ -109,4 +112,22 @@ export function findingsOf(
   for (const warning of status.warnings) add(warning);
   if (lacksSchedule) add('no backups are scheduled: create an EtcdBackupSchedule');
   return findings;
+}
+
+/** The users and roles that etcd does not have as declared, while the cluster could take them. */
+export async function accessFindings(call: Call, cluster: Cluster): Promise<readonly Finding[]> {
+  if (conditionIn(cluster.status, 'Available')?.status !== 'True') return [];
+  const kinds = [resources.etcdUser, resources.etcdRole];
+  const all = await Promise.all(kinds.map((kind) => declaredFor(call, cluster, kind)));
+  const findings = all.flat().flatMap((one) => {
+    const ready = conditionIn(statusOfDeclared(one), 'Ready');
+    const what = `${one.kind} ${one.metadata?.name}: ${ready?.message}`;
+    return ready?.status === 'False' ? [{ what }] : [];
+  });
+  if (findings.length <= accessLinesMax) return findings;
+  const what = `${findings.length - accessLinesMax} more users and roles are not ready`;
+  return [
+    ...findings.slice(0, accessLinesMax),
+    { what, next: typed(call, 'get etcdusers,etcdroles') },
+  ];
 }

@@ -12,7 +12,7 @@ import { isUnderWay } from '../operator/features/upgrades/held-spec.ts';
 import { resources } from '../operator/kubernetes-client/resources.ts';
 import { type Cluster, declaredFor, isReady, podsOf, readSecret } from './cluster.ts';
 import type { Call } from './command.ts';
-import { findingsOf } from './findings.ts';
+import { accessFindings, type Finding, findingsOf } from './findings.ts';
 import { logIn, reachMembers } from './members.ts';
 
 /** A member that takes longer is shown as the operator last saw it. */
@@ -24,15 +24,18 @@ export async function overviewOf(call: Call, cluster: Cluster) {
   const { name, status, metadata, spec } = cluster;
   const unread = new Set<string>();
   const skip = (error: unknown): undefined => void unread.add(messageOf(error));
-  const [members, certificates = [], schedules, backups = []] = await Promise.all([
+  const [members, certificates = [], schedules, backups = [], access = []] = await Promise.all([
     membersOf(call, cluster, skip),
     certificatesOf(call, cluster).catch(skip),
     schedulesOf(call, cluster).catch(skip),
     declaredFor(call, cluster, resources.etcdBackup).catch(skip),
+    accessFindings(call, cluster).catch(skip),
   ]);
   const auth = conditionIn(status, 'AuthReady');
   const step = conditionIn(status, 'Progressing');
-  const { update } = status;
+  const { update, storage } = status;
+  const toMove = new Set([...(storage?.otherClass ?? []), ...(storage?.tooLarge ?? [])]).size;
+  const volumes = `${storage?.volumeSizeRequest} in class ${storage?.storageClassName ?? '(default)'}`;
   const underWay = [
     ...(step?.status === 'True' || step?.reason === 'WaitingForWindow'
       ? [`${step.reason}: ${step.message}`]
@@ -40,6 +43,7 @@ export async function overviewOf(call: Call, cluster: Cluster) {
     ...(isUnderWay(update) && !update?.reason && update?.message !== step?.message
       ? [`Update: ${update?.message}`]
       : []),
+    ...(toMove > 0 ? [`Move to volumes of ${volumes}: ${toMove} of ${spec.size} to go`] : []),
     ...members
       .filter(({ id }) => id === metadata.annotations[replaceAnnotation])
       .map((one) => `${one.name} is being replaced`),
@@ -50,6 +54,10 @@ export async function overviewOf(call: Call, cluster: Cluster) {
         : [];
     }),
   ];
+  // What a planned step waits for needs no attention, unless the cluster suffers from it.
+  const isPlanned = ({ what }: Finding): boolean =>
+    ['Healthy', 'Progressing'].includes(status.phase) && underWay.some((one) => one.endsWith(what));
+  const findings = findingsOf(call, cluster, members, schedules?.length === 0);
   return {
     ...{ name, namespace: metadata.namespace, phase: status.phase, ready: status.ready },
     ...{ clusterID: status.clusterID, endpoint: status.endpoints.client },
@@ -57,7 +65,7 @@ export async function overviewOf(call: Call, cluster: Cluster) {
     authentication: auth?.status === 'Unknown' ? undefined : auth?.reason,
     ...{ members, certificates, schedules, backup: status.backup, underWay },
     hasTls: (spec.tls ?? status.tlsStages) !== undefined,
-    findings: findingsOf(call, cluster, members, schedules?.length === 0),
+    findings: [...findings.filter((one) => !isPlanned(one)), ...access],
     unread: [...unread],
   };
 }

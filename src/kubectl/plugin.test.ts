@@ -89,6 +89,8 @@ test('a request that cannot be met names the cause and writes nothing', async ()
   for (const [line, cause, { api, plugin } = world()] of [
     ['hibernate', /several EtcdClusters; name one of main, other/, two],
     ['hibernate mian', /no EtcdCluster "mian", only main/],
+    ['restart main-1', /takes a cluster, not a member/],
+    ['ctl gte a', /no EtcdCluster "gte", only main. Nor is it a command/],
     ['hibernate ', /no EtcdCluster ""/],
     ['hibernate main other', /usage: kubectl etcd hibernate/],
     ['stauts', /Did you mean this\?\s+status/],
@@ -123,6 +125,32 @@ test('a request that cannot be met names the cause and writes nothing', async ()
 test('status says that a rollback is coming', async () => {
   const update = { specHash: 'a', phase: 'Canary', members: [], message: 'it is rolled back by 9' };
   assert.match(await world({}, { update }).plugin('status'), /Under way\n.*rolled back by 9/);
+});
+
+test('status names a move and a user that is not ready, and a planned wait only once', async () => {
+  const storage = { storageClassName: 'fast', volumeSizeRequest: '8Gi', tooLarge: ['a'] };
+  const { plugin, put } = world(
+    {},
+    {
+      storage: { ...storage, otherClass: ['a', 'b'] },
+      warnings: ['it waits'],
+      conditions: [
+        { type: 'Available', status: 'True' },
+        { type: 'Progressing', status: 'False', reason: 'WaitingForWindow', message: 'it waits' },
+      ],
+    },
+  );
+  const conditions = [
+    { ...healthy.conditions[0], type: 'Ready', status: 'False', message: 'its Secret is missing' },
+  ];
+  put('etcdUser', 'bob', {
+    spec: { clusterRef: 'main' },
+    status: { observedGeneration: 1, conditions },
+  });
+  const screen = await plugin('status');
+  assert.match(screen, /Move to volumes of 8Gi in class fast: 2 of 3 to go/);
+  assert.match(screen, /Needs attention.*EtcdUser bob: its Secret is missing/s);
+  assert.equal(screen.match(/it waits/g)?.length, 1);
 });
 
 test('a status from before the request is not taken for its success', async () => {

@@ -16,7 +16,7 @@ export const ctl: Command = {
 and root's password: kubectl etcd ctl get /app/ --prefix. "kubectl etcd ctl help" lists commands.`,
   flags,
   takes: 'passed',
-  run: (call) => runClient(call, runCtlIn),
+  run: (call) => runClient(call, runCtlIn, '. Nor is it a command; see kubectl etcd ctl help'),
 };
 
 export const top: Command = {
@@ -25,18 +25,21 @@ export const top: Command = {
   about: 'Shows who uses the cluster, and what fills it',
   details: `Shows requests by client, user and prefix, and space by prefix, for all members. It
 takes the flags of "etcd-ts top", such as --once and -w json: "kubectl etcd top -- --help".`,
-  flags,
+  flags: [...flags, { name: 'output', short: 'o', type: 'text', about: 'The same as -w' }],
   takes: 'passed',
-  run: (call) => runClient(call, runTopIn),
+  run(call) {
+    const form = call.flags.isGiven('output') ? ['-w', call.flags.text('output')] : [];
+    return runClient({ ...call, args: [...call.args, ...form] }, runTopIn);
+  },
 };
 
 /** The shell's settings for another etcd. Only flags may choose other credentials. */
 const foreignVariable =
   /^ETCDCTL_(ENDPOINTS|DISCOVERY_.*|CACERT|CERT|KEY|INSECURE_.*|USER|PASSWORD|AUTH_JWT_TOKEN)$/;
 
-async function runClient(call: Call, client: typeof runCtlIn): Promise<number> {
+async function runClient(call: Call, client: typeof runCtlIn, hint = ''): Promise<number> {
   const { args, output, input } = call;
-  const cluster = await findAwakeCluster(call);
+  const cluster = await findAwakeCluster(call, hint);
   const only = call.flags.isGiven('member')
     ? findMember(cluster, call.flags.text('member'))
     : undefined;
