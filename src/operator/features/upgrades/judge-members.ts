@@ -39,10 +39,14 @@ export function changedMembers(
   const voters = recorded.filter(({ isLearner }) => !isLearner);
   const { length } = voters.filter(({ name }) => present.some((one) => one.name === name));
   const lacksVoters = !hasQuorum(state) && length < quorumOf(voters.length);
+  // A learner that outlives the quorum's volumes may have been promoted unseen, and have the data.
+  const left = voters.filter(
+    ({ name }) => !state.members.some((one) => one.name === name && one.isVolumeLost),
+  );
+  const mayJoin = !startsAlone(input) && left.length >= quorumOf(voters.length);
   return judged.flatMap(({ name, instance, report, health: { isHealthy } }) => {
     // Without a quorum a voter answers but does not get ready, and a new member exits.
-    const isJoining =
-      !startsAlone(input) && recorded.some((one) => one.name === name && one.isLearner);
+    const isJoining = mayJoin && recorded.some((one) => one.name === name && one.isLearner);
     const isExcused = report !== undefined || (isJoining && !(instance && lacksImage(instance)));
     if (lacksVoters && isExcused) return [];
     const last = before.find((one) => one.name === name);

@@ -153,6 +153,18 @@ test('of two changed members, the one that is down is blamed for the lost quorum
   assert.equal(passes.after(600).status.update?.failedMember, 'main-1');
 });
 
+test('a learner that exits without a quorum is excused only while that quorum can return', () => {
+  const phaseWith = (voter: MemberOptions) => {
+    const passes = changed(next, good, 1);
+    passes.after(0, { 'main-1': { ...on(next), listed: { isLearner: true } } });
+    passes.more = noQuorum;
+    passes.after(1, { 'main-0': voter, 'main-1': on(next, waiting('CrashLoopBackOff')) });
+    return passes.after(30).status.update?.phase;
+  };
+  assert.equal(phaseWith(on(good, {})), 'Canary');
+  assert.equal(phaseWith({ ...on(good, {}), volume: false }), 'RolledBack');
+});
+
 test('a rollback stays reported through other work, until the template changes', () => {
   const passes = failed(next);
   assert.equal(doing(passes.after(0)), 'ensure-member main-2');
