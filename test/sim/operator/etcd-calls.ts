@@ -87,6 +87,8 @@ function remove(world: World, member: World['members'][number]): void {
     if (world instanceof OldWorld) world.judgeRemoval(member);
     else judgeReplacement(world, member.name);
   }
+  // `loseQuorum` may cut a survivor's log back behind this one, which no member can run on.
+  Object.assign(world.volumeOf(member.id) ?? {}, { isOfLast: false });
   world.members = world.members.filter((one) => one !== member);
   world.ourDown.delete(member.name);
   for (const instance of world.instances.values()) {

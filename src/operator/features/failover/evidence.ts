@@ -58,6 +58,8 @@ export function examineLeader(
 function processGone(accused: Accused, stream: ObservedStream): EvidenceKind | undefined {
   const { instance } = accused;
   if (stream.state.kind === 'connected') return undefined;
+  // A later term may have been won by the member's next process, to which no stream is open yet.
+  if ((stream.last?.term ?? 0) < accused.term) return undefined;
   if (instance === undefined || instance.uid !== stream.instanceUid) return 'PodGone';
   if (instance.container.state === 'terminated') return 'ContainerEnded';
   if (instance.isNodeGone) return 'NodeGone';

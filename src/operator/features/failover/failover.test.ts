@@ -133,6 +133,7 @@ for (const [because, more, evidence] of dead) {
 
 const alive: readonly [string, Partial<Observed>][] = [
   ['it says that it leads', leaderStream({})],
+  ['it has restarted and won a later term', leaderStream({ state: refused, term: 1 })],
   ['only our own connection broke', leaderStream({ state: broken })],
   [
     'it hangs for us but a survivor has heard it lately',
