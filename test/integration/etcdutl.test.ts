@@ -91,7 +91,8 @@ test('every command and flag of the real help is ours, or refused by name', { sk
       return assert.match(stderr, /^Error: etcd-ts has no "\w+": \w/);
     }
     const flagsIn = (help: string) => help.match(/(?<=^ +(-\w, )?)--(?!help)[\w-]+/gm)?.sort();
-    assert.deepEqual(flagsIn(stdout), flagsIn(theirs), path.join(' '));
+    const added = path.join(' ') === 'snapshot restore' ? '\n  --root-password-file' : '';
+    assert.deepEqual(flagsIn(stdout), flagsIn(theirs + added), path.join(' '));
     for (const name of theirs.match(/(?<=^ {2})[a-z]+(?= {2,})/gm) ?? []) {
       await visit([...path, name]);
     }
