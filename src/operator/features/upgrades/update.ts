@@ -75,7 +75,11 @@ function isDown(input: PlanInput): boolean {
 /** What a pending update waits for. Begun beside an absent member, it would outlast its window. */
 export function startWait(input: PlanInput): string | undefined {
   const { state } = input;
-  const absent = voters(state).find((one) => !one.health.isHealthy && !cannotStart(input, one));
+  // While the template in force cannot start, a lost voter's successor may need the update.
+  const isNeeded = state.members.some((one) => cannotStart(input, one));
+  const absent = voters(state).find(
+    (one) => !one.health.isHealthy && !cannotStart(input, one) && !(isNeeded && one.isVolumeLost),
+  );
   const isServing = state.mode === 'Running' && hasQuorum(state);
   if (isDown(input))
     return 'a backup, which needs a quorum: keep the old image, or remove spec.updateStrategy.backup';

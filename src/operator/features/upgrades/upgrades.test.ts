@@ -424,6 +424,22 @@ test('an update waits for its window, and once begun it outlasts it', () => {
   assert.equal(doing(passes.after(7_200)), 'ensure-member main-1');
 });
 
+test('an update waits for a lost voter, unless no successor could start without it', () => {
+  const phaseWith = (learner: Record<string, MemberOptions>) => {
+    const passes = changed({ ...next, maintenance });
+    const lost = { ...on(good, {}), volume: false } as const;
+    return passes.after(3_600, { 'main-2': lost, ...learner }).status.update?.phase;
+  };
+  const workload = { ...on(good).workload, refusal: 'policy' };
+  const refused = {
+    workload,
+    instance: false,
+    report: false,
+    listed: { isLearner: true },
+  } as const;
+  assert.deepEqual([phaseWith({}), phaseWith({ 'main-3': refused })], ['Pending', 'Canary']);
+});
+
 test('a restart needs no window, and does not bring the waiting update along', () => {
   const passes = changed({ ...next, maintenance });
   passes.annotations = { 'etcd-ts.dev/restarted-at': 'now' };
