@@ -101,7 +101,11 @@ export function findingsOf(
   if (isAsleep) return [...findings, { what: 'all members are stopped', next: plugin('wake') }];
   for (const { name: member, reason, dbSize = 0, quota } of members) {
     const isFenced = status.fencedMembers?.includes(member);
-    if (reason)
+    // The step that is under way says what a learner waits for.
+    const isJoining =
+      status.phase === 'Progressing' &&
+      status.members.some((one) => one.name === member && one.isLearner);
+    if (reason && !isJoining)
       add(
         `${member}: ${reason}`,
         isFenced ? undefined : typed(call, 'describe pod', podName(member)),
