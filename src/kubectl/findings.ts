@@ -77,10 +77,7 @@ export function findingsOf(
       typed(call, 'annotate etcdcluster', name, `${reconcileAnnotation}-`),
     );
   }
-  const { reason: outage, lastTransitionTime = '' } = conditionIn(status, 'Available') ?? {};
-  const isYoung = call.clock.wallMs() - Date.parse(lastTransitionTime) < formingMsMax;
-  if (outage === 'NotFormed' && isYoung && conditionIn(status, 'Stalled')?.status !== 'True')
-    return findings;
+  if (isForming(call, cluster)) return findings;
   const isAsleep = status.phase === 'Hibernated';
   const nextByReason: Readonly<Record<string, string | undefined>> = {
     QuorumLost:
@@ -101,11 +98,7 @@ export function findingsOf(
   if (isAsleep) return [...findings, { what: 'all members are stopped', next: plugin('wake') }];
   for (const { name: member, reason, dbSize = 0, quota } of members) {
     const isFenced = status.fencedMembers?.includes(member);
-    // The step that is under way says what a learner waits for.
-    const isJoining =
-      status.phase === 'Progressing' &&
-      status.members.some((one) => one.name === member && one.isLearner);
-    if (reason && !isJoining)
+    if (reason && !isJoining(cluster, member))
       add(
         `${member}: ${reason}`,
         isFenced ? undefined : typed(call, 'describe pod', podName(member)),
@@ -116,6 +109,17 @@ export function findingsOf(
   for (const warning of status.warnings) add(warning);
   if (lacksSchedule) add('no backups are scheduled: create an EtcdBackupSchedule');
   return findings;
+}
+
+function isForming({ clock }: Call, { status }: Cluster): boolean {
+  const { reason, lastTransitionTime = '' } = conditionIn(status, 'Available') ?? {};
+  const isYoung = clock.wallMs() - Date.parse(lastTransitionTime) < formingMsMax;
+  return reason === 'NotFormed' && isYoung && conditionIn(status, 'Stalled')?.status !== 'True';
+}
+
+/** The step that is under way says what such a learner waits for. */
+function isJoining({ status: { phase, members } }: Cluster, name: string): boolean {
+  return phase === 'Progressing' && members.some((one) => one.name === name && one.isLearner);
 }
 
 /** The users and roles that etcd does not have as declared, while the cluster could take them. */

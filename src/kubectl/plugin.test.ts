@@ -153,6 +153,23 @@ test('status names a move and a user that is not ready, and a planned wait only 
   assert.equal(screen.match(/it waits/g)?.length, 1);
 });
 
+test('a cluster that forms needs attention only after a minute', async () => {
+  for (const [ageMs, isListed] of [
+    [59_000, false],
+    [60_000, true],
+  ] as const) {
+    const lastTransitionTime = new Date(startMs - ageMs).toISOString();
+    const forming = {
+      type: 'Available',
+      status: 'False',
+      reason: 'NotFormed',
+      message: 'it forms',
+    };
+    const { plugin } = world({}, { conditions: [{ ...forming, lastTransitionTime }] });
+    assert.equal((await plugin('status')).includes('- it forms'), isListed);
+  }
+});
+
 test('a status from before the request is not taken for its success', async () => {
   for (const line of [
     'restart',
