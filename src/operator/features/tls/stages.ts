@@ -72,7 +72,11 @@ function stageOf(
 function stageWithoutWorkloads(input: StepInput, surface: TlsSurface, goal: Goal): TlsStage {
   const { status, metadata } = input.cluster;
   const recorded = status?.tlsStages?.uid === metadata.uid ? status.tlsStages[surface] : 'plain';
-  if (recorded !== 'plain' && hasCertificates(input, surface)) return recorded;
+  // A read that has failed does not show that the certificates are gone.
+  const isUnsure = input.observed.tls?.secrets.some(
+    ({ refusal }) => refusal?.reason === 'SecretUnreadable',
+  );
+  if (recorded !== 'plain' && (isUnsure || hasCertificates(input, surface))) return recorded;
   // Data from an earlier cluster may list its members by either kind of URL.
   return goal === 'tls' ? 'both' : goal;
 }

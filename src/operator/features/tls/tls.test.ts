@@ -228,3 +228,14 @@ for (const [when, cluster, stage, isKnownSecured] of returns) {
     assert.deepEqual(action.member.tls, { peer: stage, client: stage, clientCertAuth: false });
   });
 }
+
+test('a failed read of a Secret starts no plain member on secured data', () => {
+  const { status } = run(plain, members('tls', true), { tls });
+  const deleted = { 'main-0': { workload: false, instance: false, report: false } } as const;
+  const refusal = { reason: 'SecretUnreadable', message: 'no answer' } as const;
+  const secrets = tls.secrets.map((one) => ({ ...one, refusal }));
+  const seen = { ...noQuorum, tls: { ...tls, secrets } };
+  const [action] = run({ ...plain, status }, deleted, seen).actions;
+  assert.ok(action?.kind === 'ensure-member');
+  assert.equal(action.member.tls?.peer, 'tls');
+});
