@@ -3,7 +3,13 @@ import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { isInMemory } from '../core/state.ts';
 import { recordOf } from '../features/membership/identity.ts';
 import { type ObjectName, type Resource, resources } from '../kubernetes-client/resources.ts';
-import { annotationKeys, belongsTo, labelKeys, memberLabels } from '../resources/labels.ts';
+import {
+  annotationKeys,
+  belongsTo,
+  labelKeys,
+  memberLabels,
+  selects,
+} from '../resources/labels.ts';
 import { claimName, maybeOrdinal, podName } from '../resources/names.ts';
 import type { ObjectWriter, WriteCache } from './kubernetes-actions.ts';
 import type { ClusterObjects } from './observe-kubernetes.ts';
@@ -70,11 +76,8 @@ async function find(
   const at: ObjectName = { namespace: cluster.metadata.namespace, name };
   const live = await client.get(resource, at);
   if (live === undefined || !isOurs(cluster, found, member, live)) return;
-  const present = live.metadata?.labels ?? {};
   const labels = memberLabels(cluster, member);
-  if (Object.entries(labels).every(([key, value]) => present[key] === value)) {
-    return cache.written(resource, live);
-  }
+  if (selects(labels, live.metadata?.labels)) return cache.written(resource, live);
   if (!mayAct()) return;
   const uid = live.metadata?.uid;
   cache.written(resource, await client.mergePatch(resource, at, { metadata: { uid, labels } }));

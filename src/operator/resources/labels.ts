@@ -60,14 +60,17 @@ export const annotationKeys = Object.freeze({
 /** A pod with this gate waits until the operator has tied it to its member (Memory volumes). */
 export const freshVolumeGate = 'etcd-ts.dev/fresh-volume';
 
-export function clusterSelector(cluster: EtcdCluster): Readonly<Record<string, string>> {
+type Labels = Readonly<Record<string, string>>;
+
+export function selects(selector: Labels = {}, labels: Labels = {}): boolean {
+  return Object.entries(selector).every(([key, value]) => labels[key] === value);
+}
+
+export function clusterSelector(cluster: EtcdCluster): Labels {
   return { [labelKeys.cluster]: cluster.metadata.name };
 }
 
-export function memberSelector(
-  cluster: EtcdCluster,
-  member: string,
-): Readonly<Record<string, string>> {
+export function memberSelector(cluster: EtcdCluster, member: string): Labels {
   return { ...clusterSelector(cluster), [labelKeys.member]: member };
 }
 

@@ -7,20 +7,20 @@ import type {
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import type { ObservedInstance } from '../../core/observed.ts';
 import type { StepInput } from '../../core/step.ts';
-import { memberLabels } from '../../resources/labels.ts';
+import { memberLabels, selects } from '../../resources/labels.ts';
 import type { ObservedNode } from './observed.ts';
 
 /** The scheduler's hard rules, as far as they follow from a node's labels and taints. */
 
 /** Whether a member's pod may be scheduled there. Capacity and pod affinities are not known. */
 export function isEligible(cluster: EtcdCluster, node: ObservedNode): boolean {
-  const { nodeSelector = {}, affinity } = cluster.spec.podTemplate.spec;
+  const { nodeSelector, affinity } = cluster.spec.podTemplate.spec;
   const required = (affinity as V1Affinity | undefined)?.nodeAffinity
     ?.requiredDuringSchedulingIgnoredDuringExecution;
   return (
     node.silentSinceMs === undefined &&
     !isLeaving(cluster, node) &&
-    Object.entries(nodeSelector).every(([key, value]) => node.labels[key] === value) &&
+    selects(nodeSelector, node.labels) &&
     matches(node, required?.nodeSelectorTerms ?? [])
   );
 }
@@ -59,7 +59,7 @@ export function repels(
       labelSelector !== undefined &&
       node.labels[topologyKey] !== undefined &&
       node.labels[topologyKey] === its?.labels[topologyKey] &&
-      Object.entries(labelSelector.matchLabels ?? {}).every(([key, one]) => labels[key] === one) &&
+      selects(labelSelector.matchLabels, labels) &&
       (labelSelector.matchExpressions ?? []).every((one) => holds(one, labels[one.key])),
   );
 }

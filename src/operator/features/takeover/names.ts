@@ -1,6 +1,5 @@
 import type { KubernetesObject } from '@kubernetes/client-node';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
-import type { Labels } from './spec.ts';
 
 /** The name of the finalizer, and of the scheduling gate that keeps retired pods from starting. */
 export const takeoverMark = 'etcd-ts.dev/takeover';
@@ -40,10 +39,6 @@ export function oldName(source: { readonly name: string }, ordinal: number): str
 
 export function returnPodName(source: { readonly name: string }, ordinal: number): string {
   return `${oldName(source, ordinal)}-return`;
-}
-
-export function selects(selector: Labels = {}, labels: Labels = {}): boolean {
-  return Object.entries(selector).every(([key, value]) => labels[key] === value);
 }
 
 export function isOldName(source: { readonly name: string }, name: string): boolean {

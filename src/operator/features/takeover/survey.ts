@@ -9,10 +9,10 @@ import type {
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { given } from '../../api/schema.ts';
 import { isInMemory } from '../../core/state.ts';
-import { clusterLabels, clusterSelector } from '../../resources/labels.ts';
+import { clusterLabels, clusterSelector, selects } from '../../resources/labels.ts';
 import { clientServiceName, peerServiceName, ports } from '../../resources/names.ts';
 import { optionComplaint } from '../rollout/etcd-options.ts';
-import { isMarked, selects } from './names.ts';
+import { isMarked } from './names.ts';
 import type { Survey } from './observed.ts';
 import {
   type Findings,
