@@ -197,6 +197,15 @@ test('a wait ends at a stall or a refusal, and outlasts a busy API server', asyn
   assert.match(await plugin('wake'), /^0 .*answer 503\nmain is awake/);
 });
 
+test('members that wake are not reported as a lost quorum', async () => {
+  const conditions = [
+    { type: 'Progressing', status: 'True', reason: 'WaitingForQuorum', message: 'no quorum' },
+    { type: 'Hibernated', status: 'False', reason: 'Waking', message: 'they are starting' },
+  ];
+  const { plugin } = world({}, { phase: 'Progressing', conditions, leaderID: '' });
+  assert.match(await plugin('wake --timeout 2s'), /^1 +0s .* Waking: they are starting\n/);
+});
+
 test('a failed update ends only the waits that it holds up', async () => {
   for (const [reason, line, end] of [
     ['RolledBack', 'wake', /--timeout/],

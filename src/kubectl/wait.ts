@@ -75,7 +75,10 @@ export function followCluster(
     else if (call.clock.monotonicMs() - movingMs >= STALL_MS) {
       return failed(`the request stands, but ${now.name} is stalled: ${stall.message}`);
     }
-    const step = conditionIn(status, 'Progressing');
+    // Members that wake have no quorum yet, which is no trouble.
+    const step =
+      status.conditions.find(({ reason }) => reason === 'Waking') ??
+      conditionIn(status, 'Progressing');
     const isIdle = !isCurrent || step === undefined || step.reason === 'ClusterStable';
     return going(
       isIdle
