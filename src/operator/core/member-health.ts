@@ -139,7 +139,7 @@ export function healthOf(
   if (instance === undefined) return unhealthy('no process yet');
   if (instance.isBeingDeleted) return unhealthy(stoppingReason(instance, facts.nowMs));
   if (awaitsRestart(instance, workload)) {
-    return unhealthy('waits for its restart with the new template');
+    return unhealthy('waits for its restart');
   }
   if (obstacle !== undefined) return unhealthy(obstacle);
   if (report === undefined) return unhealthy(facts.unreachable);

@@ -347,7 +347,7 @@ const rows: readonly Row[] = [
         instance: { templateHash: hashOf(three) },
       },
     },
-    'wait: the next member waits for main-2: waits for its restart with the new template',
+    'wait: the next member waits for main-2: waits for its restart',
   ],
   [
     'the next waits until the last one has caught up',

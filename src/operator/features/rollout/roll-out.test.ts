@@ -38,7 +38,7 @@ testRows([
     'the next restart waits, and a workload stays rolling until its pod is new',
     three,
     { ...all(asked), 'main-2': rolling('old') },
-    'wait: the next member waits for main-2: waits for its restart with the new template',
+    'wait: the next member waits for main-2: waits for its restart',
   ],
   [
     'a workload whose pod is new holds further restarts',
@@ -83,6 +83,24 @@ test('the annotation restarts members once, and its removal does not', () => {
   };
   assert.equal(doing(run(annotated, restarted)), 'nothing');
   assert.equal(doing(run(one, restarted)), 'nothing');
+});
+
+test('an event says what a member gets, without the values of options', () => {
+  const had = { image: 'etcd-ts:0.3.0', etcdOptions: [] };
+  const templateHash = hashOf(one, had);
+  const workload = { templateHash, template: { ...templateOf(one), ...had } };
+  const told = (spec: object) => {
+    const cluster = clusterOf({ size: 1, ...had, ...spec }, formed);
+    const { actions } = run(cluster, { 'main-0': { workload, instance: { templateHash } } });
+    const [notice] = actions.filter((action) => action.kind === 'emit-event');
+    return notice?.message.replace(/ \(template \w+\)$/, '');
+  };
+  const etcdOptions = ['--snapshot-count=5000'];
+  assert.equal(told({ etcdOptions }), 'main-0 gets other etcdOptions');
+  assert.equal(
+    told({ etcdOptions, image: 'etcd-ts:0.3.1' }),
+    'main-0 gets image etcd-ts:0.3.1 and other etcdOptions',
+  );
 });
 
 test('only a cluster that has not run follows the setting for assigned user IDs', () => {

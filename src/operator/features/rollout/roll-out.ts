@@ -1,4 +1,5 @@
 import { describeAction, event, workloadNamed } from '../../core/action.ts';
+import type { MemberPlan, MemberTemplate } from '../../core/member-plan.ts';
 import { memberPlan } from '../../core/member-plans.ts';
 import type { ObservedInstance } from '../../core/observed.ts';
 import { disturbedVoter, planHandOver } from '../../core/safety.ts';
@@ -12,6 +13,7 @@ import {
   step,
   waitFor,
 } from '../../core/step.ts';
+import { contentHash } from '../../resources/content-hash.ts';
 import { recentRefusals } from '../admission/observed.ts';
 import { isBorrowing } from '../restore/founder-restore.ts';
 import { isFailing } from '../upgrades/judge-members.ts';
@@ -19,6 +21,8 @@ import { hasTemplate } from './template.ts';
 
 /** A process that has not started by then waits for something, such as a volume or a sidecar. */
 const startMsMax = 30_000;
+
+const askedRestart = 'the restart that was asked for';
 
 /**
  * Rolls a new template out one member at a time: unhealthy members and learners, then followers
@@ -103,15 +107,29 @@ function update(input: PlanInput, { name, workload }: MemberState): StepOutcome 
   if (workload === undefined) return proceed;
   const { cluster, state } = input;
   const isSame = hasTemplate(cluster, state, workload) && !isBorrowing(workload.templateHash);
-  const cause = workload.isRestartAsked
-    ? 'the restart that was asked for'
-    : 'the quota that fits its larger volume';
-  const what = isSame ? cause : `template ${state.templateHash}`;
+  const cause = workload.isRestartAsked ? askedRestart : 'the quota that fits its larger volume';
+  const member = memberPlan(input, name, workload);
+  const what = isSame ? cause : changesOf(workload.template, member);
   const notice = workload.isAltered
     ? event('Warning', 'PutBack', `StatefulSet ${workload.name} was modified manually; reverted`)
     : event('Normal', 'RollOutMember', `${name} gets ${what}`);
-  return act('RollingOut', [
-    { kind: 'ensure-member', member: memberPlan(input, name, workload) },
-    notice,
-  ]);
+  return act('RollingOut', [{ kind: 'ensure-member', member }, notice]);
+}
+
+/** The values of options and pod templates may be secret, so an event names only their fields. */
+function changesOf(had: MemberTemplate | undefined, plan: MemberPlan): string {
+  const words = {
+    image: `image ${plan.image}`,
+    etcdOptions: 'other etcdOptions',
+    podTemplate: 'another podTemplate',
+    memorySize: `volumeSizeRequest ${plan.memorySize}`,
+    tls: 'other TLS settings',
+    fastFailover: 'another fastFailover',
+    restartedAt: askedRestart,
+  };
+  const changed = (Object.keys(words) as (keyof typeof words)[])
+    .filter((key) => had && contentHash(had[key]) !== contentHash(plan[key]))
+    .map((key) => words[key]);
+  const template = `template ${plan.templateHash}`;
+  return changed.length === 0 ? template : `${changed.join(' and ')} (${template})`;
 }

@@ -190,7 +190,7 @@ const rows: readonly Row[] = [
       'main-1': { workload: { isAltered: true } },
       'main-2': { workload: { revision: 'new' }, instance: { revision: 'old' } },
     },
-    'wait: the next member waits for main-2: waits for its restart with the new template',
+    'wait: the next member waits for main-2: waits for its restart',
   ],
   [
     'a foreign object with one of our names is reported and left alone',

@@ -113,7 +113,7 @@ const rows: readonly Row[] = [
     'URLs do not change while one member takes plain connections only',
     secured,
     members('both', false, { 'main-2': starting }),
-    'wait: new peer URLs wait for main-2: waits for its restart with the new template',
+    'wait: new peer URLs wait for main-2: waits for its restart',
     { tls },
   ],
   [

@@ -24,7 +24,7 @@ export const upgrades: Feature = {
     const next = updateOf(input);
     if (next === undefined) return { status: { dataImages } };
     if (next.phase === 'Rolling' && soFar.lastGoodTemplate?.hash === state.templateHash) {
-      const message = `all members run template ${state.templateHash}`;
+      const message = `all members run template ${state.templateHash}, with image ${state.template.image}`;
       return { status: { dataImages }, events: [event('Normal', 'Updated', message)] };
     }
     const cause = stallOf(input, next) ?? { reason: undefined, message: progressOf(input, next) };
