@@ -3344,6 +3344,9 @@ spec:
                             description: "Such as Europe/Berlin. Default: UTC."
                             minLength: 1
                             maxLength: 64
+                            x-kubernetes-validations:
+                              - rule: timestamp(0).getHours(self) >= 0
+                                message: must be the name of a time zone, such as Europe/Berlin
                         required:
                           - schedule
                           - duration

@@ -64,7 +64,9 @@ const samples: Readonly<Record<string, readonly object[]>> = {
         autoRollback: false,
         backup: { scheduleRef: 'nightly' },
       },
-      maintenance: { windows: [{ schedule: '0 2 * * sat', duration: '4h', timeZone: 'UTC' }] },
+      maintenance: {
+        windows: [{ schedule: '0 2 * * sat', duration: '4h', timeZone: 'Europe/Berlin' }],
+      },
     },
     { image: 'etcd-ts:1', etcdOptions: ['--pre-vote'], fastFailover: { enabled: false } },
     {
@@ -178,7 +180,6 @@ const onlyInFiles: readonly Difference[] = [
 /** What the CRD cannot check, or could not begin to without refusing stored objects. */
 const onlyParserRefuses: readonly Difference[] = [
   ['the content of resources', /\.resources(\.|$)/, () => true],
-  ['an unknown time zone', /\.windows\.0\.timeZone$/, (value) => value === 'two words'],
   ['a name that no certificate can have', /\.extraNames(\.0)?$/, () => true],
 ];
 

@@ -29,6 +29,19 @@ function cron(description: string) {
   });
 }
 
+/** CEL has no list of zones, but fails to tell the hour in one that the API server does not know. */
+const zoneName = checked(
+  text('Such as Europe/Berlin. Default: UTC.', { minLength: 1, maxLength: 64 }),
+  {
+    rules: [
+      {
+        rule: 'timestamp(0).getHours(self) >= 0',
+        message: 'must be the name of a time zone, such as Europe/Berlin',
+      },
+    ],
+  },
+);
+
 /** In a stored cluster a wrong window never opens, and the status warns of it. */
 const window = checked(
   object('', {
@@ -36,10 +49,7 @@ const window = checked(
       'When it opens, as a schedule of five cron fields. Saturday at two is `0 2 * * sat`.',
     ),
     duration: duration('How long it stays open, such as 4h.'),
-    timeZone: text('Such as Europe/Berlin. Default: UTC.', {
-      minLength: 1,
-      maxLength: 64,
-    }).optional(),
+    timeZone: zoneName.optional(),
   }),
   {
     review({ schedule, duration, timeZone }, { doubt }) {
