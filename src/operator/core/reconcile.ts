@@ -46,7 +46,10 @@ export function planInputOf(seen: StepInput): PlanInput {
   const intentOf = (member: MemberState): Intent => {
     if (state.list !== undefined && member.listed === undefined) return 'remove';
     if (member.identity === undefined) return 'ignore';
-    return features.flatMap(({ intent }) => intent?.(input, member) ?? []).at(-1) ?? 'keep';
+    const all = features.flatMap(({ intent }) => intent?.(input, member) ?? []);
+    const last = all.at(-1) ?? 'keep';
+    // A member that one feature has given up does not stay until a successor has joined.
+    return last === 'exchange' && all.includes('replace') ? 'replace' : last;
   };
   const members = state.members.map((member) => ({ ...member, intent: intentOf(member) }));
   const leader = members.find(({ isLeader }) => isLeader);

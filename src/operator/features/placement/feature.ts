@@ -3,6 +3,7 @@ import { event } from '../../core/action.ts';
 import { planHandOver } from '../../core/safety.ts';
 import { hasQuorum, type MemberState, voters, withReason } from '../../core/state.ts';
 import { type Feature, type PlanInput, proceed, step } from '../../core/step.ts';
+import { openRestore } from '../restore/open-restore.ts';
 import { fateOf, nodeTroubleOf, strandedSince } from './dead-nodes.ts';
 import { isLeaving } from './scheduling.ts';
 import { movingMember, risksOf } from './spread.ts';
@@ -36,10 +37,12 @@ export const placement: Feature = {
     const isRisky =
       verdict?.reason === 'NeedlessMajority' ||
       (verdict?.reason === 'TooFewNodes' && (input.observed.nodes?.size ?? 0) > 1);
+    // During a restore a name stands for two members, and the time of one is not the other's.
+    const isRestoring = state.mode === 'Replacing' || openRestore(cluster) !== undefined;
     const members = soFar.members.map(({ strandedSince: ___, ...one }) => {
-      const isStranded = state.members.some(
-        (its) => its.name === one.name && nodeTroubleOf(input, its),
-      );
+      const isStranded =
+        !isRestoring &&
+        state.members.some((its) => its.name === one.name && nodeTroubleOf(input, its));
       return isStranded ? { ...one, strandedSince: strandedSince(input, one.name) } : one;
     });
     return {

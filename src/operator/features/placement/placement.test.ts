@@ -343,6 +343,35 @@ test('the status says when a member is replaced, and fewer voters than the size 
   assert.deepEqual([status, reason], ['True', 'MembersMissing']);
 });
 
+test('a member whose node dies during its move is replaced at the stated time', () => {
+  const storage = {
+    ...{ storageClassName: 'fast', volumeSizeRequest: '10Gi' },
+    ...{ otherClass: ['disk-main-1'], tooLarge: [], moving: 'disk-main-1' },
+  };
+  const moving = cluster(
+    { storageSpec: { storageClassName: 'fast', volumeSizeRequest: '10Gi' } },
+    ['main-1'],
+    { storage },
+  );
+  const members = on('a1 b1 c1', {
+    'main-1': { report: false, volume: { ...claim, className: 'slow' } },
+  });
+  const after = (minutes: number) =>
+    doing(run(moving, members, nodes('a1 b1 c1 d1', { b1: silent(minutes) })));
+  assert.equal(after(9), 'add-learner main-3');
+  assert.equal(after(10), replaced);
+});
+
+test('the founder of a restore leaves no time on a silent node to the member of its name', () => {
+  const source = { name: 'b', destination: { s3: { bucket: 'backups' } } };
+  const spec = { restore: { replaces: 'c1', ...source } };
+  const restoring = cluster(spec, [], { restoring: { replaces: 'c1', source: {} } });
+  const sinceOf = (its: typeof restoring) =>
+    run(its, dead, nodes('a1 b1 c1', { b1: silent(1) })).status.members[1]?.strandedSince;
+  assert.equal(sinceOf(cluster()), isoSeconds(startMs));
+  assert.equal(sinceOf(restoring), undefined);
+});
+
 test('the reason of a pending member names the node that its volume waits for', () => {
   const { status } = run(ill, pending, nodes('a1 b1 c1', { b1: silent(1) }));
   assert.match(status.members[1]?.reason ?? '', /^no ready node can reach .*: node b1 does not/);
