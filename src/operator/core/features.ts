@@ -62,8 +62,8 @@ import { awaitHealth, awaitQuorum, standStill } from './waits.ts';
 /** The one place that knows every feature. */
 
 /**
- * Where two features give a mode, an intent or a condition, the later one wins; but `exchange` never
- * wins over `replace`.
+ * Where two features give a mode, an intent or a condition, the later one wins; but `exchange`
+ * never wins over `replace`.
  */
 export const features: readonly Feature[] = [
   ...[membership, rollout, upgrades, failover, replacement, placement, storage, tls, users],
