@@ -18,6 +18,10 @@ defaultMemberRequests:
   cpu: 50m
   memory: 192Mi
 
+# How many clusters add a member at once. Each new member receives a whole store, and after the loss of a
+# zone every cluster needs one. Degraded clusters go first.
+maxConcurrentCopies: 20
+
 # Two: the second takes over when the first goes. Only the one that holds the lease acts.
 replicas: 2
 

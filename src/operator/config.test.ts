@@ -15,6 +15,7 @@ test('without flags every namespace is watched and both addresses are served', (
     fastFailover: true,
     assignedUserIds: false,
     defaultRequests: {},
+    copiesMax: 20,
     leaderElect: false,
     leaderElectionNamespace: '',
     leaderElectionName: 'etcd-ts-operator',

@@ -12,6 +12,7 @@ export type OperatorConfig = {
   readonly assignedUserIds: boolean;
   /** The requests of new clusters' members, by resource. */
   readonly defaultRequests: Readonly<Record<string, string>>;
+  readonly copiesMax: number;
   readonly leaderElect: boolean;
   /** Where the Lease lives; '' means the operator's own namespace. */
   readonly leaderElectionNamespace: string;
@@ -59,6 +60,7 @@ const flags = [
   textFlag('default-image', 'IMAGE', '', 'image of members whose cluster names none; required'),
   textFlag('default-cpu-request', 'CPU', '', 'for members of new clusters (default: none)'),
   textFlag('default-memory-request', 'BYTES', '', 'for members of new clusters (default: none)'),
+  textFlag('max-concurrent-copies', 'N', '20', 'clusters that add a member at once (default: 20)'),
   boolFlag(
     'fast-failover',
     'true',
@@ -156,6 +158,8 @@ function validated(text: (name: string) => string): ParsedOperatorConfig {
     if (quantityValue(value) === undefined) problems.push(`--${name} ${quantityComplaint(value)}`);
     return [[resource, value] as const];
   });
+  if (!/^[1-9]\d*$/.test(text('max-concurrent-copies')))
+    problems.push('--max-concurrent-copies must be a whole number, at least 1');
   const logLevel = text('log-level');
   if (!isLogLevel(logLevel)) problems.push('--log-level must be debug, info, warn or error');
   if (text('default-image') === '') {
@@ -167,6 +171,7 @@ function validated(text: (name: string) => string): ParsedOperatorConfig {
     fastFailover: boolean('fast-failover'),
     assignedUserIds: boolean('assigned-user-ids'),
     defaultRequests: Object.fromEntries(requests),
+    copiesMax: Number(text('max-concurrent-copies')),
     leaderElect: boolean('leader-elect'),
     leaderElectionNamespace: text('leader-election-namespace'),
     leaderElectionName: text('leader-election-name'),

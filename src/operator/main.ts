@@ -127,6 +127,7 @@ class Operator {
       log: log.child('operator/controller'),
       metrics,
       events: this.#events,
+      copiesMax: config.copiesMax,
       mayAct: () => this.#isLeading(),
     };
     this.#controller = new Controller(options);

@@ -69,9 +69,11 @@ spec:
             - --metrics-address=:8080
             - --health-address=:8081
             - --log-level={{ .Values.logLevel }}
-          {{- with .Values.defaultMemberRequests }}
           # Variables, because the image of an earlier release would refuse the flags.
           env:
+            - name: ETCD_TS_OPERATOR_MAX_CONCURRENT_COPIES
+              value: {{ .Values.maxConcurrentCopies | default 20 | int | quote }}
+          {{- with .Values.defaultMemberRequests }}
             - name: ETCD_TS_OPERATOR_DEFAULT_CPU_REQUEST
               value: {{ .cpu | default "" | quote }}
             - name: ETCD_TS_OPERATOR_DEFAULT_MEMORY_REQUEST

@@ -408,6 +408,8 @@ spec:
             - --log-level=info
           # Variables, because the image of an earlier release would refuse the flags.
           env:
+            - name: ETCD_TS_OPERATOR_MAX_CONCURRENT_COPIES
+              value: "20"
             - name: ETCD_TS_OPERATOR_DEFAULT_CPU_REQUEST
               value: "50m"
             - name: ETCD_TS_OPERATOR_DEFAULT_MEMORY_REQUEST

@@ -47,6 +47,8 @@ export type Observed = ObservedPlacement & {
   readonly refusedWrites?: readonly RefusedWrite[] | undefined;
   /** The resources that the namespace's policies settle; undefined if they were not read. */
   readonly governedResources?: readonly string[] | undefined;
+  /** Whether as many other clusters are adding a member as the operator allows. */
+  readonly isCopyHeldBack?: boolean | undefined;
   /** Each member's own report, including listed members without a workload. */
   readonly views: readonly MemberView[];
   readonly streams: readonly ObservedStream[];

@@ -14,6 +14,7 @@ import type { OperatorMetrics } from '../metrics.ts';
 import { CHECK_MS, OBSTACLE_MS, Runner } from '../runner/runner.ts';
 import { seesBetter } from './better-view.ts';
 import { ClusterCaches } from './cluster-caches.ts';
+import { CopyLimit } from './copy-limit.ts';
 import type { EventRecorder } from './event-recorder.ts';
 import type { ListWatchClient } from './informers.ts';
 import { cachingWrites, type KubernetesParts, KubernetesPlatform } from './kubernetes-platform.ts';
@@ -30,6 +31,8 @@ export type ControllerOptions = {
   readonly events: EventRecorder;
   /** Checked before every change; false as soon as the lease may have been lost. */
   readonly mayAct: () => boolean;
+  /** How many clusters may add a member at once. */
+  readonly copiesMax?: number;
   /** Whether it only watches the members, while another replica has the lease. */
   readonly isStandby?: boolean;
 };
@@ -45,11 +48,13 @@ export class Controller {
   readonly #caches: ClusterCaches;
   readonly #backups: BackupController;
   readonly #queue: WorkQueue;
+  readonly #copies: CopyLimit;
   readonly #runners = new Map<string, Runner>();
 
   constructor(options: ControllerOptions) {
     this.#options = options;
-    const { client, namespaces, clock, log } = options;
+    const { client, namespaces, clock, log, copiesMax = Infinity } = options;
+    this.#copies = new CopyLimit(copiesMax, clock, (key) => this.#queue.add(key));
     const caches = new ClusterCaches({
       ...{ namespaces, client, clock, log: log.child('operator/informers') },
       onChange: (key) => {
@@ -57,6 +62,11 @@ export class Controller {
         this.#queue.add(key);
       },
       onSynced: () => {
+        // Copies that the last operator began are counted before any pass can add to them.
+        for (const key of caches.keys()) {
+          const status = caches.parsed(key)?.status;
+          if (status?.members.some(({ isLearner }) => isLearner)) this.#copies.note(key, status);
+        }
         for (const key of caches.keys()) this.#queue.add(key);
       },
     });
@@ -134,6 +144,7 @@ export class Controller {
     if (manifest === undefined) {
       this.#runners.get(key)?.close();
       this.#runners.delete(key);
+      this.#copies.note(key, undefined);
       return undefined;
     }
     const parsed = parseEtcdCluster(manifest, 'stored');
@@ -160,7 +171,8 @@ export class Controller {
 
   #partsIn(namespace: string): KubernetesParts {
     const client = inNamespace(this.#options.client, namespace);
-    return { ...this.#options, client, caches: this.#caches, backups: this.#backups };
+    const shared = { caches: this.#caches, backups: this.#backups, copies: this.#copies };
+    return { ...this.#options, ...shared, client };
   }
 
   #assertMayAct(): void {

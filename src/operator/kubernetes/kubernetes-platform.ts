@@ -5,7 +5,7 @@ import {
   type EtcdClusterStatus,
   reconcileAnnotation,
 } from '../api/etcd-cluster.ts';
-import type { PlatformAction } from '../core/action.ts';
+import type { Action, PlatformAction } from '../core/action.ts';
 import { standstillOf } from '../core/state.ts';
 import type { Obstacle } from '../core/status.ts';
 import { dependsOnPolicies } from '../core/template/default-requests.ts';
@@ -28,6 +28,7 @@ import type {
   Snapshot,
 } from '../runner/platform.ts';
 import type { ClusterCaches } from './cluster-caches.ts';
+import type { CopyLimit } from './copy-limit.ts';
 import { KubernetesActions } from './kubernetes-actions.ts';
 import { findMissing } from './live-objects.ts';
 import { memberTargets, observeObjects } from './observe-kubernetes.ts';
@@ -39,6 +40,7 @@ export type KubernetesParts = {
   readonly client: NamespacedClient;
   readonly caches: ClusterCaches;
   readonly backups: Pick<BackupController, 'observe' | 'execute'>;
+  readonly copies?: CopyLimit;
   readonly events: Pick<Platform, 'record'>;
   readonly clock: Clock;
   /** False as soon as the lease may have been lost. */
@@ -121,6 +123,7 @@ export class KubernetesPlatform implements Platform {
       volumeAffinities,
       refusedWrites,
       governedResources,
+      isCopyHeldBack: this.#parts.copies?.holdsBack(this.#key),
       monitoring: this.#monitoring?.observed,
       ...(await backups.observe(cluster)),
     };
@@ -136,6 +139,7 @@ export class KubernetesPlatform implements Platform {
   async writeStatus(cluster: EtcdCluster, status: EtcdClusterStatus): Promise<boolean> {
     const { client, caches, clock } = this.#parts;
     const nowMs = clock.monotonicMs();
+    this.#parts.copies?.note(this.#key, status);
     if (!isWorthWriting(cluster.status, status, nowMs - this.#statusWrittenMs)) return true;
     const known = caches.cluster(this.#key);
     if (known?.metadata?.uid !== cluster.metadata.uid) return false;
@@ -153,6 +157,11 @@ export class KubernetesPlatform implements Platform {
     return isTrial
       ? this.#parts.backups.execute(cluster, action)
       : this.#refusals.watch(cluster, action, this.#actions.execute(cluster, action));
+  }
+
+  intercept(_: EtcdCluster, { kind }: Action): Promise<boolean> | undefined {
+    const isHeldBack = kind === 'add-learner' && this.#parts.copies?.take(this.#key) === false;
+    return isHeldBack ? Promise.resolve(false) : undefined;
   }
 
   record(subject: EventSubject, note: EventNote): Promise<void> {

@@ -61,16 +61,23 @@ export function planHandOver(
   ]);
 }
 
+export const copyWaitReason = 'WaitingForOtherClusters';
+
 export function addLearner(
   input: PlanInput,
   name: string,
   peerUrl: string,
   reason: string,
 ): StepOutcome {
-  return gated(input, { kind: 'add' }, reason, [
+  const outcome = gated(input, { kind: 'add' }, reason, [
     { kind: 'add-learner', memberName: name, peerUrl, via: via(input.state) },
     event('Normal', 'LearnerAdded', `added ${name} as a learner`),
   ]);
+  if (outcome.then !== 'act' || !input.observed.isCopyHeldBack) return outcome;
+  const message =
+    `${name} is added once fewer clusters are copying data to new members; ` +
+    "the operator's maxConcurrentCopies sets how many may";
+  return { ...blockedBy(copyWaitReason, message), ms: reconcileLimits.stableWaitMs };
 }
 
 export function promote(input: PlanInput, member: MemberState, reason: string): StepOutcome {

@@ -86,7 +86,9 @@ export function withTakeovers(inner: Platform, client: Client, clock: Clock): Pl
       return 'reason' in own ? own : { ...own, takeover, oldInstances };
     },
     intercept: (cluster, action, clientOf) =>
-      action.kind === 'take-over' ? old.execute(cluster, action, clientOf) : undefined,
+      action.kind === 'take-over'
+        ? old.execute(cluster, action, clientOf)
+        : inner.intercept?.(cluster, action, clientOf),
   };
 }
 
