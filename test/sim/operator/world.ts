@@ -415,7 +415,7 @@ export class World {
           this.accuse(`lets ${name} found again under an identity that has served`);
         }
         // The server exits and is restarted, whether its peers refuse it or do not answer.
-        instance.exited = this.leader !== 0n;
+        instance.exited = this.members.some(({ id }) => this.runs(id));
         instance.lastOutput = `member ${listed.id} has already been bootstrapped`;
         return;
       }
@@ -641,6 +641,7 @@ export class World {
       ]),
       [...nodes.all.values()].map((one) => [one.name, !one.off, one.silentSinceMs, !one.cordon]),
       [...volumes.values()].map(({ id, sizeRequest }) => [id, sizeRequest]),
+      [...this.workloads.values()].map(({ refusal }) => refusal),
     ].join();
   }
 
