@@ -90,4 +90,6 @@ export interface Consensus {
   ensureLeadership(signal?: AbortSignal): Promise<boolean>;
   /** Progress of a member as the leader sees it; undefined when this member does not lead or does not know it. */
   matchIndexOf(member: bigint): number | undefined;
+  /** The peers that have been silent for `ms`: a follower's leader, or a leader's followers. */
+  missedPeers(ms: number): readonly bigint[];
 }

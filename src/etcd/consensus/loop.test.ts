@@ -148,6 +148,21 @@ test('a follower learns at once that its forwarded proposal committed', async (t
   assert.deepEqual(cluster.of(3n).keys(), []);
 });
 
+test('a leader misses a silent follower, and a follower its silent leader', async (t) => {
+  const cluster = await clusterOf(t, 3);
+  const missed = () => cluster.members.map(({ loop }) => loop.missedPeers(250));
+  await cluster.beats(5);
+  assert.deepEqual(missed(), [[], [], []]);
+  cluster.cut(3n);
+  await cluster.beats(2);
+  assert.deepEqual(missed(), [[], [], []]);
+  await cluster.beats(1);
+  assert.deepEqual(missed(), [[3n], [], [1n]]);
+  cluster.heal();
+  await cluster.beats(1);
+  assert.deepEqual(missed(), [[], [], []]);
+});
+
 test('heartbeats go out while the disk is slow', async (t) => {
   const cluster = await clusterOf(t, 3);
   const release = cluster.of(1n).wal.hold();

@@ -115,6 +115,8 @@ export class ConsensusLoop implements Consensus {
   #soft: SoftState | undefined;
   #leaderSinceMs = 0;
   #leaderHeardMs: number;
+  /** When each follower last answered this leader. */
+  readonly #answeredMs = new Map<bigint, number>();
   readonly #certainty: LeaderCertainty;
   /** Cached between drives: every request reads it, and only a drive changes the membership. */
   #isLearner: boolean | undefined;
@@ -210,6 +212,8 @@ export class ConsensusLoop implements Consensus {
     if (this.#options.snapshots.isBacklogFull && bringsEntries(message)) return;
     if (message.from === this.#soft?.lead && isFromLeader(message.type)) {
       this.#leaderHeardMs = this.#options.clock.monotonicMs();
+    } else if (isFollowersAnswer(message) && this.matchIndexOf(message.from) !== undefined) {
+      this.#answeredMs.set(message.from, this.#options.clock.monotonicMs());
     }
     this.#handIn(() => {
       const isTaken = this.#options.raft.step(message) === 'accepted';
@@ -408,6 +412,16 @@ export class ConsensusLoop implements Consensus {
 
   matchIndexOf(member: bigint): number | undefined {
     return this.#options.raft.progressOf(member)?.match;
+  }
+
+  missedPeers(ms: number): readonly bigint[] {
+    const { raft, clock } = this.#options;
+    const sinceMs = clock.monotonicMs() - ms;
+    if (raft.lead === 0n || this.#leaderHeardMs > sinceMs) return [];
+    if (raft.role !== 'leader') return [raft.lead];
+    const { voters, learners } = raft.confState();
+    const isHeard = (id: bigint) => (this.#answeredMs.get(id) ?? sinceMs) > sinceMs;
+    return [...voters, ...learners].filter((id) => id !== this.memberId && !isHeard(id));
   }
 
   /** Called when a term's first entry is applied. Requests still held by older leaders are lost. */
@@ -657,6 +671,7 @@ export class ConsensusLoop implements Consensus {
     if (soft.lead !== before?.lead && soft.lead !== 0n) {
       this.#leaderSinceMs = this.#options.clock.monotonicMs();
       this.#leaderHeardMs = this.#leaderSinceMs;
+      this.#answeredMs.clear();
       this.#certainty.elected(this.#leaderSinceMs);
       // etcd fails the waiting reads here; asking the new leader is as safe and spares the retry.
       for (const rounds of this.#rounds) rounds.askAgain();
@@ -677,4 +692,8 @@ export class ConsensusLoop implements Consensus {
 
 function bringsEntries({ type }: Message): boolean {
   return type === MessageType.MsgApp || type === MessageType.MsgProp;
+}
+
+function isFollowersAnswer({ type }: Message): boolean {
+  return type === MessageType.MsgHeartbeatResp || type === MessageType.MsgAppResp;
 }

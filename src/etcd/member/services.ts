@@ -150,6 +150,7 @@ export function createRpcServices(parts: ServiceParts, peers: PeerRequests): Rpc
       consensus,
       currentRevision,
       storageWarnings: parts.storageWarnings,
+      stateSummary: () => stateSummary(parts),
       clock,
       heartbeatMs: config.heartbeatIntervalMs,
       drain: new Drain(config.shutdownDelayMs, clock, parts.log),
@@ -160,6 +161,19 @@ export function createRpcServices(parts: ServiceParts, peers: PeerRequests): Rpc
     access,
     serving,
   };
+}
+
+/** Sizes count in twentieths of the quota, so that ordinary writes change nothing. */
+function stateSummary({ config, state, members }: ServiceParts): string {
+  const { alarms, auth, backend, store } = state.current;
+  if (store.isLoading) return 'loading';
+  const sizes = [backend.sizeBytes(), backend.sizeInUseBytes()];
+  return [
+    members().map(({ id, name, peerUrls, isLearner }) => [id, name, peerUrls, isLearner]),
+    alarms.list().map(({ memberID, alarm }) => [memberID, alarm]),
+    [auth.isEnabled, auth.revision],
+    sizes.map((bytes) => Math.floor((20 * bytes) / (config.quotaBytes ?? Infinity))),
+  ].join(';');
 }
 
 /**

@@ -1,28 +1,33 @@
+import { createHash } from 'node:crypto';
 import type { Clock } from '../../base/clock.ts';
 import { dataFormat } from '../../version.ts';
-import type {
-  Answer,
-  Consensus,
-  ConsensusStatus,
-  ForgetLeaderOutcome,
-} from '../consensus/consensus.ts';
+import type { Answer, Consensus, ForgetLeaderOutcome } from '../consensus/consensus.ts';
 import {
   encodeDrainResponse,
   encodeForgetLeaderResponse,
   encodeObserveResponse,
   type ForgetLeaderRequest,
+  type ObserveRequest,
+  type ObserveResponseInit,
   ForgetLeaderResponse_Outcome as Outcome,
 } from '../proto/generated/etcdtspb.ts';
 import type { Drain } from './drain.ts';
 
 export type FailoverServiceOptions = {
-  readonly consensus: Consensus;
+  readonly consensus: Pick<Consensus, 'status' | 'onChange' | 'forgetLeader' | 'missedPeers'>;
   readonly currentRevision: () => number;
   readonly storageWarnings: () => readonly StorageWarning[];
+  /** A text that changes when an operator should look at the member again. */
+  readonly stateSummary: () => string;
   readonly clock: Clock;
   readonly heartbeatMs: number;
   readonly drain: Drain;
 };
+
+/** A peer is missed after this silence; half of what the operator takes as evidence. */
+const MISSED_HEARTBEATS = 2.5;
+/** How often the state is compared, which bounds the passes that a busy store can cause. */
+const STATE_CHECK_MS = 5_000;
 
 const outcomes: Readonly<Record<ForgetLeaderOutcome['did'], number>> = {
   forgotten: Outcome.FORGOTTEN,
@@ -71,35 +76,63 @@ export class FailoverService {
     return { body, revision: currentRevision() };
   }
 
-  /** Reports at once, on every change and every heartbeat, until the returned function is called. */
-  observe(report: (answer: Answer) => void): () => void {
-    const { consensus, currentRevision, storageWarnings, clock, heartbeatMs } = this.#options;
-    const send = (): void => {
-      const body = observed(consensus.status(), storageWarnings());
+  /**
+   * Reports at once and on every change of leadership, until the returned function is called. It
+   * also reports on every heartbeat, or with `changesOnly` when anything but the log has changed.
+   */
+  observe({ changesOnly }: ObserveRequest, report: (answer: Answer) => void): () => void {
+    const { consensus, currentRevision, clock, heartbeatMs } = this.#options;
+    const missed = () => consensus.missedPeers(MISSED_HEARTBEATS * heartbeatMs);
+    let told = { peers: '', stateHash: 0 };
+    const send = (stateHash = told.stateHash): void => {
+      const peers = changesOnly ? missed() : [];
+      told = { peers: peers.join(), stateHash };
+      const more = { heartbeatMillis: heartbeatMs, missedPeers: peers.length, stateHash };
+      const body = encodeObserveResponse({ ...this.#observed(), ...(changesOnly && more) });
       report({ body, revision: currentRevision() });
     };
-    const stopListening = consensus.onChange(send);
-    const stopTicking = clock.every(heartbeatMs, send);
-    send();
+    const stops = [
+      consensus.onChange(() => send()),
+      clock.every(heartbeatMs, () => {
+        if (!changesOnly || missed().join() !== told.peers) send();
+      }),
+    ];
+    const checkState = (): void => {
+      const stateHash = this.#stateHash() ?? told.stateHash;
+      if (stateHash !== told.stateHash) send(stateHash);
+    };
+    if (changesOnly) stops.push(clock.every(STATE_CHECK_MS, checkState));
+    send(changesOnly ? this.#stateHash() : 0);
     return () => {
-      stopListening();
-      stopTicking();
+      for (const stop of stops) stop();
     };
   }
-}
 
-function observed(status: ConsensusStatus, storageWarnings: readonly StorageWarning[]): Uint8Array {
-  return encodeObserveResponse({
-    leaderId: status.leader,
-    term: status.term,
-    lastIndex: status.lastIndex,
-    lastTerm: status.lastTerm,
-    appliedIndex: status.appliedIndex,
-    millisSinceLeader: Math.floor(status.millisSinceLeaderHeard),
-    role: status.role,
-    isLearner: status.isLearner,
-    commitIndex: status.commitIndex,
-    storageWarnings: storageWarnings.map(({ name, message }) => ({ name, message })),
-    dataFormat,
-  });
+  /** Undefined while the store cannot be read, as when its files are being replaced. */
+  #stateHash(): number | undefined {
+    const { stateSummary, storageWarnings } = this.#options;
+    try {
+      const text = [stateSummary(), ...storageWarnings().map(({ name }) => name)].join();
+      return createHash('sha256').update(text).digest().readUInt32BE();
+    } catch {
+      return undefined;
+    }
+  }
+
+  #observed(): ObserveResponseInit {
+    const status = this.#options.consensus.status();
+    return {
+      leaderId: status.leader,
+      term: status.term,
+      lastIndex: status.lastIndex,
+      lastTerm: status.lastTerm,
+      appliedIndex: status.appliedIndex,
+      millisSinceLeader: Math.floor(status.millisSinceLeaderHeard),
+      role: status.role,
+      isLearner: status.isLearner,
+      commitIndex: status.commitIndex,
+      storageWarnings: this.#options.storageWarnings(),
+      dataFormat,
+    };
+  }
 }

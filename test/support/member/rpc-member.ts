@@ -71,6 +71,7 @@ export class FakeConsensus implements Consensus {
   readonly changes: Parameters<Consensus['proposeConfChange']>[0][] = [];
   readonly matches = new Map<bigint, number>();
   readonly listeners = new Set<() => void>();
+  missed: readonly bigint[] = [];
   barriers = 0;
   canReadNow = false;
   leads = true;
@@ -159,6 +160,10 @@ export class FakeConsensus implements Consensus {
 
   matchIndexOf(member: bigint): number | undefined {
     return this.matches.get(member);
+  }
+
+  missedPeers(): readonly bigint[] {
+    return this.missed;
   }
 }
 

@@ -25,6 +25,34 @@ test('observing reports at once, on every change and on every heartbeat, until i
   assert.equal(member.clock.timerCount, 0);
 });
 
+test('an observer that asks for changes only hears of those, and of nothing else', () => {
+  const member = new RpcMember();
+  const stream = member.open('/etcdts.v1.Failover/Observe');
+  stream.onMessage(failoverpb.encodeObserveRequest({ changesOnly: true }));
+  const after = (ms: number) => {
+    member.clock.advance(ms);
+    return stream.written.splice(0).map(failoverpb.decodeObserveResponse);
+  };
+  const [first] = after(0);
+  assert.equal(first?.heartbeatMillis, 100);
+  member.consensus.current = { ...member.consensus.current, lastIndex: 99 };
+  member.sizeBytes = 49_999;
+  assert.deepEqual(after(60_000), []);
+  for (const missed of [[12n], [13n], []]) {
+    member.consensus.missed = missed;
+    const counts = after(100).map(({ missedPeers }) => missedPeers);
+    assert.deepEqual([counts, after(60_000)], [[missed.length], []]);
+  }
+  member.sizeBytes = 50_000;
+  const hashes = after(60_000).map(({ stateHash }) => stateHash);
+  assert.equal(hashes.length, 1);
+  assert.notEqual(hashes[0], first.stateHash);
+  member.consensus.become({ term: 8 });
+  assert.equal(after(0)[0]?.term, 8);
+  stream.controller.abort(new Error('gone'));
+  assert.equal(member.clock.timerCount, 0);
+});
+
 test('an observer that reads slowly gets the newest state, not the missed ones', async () => {
   const member = new RpcMember();
   const stream = member.open('/etcdts.v1.Failover/Observe');

@@ -1,3 +1,4 @@
+import type { ObserveRequest } from '../../proto/generated/etcdtspb.ts';
 import type { FailoverService } from '../../service/failover.ts';
 import type { Call, RpcStream } from '../../transport/rpc.ts';
 import type { ResponseHeader } from './response-header.ts';
@@ -7,6 +8,7 @@ import type { ResponseHeader } from './response-header.ts';
  * is sent when it reads again, because only the current state matters.
  */
 export function serveObserve(
+  request: ObserveRequest,
   stream: RpcStream,
   call: Call,
   header: ResponseHeader,
@@ -32,5 +34,5 @@ export function serveObserve(
   let stopObserving = (): void => {};
   const stop = (): void => stopObserving();
   call.signal.addEventListener('abort', stop, { once: true });
-  stopObserving = failover.observe((answer) => write(header.prepend(answer)));
+  stopObserving = failover.observe(request, (answer) => write(header.prepend(answer)));
 }

@@ -346,7 +346,7 @@ function failoverRows({ failover }: RpcServices, header: ResponseHeader): Rows['
     Observe: {
       rights: 'root',
       onLearner: () => true,
-      serve: (_request, call, stream) => serveObserve(stream, call, header, failover),
+      serve: (request, call, stream) => serveObserve(request, stream, call, header, failover),
     },
     Drain: { rights: 'root', serve: () => failover.drained() },
   };

@@ -488,7 +488,9 @@ export const messages: Readonly<Record<string, MessageDescriptor>> = {
   'etcdts.v1.DrainResponse': [
     { name: 'header', jsonName: 'header', number: 1, type: 'message', repeated: false, typeName: 'etcdserverpb.ResponseHeader' },
   ],
-  'etcdts.v1.ObserveRequest': [],
+  'etcdts.v1.ObserveRequest': [
+    { name: 'changes_only', jsonName: 'changesOnly', number: 1, type: 'bool', repeated: false },
+  ],
   'etcdts.v1.ObserveResponse': [
     { name: 'header', jsonName: 'header', number: 1, type: 'message', repeated: false, typeName: 'etcdserverpb.ResponseHeader' },
     { name: 'leader_id', jsonName: 'leaderId', number: 2, type: 'uint64', repeated: false, big: true },
@@ -502,6 +504,9 @@ export const messages: Readonly<Record<string, MessageDescriptor>> = {
     { name: 'commit_index', jsonName: 'commitIndex', number: 10, type: 'uint64', repeated: false },
     { name: 'storage_warnings', jsonName: 'storageWarnings', number: 11, type: 'message', repeated: true, typeName: 'etcdts.v1.StorageWarning' },
     { name: 'data_format', jsonName: 'dataFormat', number: 12, type: 'uint32', repeated: false },
+    { name: 'heartbeat_millis', jsonName: 'heartbeatMillis', number: 13, type: 'uint32', repeated: false },
+    { name: 'missed_peers', jsonName: 'missedPeers', number: 14, type: 'uint32', repeated: false },
+    { name: 'state_hash', jsonName: 'stateHash', number: 15, type: 'uint32', repeated: false },
   ],
   'etcdts.v1.StorageWarning': [
     { name: 'name', jsonName: 'name', number: 1, type: 'string', repeated: false },

@@ -88,8 +88,13 @@ export function writeDrainResponse(w: Writer, m: DrainResponseInit): void {
   }
 }
 
-export type ObserveRequest = object;
-export type ObserveRequestInit = object;
+export interface ObserveRequest {
+  /** Asks for no heartbeats. Members of 0.3.0 and earlier ignore it. */
+  readonly changesOnly: boolean;
+}
+export type ObserveRequestInit = {
+  readonly changesOnly?: boolean | undefined;
+};
 
 export function encodeObserveRequest(m: ObserveRequestInit): Uint8Array {
   return encodeWith(writeObserveRequest, m);
@@ -99,7 +104,9 @@ export function decodeObserveRequest(bytes: Uint8Array): ObserveRequest {
 }
 
 function newObserveRequest(): Draft<ObserveRequest> {
-  return {};
+  return {
+    changesOnly: false,
+  };
 }
 
 export function readObserveRequest(r: Reader, into: ObserveRequest | undefined): ObserveRequest {
@@ -107,6 +114,10 @@ export function readObserveRequest(r: Reader, into: ObserveRequest | undefined):
   while (r.pos < r.end) {
     const tag = r.tag();
     switch (tag) {
+      case 8: {
+        m.changesOnly = r.bool();
+        break;
+      }
       default:
         r.skip(tag);
     }
@@ -114,7 +125,10 @@ export function readObserveRequest(r: Reader, into: ObserveRequest | undefined):
   return m;
 }
 
-export function writeObserveRequest(_w: Writer, _m: ObserveRequestInit): void {
+export function writeObserveRequest(w: Writer, m: ObserveRequestInit): void {
+  if (m.changesOnly !== undefined && m.changesOnly !== false) {
+    w.bool(m.changesOnly); w.byte(8);
+  }
 }
 
 export interface ObserveResponse {
@@ -134,6 +148,12 @@ export interface ObserveResponse {
   readonly storageWarnings: readonly StorageWarning[];
   /** The newest data format that the member opens; it refuses later ones. 0 from 0.2.0 and earlier. */
   readonly dataFormat: number;
+  /** The rest is set only with changes_only, where a report holds until the next one. The member's heartbeat interval; never 0. */
+  readonly heartbeatMillis: number;
+  /** How many peers have been silent for 2.5 heartbeats: a follower's leader, a leader's followers. */
+  readonly missedPeers: number;
+  /** Changes with the members, alarms, users and roles, and with each twentieth of the quota in use. */
+  readonly stateHash: number;
 }
 export type ObserveResponseInit = {
   readonly header?: ResponseHeaderInit | undefined;
@@ -148,6 +168,9 @@ export type ObserveResponseInit = {
   readonly commitIndex?: number | undefined;
   readonly storageWarnings?: readonly StorageWarningInit[] | undefined;
   readonly dataFormat?: number | undefined;
+  readonly heartbeatMillis?: number | undefined;
+  readonly missedPeers?: number | undefined;
+  readonly stateHash?: number | undefined;
 };
 
 export function encodeObserveResponse(m: ObserveResponseInit): Uint8Array {
@@ -171,6 +194,9 @@ function newObserveResponse(): Draft<ObserveResponse> {
     commitIndex: 0,
     storageWarnings: [],
     dataFormat: 0,
+    heartbeatMillis: 0,
+    missedPeers: 0,
+    stateHash: 0,
   };
 }
 
@@ -231,6 +257,18 @@ export function readObserveResponse(r: Reader, into: ObserveResponse | undefined
         m.dataFormat = r.uint32();
         break;
       }
+      case 104: {
+        m.heartbeatMillis = r.uint32();
+        break;
+      }
+      case 112: {
+        m.missedPeers = r.uint32();
+        break;
+      }
+      case 120: {
+        m.stateHash = r.uint32();
+        break;
+      }
       default:
         r.skip(tag);
     }
@@ -239,6 +277,15 @@ export function readObserveResponse(r: Reader, into: ObserveResponse | undefined
 }
 
 export function writeObserveResponse(w: Writer, m: ObserveResponseInit): void {
+  if (m.stateHash !== undefined && m.stateHash !== 0) {
+    w.uint(m.stateHash); w.byte(120);
+  }
+  if (m.missedPeers !== undefined && m.missedPeers !== 0) {
+    w.uint(m.missedPeers); w.byte(112);
+  }
+  if (m.heartbeatMillis !== undefined && m.heartbeatMillis !== 0) {
+    w.uint(m.heartbeatMillis); w.byte(104);
+  }
   if (m.dataFormat !== undefined && m.dataFormat !== 0) {
     w.uint(m.dataFormat); w.byte(96);
   }
