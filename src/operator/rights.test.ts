@@ -23,8 +23,9 @@ import { readEtcdUser } from './api/users/etcd-user.ts';
 import { readGovernedResources } from './features/admission/io/read-policies.ts';
 import { podRefusalOf } from './features/admission/io/read-refusals.ts';
 import { BackupCaches } from './features/backup/io/backup-caches.ts';
-import { BackupReconciler } from './features/backup/io/backup-reconciler.ts';
-import { ScheduleReconciler } from './features/backup/io/schedule-reconciler.ts';
+import { BackupObjects } from './features/backup/io/backup-objects.ts';
+import { reconcileBackup } from './features/backup/io/backup-reconciler.ts';
+import { reconcileSchedule } from './features/backup/io/schedule-reconciler.ts';
 import { disruptionBudget } from './features/membership/disruption-budget.ts';
 import { clientService } from './features/membership/services.ts';
 import { MonitoringWriter } from './features/monitoring/io/monitoring-writer.ts';
@@ -72,10 +73,7 @@ async function rightsUsed(t: TestContext): Promise<Rights> {
     onSynced: () => {},
   });
   caches.start(abort.signal);
-  const backups = new BackupCaches({
-    ...{ namespaces: [], client, clock, log: silentLog },
-    ...{ onBackup: () => {}, onSchedule: () => {}, onCluster: () => {} },
-  });
+  const backups = new BackupCaches({ namespaces: [], client, clock, log: silentLog }, () => {});
   backups.start(abort.signal);
   const watched = Object.values(resources).filter(
     ({ plural }) =>
@@ -212,23 +210,20 @@ async function keepBackups(
 ): Promise<void> {
   const endpoints = { client: 'http://main:2379', members: [] };
   const cluster = clusterOf({}, { status: { clusterID: 'a', endpoints } });
-  const [assertMayAct, clusterOfKey, imageOf] = [() => {}, () => cluster, () => 'image'];
-  const clock = systemClock;
   const edge = {
-    client: inNamespace(client, 'db'),
-    caches,
-    clock,
+    objects: new BackupObjects(inNamespace(client, 'db'), caches, () => {}),
+    clock: systemClock,
     events,
-    assertMayAct,
-    clusterOf: clusterOfKey,
-    imageOf,
+    clusterOf: () => cluster,
+    imageOf: () => 'image',
   };
   const template = { destination: { pvc: { claimName: 'x' } } };
   const spec = { clusterRef: 'main', schedule: '* * * * *', immediate: true, template };
   const schedule = { metadata: { namespace: 'db', name: 'often', uid: 'uid' }, ...{ spec } };
-  caches.schedules.cache.put({ ...schedule, ...{ spec: { ...spec, continuous: {} } } });
-  const reconciler = new ScheduleReconciler(edge);
-  await reconciler.pass('db', 'often');
+  caches
+    .of(resources.etcdBackupSchedule)
+    ?.put({ ...schedule, ...{ spec: { ...spec, continuous: {} } } });
+  await reconcileSchedule(edge, 'often');
   const owner = { kind: 'CronJob', apiVersion: 'batch/v1', name: 'often', uid: 'uid' };
   for (const [name, isRecorded] of [
     ['often-1', 'false'],
@@ -239,19 +234,19 @@ async function keepBackups(
       'etcd-ts.dev/backup-template': JSON.stringify(template),
     };
     const metadata = { namespace: 'db', name, uid: name, annotations, ownerReferences: [owner] };
-    caches.jobs.cache.put({ metadata });
+    caches.of(resources.job)?.put({ metadata });
   }
   for (let at = 0; at < 9; at += 1) {
     const labels = { 'etcd-ts.dev/backup-schedule': 'often' };
     const metadata = { namespace: 'db', name: `old-${at}`, uid: `old-${at}`, labels };
-    caches.backups.cache.put({ metadata, ...{ status: { phase: 'Failed' } } });
+    caches.of(resources.etcdBackup)?.put({ metadata, ...{ status: { phase: 'Failed' } } });
   }
-  caches.schedules.cache.put({
+  caches.of(resources.etcdBackupSchedule)?.put({
     ...schedule,
     metadata: { ...schedule.metadata, resourceVersion: '9' },
   });
-  await reconciler.pass('db', 'often');
-  await new BackupReconciler(edge).pass('db', 'often-first');
+  await reconcileSchedule(edge, 'often');
+  await reconcileBackup(edge, 'often-first');
 }
 
 /** Switches monitoring on and off. */

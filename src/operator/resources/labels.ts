@@ -143,6 +143,10 @@ export function belongsTo(cluster: EtcdCluster, object: KubernetesObject): boole
   return object.metadata?.labels?.[labelKeys.clusterUid] === cluster.metadata.uid;
 }
 
+export function isOwnedBy(object: KubernetesObject | undefined, uid: string | undefined): boolean {
+  return object?.metadata?.ownerReferences?.some((owner) => owner.uid === uid) === true;
+}
+
 /** The chart gives the operator's pods this label, whatever the release is named. */
 export const operatorLabels = { 'etcd-ts.dev/operator': 'true' };
 

@@ -1,25 +1,23 @@
 import type {
+  KubernetesObject,
   V1CronJob,
   V1Deployment,
   V1EnvVar,
   V1Job,
   V1JobSpec,
-  V1ObjectMeta,
-  V1Volume,
-  V1VolumeMount,
 } from '@kubernetes/client-node';
 import type { BackupRun } from '../../api/backup/backup-run.ts';
 import type { EtcdBackup } from '../../api/backup/etcd-backup.ts';
 import type { EtcdBackupSchedule } from '../../api/backup/etcd-backup-schedule.ts';
 import { apiVersion, type EtcdCluster } from '../../api/etcd-cluster.ts';
-import { type BackupPlace, backupPlace } from '../../resources/backup-place.ts';
+import { backupPlace } from '../../resources/backup-place.ts';
 import { contentHash } from '../../resources/content-hash.ts';
 import { annotationKeys } from '../../resources/labels.ts';
 import { serverSecretName, tlsFiles, tlsMountPath } from '../../resources/tls-names.ts';
 import {
+  type BackupWork,
   backupLabels,
   backupPod,
-  backupPodMetadata,
   backupTries,
   terminationMessagePath,
 } from './backup-pod.ts';
@@ -36,14 +34,9 @@ export type BackupSource = {
 export const templateAnnotation = 'etcd-ts.dev/backup-template';
 
 export function backupJob(backup: EtcdBackup, source: BackupSource): V1Job {
-  const { uid } = backup.metadata;
-  return {
-    apiVersion: 'batch/v1',
-    kind: 'Job',
-    metadata: metadataFor(backup, source),
-    // The UID lets a recreated Job find what the first one saved.
-    spec: jobSpec(backup.run, source, uid),
-  };
+  // The UID lets a recreated Job find what the first one saved.
+  const spec = jobSpec(backup.run, source, backup.metadata.uid);
+  return { apiVersion: 'batch/v1', kind: 'Job', metadata: metadataFor(backup, source), spec };
 }
 
 export function backupCronJob(schedule: EtcdBackupSchedule, source: BackupSource): V1CronJob {
@@ -61,16 +54,10 @@ export function backupCronJob(schedule: EtcdBackupSchedule, source: BackupSource
     failedJobsHistoryLimit: historyLimits.failed,
     jobTemplate: {
       metadata: { labels, annotations: { [templateAnnotation]: JSON.stringify(template) } },
-      spec: jobSpec(schedule.run, source, `$(${jobVariable})`),
+      spec: jobSpec(schedule.run, source, `$(${jobIdentity.name})`, [jobIdentity]),
     },
   };
-  const annotations = { [annotationKeys.hash]: contentHash(spec) };
-  return {
-    apiVersion: 'batch/v1',
-    kind: 'CronJob',
-    metadata: { ...metadata, annotations },
-    spec,
-  };
+  return hashed({ apiVersion: 'batch/v1', kind: 'CronJob', metadata, spec });
 }
 
 /** Selects a stream's pod; the value is the UID of its schedule. */
@@ -95,124 +82,100 @@ export function streamDeployment(
   source: BackupSource,
   maxLagSeconds: number,
 ): V1Deployment {
-  const { cluster, image } = source;
-  const { run } = schedule;
-  const place = backupPlace(run.destination);
-  const access = accessTo(source);
-  const flags = [`--max-lag=${maxLagSeconds}s`, `--listen-status=:${streamStatusPort}`];
-  const pod = backupPod(cluster, place, {
-    image,
-    command: ['etcd-ts', 'backup', 'stream'],
-    args: [...flags, ...writingArguments(run, place)],
-    settings: run.pod,
-    ...access,
-    env: [...access.env, ...recipientsEnvironment(run)],
-  });
-  const containers = pod.containers.map((one) => ({ ...one, livenessProbe: streamLiveness }));
   const matchLabels = { [streamLabel]: schedule.metadata.uid };
+  // A stream follows one cluster id, so a restored cluster needs a new pod.
+  const annotations = { 'etcd-ts.dev/cluster-id': source.cluster.status?.clusterID ?? '' };
+  const pod = writerPod(schedule.run, source, {
+    verb: 'stream',
+    args: [`--max-lag=${maxLagSeconds}s`, `--listen-status=:${streamStatusPort}`],
+    marks: { labels: matchLabels, annotations },
+  });
+  const containers = pod.spec.containers.map((one) => ({ ...one, livenessProbe: streamLiveness }));
   const spec: V1Deployment['spec'] = {
     replicas: 1,
     revisionHistoryLimit: 0,
     // Only one stream may write to a destination.
     strategy: { type: 'Recreate' },
     selector: { matchLabels },
-    template: {
-      metadata: backupPodMetadata(cluster, place, run.pod, {
-        labels: matchLabels,
-        // A stream follows one cluster id, so a restored cluster needs a new pod.
-        annotations: { 'etcd-ts.dev/cluster-id': cluster.status?.clusterID ?? '' },
-      }),
-      spec: { ...pod, restartPolicy: 'Always', containers },
-    },
+    template: { ...pod, spec: { ...pod.spec, restartPolicy: 'Always', containers } },
   };
-  const annotations = { [annotationKeys.hash]: contentHash(spec) };
-  const metadata = { ...metadataFor(schedule, source), name: streamName(schedule), annotations };
-  return { apiVersion: 'apps/v1', kind: 'Deployment', metadata, spec };
+  const metadata = { ...metadataFor(schedule, source), name: streamName(schedule) };
+  return hashed({ apiVersion: 'apps/v1', kind: 'Deployment', metadata, spec });
+}
+
+function hashed<T extends KubernetesObject & { readonly spec: object }>(object: T): T {
+  const annotations = { [annotationKeys.hash]: contentHash(object.spec) };
+  return { ...object, metadata: { ...object.metadata, annotations } };
+}
+
+export function isAsWanted(present: KubernetesObject, wanted: KubernetesObject): boolean {
+  const { hash } = annotationKeys;
+  return present.metadata?.annotations?.[hash] === wanted.metadata?.annotations?.[hash];
 }
 
 function metadataFor(owner: EtcdBackup | EtcdBackupSchedule, { cluster }: BackupSource) {
   const { kind, metadata } = owner;
   const { namespace, name, uid } = metadata;
-  return {
-    namespace,
-    name,
-    labels: backupLabels(cluster),
-    ownerReferences: [{ apiVersion, kind, name, uid, controller: true }],
-  } satisfies V1ObjectMeta;
-}
-
-/** All attempts share `once`, so together they produce one backup. */
-function jobSpec(run: BackupRun, source: BackupSource, once: string): V1JobSpec {
-  const { cluster, image } = source;
-  const place = backupPlace(run.destination);
-  const access = accessTo(source);
-  const pod = backupPod(cluster, place, {
-    image,
-    command: ['etcd-ts', 'backup', 'save'],
-    args: [...saveFlags(run), `--once=${once}`, ...writingArguments(run, place)],
-    env: [
-      ...(once.startsWith('$') ? [jobIdentity] : []),
-      ...access.env,
-      ...recipientsEnvironment(run),
-    ],
-    settings: run.pod,
-    volumes: access.volumes,
-    volumeMounts: access.volumeMounts,
-  });
-  return {
-    ...backupTries(run.timeoutSeconds),
-    template: { metadata: backupPodMetadata(cluster, place, run.pod), spec: pod },
-  };
-}
-
-const recipientsVariable = 'AGE_RECIPIENTS';
-
-/**
- * Recipients always go into a flag. An image from before encryption refuses that, whereas it would
- * ignore a variable and save unencrypted.
- */
-function writingArguments({ encryption }: BackupRun, place: BackupPlace): readonly string[] {
-  const { recipients = [], secret } = encryption ?? {};
-  const keys = [...recipients, ...(secret === undefined ? [] : [`$(${recipientsVariable})`])];
-  const flags = keys.map((key) => `--encrypt-to=${key}`);
-  return [...flags, ...place.flags, ...place.writeFlags, place.location];
-}
-
-/** The pod gets only this key of the Secret. Without it kubelet starts nothing, and says why. */
-function recipientsEnvironment({ encryption }: BackupRun): readonly V1EnvVar[] {
-  const secretKeyRef = encryption?.secret;
-  return secretKeyRef ? [{ name: recipientsVariable, valueFrom: { secretKeyRef } }] : [];
-}
-
-function saveFlags({ verify, retention }: BackupRun): readonly string[] {
-  const { keep, keepWithin } = retention ?? {};
-  return [
-    ...(verify ? ['--verify'] : []),
-    ...(keep === undefined ? [] : [`--keep=${keep}`]),
-    ...(keepWithin === undefined ? [] : [`--keep-within=${keepWithin}`]),
-    `--report=${terminationMessagePath}`,
-  ];
+  const ownerReferences = [{ apiVersion, kind, name, uid, controller: true }];
+  return { namespace, name, labels: backupLabels(cluster), ownerReferences };
 }
 
 /** A CronJob's template cannot know its Job's UID, but the pod can read it from a label. */
-const jobVariable = 'JOB_UID';
 const jobIdentity: V1EnvVar = {
-  name: jobVariable,
+  name: 'JOB_UID',
   valueFrom: { fieldRef: { fieldPath: "metadata.labels['batch.kubernetes.io/controller-uid']" } },
 };
 
-type Access = {
-  readonly env: readonly V1EnvVar[];
-  readonly volumes: readonly V1Volume[];
-  readonly volumeMounts: readonly V1VolumeMount[];
-};
+/** All attempts share `once`, so together they produce one backup. */
+function jobSpec(
+  run: BackupRun,
+  source: BackupSource,
+  once: string,
+  env: V1EnvVar[] = [],
+): V1JobSpec {
+  const { keep, keepWithin } = run.retention ?? {};
+  const args = [
+    ...(run.verify ? ['--verify'] : []),
+    ...(keep === undefined ? [] : [`--keep=${keep}`]),
+    ...(keepWithin === undefined ? [] : [`--keep-within=${keepWithin}`]),
+    `--report=${terminationMessagePath}`,
+    `--once=${once}`,
+  ];
+  const template = writerPod(run, source, { verb: 'save', args, env });
+  return { ...backupTries(run.timeoutSeconds), template };
+}
+
+/** A pod that reads the cluster and writes to the destination. */
+function writerPod(
+  { destination, encryption, pod: settings }: BackupRun,
+  source: BackupSource,
+  work: Pick<BackupWork, 'verb' | 'args' | 'env' | 'marks'>,
+) {
+  const place = backupPlace(destination);
+  const access = accessTo(source);
+  const { recipients = [], secret: secretKeyRef } = encryption ?? {};
+  // The pod gets only this key of the Secret. Without it kubelet starts nothing, and says why.
+  const fromSecret = secretKeyRef ? [{ name: 'AGE_RECIPIENTS', valueFrom: { secretKeyRef } }] : [];
+  // Recipients always go into a flag. An image from before encryption refuses that, whereas it
+  // would ignore a variable and save unencrypted.
+  const keys = [...recipients, ...fromSecret.map(({ name }) => `$(${name})`)];
+  const encrypting = keys.map((key) => `--encrypt-to=${key}`);
+  return backupPod(source.cluster, place, {
+    ...work,
+    ...access,
+    image: source.image,
+    settings,
+    args: [...work.args, ...encrypting, ...place.flags, ...place.writeFlags, place.location],
+    env: [...(work.env ?? []), ...access.env, ...fromSecret],
+  });
+}
 
 /**
  * Connects with the members' own certificate, which every member accepts from a client. Members are
  * listed beside the service, which has no endpoints without a quorum, when a backup of the last
  * member matters most.
  */
-function accessTo({ cluster, password }: BackupSource): Access {
+function accessTo({ cluster, password }: BackupSource) {
   const { client = '', members = [], secret } = cluster.status?.endpoints ?? {};
   const folder = tlsMountPath('client');
   const variable = (name: string, value: string): V1EnvVar => ({ name: `ETCDCTL_${name}`, value });

@@ -1,11 +1,11 @@
 import type {
+  KubernetesObject,
   V1Container,
-  V1EnvVar,
+  V1ContainerStatus,
   V1JobSpec,
   V1ObjectMeta,
+  V1Pod,
   V1PodSpec,
-  V1Volume,
-  V1VolumeMount,
 } from '@kubernetes/client-node';
 import type { BackupPodSettings } from '../../api/backup/backup-pod-settings.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
@@ -22,27 +22,28 @@ export const terminationMessagePath = '/dev/termination-log';
 const badArguments = 128;
 
 /** Allows four retries, with a back-off that starts at ten seconds. */
-export function backupTries(activeDeadlineSeconds?: number): Omit<V1JobSpec, 'template'> {
+export function backupTries(activeDeadlineSeconds: number): Omit<V1JobSpec, 'template'> {
   const onExitCodes = { containerName: backupContainer, operator: 'In', values: [badArguments] };
-  return {
-    backoffLimit: 4,
-    ...(activeDeadlineSeconds !== undefined && { activeDeadlineSeconds }),
-    podFailurePolicy: { rules: [{ action: 'FailJob', onExitCodes }] },
-  };
+  const podFailurePolicy = { rules: [{ action: 'FailJob', onExitCodes }] };
+  return { backoffLimit: 4, activeDeadlineSeconds, podFailurePolicy };
 }
 
 /** The folder for trial restores. */
 export const scratchPath = '/tmp';
 const scratchVolume = 'scratch';
 
-export type BackupWork = {
+export type BackupWork = Partial<Pick<BackupPlace, 'env' | 'volumes' | 'volumeMounts'>> & {
   readonly image: string;
-  readonly command: readonly string[];
+  /** The subcommand of `etcd-ts backup`. */
+  readonly verb: 'save' | 'stream' | 'restore';
   readonly args: readonly string[];
-  readonly env?: readonly V1EnvVar[];
   readonly settings: BackupPodSettings | undefined;
-  readonly volumes?: readonly V1Volume[];
-  readonly volumeMounts?: readonly V1VolumeMount[];
+  /** The operator's own labels and annotations, which win over those of the manifest. */
+  readonly marks?: Pick<V1ObjectMeta, 'labels' | 'annotations'>;
+};
+
+const jobMarks: V1ObjectMeta = {
+  annotations: { 'kubectl.kubernetes.io/default-container': backupContainer },
 };
 
 export function backupLabels({ metadata }: EtcdCluster): Record<string, string> {
@@ -54,34 +55,27 @@ export function backupLabels({ metadata }: EtcdCluster): Record<string, string> 
 }
 
 /** Whether the operator made the object and nothing owns it, as after a namespace's restore. */
-export function isOrphan({ labels, ownerReferences = [] }: V1ObjectMeta = {}): boolean {
-  return labels?.[backupLabel] !== undefined && ownerReferences.length === 0;
+export function isOrphan({ metadata }: KubernetesObject): boolean {
+  return metadata?.labels?.[backupLabel] !== undefined && !metadata.ownerReferences?.length;
 }
 
-/** The operator's own labels and annotations win over those of the manifest. */
-export function backupPodMetadata(
-  cluster: EtcdCluster,
-  place: BackupPlace,
-  { podMetadata }: BackupPodSettings = {},
-  own: Pick<V1ObjectMeta, 'labels' | 'annotations'> = {
-    annotations: { 'kubectl.kubernetes.io/default-container': backupContainer },
-  },
-): V1ObjectMeta {
-  return {
-    labels: { ...place.labels, ...podMetadata?.labels, ...backupLabels(cluster), ...own.labels },
-    annotations: { ...podMetadata?.annotations, ...own.annotations },
-  };
+export function containerOf(pod: V1Pod | undefined): V1ContainerStatus | undefined {
+  return pod?.status?.containerStatuses?.find(({ name }) => name === backupContainer);
 }
 
-export function backupPod(cluster: EtcdCluster, place: BackupPlace, work: BackupWork): V1PodSpec {
+export function backupPod(cluster: EtcdCluster, place: BackupPlace, work: BackupWork) {
   const { spec } = cluster.spec.podTemplate;
-  const { image, command, args, env = [], volumes = [], volumeMounts = [] } = work;
-  const { resources, securityContext } = work.settings ?? {};
+  const { image, verb, args, env = [], volumes = [], volumeMounts = [], marks = jobMarks } = work;
+  const { resources, securityContext, podMetadata } = work.settings ?? {};
+  const metadata: V1ObjectMeta = {
+    labels: { ...place.labels, ...podMetadata?.labels, ...backupLabels(cluster), ...marks.labels },
+    annotations: { ...podMetadata?.annotations, ...marks.annotations },
+  };
   const container = {
     name: backupContainer,
     image,
     ...(spec.imagePullPolicy && { imagePullPolicy: spec.imagePullPolicy }),
-    command: [...command],
+    command: ['etcd-ts', 'backup', verb],
     args: [...args],
     env: [...env, ...place.env, { name: 'TMPDIR', value: scratchPath }],
     ...(place.envFrom.length > 0 && { envFrom: place.envFrom }),
@@ -115,5 +109,5 @@ export function backupPod(cluster: EtcdCluster, place: BackupPlace, work: Backup
     containers: [container],
     volumes: [{ name: scratchVolume, emptyDir: {} }, ...volumes, ...place.volumes],
   } as V1PodSpec;
-  return withAdditions(pod, backupContainer, work.settings);
+  return { metadata, spec: withAdditions(pod, backupContainer, work.settings) };
 }

@@ -1,4 +1,4 @@
-import type { V1ContainerState, V1Job, V1Pod } from '@kubernetes/client-node';
+import type { V1Job, V1Pod } from '@kubernetes/client-node';
 import {
   type BackupReport,
   type BackupStage,
@@ -14,35 +14,37 @@ import type {
   EtcdBackup,
   EtcdBackupStatus,
 } from '../../api/backup/etcd-backup.ts';
-import { conditionIn, stamped, standingVerdicts, type Verdict } from '../../api/conditions.ts';
+import {
+  type Cause,
+  conditionIn,
+  isoSeconds,
+  stamped,
+  standingVerdicts,
+  type Verdict,
+} from '../../api/conditions.ts';
 import { placeUrl } from '../../resources/backup-place.ts';
-import { backupContainer } from './backup-pod.ts';
+import { containerOf } from './backup-pod.ts';
 
 /** A backup's phase, with the reason and message for its condition. */
-export type BackupVerdict = {
-  readonly phase: BackupPhase;
-  readonly reason: string;
-  readonly message: string;
-};
+type BackupVerdict = Cause & { readonly phase: BackupPhase };
 
-/** The status of a backup without a Job. */
-export function joblessStatus(
-  backup: EtcdBackup,
-  verdict: BackupVerdict,
-  now: string,
-): EtcdBackupStatus {
-  const { conditions: _, ...before } = backup.status ?? {};
-  const isFailed = verdict.phase === 'Failed';
-  return {
-    ...before,
-    ...(isFailed && { completionTime: now }),
-    observedGeneration: backup.metadata.generation,
-    phase: verdict.phase,
-    conditions: [
-      conditionOf(backup, { type: 'Complete', status: 'False', ...verdict }, now),
-      ...readinessOf(backup, verdict, now),
-    ],
-  };
+/** The reasons for which a backup will never get a Job. */
+const finalReasons = ['JobDeleted', 'Refused'];
+/** The reasons for which a pending backup needs a person. */
+const blockingReasons = ['PodRefused', 'JobRefused', 'NameTaken'];
+
+/** Reports why there is no Job, and fails the backup once its timeout has passed. */
+export function joblessStatus(backup: EtcdBackup, cause: Cause, nowMs: number): EtcdBackupStatus {
+  const now = isoSeconds(nowMs);
+  const fail = (why: Cause) =>
+    statusOf(backup, { phase: 'Failed', ...why }, now, { completionTime: now });
+  if (finalReasons.includes(cause.reason)) return fail(cause);
+  const { timeoutSeconds } = backup.run;
+  const sinceMs = Date.parse(backup.status?.conditions[0]?.lastTransitionTime ?? now);
+  const message = `not started within ${timeoutSeconds} s: ${cause.message}`;
+  return nowMs - sinceMs > timeoutSeconds * 1_000
+    ? fail({ reason: 'DeadlineExceeded', message })
+    : statusOf(backup, { phase: 'Pending', ...cause }, now);
 }
 
 /** Derives the status from the Job and its pods, oldest first. `refusal` is why it gets no pod. */
@@ -54,8 +56,8 @@ export function backupStatus(
   refusal?: string,
 ): EtcdBackupStatus {
   const reports = pods.flatMap((pod) => reportOf(pod) ?? []);
-  const saved = reports.findLast(({ report }) => report.backup !== undefined)?.report.backup;
-  const failure = reports.at(-1)?.report.failure;
+  const saved = reports.findLast(({ backup }) => backup !== undefined)?.backup;
+  const failure = reports.at(-1)?.failure;
   const end = endOf(job);
   const isProved = saved !== undefined && (!backup.run.verify || saved.verifiedAt !== undefined);
   const verdict =
@@ -66,33 +68,35 @@ export function backupStatus(
         : end.isGood && saved === undefined
           ? withoutReport(backup)
           : failed(backup, end, failure, saved !== undefined);
-  const isDone = verdict.phase === 'Completed';
-  const { conditions: _, ...before } = backup.status ?? {};
-  const startTime = timeOf(job.metadata?.creationTimestamp) ?? backup.status?.startTime ?? now;
-  return {
-    ...before,
-    observedGeneration: backup.metadata.generation,
-    phase: verdict.phase,
-    startTime,
+  const facts = {
+    startTime: timeOf(job.metadata?.creationTimestamp) ?? backup.status?.startTime ?? now,
     ...(end && { completionTime: end.time ?? now }),
     ...(saved && figuresOf(backup.run.destination, saved)),
-    conditions: [
-      conditionOf(backup, { type: 'Complete', status: isDone ? 'True' : 'False', ...verdict }, now),
-      ...(isDone && backup.run.retention
-        ? [conditionOf(backup, pruned(end?.isGood ? undefined : failure), now)]
-        : []),
-      ...readinessOf(backup, verdict, now),
-    ],
   };
+  const hasPruned = verdict.phase === 'Completed' && backup.run.retention;
+  const more = hasPruned ? [pruned(end?.isGood ? undefined : failure)] : [];
+  return statusOf(backup, verdict, now, facts, more);
 }
 
-/** The reasons for which a pending backup needs a person. */
-const blockingReasons = ['PodRefused', 'JobRefused', 'NameTaken'];
-
-function readinessOf(backup: EtcdBackup, verdict: BackupVerdict, now: string) {
-  const isStalled = verdict.phase === 'Failed' || blockingReasons.includes(verdict.reason);
-  const standing = verdict.phase === 'Completed' ? 'Ready' : isStalled ? 'Stalled' : 'Reconciling';
-  return standingVerdicts(standing, verdict).map((one) => conditionOf(backup, one, now));
+function statusOf(
+  backup: EtcdBackup,
+  { phase, ...cause }: BackupVerdict,
+  now: string,
+  facts: Partial<EtcdBackupStatus> = {},
+  more: readonly Verdict<'Pruned'>[] = [],
+): EtcdBackupStatus {
+  const isDone = phase === 'Completed';
+  const isStalled = phase === 'Failed' || blockingReasons.includes(cause.reason);
+  const verdicts: Verdict<BackupCondition['type']>[] = [
+    { type: 'Complete', status: isDone ? 'True' : 'False', ...cause },
+    ...more,
+    ...standingVerdicts(isDone ? 'Ready' : isStalled ? 'Stalled' : 'Reconciling', cause),
+  ];
+  const conditions = verdicts.map((one) =>
+    stamped(backup, { ...one, message: one.message.slice(0, 4_000) }, now),
+  );
+  const observedGeneration = backup.metadata.generation;
+  return { ...backup.status, observedGeneration, phase, ...facts, conditions };
 }
 
 type Failure = NonNullable<BackupReport['failure']> | { readonly at: 'container'; message: string };
@@ -121,7 +125,7 @@ function unfinished(
 ): BackupVerdict {
   if (refusal !== undefined) return { phase: 'Pending', reason: 'PodRefused', message: refusal };
   const last = pods.at(-1);
-  const state = containerState(last);
+  const state = containerOf(last)?.state;
   if (state?.running !== undefined) {
     const message = failure === undefined ? 'the backup is being made' : again(pods, failure);
     return { phase: 'Running', reason: 'Saving', message };
@@ -141,30 +145,25 @@ function unfinished(
 }
 
 function again(pods: readonly V1Pod[], { message }: Failure): string {
-  const tries = pods.filter((pod) => containerState(pod)?.terminated !== undefined).length;
+  const tries = pods.filter((pod) => containerOf(pod)?.state?.terminated !== undefined).length;
   return `${tries === 1 ? 'one attempt' : `${tries} attempts`} failed, the last with: ${message}`;
 }
 
 /** Returns why kubelet or the scheduler cannot start the pod; both keep retrying. */
-export function obstacleOf(pod: V1Pod): Omit<BackupVerdict, 'phase'> | undefined {
+export function obstacleOf(pod: V1Pod): Cause | undefined {
   const scheduled = pod.status?.conditions?.find(({ type }) => type === 'PodScheduled');
   if (scheduled?.status === 'False') {
     return { reason: scheduled.reason ?? 'Unschedulable', message: scheduled.message ?? '' };
   }
   const sidecar = pod.status?.initContainerStatuses?.find(({ state }) => state?.waiting)?.state;
-  const { reason = '', message = '' } = (sidecar ?? containerState(pod))?.waiting ?? {};
+  const { reason = '', message = '' } = (sidecar ?? containerOf(pod)?.state)?.waiting ?? {};
   const isUsual = reason === '' || reason === 'ContainerCreating' || reason === 'PodInitializing';
   return isUsual ? undefined : { reason, message: message === '' ? reason : message };
 }
 
-type End = {
-  readonly isGood: boolean;
-  readonly reason: string;
-  readonly message: string;
-  readonly time: string | undefined;
-};
+type End = Cause & { readonly isGood: boolean; readonly time: string | undefined };
 
-function endOf({ status }: V1Job): End | undefined {
+export function endOf({ status }: V1Job): End | undefined {
   const end = status?.conditions?.find(
     ({ type, status: value }) => (type === 'Complete' || type === 'Failed') && value === 'True',
   );
@@ -216,27 +215,21 @@ function pruned(failure: Failure | undefined): Verdict<'Pruned'> {
   return { type, status: 'True', reason: 'AsAsked', message: 'old backups were pruned' };
 }
 
-type Told = {
-  readonly report: { readonly backup?: ReportedBackup; readonly failure?: Failure };
-};
-
 /** Returns undefined while the container has not terminated. */
-function reportOf(pod: V1Pod): Told | undefined {
-  const ended = containerState(pod)?.terminated;
-  if (ended === undefined) return evictionOf(pod);
+function reportOf(pod: V1Pod): { backup?: ReportedBackup; failure?: Failure } | undefined {
+  const ended = containerOf(pod)?.state?.terminated;
+  if (ended === undefined) {
+    // A pod that was evicted or lost its node may have no container status.
+    const { phase, reason = 'Failed', message = 'it was evicted' } = pod.status ?? {};
+    const failure = { at: 'container', message: `${reason}: ${message}` } as const;
+    return phase === 'Failed' ? { failure } : undefined;
+  }
   const { exitCode, message = '', reason = 'Error' } = ended;
   const report = maybeParseBackupReport(message);
-  if (exitCode === 0 || report?.failure !== undefined) return { report: report ?? {} };
+  if (exitCode === 0 || report?.failure !== undefined) return report ?? {};
   const output = report === undefined ? lastLines(message) : '';
   const text = `the container ended with ${exitCode} (${reason})${output && `: ${output}`}`;
-  return { report: { ...report, failure: { at: 'container', message: text } } };
-}
-
-/** A pod that was evicted or lost its node may have no container status. */
-function evictionOf({ status }: V1Pod): Told | undefined {
-  if (status?.phase !== 'Failed') return undefined;
-  const { reason = 'Failed', message = 'it was evicted' } = status;
-  return { report: { failure: { at: 'container', message: `${reason}: ${message}` } } };
+  return { ...report, failure: { at: 'container', message: text } };
 }
 
 /** The end of a log. An unknown flag is named before the usage, which an older image prints too. */
@@ -248,10 +241,6 @@ export function lastLines(log: string): string {
     .slice(-3)
     .join('; ')
     .slice(-500);
-}
-
-export function containerState(pod: V1Pod | undefined): V1ContainerState | undefined {
-  return pod?.status?.containerStatuses?.find(({ name }) => name === backupContainer)?.state;
 }
 
 function figuresOf(destination: BackupDestination, saved: ReportedBackup): BackupFigures {
@@ -275,8 +264,4 @@ function figuresOf(destination: BackupDestination, saved: ReportedBackup): Backu
 /** A client library may have converted it to a Date. */
 function timeOf(time: Date | string | undefined): string | undefined {
   return time === undefined ? undefined : String(time instanceof Date ? time.toISOString() : time);
-}
-
-function conditionOf(backup: EtcdBackup, verdict: Verdict<BackupCondition['type']>, now: string) {
-  return stamped(backup, { ...verdict, message: verdict.message.slice(0, 4_000) }, now);
 }

@@ -2,7 +2,8 @@ import type { V1Job, V1Pod } from '@kubernetes/client-node';
 import { wholeError } from '../../core/member-health.ts';
 import type { ObservedTrial } from '../../core/observed/restore.ts';
 import { annotationKeys } from '../../resources/labels.ts';
-import { containerState, obstacleOf } from './backup-status.ts';
+import { containerOf } from './backup-pod.ts';
+import { endOf, obstacleOf } from './backup-status.ts';
 
 /** A Job without a pod after this time is refused one, even if no event says so. */
 const PODLESS_MS = 20_000;
@@ -16,20 +17,17 @@ export function readTrial(
 ): ObservedTrial {
   const { metadata, status } = job;
   const { uid = '', annotations, namespace, name } = metadata ?? {};
-  const isTrue = (wanted: string): boolean =>
-    status?.conditions?.some(({ type, status: value }) => type === wanted && value === 'True') ===
-    true;
+  const end = endOf(job);
   const facts = {
     uid,
     hash: annotations?.[annotationKeys.restoreHash] ?? '',
     isBeingDeleted: metadata?.deletionTimestamp !== undefined,
   };
-  if (isTrue('Complete')) return { ...facts, state: 'passed', message: '' };
+  if (end?.isGood) return { ...facts, state: 'passed', message: '' };
   const cause = pods.flatMap((pod) => causeOf(pod) ?? []).at(-1);
-  if (isTrue('Failed')) {
-    const isLate = status?.conditions?.some(({ reason }) => reason === 'DeadlineExceeded') === true;
+  if (end !== undefined) {
     const late = `not done within spec.restore.timeout (${job.spec?.activeDeadlineSeconds} s)`;
-    const causes = [...(isLate ? [late] : []), ...(cause === undefined ? [] : [cause])];
+    const causes = [end.reason === 'DeadlineExceeded' && late, cause].filter(Boolean);
     const why = causes.join(': ') || 'its Job has failed, and no pod remains to show the cause';
     const again = `to try again: kubectl delete job -n ${namespace} ${name}`;
     return { ...facts, state: 'failed', message: `${why}; ${again}` };
@@ -45,14 +43,13 @@ export function readTrial(
     return { ...facts, state: 'running', message, mayLackRequests };
   }
   const last = pods.at(-1);
-  const obstacle =
-    last && containerState(last)?.terminated === undefined ? obstacleOf(last) : undefined;
+  const obstacle = last && !containerOf(last)?.state?.terminated ? obstacleOf(last) : undefined;
   const failure = cause && `an attempt failed and will be retried: ${cause}`;
   return { ...facts, state: 'running', message: obstacle?.message ?? failure ?? '' };
 }
 
 function causeOf(pod: V1Pod): string | undefined {
-  const ended = containerState(pod)?.terminated;
+  const ended = containerOf(pod)?.state?.terminated;
   if (ended === undefined) {
     const { phase, reason = 'Failed', message = 'its pod was evicted' } = pod.status ?? {};
     return phase === 'Failed' ? `${reason}: ${message}` : undefined;

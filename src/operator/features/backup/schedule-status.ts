@@ -1,19 +1,13 @@
-import type {
-  V1ContainerStateTerminated,
-  V1ContainerStatus,
-  V1Deployment,
-  V1Pod,
-} from '@kubernetes/client-node';
+import type { V1ContainerStateTerminated, V1Deployment, V1Pod } from '@kubernetes/client-node';
 import type { Coverage, StreamReport } from '../../../base/stream-report.ts';
 import type { EtcdBackup } from '../../api/backup/etcd-backup.ts';
 import type {
   EtcdBackupSchedule,
   EtcdBackupScheduleStatus,
-  ScheduleCondition,
 } from '../../api/backup/etcd-backup-schedule.ts';
 import { conditionIn, stamped, standingVerdicts, type Verdict } from '../../api/conditions.ts';
 import { streamStatusPort } from './backup-job.ts';
-import { backupContainer } from './backup-pod.ts';
+import { containerOf } from './backup-pod.ts';
 import { lastLines, obstacleOf } from './backup-status.ts';
 
 export type ReadyVerdict = Omit<Verdict, 'type'>;
@@ -43,8 +37,6 @@ export function scheduleStatus(
   { verdict, lastScheduleTime, isBegun, stream, now }: Facts,
 ): EtcdBackupScheduleStatus {
   const { metadata, status } = schedule;
-  const conditionOf = (type: ScheduleCondition['type'], found: ReadyVerdict) =>
-    stamped(schedule, { type, ...found }, now);
   const streaming = stream && lasting(schedule, stream.verdict, now);
   const continuous = stream && (stream.coverage ?? status?.continuous);
   const last = backups.findLast((one) => one.status?.phase === 'Completed' && one.status.savedTime);
@@ -59,9 +51,9 @@ export function scheduleStatus(
     ...(isNewer ? { lastSuccessful: last?.metadata.name ?? '', lastSuccessfulTime: time } : known),
     ...(continuous && { continuous }),
     conditions: [
-      conditionOf('Ready', verdict),
-      ...(streaming ? [conditionOf('Streaming', streaming)] : []),
-      ...progressOf(verdict, streaming).map((one) => conditionOf(one.type, one)),
+      stamped(schedule, { type: 'Ready', ...verdict }, now),
+      ...(streaming ? [stamped(schedule, { type: 'Streaming', ...streaming }, now)] : []),
+      ...progressOf(verdict, streaming).map((one) => stamped(schedule, one, now)),
     ],
   };
 }
@@ -153,10 +145,6 @@ export function silentStream(
     'StreamUnreachable',
     `pod ${name} does not answer on port ${streamStatusPort}`,
   );
-}
-
-function containerOf(pod: V1Pod | undefined): V1ContainerStatus | undefined {
-  return pod?.status?.containerStatuses?.find(({ name }) => name === backupContainer);
 }
 
 function failedStream({ exitCode, reason, message }: V1ContainerStateTerminated): StreamState {

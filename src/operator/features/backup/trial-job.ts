@@ -8,13 +8,7 @@ import {
   sourceArguments,
 } from '../../resources/founder-restore.ts';
 import { annotationKeys, ownerReference } from '../../resources/labels.ts';
-import {
-  backupLabels,
-  backupPod,
-  backupPodMetadata,
-  backupTries,
-  scratchPath,
-} from './backup-pod.ts';
+import { backupLabels, backupPod, backupTries, scratchPath } from './backup-pod.ts';
 
 export function trialName({ metadata }: EtcdCluster): string {
   return `${metadata.name}-restore-trial`;
@@ -36,9 +30,9 @@ export function trialJob(
   const own = source.pod?.resources;
   const resources = own ?? trialResources(cluster, isFullSize);
   const isSmall = own === undefined && resources !== undefined && !isFullSize;
-  const pod = backupPod(cluster, place, {
+  const template = backupPod(cluster, place, {
     image,
-    command: ['etcd-ts', 'backup', 'restore'],
+    verb: 'restore',
     args: [...from, ...place.flags, `--data-dir=${scratchPath}/trial`],
     // A variable, because an older image would refuse a flag.
     env: [...restoreEnvironment(cluster, source), { name: 'ETCD_TS_RESTORE_TRIAL', value: 'true' }],
@@ -57,10 +51,7 @@ export function trialJob(
       },
       ownerReferences: [ownerReference(cluster)],
     },
-    spec: {
-      ...backupTries(restoreTimeoutSeconds(source)),
-      template: { metadata: backupPodMetadata(cluster, place, source.pod), spec: pod },
-    },
+    spec: { ...backupTries(restoreTimeoutSeconds(source)), template },
   };
 }
 

@@ -43,9 +43,11 @@ class Bench {
   readonly clock = new ManualClock();
   cluster: EtcdCluster | undefined = formed;
   report: StreamReport = { problem: '' };
+  /** The clusters that were queued for a pass. */
+  readonly woken = new Set<string>();
   #abort = new AbortController();
 
-  start(): void {
+  start(): BackupController {
     this.#abort = new AbortController();
     const { signal } = this.#abort;
     const { server, clock } = this;
@@ -59,10 +61,11 @@ class Bench {
       clusterOf: () => this.cluster,
       imageOf: () => 'registry.example/etcd-ts:v1',
       knowsClusters: () => true,
-      onCluster: () => {},
+      onCluster: (key) => this.woken.add(key),
       readReport: async () => this.report,
     });
     controller.start(signal);
+    return controller;
   }
 
   /** Blocks all further writes of the current controller. */
@@ -241,6 +244,30 @@ test('an unrelated Job is left alone, and a deleted Job is reported', async () =
   assert.equal(bench.backup('first')?.conditions[0]?.reason, 'JobDeleted');
 });
 
+test('a refused Job is tried again, and an invalid backup fails at once', async () => {
+  const bench = new Bench();
+  bench.server.refuse = (write) => {
+    if (write === 'create Job first') throw new KubernetesError(403, 'Forbidden', 'over quota');
+  };
+  bench.declare(resources.etcdBackup, 'first', { destination });
+  bench.declare(resources.etcdBackup, 'invalid', {});
+  bench.start();
+  await bench.pass(3);
+  const stateOf = (name: string) => {
+    const { phase, conditions = [] } = bench.backup(name) ?? {};
+    return `${phase} ${conditions[0]?.reason}`;
+  };
+  assert.deepEqual(['first', 'invalid'].map(stateOf), ['Pending JobRefused', 'Failed Refused']);
+  assert.deepEqual(
+    bench.server.notes.map(({ reason }) => reason),
+    ['BackupFailed'],
+  );
+  bench.server.refuse = undefined;
+  await bench.pass(16);
+  bench.kill();
+  assert.deepEqual(bench.names(resources.job), ['first']);
+});
+
 const nightly = { schedule: '0 3 * * *', timeZone: 'Europe/Berlin', template: { destination } };
 
 test('each scheduled Job has one EtcdBackup, and is deleted with it', async () => {
@@ -315,6 +342,27 @@ test('the first backup is made at once, and once, whatever write the operator di
   }
 });
 
+test('a cluster sees its own backups, and can add one to a schedule', async () => {
+  const bench = new Bench();
+  bench.declare(resources.etcdBackupSchedule, 'nightly', nightly);
+  bench.declare(resources.etcdBackup, 'others', { clusterRef: 'other', destination });
+  const controller = bench.start();
+  await bench.pass(3);
+  assert.deepEqual([...bench.woken].sort(), ['db/main', 'db/other']);
+  const save = { kind: 'save-backup', name: 'update', place: 'nightly' } as const;
+  await controller.execute(formed, save);
+  await controller.execute(formed, save);
+  const { backups, restorable } = await controller.observe(formed);
+  assert.deepEqual(
+    backups?.backups.map(({ metadata, schedule, run }) => [metadata.name, schedule, run.verify]),
+    [['update', 'nightly', true]],
+  );
+  assert.deepEqual([backups.schedules.length, restorable?.length], [1, 2]);
+  bench.kill();
+  await assert.rejects(controller.execute(formed, { ...save, name: 'without-lease' }));
+  assert.deepEqual(bench.names(resources.etcdBackup), ['others', 'update']);
+});
+
 function continuousBench(): Bench {
   const bench = new Bench();
   bench.declare(resources.etcdBackupSchedule, 'nightly', { ...nightly, continuous: {} });
@@ -374,6 +422,29 @@ test('snapshots continue when the stream is refused or its name is taken', async
   assert.equal(await bench.streaming(), '');
   assert.ok(bench.stream, 'an unrelated Deployment is never deleted');
   bench.kill();
+});
+
+test('a restored CronJob is adopted and a restored stream replaced, but no unrelated CronJob', async () => {
+  const bench = continuousBench();
+  const restored = { namespace: 'db', labels: { [backupLabel]: 'main' } };
+  bench.server.store(resources.cronJob, { metadata: { ...restored, name: 'nightly', uid: 'c' } });
+  bench.server.store(resources.deployment, {
+    metadata: { ...restored, name: 'nightly-stream', uid: 'd' },
+  });
+  bench.declare(resources.etcdBackupSchedule, 'taken', nightly);
+  bench.server.store(resources.cronJob, { metadata: { namespace: 'db', name: 'taken' } });
+  bench.start();
+  await bench.pass(3);
+  bench.kill();
+  const { metadata, spec } = bench.get<V1CronJob>(resources.cronJob, 'nightly') ?? {};
+  assert.deepEqual(
+    [metadata?.uid, metadata?.ownerReferences?.length, spec?.schedule],
+    ['c', 1, nightly.schedule],
+  );
+  assert.notEqual(bench.stream?.metadata?.uid, 'd');
+  assert.equal(bench.stream?.spec?.replicas, 1);
+  assert.equal(bench.schedule('taken')?.conditions[0]?.reason, 'NameTaken');
+  assert.equal(bench.get<V1CronJob>(resources.cronJob, 'taken')?.spec, undefined);
 });
 
 for (const moment of ['before', 'after']) {

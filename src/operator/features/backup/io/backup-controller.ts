@@ -1,21 +1,26 @@
-import type { Log } from '../../../../base/log.ts';
+import { readEtcdBackup } from '../../../api/backup/etcd-backup.ts';
+import { readEtcdBackupSchedule } from '../../../api/backup/etcd-backup-schedule.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
 import type { SaveBackup, TrialAction } from '../../../core/action.ts';
 import type { Observed } from '../../../core/observed.ts';
 import { asItRuns } from '../../../core/template/last-good.ts';
 import { queueOptions, WorkQueue } from '../../../kubernetes/work-queue.ts';
 import { inNamespace, type ObjectClient } from '../../../kubernetes-client/namespaced-client.ts';
+import { resources } from '../../../kubernetes-client/resources.ts';
 import { BackupCaches, type BackupCachesOptions } from './backup-caches.ts';
-import { type BackupEdge, BackupReconciler } from './backup-reconciler.ts';
+import { BackupObjects } from './backup-objects.ts';
+import { type BackupEdge, reconcileBackup } from './backup-reconciler.ts';
 import { RestoreTrials } from './restore-trials.ts';
-import { ScheduleReconciler } from './schedule-reconciler.ts';
+import { reconcileSchedule, saveVerified } from './schedule-reconciler.ts';
 
-export type BackupControllerOptions = Omit<BackupEdge, 'caches' | 'client'> &
-  Pick<BackupCachesOptions, 'namespaces' | 'onCluster'> & {
-    readonly client: ObjectClient & BackupCachesOptions['client'];
-    readonly log: Log;
+export type BackupControllerOptions = Omit<BackupEdge, 'objects'> &
+  BackupCachesOptions & {
+    readonly client: ObjectClient;
+    readonly assertMayAct: () => void;
     /** Whether the EtcdCluster cache is complete for this namespace. */
     readonly knowsClusters: (namespace: string) => boolean;
+    /** Called when the backups of the cluster `namespace/name` change. */
+    readonly onCluster: (key: string) => void;
   };
 
 /** A pass is a few calls to the API server; the work itself is done by Jobs. */
@@ -28,25 +33,18 @@ export class BackupController {
   readonly #caches: BackupCaches;
   readonly #queue: WorkQueue;
   readonly #trials: RestoreTrials;
-  readonly #edgeIn: (namespace: string) => BackupEdge;
+  readonly #objectsIn: (namespace: string) => BackupObjects;
 
   constructor(options: BackupControllerOptions) {
-    const { client, clock, log, namespaces, onCluster, knowsClusters } = options;
-    this.#caches = new BackupCaches({
-      namespaces,
-      client,
-      clock,
-      log,
-      onCluster,
-      onBackup: (namespace, name) => this.#queue.add(`${namespace}/backup/${name}`),
-      onSchedule: (namespace, name) => this.#queue.add(`${namespace}/schedule/${name}`),
+    const { client, clock, log, assertMayAct, onCluster, knowsClusters } = options;
+    this.#caches = new BackupCaches(options, (namespace, { backup, schedule, cluster }) => {
+      if (backup) this.#queue.add(`${namespace}/backup/${backup}`);
+      if (schedule) this.#queue.add(`${namespace}/schedule/${schedule}`);
+      if (cluster) onCluster(`${namespace}/${cluster}`);
     });
-    this.#edgeIn = (namespace) => ({
-      ...options,
-      caches: this.#caches,
-      client: inNamespace(client, namespace),
-    });
-    this.#trials = new RestoreTrials(this.#edgeIn);
+    this.#objectsIn = (namespace) =>
+      new BackupObjects(inNamespace(client, namespace), this.#caches, assertMayAct);
+    this.#trials = new RestoreTrials(clock);
     this.#queue = new WorkQueue(
       queueOptions(WORKERS_MAX),
       clock,
@@ -54,10 +52,9 @@ export class BackupController {
         const [namespace = '', kind, ...name] = key.split('/');
         const isKnown = this.#caches.knows(namespace) && knowsClusters(namespace);
         if (!isKnown) return { againAfterMs: UNKNOWN_MS };
-        const edge = this.#edgeIn(namespace);
-        const reconciler =
-          kind === 'backup' ? new BackupReconciler(edge) : new ScheduleReconciler(edge);
-        return { againAfterMs: await reconciler.pass(namespace, name.join('/')) };
+        const edge = { ...options, objects: this.#objectsIn(namespace) };
+        const reconcile = kind === 'backup' ? reconcileBackup : reconcileSchedule;
+        return { againAfterMs: await reconcile(edge, name.join('/')) };
       },
       (key, error) => log.warn('the pass over a backup failed; trying again', { key, error }),
     );
@@ -71,19 +68,26 @@ export class BackupController {
     return this.#queue.close();
   }
 
-  /** Collects the backup state that a cluster pass needs. */
+  /** What a cluster pass needs. A part is undefined if its CRD is missing or may not be listed. */
   async observe(cluster: EtcdCluster): Promise<Partial<Observed>> {
     const { namespace, name } = cluster.metadata;
-    const trial = await this.#trials.observe(cluster);
-    const restorable = this.#caches.backupsIn(namespace);
-    return { backups: this.#caches.observedFor(`${namespace}/${name}`), restorable, trial };
+    const objects = this.#objectsIn(namespace);
+    const trial = await this.#trials.observe(objects, cluster);
+    const backups = objects.all(resources.etcdBackup).map(readEtcdBackup);
+    const schedules = objects.all(resources.etcdBackupSchedule).map(readEtcdBackupSchedule);
+    const isIts = ({ clusterRef }: { readonly clusterRef: string }) => clusterRef === name;
+    const own = { backups: backups.filter(isIts), schedules: schedules.filter(isIts) };
+    return {
+      backups: this.#caches.knows(namespace) ? own : undefined,
+      restorable: this.#caches.knows(namespace, [resources.etcdBackup]) ? backups : undefined,
+      trial,
+    };
   }
 
-  async execute(cluster: EtcdCluster, action: TrialAction | SaveBackup): Promise<void> {
-    const { namespace } = cluster.metadata;
-    const schedules = new ScheduleReconciler(this.#edgeIn(namespace));
-    await (action.kind === 'save-backup'
-      ? schedules.saveVerified(namespace, action.place, action.name)
-      : this.#trials.execute(asItRuns(cluster), action));
+  execute(cluster: EtcdCluster, action: TrialAction | SaveBackup): Promise<void> {
+    const objects = this.#objectsIn(cluster.metadata.namespace);
+    return action.kind === 'save-backup'
+      ? saveVerified(objects, action)
+      : this.#trials.execute(objects, asItRuns(cluster), action);
   }
 }

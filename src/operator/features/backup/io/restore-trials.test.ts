@@ -5,12 +5,12 @@ import { ManualClock } from '../../../../../test/support/manual-clock.ts';
 import { FakeApiServer } from '../../../../../test/support/operator/fake-api-server.ts';
 import { clusterOf } from '../../../../../test/support/operator/operator-fixtures.ts';
 import { silentLog } from '../../../../base/log.ts';
-import { EventRecorder } from '../../../kubernetes/event-recorder.ts';
 import { KubernetesError } from '../../../kubernetes-client/kubernetes-client.ts';
 import { inNamespace } from '../../../kubernetes-client/namespaced-client.ts';
 import { resources } from '../../../kubernetes-client/resources.ts';
 import { backupContainer } from '../backup-pod.ts';
 import { BackupCaches } from './backup-caches.ts';
+import { BackupObjects } from './backup-objects.ts';
 import { RestoreTrials } from './restore-trials.ts';
 
 const destination = { s3: { bucket: 'backups' }, prefix: 'main', secretRef: { name: 's3' } };
@@ -25,31 +25,19 @@ function bench() {
   const server = new FakeApiServer();
   const clock = new ManualClock();
   const nothing = () => {};
-  const told = { onBackup: nothing, onSchedule: nothing, onCluster: nothing };
-  const caches = new BackupCaches({
-    ...{ client: server, clock, log: silentLog, namespaces: [], ...told },
-  });
-  const events = new EventRecorder(server, 'test', clock, silentLog);
-  const about = { assertMayAct: nothing, clusterOf: () => cluster, imageOf: () => 'i' };
-  return {
-    server,
-    clock,
-    caches,
-    trials: new RestoreTrials((namespace) => ({
-      client: inNamespace(server, namespace),
-      clock,
-      caches,
-      events,
-      ...about,
-    })),
-  };
+  const caches = new BackupCaches(
+    { client: server, clock, log: silentLog, namespaces: [] },
+    nothing,
+  );
+  const objects = new BackupObjects(inNamespace(server, 'db'), caches, nothing);
+  return { server, clock, caches, objects, trials: new RestoreTrials(clock) };
 }
 
 test('a trial Job restores as a member would, and its pod reports the result', async () => {
-  const { server, caches, trials } = bench();
-  assert.equal(await trials.observe(cluster), undefined);
-  await trials.execute(cluster, begin);
-  await trials.execute(cluster, begin);
+  const { server, caches, objects, trials } = bench();
+  assert.equal(await trials.observe(objects, cluster), undefined);
+  await trials.execute(objects, cluster, begin);
+  await trials.execute(objects, cluster, begin);
   const job = (await server.get<V1Job>(resources.job, named)) ?? assert.fail('there is no Job');
   const pod = job.spec?.template.spec;
   const [container] = pod?.containers ?? [];
@@ -57,60 +45,60 @@ test('a trial Job restores as a member would, and its pod reports the result', a
   assert.deepEqual(container.args, ['s3://backups/main/b.snapshot', '--data-dir=/tmp/trial']);
   assert.deepEqual(container.envFrom, [{ secretRef: { name: 's3' } }]);
   assert.deepEqual(container.resources?.requests, { memory: '0' });
-  assert.equal((await trials.observe(cluster))?.state, 'running');
+  assert.equal((await trials.observe(objects, cluster))?.state, 'running');
 
   const terminated = { exitCode: 1, reason: 'Error', message: 'its checksum is not the one\n' };
   const status = { containerStatuses: [{ name: backupContainer, state: { terminated } }] };
   const labels = { 'batch.kubernetes.io/job-name': named.name };
   server.store(resources.pod, { metadata: { namespace: 'db', name: 'p', labels }, ...{ status } });
-  const again = await trials.observe(cluster);
+  const again = await trials.observe(objects, cluster);
   assert.equal(again?.state, 'running');
   assert.match(again.message, /will be retried: its checksum/);
   const failed = { conditions: [{ type: 'Failed', status: 'True' }] };
-  caches.jobs.cache.put({ ...job, ...{ status: failed } });
-  const found = await trials.observe(cluster);
+  caches.of(resources.job)?.put({ ...job, ...{ status: failed } });
+  const found = await trials.observe(objects, cluster);
   assert.equal(found?.state, 'failed');
   assert.match(
     found.message,
     /^its checksum is not the one; to try again: kubectl delete job -n db/,
   );
-  await trials.execute(cluster, { kind: 'end-trial', uid: found.uid });
-  assert.equal(await trials.observe(cluster), undefined);
+  await trials.execute(objects, cluster, { kind: 'end-trial', uid: found.uid });
+  assert.equal(await trials.observe(objects, cluster), undefined);
 });
 
 test('a rejected Job is reported and retried without failing the pass', async () => {
-  const { server, clock, trials } = bench();
+  const { server, clock, objects, trials } = bench();
   server.refuse = () => {
     throw new KubernetesError(403, 'Forbidden', 'exceeded quota: jobs');
   };
-  await trials.execute(cluster, begin);
-  const trial = await trials.observe(cluster);
+  await trials.execute(objects, cluster, begin);
+  const trial = await trials.observe(objects, cluster);
   assert.deepEqual([trial?.uid, trial?.message], ['', 'exceeded quota: jobs']);
   server.refuse = undefined;
   clock.advance(15_000);
-  assert.equal(await trials.observe(cluster), undefined);
+  assert.equal(await trials.observe(objects, cluster), undefined);
 });
 
 test('an unrelated Job is left alone', async () => {
-  const { server, trials } = bench();
+  const { server, objects, trials } = bench();
   server.store(resources.job, { metadata: named });
-  const trial = await trials.observe(cluster);
+  const trial = await trials.observe(objects, cluster);
   assert.equal(trial?.uid, '');
   assert.match(trial.message, /unrelated Job is already named main-restore-trial/);
 });
 
 test('a trial without a pod, past its deadline or refused with candidates says so', async () => {
-  const { server, clock, caches, trials } = bench();
-  await trials.execute(cluster, begin);
+  const { server, clock, caches, objects, trials } = bench();
+  await trials.execute(objects, cluster, begin);
   const made = (await server.get<V1Job>(resources.job, named)) ?? assert.fail('there is no Job');
   const job = {
     ...made,
     metadata: { ...made.metadata, creationTimestamp: new Date(clock.wallMs()) },
   };
-  caches.jobs.cache.put(job);
-  assert.equal((await trials.observe(cluster))?.message, '');
+  caches.of(resources.job)?.put(job);
+  assert.equal((await trials.observe(objects, cluster))?.message, '');
   clock.advance(20_000);
-  const podless = await trials.observe(cluster);
+  const podless = await trials.observe(objects, cluster);
   assert.equal(podless?.mayLackRequests, true);
   assert.match(podless.message, /gets no pod.*kubectl describe job -n db/);
 
@@ -121,9 +109,9 @@ test('a trial without a pod, past its deadline or refused with candidates says s
   const labels = { 'batch.kubernetes.io/job-name': named.name };
   server.store(resources.pod, { metadata: { namespace: 'db', name: 'p', labels }, ...{ status } });
   const conditions = [{ type: 'Failed', status: 'True', reason: 'DeadlineExceeded' }];
-  caches.jobs.cache.put({ ...job, status: { conditions } });
+  caches.of(resources.job)?.put({ ...job, ...{ status: { conditions } } });
   assert.equal(
-    (await trials.observe(cluster))?.message.split('; to try again')[0],
+    (await trials.observe(objects, cluster))?.message.split('; to try again')[0],
     `not done within spec.restore.timeout (7200 s): Error: choose one: ${choices.join('; ')}`,
   );
 });

@@ -1,17 +1,23 @@
 import type { V1Deployment, V1Pod } from '@kubernetes/client-node';
 import type { EtcdBackupSchedule } from '../../../api/backup/etcd-backup-schedule.ts';
 import { matching, resources } from '../../../kubernetes-client/resources.ts';
-import { annotationKeys } from '../../../resources/labels.ts';
-import { streamDeployment, streamLabel, streamName, streamStatusPort } from '../backup-job.ts';
-import { isOrphan } from '../backup-pod.ts';
-import { containerState } from '../backup-status.ts';
+import { isOwnedBy } from '../../../resources/labels.ts';
+import {
+  isAsWanted,
+  streamDeployment,
+  streamLabel,
+  streamName,
+  streamStatusPort,
+} from '../backup-job.ts';
+import { containerOf, isOrphan } from '../backup-pod.ts';
 import {
   reportedStream,
   type StreamState,
   silentStream,
   stoppedStream,
 } from '../schedule-status.ts';
-import { type BackupEdge, refusalOf, sourceOf } from './backup-reconciler.ts';
+import { refusalOf } from './backup-objects.ts';
+import { type BackupEdge, sourceOf } from './backup-reconciler.ts';
 import { readStreamReport } from './read-stream-report.ts';
 
 /**
@@ -19,61 +25,45 @@ import { readStreamReport } from './read-stream-report.ts';
  * stream's state; undefined if the schedule has no `continuous`. A refusal by the API server is
  * reported in that state and does not hold up the schedule's snapshots.
  */
-export async function keepStream(
-  edge: BackupEdge,
-  schedule: EtcdBackupSchedule,
-): Promise<StreamState | undefined> {
-  try {
-    return await keepDeployment(edge, schedule);
-  } catch (error) {
-    const message = refusalOf(error);
-    if (message === undefined) throw error;
-    return schedule.continuous && stoppedStream('StreamRefused', message);
-  }
+export async function keepStream(edge: BackupEdge, schedule: EtcdBackupSchedule) {
+  const state = await keepDeployment(edge, schedule).catch((error: unknown) =>
+    stoppedStream('StreamRefused', refusalOf(error)),
+  );
+  return schedule.continuous && state;
 }
 
 async function keepDeployment(
   edge: BackupEdge,
   schedule: EtcdBackupSchedule,
-): Promise<StreamState | undefined> {
-  const { assertMayAct, client } = edge;
-  const { continuous, isSuspended, metadata, problems } = schedule;
-  const named = { namespace: metadata.namespace, name: streamName(schedule) };
-  const present = await client.get<V1Deployment>(resources.deployment, named);
-  const { uid = '', ownerReferences = [], annotations = {} } = present?.metadata ?? {};
-  const isOurs = ownerReferences.some((owner) => owner.uid === metadata.uid);
+): Promise<StreamState> {
+  const { objects } = edge;
+  const { continuous, isSuspended, metadata } = schedule;
+  const name = streamName(schedule);
+  const present = await objects.find<V1Deployment>(resources.deployment, name);
+  const remove = () => objects.delete(resources.deployment, name, present?.metadata?.uid ?? '');
+  const isOurs = isOwnedBy(present, metadata.uid);
   // A restored one cannot be adopted: its selector has the former schedule's UID.
-  if (present !== undefined && isOrphan(present.metadata)) {
-    assertMayAct();
-    await client.delete(resources.deployment, named, { uid });
-    return continuous && stoppedStream('Starting', 'the restored Deployment is being replaced');
+  if (present && isOrphan(present)) {
+    await remove();
+    return stoppedStream('Starting', 'the restored Deployment is being replaced');
   }
   if (continuous === undefined || isSuspended) {
-    if (isOurs) {
-      assertMayAct();
-      await client.delete(resources.deployment, named, { uid });
-    }
-    return continuous && stoppedStream('Suspended', 'the schedule is suspended');
+    if (isOurs) await remove();
+    return stoppedStream('Suspended', 'the schedule is suspended');
   }
-  if (present !== undefined && !isOurs) {
-    return stoppedStream('NameTaken', `an unrelated Deployment is already named ${named.name}`);
-  }
-  if (problems.length > 0) return stoppedStream('Refused', problems.join('; '));
+  if (present && !isOurs)
+    return stoppedStream('NameTaken', `an unrelated Deployment is already named ${name}`);
   const source = sourceOf(edge, schedule);
   // The Deployment stays: its pod may still hold the last changes of a lost cluster.
   if ('reason' in source) return stoppedStream(source.reason, source.message);
   const wanted = streamDeployment(schedule, source, continuous.maxLagSeconds);
-  const { hash } = annotationKeys;
-  if (annotations[hash] === wanted.metadata?.annotations?.[hash] && present?.spec?.replicas === 1) {
+  if (present?.spec?.replicas === 1 && isAsWanted(present, wanted))
     return await observeStream(edge, schedule, present, source.cluster.status?.clusterID ?? '');
-  }
-  assertMayAct();
-  const guarded = { ...wanted, metadata: { ...wanted.metadata, ...(present && { uid }) } };
-  return silentStream(await client.apply(resources.deployment, guarded), undefined, 0);
+  return silentStream(await objects.apply(resources.deployment, wanted, present), undefined, 0);
 }
 
 async function observeStream(
-  { client, clock, readReport = readStreamReport }: BackupEdge,
+  { objects: { client }, clock, readReport = readStreamReport }: BackupEdge,
   { metadata }: EtcdBackupSchedule,
   deployment: V1Deployment,
   clusterId: string,
@@ -81,13 +71,11 @@ async function observeStream(
   const selector = matching({ [streamLabel]: metadata.uid });
   const { items } = await client.list<V1Pod>(resources.pod, metadata.namespace, selector);
   const pod = items.find(isLive);
-  const address = containerState(pod)?.running && pod?.status?.podIP;
-  const report = address
-    ? await readReport(address, streamStatusPort).catch(() => undefined)
-    : undefined;
-  return report === undefined
-    ? silentStream(deployment, pod, clock.wallMs())
-    : reportedStream(report, clusterId, pod);
+  const address = containerOf(pod)?.state?.running && pod?.status?.podIP;
+  const report = address && (await readReport(address, streamStatusPort).catch(() => undefined));
+  return report
+    ? reportedStream(report, clusterId, pod)
+    : silentStream(deployment, pod, clock.wallMs());
 }
 
 /** An evicted pod stays listed beside its replacement. */
