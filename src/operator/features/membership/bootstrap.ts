@@ -130,7 +130,7 @@ function isUsable(volume: { readonly isRetained: boolean; readonly state: string
 function mayBeForming(input: PlanInput, member: MemberState | undefined): boolean {
   if (!isInMemory(input.cluster) || member?.instance === undefined) return false;
   const { isGated, container } = member.instance;
-  // An update may have given up an earlier pod of this name, so a hang counts only once it has lasted.
+  // An update may have given up an earlier pod of this name, so a hang counts only if it lasts.
   const ranMs = container.state === 'running' ? input.nowMs - container.startedMs : 0;
   if (member.liveness.cause === 'Hang' && ranMs < reconcileLimits.downMsMin) return !isGated;
   return !isGated && !isStuck(member.instance) && !cannotStart(member);
