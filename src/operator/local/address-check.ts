@@ -1,40 +1,90 @@
-import { canListen, describeProcess, maybeClusterAt, maybeListener } from './port-holder.ts';
-import { maybeRunningProcess } from './process-record.ts';
+import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { basename } from 'node:path';
+import { MemberClient } from '../member-client/member-client.ts';
+import { type Place, probesOf } from './loopback-addresses.ts';
+import { maybeRunningProcess, recordFileOf } from './process-record.ts';
 
-/** Where a member is going to listen. */
-export type MemberPlace = {
-  readonly memberName: string;
-  readonly clientUrl: string;
-  readonly peerUrl: string;
-  /** If undefined, probes use the client URL. */
-  readonly probesUrl?: string | undefined;
-  /** Records the member's process from an earlier run, which will release its ports first. */
-  readonly recordFile: string;
-};
+/** The LISTEN state in /proc/net/tcp. */
+const LISTENING = '0A';
+const COMMAND_LENGTH_MAX = 100;
 
 /**
  * Describes any other process on the members' ports; undefined if all are free. This runs before
  * any start, because the addresses could otherwise lead to an unrelated etcd.
  */
-export async function addressConflict(places: readonly MemberPlace[]): Promise<string | undefined> {
+export async function addressConflict(
+  dir: string,
+  places: readonly Place[],
+): Promise<string | undefined> {
   for (const place of places) {
-    const leftover = maybeRunningProcess(place.recordFile);
-    for (const url of [place.clientUrl, place.peerUrl, place.probesUrl]) {
-      if (url === undefined) continue;
+    // The member's process from an earlier run will release its ports first.
+    const leftover = maybeRunningProcess(recordFileOf(dir, place.name));
+    for (const url of new Set([place.clientUrl, place.peerUrl, probesOf(place)])) {
       const { hostname, port } = new URL(url);
       if (await canListen(hostname, Number(port))) continue;
       const pid = maybeListener(Number(port));
       if (leftover !== undefined && (pid === undefined || pid === leftover)) continue;
-      return `port ${port}, which ${place.memberName} needs, is in use${await byWhom(url, pid)}`;
+      const holder = pid === undefined ? '' : ` by process ${pid} (${describeProcess(pid)})`;
+      const clusterId = await maybeClusterAt(url);
+      const etcd = clusterId === undefined ? '' : `, an etcd of cluster ${clusterId.toString(16)}`;
+      return `port ${port}, which ${place.name} needs, is in use${holder}${etcd}`;
     }
   }
   return undefined;
 }
 
-async function byWhom(url: string, pid: number | undefined): Promise<string> {
-  const clusterId = await maybeClusterAt(url);
-  const process = pid === undefined ? '' : ` by process ${pid} (${describeProcess(pid)})`;
-  return clusterId === undefined
-    ? process
-    : `${process}, an etcd of cluster ${clusterId.toString(16)}`;
+/** Whether the port is free right now; another process may still take it afterwards. */
+function canListen(host: string, port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const server = createServer();
+    server.once('error', () => resolve(false));
+    server.listen({ host, port, exclusive: true }, () => server.close(() => resolve(true)));
+  });
+}
+
+/** Finds the process that listens on a TCP port. Other users' processes may be hidden. */
+function maybeListener(port: number): number | undefined {
+  const suffix = `:${port.toString(16).toUpperCase().padStart(4, '0')}`;
+  const sockets = ['/proc/net/tcp', '/proc/net/tcp6']
+    .flatMap((file) => inProc(() => readFileSync(file, 'utf8').split('\n')))
+    .map((line) => line.trim().split(/\s+/))
+    .filter((fields) => fields[1]?.endsWith(suffix) === true && fields[3] === LISTENING)
+    .map((fields) => `socket:[${fields[9]}]`);
+  if (sockets.length === 0) return undefined;
+  const openFiles = (pid: number) =>
+    inProc(() => readdirSync(`/proc/${pid}/fd`)).flatMap((fd) =>
+      inProc(() => [readlinkSync(`/proc/${pid}/fd/${fd}`)]),
+    );
+  return inProc(() => readdirSync('/proc'))
+    .filter((name) => /^\d+$/.test(name))
+    .map(Number)
+    .find((pid) => openFiles(pid).some((file) => sockets.includes(file)));
+}
+
+/** Returns a short command line without directories: `etcd --name mine`. */
+function describeProcess(pid: number): string {
+  const words = inProc(() => readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0'));
+  const plain = words.map((word) => (word.startsWith('/') ? basename(word) : word)).join(' ');
+  const printable = plain.replace(/[^\x20-\x7e]/g, '?').trim();
+  return printable.length <= COMMAND_LENGTH_MAX
+    ? printable
+    : `${printable.slice(0, COMMAND_LENGTH_MAX)}…`;
+}
+
+/** Finds nothing on another system, without permission, or once the process has ended. */
+function inProc(read: () => readonly string[]): readonly string[] {
+  try {
+    return read();
+  } catch {
+    return [];
+  }
+}
+
+/** Returns the id of the cluster at a client URL; undefined if the server is not etcd. */
+async function maybeClusterAt(clientUrl: string): Promise<bigint | undefined> {
+  const client = new MemberClient(clientUrl);
+  const status = await client.status().catch(() => undefined);
+  client.close();
+  return status?.header?.clusterId;
 }

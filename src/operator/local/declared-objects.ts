@@ -1,12 +1,8 @@
-import { readFileSync } from 'node:fs';
 import { accessFinalizer, type DeclaredStatus } from '../api/users/declared-access.ts';
-import type { EtcdRole } from '../api/users/etcd-role.ts';
-import type { EtcdUser } from '../api/users/etcd-user.ts';
 import type { DeclaredAccess } from '../features/users/io/access-observer.ts';
 import type { AccessWriter } from '../features/users/io/access-reconciler.ts';
-import { replaceFile, StateDamagedError } from './state-file.ts';
-
-type Declared = EtcdRole | EtcdUser;
+import type { Declared } from '../features/users/parse-declared.ts';
+import { readRecord, replaceFile } from './folder-files.ts';
 
 /**
  * Holds a manifest's EtcdRoles and EtcdUsers in place of an API server. A file, without passwords,
@@ -23,7 +19,7 @@ export class DeclaredObjects {
     this.#file = file;
     this.#now = now;
     this.#tell = tell;
-    this.#objects = readObjects(file);
+    this.#objects = readRecord<Declared[]>(file, 'users and roles', Array.isArray) ?? [];
   }
 
   get all(): DeclaredAccess {
@@ -118,21 +114,4 @@ function specOf(one: Declared): string {
 function withoutNulls(status: DeclaredStatus): DeclaredStatus {
   const entries = Object.entries(status).filter(([, value]) => value !== null);
   return Object.fromEntries(entries) as DeclaredStatus;
-}
-
-function readObjects(file: string): readonly Declared[] {
-  let text: string;
-  try {
-    text = readFileSync(file, 'utf8');
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return [];
-    throw error;
-  }
-  try {
-    const objects = JSON.parse(text) as readonly Declared[];
-    if (Array.isArray(objects)) return objects;
-  } catch {
-    // The error is thrown below.
-  }
-  throw new StateDamagedError(file, 'users and roles');
 }

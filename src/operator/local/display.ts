@@ -1,18 +1,20 @@
 import { printable, printableLines } from '../../base/printable.ts';
 import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
 
+type PidOf = (memberName: string) => number | undefined;
+
 /** The output of `etcd-ts up`: a running list of events and a table that is redrawn in place. */
 export interface Display {
-  show(status: EtcdClusterStatus, pidOf: (memberName: string) => number | undefined): void;
+  show(status: EtcdClusterStatus, pidOf: PidOf): void;
   event(message: string): void;
   /** Erases the table, whose processes have ended, and prints `lastOutput`. */
   close(lastOutput: string): void;
 }
 
 const SEE_BELOW = 'see below';
-const HEADINGS = ['MEMBER', 'ROLE', 'PID', 'REVISION', 'TERM', 'HEALTH'] as const;
-/** The order in which columns are dropped on a narrow terminal. */
-const DISPENSABLE: readonly number[] = [4, 3, 2];
+const HEADINGS = ['MEMBER', 'ROLE', 'PID', 'REVISION', 'TERM'];
+/** A narrow terminal loses the columns between these and the health, the last one first. */
+const COLUMNS_MIN = 2;
 
 /** On a terminal the table stays below the events; elsewhere it is printed when a member changed. */
 export function createDisplay(out: NodeJS.WriteStream): Display {
@@ -74,58 +76,31 @@ function heightOf(out: NodeJS.WriteStream): number {
 }
 
 /** A reason that does not fit its row is printed in full below the table. */
-export function renderTable(
-  status: EtcdClusterStatus,
-  pidOf: (memberName: string) => number | undefined,
-  width = Infinity,
-): string {
-  const rows = status.members.map((member) =>
-    [
-      member.name,
-      member.role,
-      String(pidOf(member.name) ?? '-'),
-      String(member.revision),
-      String(member.raftTerm),
-      member.isHealthy ? 'healthy' : member.reason || member.phase,
-    ].map(printable),
+export function renderTable(status: EtcdClusterStatus, pidOf: PidOf, width = Infinity): string {
+  const { phase, ready, endpoints, members } = status;
+  const rows = members.map(({ name, role, revision, raftTerm }) =>
+    [name, role, pidOf(name) ?? '-', revision, raftTerm].map((cell) => printable(String(cell))),
   );
-  const lines = fitting([HEADINGS, ...rows], width);
-  const widths = widthsOf(lines);
+  const [headings, ...starts] = fitting([HEADINGS, ...rows], width - SEE_BELOW.length);
   const rest: string[] = [];
-  const text = lines.map((line) => {
-    const health = line.at(-1) ?? '';
-    const start = line.slice(0, -1).map((cell, column) => `${cell.padEnd(widths[column] ?? 0)}  `);
-    const row = start.join('');
-    const hasCapacity = row.length + health.length <= width;
-    if (hasCapacity || health.length <= SEE_BELOW.length) return row + health;
-    rest.push(...wrapped(`${line[0]}: ${health}`, width));
-    return row + SEE_BELOW;
+  const lines = members.map((member, at) => {
+    const start = starts[at] ?? '';
+    const health = printable(member.isHealthy ? 'healthy' : member.reason || member.phase);
+    if (health.length <= Math.max(width - start.length, SEE_BELOW.length)) return start + health;
+    rest.push(...wrapped(`${printable(member.name)}: ${health}`, width));
+    return start + SEE_BELOW;
   });
-  const ready = `${status.phase}: ${status.ready} members ready`;
-  const first = `${ready}, clients: ${status.endpoints.members.join(',')}`;
-  return `${[...wrapped(first, width), ...text, ...rest].join('\n')}\n`;
+  const first = `${phase}: ${ready} members ready, clients: ${endpoints.members.join(',')}`;
+  return `${[...wrapped(first, width), `${headings}HEALTH`, ...lines, ...rest].join('\n')}\n`;
 }
 
-/** Drops columns until the last one fits. */
-function fitting(
-  lines: readonly (readonly string[])[],
-  width: number,
-): readonly (readonly string[])[] {
-  const dropped = new Set<number>();
-  const left = () => lines.map((line) => line.filter((_, column) => !dropped.has(column)));
-  for (const column of DISPENSABLE) {
-    const before = widthsOf(left()).slice(0, -1);
-    const needed = before.reduce((sum, one) => sum + one + 2, SEE_BELOW.length);
-    if (needed <= width) break;
-    dropped.add(column);
-  }
-  return left();
-}
-
-function widthsOf(lines: readonly (readonly string[])[]): readonly number[] {
-  return (lines[0] ?? []).map((_, column) =>
-    Math.max(...lines.map((line) => (line[column] ?? '').length)),
-  );
+/** Pads the cells of each row, and drops columns from the end until the rows fit. */
+function fitting(rows: readonly (readonly string[])[], width: number): readonly string[] {
+  const widthAt = (at: number) => Math.max(...rows.map((row) => row[at]?.length ?? 0));
+  const lines = rows.map((row) => row.map((cell, at) => cell.padEnd(widthAt(at) + 2)).join(''));
+  if (lines.every(({ length }) => length <= width) || rows[0]?.length === COLUMNS_MIN) return lines;
+  const narrower = rows.map((row) => row.slice(0, -1));
+  return fitting(narrower, width);
 }
 
 /** Wraps at spaces, and splits words that are longer than a line. */
@@ -142,10 +117,7 @@ function wrapped(text: string, width: number): readonly string[] {
 }
 
 /** Summarizes roles and states without revisions, which would flood a log file. */
-function summaryOf(
-  status: EtcdClusterStatus,
-  pidOf: (memberName: string) => number | undefined,
-): string {
+function summaryOf(status: EtcdClusterStatus, pidOf: PidOf): string {
   const members = status.members.map(({ name, role, isHealthy, phase }) =>
     [name, role, isHealthy, phase, pidOf(name)].join(),
   );

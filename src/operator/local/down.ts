@@ -1,4 +1,4 @@
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { systemClock } from '../../base/clock.ts';
 import { inShell } from '../../base/in-shell.ts';
@@ -6,7 +6,8 @@ import { printable } from '../../base/printable.ts';
 import { isRunning, type ProcessIdentity } from '../../base/process-identity.ts';
 import { readOnlyFlags } from '../../command-line/read-flags.ts';
 import { maybeLock, ownerOf } from './directory-lock.ts';
-import { maybeRecorded } from './process-record.ts';
+import { endProcess, maybeRecorded } from './process-record.ts';
+import type { RunFacts } from './status-file.ts';
 import { dirFlag } from './up-arguments.ts';
 
 export const downUsage = `usage: etcd-ts down [--dir DIR]
@@ -63,7 +64,7 @@ async function stopRun(dir: string): Promise<Outcome> {
     } finally {
       lock?.release();
     }
-    const run = maybeRun(join(dir, 'status.json'));
+    const run: Run | undefined = maybeRecorded(join(dir, 'status.json'));
     if (run !== undefined && isRunning(run) === true) return await stopUp(dir, run);
     // A run that has just taken the lock is about to write its status.
     if (systemClock.monotonicMs() > untilMs) break;
@@ -75,13 +76,16 @@ async function stopRun(dir: string): Promise<Outcome> {
   return { exitCode: 1, message };
 }
 
+/** The fields of status.json, of which an older version wrote fewer. */
+type Run = ProcessIdentity & Partial<RunFacts> & { readonly members?: readonly unknown[] };
+
 async function stopUp(dir: string, run: Run): Promise<Outcome> {
-  const { pid, cluster, members, command, folder } = run;
+  const { pid, cluster = '', members = [], command = '', folder = '' } = run;
   if (!(await hasEnded(run))) {
     const message = `process ${pid} was told to stop and still runs; its log is in ${dir}`;
     return { exitCode: 1, message };
   }
-  const count = members === 1 ? 'its member' : `${members} members`;
+  const count = members.length === 1 ? 'its member' : `${members.length} members`;
   const message =
     `stopped ${cluster} (process ${pid} and ${count}); its data stays in ${dir}; ` +
     `to resume: ${folder === process.cwd() ? '' : `cd ${inShell(folder)} && `}${command}`;
@@ -102,35 +106,6 @@ async function stopLeftovers(dir: string): Promise<Outcome> {
     : { exitCode: 1, message: `told to stop, and still there: one of process ${pids}` };
 }
 
-/** Asks a process to end, and waits for it. */
-async function hasEnded(running: ProcessIdentity): Promise<boolean> {
-  try {
-    process.kill(running.pid, 'SIGTERM');
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
-  }
-  const untilMs = systemClock.monotonicMs() + STOP_MS_MAX;
-  while (isRunning(running) !== false) {
-    if (systemClock.monotonicMs() > untilMs) return false;
-    await systemClock.after(POLL_MS);
-  }
-  return true;
-}
-
-type Run = ProcessIdentity & {
-  readonly cluster: string;
-  readonly command: string;
-  readonly folder: string;
-  readonly members: number;
-};
-
-/** Returns undefined before the first status, or if an older version wrote it. */
-function maybeRun(statusFile: string): Run | undefined {
-  const identity = maybeRecorded(statusFile);
-  if (identity === undefined) return undefined;
-  const status = JSON.parse(readFileSync(statusFile, 'utf8')) as Partial<Run> & {
-    readonly members?: readonly unknown[];
-  };
-  const { cluster = '', command = '', folder = '', members = [] } = status;
-  return { ...identity, cluster, command, folder, members: members.length };
+function hasEnded(running: ProcessIdentity): Promise<boolean> {
+  return endProcess(running, 'SIGTERM', STOP_MS_MAX, systemClock);
 }

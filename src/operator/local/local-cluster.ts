@@ -1,11 +1,12 @@
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import type { KubernetesObject } from '@kubernetes/client-node';
 import type { Clock } from '../../base/clock.ts';
 import { httpGet } from '../../base/net/http-get.ts';
 import { typedProgram } from '../../base/typed-program.ts';
 import { isoSeconds } from '../api/conditions.ts';
-import type { EtcdCluster, EtcdClusterStatus, RestoredStatus } from '../api/etcd-cluster.ts';
+import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import type { PlatformAction } from '../core/action.ts';
 import { type MemberPlan, templateIn, type VolumePlan } from '../core/member-plan.ts';
 import type { MemberView, ObservedWorkload } from '../core/observed.ts';
@@ -25,7 +26,7 @@ import type {
   PlatformObserved,
   Snapshot,
 } from '../runner/platform.ts';
-import { addressConflict, type MemberPlace } from './address-check.ts';
+import { addressConflict } from './address-check.ts';
 import { type ClientAccess, clientAccess } from './client-access.ts';
 import { DeclaredObjects } from './declared-objects.ts';
 import { FirstQuorum } from './first-quorum.ts';
@@ -33,7 +34,8 @@ import { restoreArguments, restoredIn } from './local-backup.ts';
 import { LocalSecrets } from './local-secrets.ts';
 import { LocalTrial } from './local-trial.ts';
 import { LocalVolumes } from './local-volumes.ts';
-import { listenUrls, loopbackUrls, type Place, probesOf } from './loopback-addresses.ts';
+import { loopbackUrls, type Place, probesOf } from './loopback-addresses.ts';
+import { recordFileOf } from './process-record.ts';
 import {
   type LocalState,
   type LocalWorkload,
@@ -113,11 +115,9 @@ export class LocalCluster implements Platform {
       onEvent,
     );
     this.objects = {
-      ...{
-        get: secrets.get.bind(secrets),
-        list: secrets.list.bind(secrets),
-        create: secrets.create.bind(secrets),
-      },
+      get: secrets.get.bind(secrets),
+      list: async () => ({ items: [], resourceVersion: '' }),
+      create: secrets.create.bind(secrets),
       mergePatch: this.users.mergePatch,
     };
   }
@@ -127,8 +127,8 @@ export class LocalCluster implements Platform {
    * with emptied disks could form a quorum before the one with the data answers.
    */
   start(): void {
-    if (this.#hasFormed) this.#settle(this.#state.workloads.map(({ plan }) => plan.name));
-    for (const workload of this.#state.workloads) this.#supervise(workload.plan);
+    if (this.#hasFormed) this.#settle(this.#plans.map(({ name }) => name));
+    for (const plan of this.#plans) this.#supervise(plan);
   }
 
   get uid(): string {
@@ -146,15 +146,13 @@ export class LocalCluster implements Platform {
    */
   async conflict(size: number): Promise<string | undefined> {
     const { dir, basePort, clusterName } = this.#options;
-    const known = this.#state.workloads.map(({ plan }) => plan);
     const { tls } = this.#options.cluster().spec;
     const first = Array.from({ length: size }, (_, ordinal) => ({
       name: `${clusterName}-${ordinal}`,
       ...loopbackUrls(basePort, ordinal),
-      ...(tls && { tls }),
+      tls,
     }));
-    const plans = known.length > 0 ? known : first;
-    const conflict = await addressConflict(plans.map((plan) => this.#placeOf(plan)));
+    const conflict = await addressConflict(dir, this.#plans.length > 0 ? this.#plans : first);
     if (conflict === undefined) return undefined;
     return existsSync(this.#stateFile)
       ? `${conflict}; stop it: the members in ${dir} know each other by their ports`
@@ -195,9 +193,8 @@ export class LocalCluster implements Platform {
 
   /** The credentials that clients need; undefined if the cluster is open. */
   get clientAccess(): ClientAccess | undefined {
-    const plans = this.#state.workloads.map(({ plan }) => plan);
     const folderOf = (name: string) => this.#secrets.folderOf(name);
-    return clientAccess(this.#options.cluster(), plans, this.#state.status, folderOf);
+    return clientAccess(this.#options.cluster(), this.#plans, this.#state.status, folderOf);
   }
 
   declared(): DeclaredAccess {
@@ -240,7 +237,8 @@ export class LocalCluster implements Platform {
   snapshot(): Snapshot {
     const instances = [...this.#supervisors.values()].map((supervisor) => {
       const one = supervisor.observed();
-      return { ...one, restored: this.#restoredOf(one.memberName) };
+      const resultFile = this.#volumes.resultFileOf(one.memberName);
+      return { ...one, restored: this.#planOf(one.memberName)?.restore && restoredIn(resultFile) };
     });
     const targets = instances.flatMap(({ memberName, uid: instanceUid, container }) => {
       const plan = this.#planOf(memberName);
@@ -264,11 +262,7 @@ export class LocalCluster implements Platform {
     if (this.#stopping) throw new Error('stopping');
     switch (action.kind) {
       case 'apply-object':
-        return this.#rememberObject(
-          action.object.kind ?? '',
-          action.object.metadata?.name ?? '',
-          action,
-        );
+        return this.#rememberObject(action.object, action.hash);
       case 'ensure-volume':
         return this.#ensureVolume(action.volume);
       case 'delete-network-policy':
@@ -285,18 +279,21 @@ export class LocalCluster implements Platform {
       case 'settle-member':
         return this.#settle([action.memberName]);
       case 'retain-volume':
+        return this.#volumes.retain(action.memberName, action.volumeId);
       case 'set-volume-aside':
+        return this.#volumes.setAside(action.memberName, action.clusterId);
       case 'take-volume-back':
+        return this.#volumes.takeBack(action.memberName, action.volumeName);
       case 'delete-volume':
-        return this.#volumes.change(action);
+        return this.#volumes.delete(action.memberName);
       case 'ensure-member':
         return await this.#ensureMember(action.member);
       case 'delete-member':
         return await this.#deleteMember(action.memberName);
       case 'record-volume':
-        return this.#recordVolume(action.memberName, action.volumeId);
+        return this.#changePlans([action.memberName], () => ({ volumeId: action.volumeId }));
       case 'save-backup': {
-        const endpoints = this.workloads.map(({ plan }) => plan.clientUrl);
+        const endpoints = this.#plans.map(({ clientUrl }) => clientUrl);
         return this.#backup.save(action, this.clientAccess ?? { endpoints });
       }
       case 'try-restore':
@@ -323,26 +320,19 @@ export class LocalCluster implements Platform {
 
   async admit(name: string): Promise<void> {
     const ordinal = maybeOrdinal(this.#cluster, name) ?? 0;
-    const place = this.#placeOf({ name, ...loopbackUrls(this.#options.basePort, ordinal) });
-    const conflict = await addressConflict([place]);
+    await this.#assertFree({ name, ...loopbackUrls(this.#options.basePort, ordinal) });
+  }
+
+  async #assertFree(place: Place): Promise<void> {
+    const conflict = await addressConflict(this.#options.dir, [place]);
     if (conflict !== undefined) throw new Error(conflict);
   }
 
-  #placeOf(plan: Place): MemberPlace {
-    const { name: memberName, clientUrl, peerUrl } = plan;
-    const probesUrl = plan.tls && probesOf(plan);
-    return { memberName, clientUrl, peerUrl, probesUrl, recordFile: this.#recordFile(memberName) };
-  }
-
-  #recordFile(memberName: string): string {
-    return join(this.#options.dir, `${memberName}.pid`);
-  }
-
-  #rememberObject(kind: string, name: string, action: { readonly hash: string }): void {
-    const others = this.#state.objects.filter((o) => o.kind !== kind || o.name !== name);
+  #rememberObject({ kind = '', metadata }: KubernetesObject, hash: string): void {
+    const name = metadata?.name ?? '';
     const uid = `${kind}/${name}`;
-    const { hash } = action;
     const remembered = { kind, name, uid, hash, content: undefined, isBeingDeleted: false };
+    const others = this.#state.objects.filter((one) => one.kind !== kind || one.name !== name);
     this.#save({ objects: [...others, remembered] });
   }
 
@@ -358,11 +348,8 @@ export class LocalCluster implements Platform {
 
   async #ensureMember(plan: MemberPlan): Promise<void> {
     const known = this.#state.workloads.find((workload) => workload.plan.name === plan.name);
-    if (known !== undefined && known.plan.tls === undefined && plan.tls !== undefined) {
-      // The member needs one more port; do not stop it if that port is taken.
-      const conflict = await addressConflict([this.#placeOf(plan)]);
-      if (conflict !== undefined) throw new Error(conflict);
-    }
+    // With TLS the member needs one more port; do not stop it if that port is taken.
+    if (known && known.plan.tls === undefined && plan.tls) await this.#assertFree(plan);
     const workload: LocalWorkload = { uid: known?.uid ?? randomUUID(), plan };
     const others = this.#state.workloads.filter((other) => other.plan.name !== plan.name);
     // Persist before starting, so that the next run starts it after a crash in between.
@@ -373,36 +360,21 @@ export class LocalCluster implements Platform {
   }
 
   async #deleteMember(memberName: string): Promise<void> {
-    const supervisor = this.#supervisors.get(memberName);
-    await supervisor?.stop();
+    await this.#supervisors.get(memberName)?.stop();
     this.#supervisors.delete(memberName);
     this.#save({
       workloads: this.#state.workloads.filter(({ plan }) => plan.name !== memberName),
     });
   }
 
-  #recordVolume(memberName: string, volumeId: string): void {
-    this.#save({
-      workloads: this.#state.workloads.map((workload) =>
-        workload.plan.name === memberName
-          ? { ...workload, plan: { ...workload.plan, volumeId } }
-          : workload,
-      ),
-    });
-  }
-
   /** Running processes are untouched; the new arguments apply at their next start. */
   #settle(memberNames: readonly string[]): void {
-    const workloads = this.#state.workloads.map((workload) => {
-      const { plan } = workload;
-      if (!memberNames.includes(plan.name)) return workload;
-      const bootstrap = { ...plan.bootstrap, initialClusterState: 'existing' as const };
-      return { ...workload, plan: { ...plan, bootstrap, restore: undefined } };
-    });
-    this.#save({ workloads });
-    for (const { plan } of workloads) {
+    this.#changePlans(memberNames, ({ bootstrap }) => ({
+      bootstrap: { ...bootstrap, initialClusterState: 'existing' },
+      restore: undefined,
+    }));
+    for (const plan of this.#plans)
       this.#supervisors.get(plan.name)?.replan(this.#processPlan(plan));
-    }
   }
 
   #supervise(plan: MemberPlan): void {
@@ -422,8 +394,8 @@ export class LocalCluster implements Platform {
     const tls = tlsFlags(cluster, plan.tls, (surface) => this.#secrets.folderOf(secrets[surface]));
     const flags = serverFlags(plan, {
       dataDir,
-      listenPeerUrl: listenUrls(plan.peerUrl, plan.tls?.peer),
-      listenClientUrl: listenUrls(plan.clientUrl, plan.tls?.client),
+      listenPeerUrl: plan.peerUrl,
+      listenClientUrl: plan.clientUrl,
       listenMetricsUrl: plan.tls && probesOf(plan),
     });
     return {
@@ -439,7 +411,7 @@ export class LocalCluster implements Platform {
         ),
       },
       logFile: join(this.#options.dir, `${plan.name}.log`),
-      recordFile: this.#recordFile(plan.name),
+      recordFile: recordFileOf(this.#options.dir, plan.name),
     };
   }
 
@@ -451,12 +423,20 @@ export class LocalCluster implements Platform {
     return { ...this.#options.cluster(), status: this.#state.status };
   }
 
-  #restoredOf(memberName: string): RestoredStatus | undefined {
-    return this.#planOf(memberName)?.restore && restoredIn(this.#volumes.resultFileOf(memberName));
+  get #plans(): readonly MemberPlan[] {
+    return this.#state.workloads.map(({ plan }) => plan);
   }
 
   #planOf(memberName: string): MemberPlan | undefined {
-    return this.#state.workloads.find(({ plan }) => plan.name === memberName)?.plan;
+    return this.#plans.find(({ name }) => name === memberName);
+  }
+
+  #changePlans(names: readonly string[], change: (plan: MemberPlan) => Partial<MemberPlan>): void {
+    const workloads = this.#state.workloads.map(({ uid, plan }) => ({
+      uid,
+      plan: names.includes(plan.name) ? { ...plan, ...change(plan) } : plan,
+    }));
+    this.#save({ workloads });
   }
 
   #save(change: Partial<LocalState>): void {
@@ -485,19 +465,10 @@ async function isMemberReady(plan: MemberPlan): Promise<boolean> {
 
 /** A local workload never drifts: only this program changes it, and it does so at once. */
 function observedWorkload({ uid, plan }: LocalWorkload): ObservedWorkload {
-  const {
-    name: memberName,
-    ordinal,
-    bootstrap,
-    templateHash,
-    image,
-    volumeId,
-    tls,
-    recovery,
-  } = plan;
+  const { name, ordinal, bootstrap, templateHash, image, volumeId, tls, recovery } = plan;
   return {
-    ...{ memberName, uid, ordinal, bootstrap, templateHash, image, volumeId, tls, recovery },
-    name: memberName,
+    ...{ name, uid, ordinal, bootstrap, templateHash, image, volumeId, tls, recovery },
+    memberName: name,
     // 0.2.0 and earlier recorded no pod template.
     template: plan.podTemplate && templateIn(plan),
     address: { peerUrl: plan.peerUrl, clientUrl: plan.clientUrl },

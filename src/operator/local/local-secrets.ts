@@ -11,11 +11,10 @@ import {
 } from 'node:fs';
 import { basename, join } from 'node:path';
 import type { KubernetesObject, V1Secret } from '@kubernetes/client-node';
-import { KubernetesError, type ObjectList } from '../kubernetes-client/kubernetes-client.ts';
+import { KubernetesError } from '../kubernetes-client/kubernetes-client.ts';
 import type { ObjectName, Resource } from '../kubernetes-client/resources.ts';
 import { labelKeys } from '../resources/labels.ts';
-import { entryOf } from './folder-entry.ts';
-import { replaceFile, syncFolder } from './state-file.ts';
+import { entryOf, replaceFile, syncFolder } from './folder-files.ts';
 
 /** Holds a Secret's annotations; hidden, because only the operator reads it. */
 const NOTES_FILE = '.annotations.json';
@@ -55,10 +54,6 @@ export class LocalSecrets {
       data: Object.fromEntries(data) as Record<string, string>,
     };
     return Promise.resolve(secret as T);
-  }
-
-  list<T>(): Promise<ObjectList<T>> {
-    return Promise.resolve({ items: [], resourceVersion: '' });
   }
 
   /** Does nothing if the Secret exists. */

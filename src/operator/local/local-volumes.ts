@@ -11,21 +11,14 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { inShell } from '../../base/in-shell.ts';
-import type { Action } from '../core/action.ts';
 import type { ReplacedVolume } from '../core/observed/restore.ts';
 import type { ObservedVolume } from '../core/observed/storage.ts';
-import { entryOf } from './folder-entry.ts';
-import { replaceFile, syncFolder } from './state-file.ts';
+import { entryOf, replaceFile, syncFolder } from './folder-files.ts';
 
 /** Marks a directory as a volume, so it is written last and deleted first. */
 const ID_FILE = 'volume-id';
 /** The prefix of the folders that keep each replaced cluster's data. */
 const REPLACED = 'replaced-';
-
-type VolumeChange = Extract<
-  Action,
-  { kind: 'retain-volume' | 'delete-volume' | 'set-volume-aside' | 'take-volume-back' }
->;
 
 /** Provides one directory per member in place of a volume claim. */
 export class LocalVolumes {
@@ -45,30 +38,24 @@ export class LocalVolumes {
   }
 
   observed(): readonly ObservedVolume[] {
-    const names = readdirSync(this.#dir, { withFileTypes: true })
-      .filter((entry) => entry.isDirectory())
-      .map((entry) => entry.name);
-    return names.flatMap((memberName) => {
-      const marker = this.#idOf(memberName);
-      if (marker === undefined) return [];
-      const [id = '', ...words] = marker.split(' ');
-      const isRetained = words.includes('retained');
-      const replaces = words.find((word) => word.startsWith(REPLACED))?.slice(REPLACED.length);
-      const name = this.#folderOf(memberName);
-      return [
-        {
-          memberName,
-          name,
-          id,
-          state: 'bound' as const,
-          isRetained,
-          origin: '',
-          replaces,
-          isOwned: undefined,
-          sizeRequest: '',
-          refusedSize: undefined,
-        },
-      ];
+    const folders = readdirSync(this.#dir, { withFileTypes: true }).filter((one) =>
+      one.isDirectory(),
+    );
+    return folders.flatMap(({ name: memberName }): ObservedVolume | [] => {
+      const [id, ...words] = this.#idOf(memberName)?.split(' ') ?? [];
+      if (id === undefined) return [];
+      return {
+        memberName,
+        name: this.#folderOf(memberName),
+        id,
+        state: 'bound',
+        isRetained: words.includes('retained'),
+        origin: '',
+        replaces: words.find((word) => word.startsWith(REPLACED))?.slice(REPLACED.length),
+        isOwned: undefined,
+        sizeRequest: '',
+        refusedSize: undefined,
+      };
     });
   }
 
@@ -105,7 +92,7 @@ export class LocalVolumes {
   }
 
   /** A single rename, so a crash leaves the data complete in one place or the other. */
-  #setAside(memberName: string, clusterId: string): void {
+  setAside(memberName: string, clusterId: string): void {
     const folder = join(this.#dir, `${REPLACED}${clusterId}`);
     mkdirSync(folder, { recursive: true, mode: 0o700 });
     if (!existsSync(this.#folderOf(memberName))) return;
@@ -114,7 +101,7 @@ export class LocalVolumes {
     syncFolder(this.#dir);
   }
 
-  #takeBack(memberName: string, from: string): void {
+  takeBack(memberName: string, from: string): void {
     if (!existsSync(from)) return;
     renameSync(from, this.#folderOf(memberName));
     syncFolder(this.#dir);
@@ -122,26 +109,12 @@ export class LocalVolumes {
     if (readdirSync(folder).length === 0) rmdirSync(folder);
   }
 
-  change(action: VolumeChange): void {
-    const { memberName, volumeId, volumeName } = action;
-    switch (action.kind) {
-      case 'retain-volume':
-        return this.#retain(memberName, volumeId);
-      case 'delete-volume':
-        return this.#delete(memberName);
-      case 'set-volume-aside':
-        return this.#setAside(memberName, action.clusterId);
-      case 'take-volume-back':
-        return this.#takeBack(memberName, volumeName);
-    }
-  }
-
   /** Leaves a removed member's directory in place, with a marker that identifies it. */
-  #retain(memberName: string, volumeId: string): void {
+  retain(memberName: string, volumeId: string): void {
     this.#writeId(memberName, `${volumeId} retained`);
   }
 
-  #delete(memberName: string): void {
+  delete(memberName: string): void {
     rmSync(join(this.#folderOf(memberName), ID_FILE), { force: true });
     rmSync(this.#folderOf(memberName), { recursive: true, force: true });
   }

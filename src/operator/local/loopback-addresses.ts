@@ -1,6 +1,4 @@
-import type { TlsStage } from '../api/cluster/tls.ts';
-import type { EtcdCluster } from '../api/etcd-cluster.ts';
-import { type MemberPlan, plainUrl, securedUrl } from '../core/member-plan.ts';
+import type { MemberPlan } from '../core/member-plan.ts';
 import type { MemberAddresses } from '../core/step.ts';
 
 export function loopbackUrls(basePort: number, ordinal: number) {
@@ -8,22 +6,10 @@ export function loopbackUrls(basePort: number, ordinal: number) {
   return { clientUrl: `http://127.0.0.1:${port}`, peerUrl: `http://127.0.0.1:${port + 1}` };
 }
 
-/** The probe URL of a TLS member. As in a pod, it is plain HTTP and exposes no keys or values. */
-export function probesUrlOf(clientUrl: string): string {
-  return `http://127.0.0.1:${Number(/\d+$/.exec(clientUrl)?.[0]) + 2}`;
-}
-
-/** The listen URLs for this URL's port. */
-export function listenUrls(url: string, stage: TlsStage = 'plain'): string {
-  const urls = { plain: [plainUrl], both: [plainUrl, securedUrl], tls: [securedUrl] }[stage];
-  return urls.map((spell) => spell(url)).join(',');
-}
-
 /** Assigns loopback ports by ordinal: 2379 and 2380 by default, then ten higher per member. */
 export function loopbackAddresses(basePort: number): MemberAddresses {
   return {
-    of: (_cluster: EtcdCluster, _memberName: string, ordinal: number) =>
-      loopbackUrls(basePort, ordinal),
+    of: (_cluster, _memberName, ordinal) => loopbackUrls(basePort, ordinal),
     clientEndpoint: () => `http://127.0.0.1:${basePort}`,
   };
 }
@@ -34,6 +20,8 @@ export type Place = Pick<MemberPlan, 'name' | 'clientUrl' | 'peerUrl'> & {
   readonly tls?: object | undefined;
 };
 
-export function probesOf({ clientUrl, tls }: Pick<Place, 'clientUrl' | 'tls'>): string {
-  return tls === undefined ? clientUrl : probesUrlOf(clientUrl);
+/** With TLS, probes have a port of their own. As in a pod, it is plain and exposes no keys. */
+export function probesOf({ clientUrl, tls }: Place): string {
+  if (tls === undefined) return clientUrl;
+  return `http://127.0.0.1:${Number(/\d+$/.exec(clientUrl)?.[0]) + 2}`;
 }

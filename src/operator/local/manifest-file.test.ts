@@ -64,12 +64,12 @@ test('the duplicate key check is not quadratic', () => {
   assert.throws(() => clusterManifest(`${text}\nkey-7: 2\n`), /line 60001: "key-7" is there twice/);
 });
 
-test('a file that is too large is not read to its end', (t) => {
+test('a file that is too large is not read to its end', async (t) => {
   const dir = mkdtempSync(join(tmpdir(), 'manifest-'));
   t.after(() => rmSync(dir, { recursive: true }));
-  assert.throws(() => readManifestText('/dev/zero'), /larger than the 1 MiB/);
+  await assert.rejects(readManifestText('/dev/zero'), /larger than the 1 MiB/);
   writeFileSync(join(dir, 'm.yaml'), `\ufeff${cluster('a').replaceAll('\n', '\r\n')}`, 'utf16le');
-  assert.deepEqual(clusterManifest(readManifestText(join(dir, 'm.yaml'))).cluster, {
+  assert.deepEqual(clusterManifest(await readManifestText(join(dir, 'm.yaml'))).cluster, {
     kind: 'EtcdCluster',
     metadata: { name: 'a' },
   });

@@ -1,13 +1,11 @@
-import { closeSync, openSync, readSync } from 'node:fs';
+import { createReadStream } from 'node:fs';
 import { type Document, isScalar, LineCounter, parseAllDocuments, visit } from 'yaml';
 import { decodeText } from '../../base/decode-text.ts';
 import { messageOf } from '../../base/error-text.ts';
 import { printable } from '../../base/printable.ts';
 import { clusterKind, type EtcdCluster } from '../api/etcd-cluster.ts';
 import { parseEtcdCluster } from '../api/parse.ts';
-import type { EtcdRole } from '../api/users/etcd-role.ts';
-import type { EtcdUser } from '../api/users/etcd-user.ts';
-import { parseDeclared } from '../features/users/parse-declared.ts';
+import { type Declared, parseDeclared } from '../features/users/parse-declared.ts';
 import { fieldOf, unavailableFields } from './unavailable-fields.ts';
 import type { UpOptions } from './up-arguments.ts';
 
@@ -15,8 +13,18 @@ import type { UpOptions } from './up-arguments.ts';
 const MANIFEST_BYTES_MAX = 1 << 20;
 
 /** Reads a file, or standard input for `-`. Errors are clauses that follow the file's name. */
-export function readManifestText(file: string): string {
-  return decodeText(beginningOf(file));
+export async function readManifestText(file: string): Promise<string> {
+  const chunks: Buffer[] = [];
+  let length = 0;
+  for await (const chunk of file === '-' ? process.stdin : createReadStream(file)) {
+    chunks.push(chunk as Buffer);
+    length += (chunk as Buffer).length;
+    if (length <= MANIFEST_BYTES_MAX) continue;
+    throw new Error(
+      `it is larger than the ${MANIFEST_BYTES_MAX >> 20} MiB that a manifest can have`,
+    );
+  }
+  return decodeText(Buffer.concat(chunks));
 }
 
 /** A kubectl-style manifest, split into the cluster to run and the other objects. */
@@ -55,12 +63,12 @@ export function clusterManifest(text: string, name?: string): ClusterManifest {
 }
 
 /** Formats an object's kind and name for messages. */
-export function titleOf(object: unknown): string {
+function titleOf(object: unknown): string {
   return `${textOf(fieldOf(object, 'kind'))} ${nameOf(object)}`;
 }
 
 function nameOf(object: unknown): string {
-  return textOf(fieldOf(fieldOf(object, 'metadata'), 'name'));
+  return textOf(fieldOf(object, 'metadata', 'name'));
 }
 
 function textOf(value: unknown): string {
@@ -111,50 +119,22 @@ function itemsOf(object: unknown): readonly unknown[] {
   return isList && Array.isArray(items) ? items.flatMap(itemsOf) : [object];
 }
 
-/** Reads the file up to the manifest size limit. */
-function beginningOf(file: string): Uint8Array {
-  const bytes = Buffer.alloc(MANIFEST_BYTES_MAX + 1);
-  const descriptor = file === '-' ? 0 : openSync(file, 'r');
-  try {
-    let length = 0;
-    while (length < bytes.length) {
-      const read = readSome(descriptor, bytes, length);
-      if (read === 0) return bytes.subarray(0, length);
-      length += read;
-    }
-  } finally {
-    if (descriptor !== 0) closeSync(descriptor);
-  }
-  throw new Error(`it is larger than the ${MANIFEST_BYTES_MAX >> 20} MiB that a manifest can have`);
-}
-
-/** Standard input may be inherited in non-blocking mode, so a read can fail with EAGAIN. */
-function readSome(descriptor: number, bytes: Buffer, at: number): number {
-  for (;;) {
-    try {
-      return readSync(descriptor, bytes, at, bytes.length - at, null);
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== 'EAGAIN') throw error;
-      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10);
-    }
-  }
-}
-
 export type Manifest = {
   readonly text: string;
   readonly cluster: EtcdCluster;
+  /** The EtcdUsers and EtcdRoles of this cluster. */
   readonly declared: readonly Declared[];
   /** Notes on parts of the file that have no effect locally. */
   readonly remarks: readonly string[];
 };
 
 /** The cluster, or what is wrong with the file. */
-export function readManifest({ file, name }: UpOptions, uid: string): Manifest | string {
+export async function readManifest({ file, name }: UpOptions): Promise<Manifest | string> {
   const shown = file === '-' ? 'standard input' : file;
   let text: string;
   let found: ClusterManifest;
   try {
-    text = readManifestText(file);
+    text = await readManifestText(file);
     found = clusterManifest(text, name);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
@@ -162,30 +142,27 @@ export function readManifest({ file, name }: UpOptions, uid: string): Manifest |
     if (code === undefined) return `${shown}: ${messageOf(error)}`;
     return `cannot read ${shown}: ${fileProblems.get(code) ?? messageOf(error)}`;
   }
+  const refusal = (problems: readonly string[]) =>
+    [`${shown}:`, ...problems.map(printable)].join('\n  ');
   const parsed = parseEtcdCluster(found.cluster);
   if (parsed.kind === 'refused') {
-    const problems = parsed.problems.map(printable);
-    const [only = ''] = problems;
-    return problems.length === 1 ? `${shown}: ${only}` : [`${shown}:`, ...problems].join('\n  ');
+    const [first = '', ...more] = parsed.problems;
+    return more.length === 0 ? `${shown}: ${printable(first)}` : refusal(parsed.problems);
   }
   const { cluster } = parsed;
   const unavailable = unavailableFields(cluster, found.cluster);
-  if (unavailable.length > 0) return [`${shown}:`, ...unavailable].join('\n  ');
-  const beside = sortObjects(found.others, cluster.metadata.name);
-  if (beside.problems.length > 0) {
-    return [`${shown}:`, ...beside.problems.map(printable)].join('\n  ');
+  if (unavailable.length > 0) return refusal(unavailable);
+  const [declared, others, problems]: [Declared[], string[], string[]] = [[], [], []];
+  for (const object of found.others) {
+    const one = parseDeclared(object);
+    if (one?.kind === 'refused') problems.push(...one.problems);
+    else if (one?.declared.clusterRef === cluster.metadata.name) declared.push(one.declared);
+    else others.push(titleOf(object));
   }
-  const others = beside.others.map(titleOf).join(', ');
-  const remarks = [
-    ...(others === '' ? [] : [`${shown}: left alone: ${printable(others)}`]),
-    ...cluster.warnings.map((warning) => `${shown}: ${printable(warning)}`),
-  ];
-  return { text, remarks, cluster: withIdentity(cluster, uid), declared: beside.declared };
-}
-
-/** The namespace is fixed: it has no meaning locally, but certificates contain it. */
-export function withIdentity(cluster: EtcdCluster, uid: string): EtcdCluster {
-  return { ...cluster, metadata: { ...cluster.metadata, uid, namespace: 'default' } };
+  if (problems.length > 0) return refusal(problems);
+  const ignored = others.length === 0 ? [] : [`left alone: ${others.join(', ')}`];
+  const remarks = [...ignored, ...cluster.warnings].map((one) => `${shown}: ${printable(one)}`);
+  return { text, remarks, cluster, declared };
 }
 
 const fileProblems: ReadonlyMap<string, string> = new Map([
@@ -193,23 +170,3 @@ const fileProblems: ReadonlyMap<string, string> = new Map([
   ['EISDIR', 'it is a folder, and one file is wanted'],
   ['EACCES', 'this user may not read it'],
 ]);
-
-type Declared = EtcdRole | EtcdUser;
-
-type Beside = {
-  /** EtcdUsers and EtcdRoles of this cluster. */
-  readonly declared: readonly Declared[];
-  readonly others: readonly unknown[];
-  readonly problems: readonly string[];
-};
-
-function sortObjects(objects: readonly unknown[], clusterName: string): Beside {
-  const [declared, others, problems]: [Declared[], unknown[], string[]] = [[], [], []];
-  for (const object of objects) {
-    const parsed = parseDeclared(object);
-    if (parsed?.kind === 'refused') problems.push(...parsed.problems);
-    else if (parsed?.declared.clusterRef === clusterName) declared.push(parsed.declared);
-    else others.push(object);
-  }
-  return { declared, others, problems };
-}

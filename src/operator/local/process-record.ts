@@ -1,6 +1,11 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
 import { identityOf, isRunning, type ProcessIdentity } from '../../base/process-identity.ts';
+
+export function recordFileOf(dir: string, name: string): string {
+  return join(dir, `${name}.pid`);
+}
 
 /**
  * Records a process in case it outlives its supervisor. The file is only a hint: it may be stale,
@@ -19,12 +24,13 @@ export function maybeRunningProcess(file: string): number | undefined {
   return isRunning(recorded) === false ? undefined : recorded.pid;
 }
 
-/** Returns undefined if the file is missing or torn. */
+/** Reads a file that names a process. Returns undefined if it is missing or torn. */
 export function maybeRecorded(file: string): ProcessIdentity | undefined {
   try {
     const record = JSON.parse(readFileSync(file, 'utf8')) as Partial<ProcessIdentity> | null;
-    const { pid, startTime = '' } = record ?? {};
-    return typeof pid === 'number' ? { pid, startTime } : undefined;
+    return typeof record?.pid === 'number'
+      ? { startTime: '', ...record, pid: record.pid }
+      : undefined;
   } catch {
     return undefined;
   }
@@ -39,24 +45,32 @@ export const TERM_GRACE_MS = 8_000;
 /** The polling interval for the exit of a process that is not a child. */
 const POLL_MS = 20;
 
-/** Stops the recorded process and removes the record. It polls, because there is no exit event. */
+/** Stops the recorded process and removes the record. */
 export async function endRecordedProcess(recordFile: string, clock: Clock): Promise<void> {
-  const pid = maybeRunningProcess(recordFile);
-  if (pid !== undefined) {
-    const killAtMs = clock.monotonicMs() + TERM_GRACE_MS;
-    signalProcess(pid, 'SIGTERM');
-    while (maybeRunningProcess(recordFile) === pid) {
-      if (clock.monotonicMs() > killAtMs) signalProcess(pid, 'SIGKILL');
-      await clock.after(POLL_MS);
-    }
+  const recorded = maybeRecorded(recordFile);
+  if (recorded !== undefined && maybeRunningProcess(recordFile) !== undefined) {
+    const hasEnded = await endProcess(recorded, 'SIGTERM', TERM_GRACE_MS, clock);
+    if (!hasEnded) await endProcess(recorded, 'SIGKILL', Infinity, clock);
   }
   removeProcessRecord(recordFile);
 }
 
-function signalProcess(pid: number, signal: 'SIGTERM' | 'SIGKILL'): void {
+/** Resolves to whether the process has ended in time. It polls, because there is no exit event. */
+export async function endProcess(
+  running: ProcessIdentity,
+  signal: 'SIGTERM' | 'SIGKILL',
+  waitMs: number,
+  clock: Clock,
+): Promise<boolean> {
   try {
-    process.kill(pid, signal);
+    process.kill(running.pid, signal);
   } catch {
-    // The process has just exited.
+    return isRunning(running) === false; // It has just exited, or is another user's.
   }
+  const untilMs = clock.monotonicMs() + waitMs;
+  while (isRunning(running) !== false) {
+    if (clock.monotonicMs() > untilMs) return false;
+    await clock.after(POLL_MS);
+  }
+  return true;
 }

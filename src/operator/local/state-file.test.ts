@@ -5,7 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { acquireDirectory } from './directory-lock.ts';
-import { type LocalState, readState, replaceFile, StateDamagedError } from './state-file.ts';
+import { replaceFile, StateDamagedError } from './folder-files.ts';
+import { type LocalState, readState } from './state-file.ts';
 
 const state: LocalState = {
   uid: 'u',

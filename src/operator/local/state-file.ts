@@ -1,16 +1,8 @@
-import {
-  closeSync,
-  fsyncSync,
-  mkdirSync,
-  openSync,
-  readFileSync,
-  renameSync,
-  writeFileSync,
-} from 'node:fs';
-import { dirname, resolve } from 'node:path';
 import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
+import { isMap } from '../api/unknown-fields.ts';
 import type { MemberBootstrap, MemberPlan } from '../core/member-plan.ts';
 import type { ObservedObject } from '../core/observed.ts';
+import { readRecord, replaceFile } from './folder-files.ts';
 
 /** A member that should have a process: what a StatefulSet object remembers in Kubernetes. */
 export type LocalWorkload = {
@@ -44,22 +36,10 @@ function fromFile({ uid, plan: stored }: LocalWorkload): LocalWorkload {
   return { uid, plan: { ...plan, bootstrap } };
 }
 
-/** Returns undefined if the file is missing. Throws if it is invalid: guessing could lose data. */
+/** Returns undefined if the file is missing. */
 export function readState(file: string): LocalState | undefined {
-  let text: string;
-  try {
-    text = readFileSync(file, 'utf8');
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
-    throw error;
-  }
-  try {
-    const state = JSON.parse(text) as LocalState;
-    if (isWhole(state)) return { ...state, workloads: state.workloads.map(fromFile) };
-  } catch {
-    // The error below covers both invalid JSON and missing fields.
-  }
-  throw new StateDamagedError(file);
+  const state = readRecord<LocalState>(file, 'members', isWhole);
+  return state && { ...state, workloads: state.workloads.map(fromFile) };
 }
 
 /** Why a directory's cluster cannot be run under this name and port; undefined when it can. */
@@ -95,49 +75,7 @@ function isWhole(state: Partial<LocalState> | null): boolean {
     typeof state.clusterName === 'string' &&
     typeof state.basePort === 'number' &&
     Array.isArray(state.workloads) &&
+    state.workloads.every(({ plan }) => isMap(plan)) &&
     Array.isArray(state.objects)
   );
-}
-
-export class StateDamagedError extends Error {
-  override readonly name = 'StateDamagedError';
-
-  constructor(file: string, what = 'members') {
-    super(
-      `${file} is damaged, and it is the only record of which ${what} there are: bring a copy of it ` +
-        'back, or choose another --dir to start a new cluster',
-    );
-  }
-}
-
-/**
- * Replaces a small file atomically. With `synced`, the file and any folders created for it survive
- * a power loss.
- */
-export function replaceFile(
-  file: string,
-  content: string,
-  durability: 'synced' | 'not-synced' = 'synced',
-): void {
-  const folder = resolve(dirname(file));
-  const firstMade = mkdirSync(folder, { recursive: true, mode: 0o700 });
-  const temporary = `${file}.tmp`;
-  const flush = durability === 'synced';
-  writeFileSync(temporary, content, { mode: 0o600, flush });
-  renameSync(temporary, file);
-  if (!flush) return;
-  syncFolder(folder);
-  // A new folder's entry is in its parent, which must be synced too.
-  const top = firstMade === undefined ? folder : dirname(resolve(firstMade));
-  for (let at = folder; at.length > top.length; at = dirname(at)) syncFolder(dirname(at));
-}
-
-/** Makes the folder's entries survive a power loss. */
-export function syncFolder(path: string): void {
-  const handle = openSync(path, 'r');
-  try {
-    fsyncSync(handle);
-  } finally {
-    closeSync(handle);
-  }
 }

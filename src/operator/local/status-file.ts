@@ -2,7 +2,8 @@ import type { ProcessIdentity } from '../../base/process-identity.ts';
 import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import { plainUrl, securedUrl } from '../core/member-plan.ts';
 import type { ClientAccess } from './client-access.ts';
-import { type LocalWorkload, replaceFile } from './state-file.ts';
+import { replaceFile } from './folder-files.ts';
+import type { LocalWorkload } from './state-file.ts';
 
 /** The source of the file's content; LocalCluster implements it. */
 export interface DescribedCluster {

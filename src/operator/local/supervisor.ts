@@ -58,9 +58,8 @@ export class Supervisor {
   readonly #options: SupervisorOptions;
   #plan: ProcessPlan;
   #child: ChildProcess | undefined;
-  /** The template hash of the running process, or of the next one. */
-  #runningHash: string;
-  #runningRecovery: string | undefined;
+  /** The plan with which the current or last process started. */
+  #running: ProcessPlan;
   #startedMs = 0;
   #instance = 0;
   #restarts = 0;
@@ -75,21 +74,16 @@ export class Supervisor {
   #firstSinceMs: number | undefined;
   #wanted = true;
   #isReady = false;
-  readonly #starting: Promise<void>;
+  readonly #starting: Promise<void> | undefined;
   readonly #stopping = new AbortController();
 
   constructor(plan: ProcessPlan, options: SupervisorOptions) {
     this.#plan = plan;
     this.#options = options;
-    this.#runningHash = plan.templateHash;
-    this.#runningRecovery = plan.recovery;
+    this.#running = plan;
     const leftover = maybeRunningProcess(plan.recordFile);
-    if (leftover === undefined) {
-      this.#starting = Promise.resolve();
-      this.#start();
-    } else {
-      this.#starting = this.#replace(leftover);
-    }
+    if (leftover === undefined) this.#start();
+    else this.#starting = this.#replace(leftover);
   }
 
   get pid(): number | undefined {
@@ -111,9 +105,10 @@ export class Supervisor {
     const before = this.#plan;
     this.#plan = plan;
     await this.#starting;
-    const isToGoOnAlone = plan.recovery !== undefined && plan.recovery !== this.#runningRecovery;
+    const isToGoOnAlone = plan.recovery !== undefined && plan.recovery !== this.#running.recovery;
     const isOtherStep = this.#isFirst && String(before.first) !== String(plan.first);
-    const isSame = this.#runningHash === plan.templateHash && !isToGoOnAlone && !isOtherStep;
+    const isSame =
+      this.#running.templateHash === plan.templateHash && !isToGoOnAlone && !isOtherStep;
     if (isSame) return;
     this.#firstSinceMs = undefined;
     await this.#terminate();
@@ -139,7 +134,7 @@ export class Supervisor {
       memberName,
       uid: `${memberName}-${this.#instance}`,
       name: memberName,
-      templateHash: this.#runningHash,
+      templateHash: this.#running.templateHash,
       revision: '',
       isReady: this.#isReady,
       container:
@@ -181,8 +176,7 @@ export class Supervisor {
     closeSync(log);
     this.#child = child;
     this.#instance = child.pid ?? this.#instance + 1;
-    this.#runningHash = this.#plan.templateHash;
-    this.#runningRecovery = this.#plan.recovery;
+    this.#running = this.#plan;
     this.#startedMs = this.#options.clock.wallMs();
     this.#firstSinceMs ??= this.#startedMs;
     child.stdin?.on('error', () => {}); // Its exit is reported separately.
@@ -237,7 +231,6 @@ export class Supervisor {
     );
   }
 
-  /** The leftover is not a child process, so its exit has to be polled. */
   async #replace(leftover: number): Promise<void> {
     const { clock, onEvent } = this.#options;
     onEvent(`${this.#plan.memberName}: stopping process ${leftover} of an earlier run`);

@@ -19,10 +19,10 @@ import { acquireDirectory } from './directory-lock.ts';
 import { createDisplay, type Display } from './display.ts';
 import { environmentProblem } from './environment-check.ts';
 import { FirstAnswerJudge } from './first-answer.ts';
+import { StateDamagedError } from './folder-files.ts';
 import { LocalCluster } from './local-cluster.ts';
 import { loopbackAddresses } from './loopback-addresses.ts';
-import { type Manifest, readManifest, withIdentity } from './manifest-file.ts';
-import { StateDamagedError } from './state-file.ts';
+import { type Manifest, readManifest } from './manifest-file.ts';
 import { type RunState, StatusFile } from './status-file.ts';
 import { parseUpArguments, type UpOptions, upCommand, upUsage } from './up-arguments.ts';
 
@@ -41,7 +41,7 @@ export async function runUp(argv: readonly string[]): Promise<number> {
     return 2;
   }
   const { options } = parsed;
-  const manifest = readManifest(options, '');
+  const manifest = await readManifest(options);
   if (typeof manifest === 'string') return refuse(manifest);
   const problem = environmentProblem(manifest.cluster.spec.etcdOptions, process.env);
   if (problem !== undefined) return refuse(problem);
@@ -90,17 +90,15 @@ class Up {
   #isDue = false;
   /** Whether a change just happened; the next pass waits for related changes. */
   #isUnsettled = false;
-  #wake: () => void = () => {};
-  #stop: () => void = () => {};
-  #lastRefusal = '';
+  /** Ends the pause between two passes. */
+  #pause = new AbortController();
+  readonly #stopAsked = Promise.withResolvers<void>();
   /** Why the edited manifest was rejected; empty if it was accepted. */
   #rejection = '';
   /** What the last pass refused or ignored. */
   #obstacles: readonly string[] = [];
-  #lastNews: ReadonlySet<string> = new Set();
-  #lastAdvice = '';
-  #lastCommand = '';
-  readonly #lastSecurity = new Map<string, string>();
+  /** What was last said about each topic. */
+  readonly #told = new Map<string, readonly string[]>();
 
   constructor(options: UpOptions, { cluster, declared, remarks }: Manifest) {
     this.#options = options;
@@ -129,9 +127,11 @@ class Up {
         this.#changed();
       },
       onEvent: (message) => this.#display.event(message),
-      onFailure: (message) => this.#refusal(message),
+      onFailure: (message) => this.#tell('failure', message),
     });
-    this.#cluster = withIdentity(cluster, this.#local.uid);
+    this.#cluster = this.#identified(cluster, cluster.metadata.generation);
+    // Written synchronously, so that the last line before a crash is there.
+    const logFile = destination({ dest: join(options.dir, 'up.log'), append: true, sync: true });
     this.#runner = new Runner(
       { ...this.#cluster, status: this.#local.status },
       {
@@ -144,7 +144,7 @@ class Up {
           advice: localAdvice(options.file, options.dir),
         },
         clock: systemClock,
-        log: withPassFields(jsonLog('info', openLogFile(join(options.dir, 'up.log')))),
+        log: withPassFields(jsonLog('info', logFile)),
         onChange: () => this.#changed(),
         onResult: (result) => this.#show(result),
       },
@@ -157,9 +157,6 @@ class Up {
   }
 
   async run(): Promise<number> {
-    const stopAsked = new Promise<void>((resolve) => {
-      this.#stop = resolve;
-    });
     for (const name of ['SIGINT', 'SIGTERM'] as const) process.on(name, () => this.#signalled());
     process.stdout.on('error', ({ code }: NodeJS.ErrnoException) => {
       // Closed output (`up | head`) requests an orderly stop; a full disk does not.
@@ -175,7 +172,7 @@ class Up {
     this.#local.start();
     const stopLooking = systemClock.every(CHECK_MS, () => this.#runner.check());
     // A pass that is interrupted by the stop fails or finishes on its own.
-    await Promise.race([this.#passes(), stopAsked]);
+    await Promise.race([this.#passes(), this.#stopAsked.promise]);
     stopLooking();
     this.#runner.close();
     const leader = this.#local.status?.members.find((member) => member.isLeader);
@@ -190,7 +187,7 @@ class Up {
     this.#signals += 1;
     if (this.#signals === 1) {
       this.#display.event('stopping all members; the next run finds their data');
-      this.#stop();
+      this.#stopAsked.resolve();
       return;
     }
     if (this.#signals === 2) {
@@ -206,21 +203,24 @@ class Up {
       this.#statusFile.write(this.#local, state, [...unapplied]);
     } catch (error) {
       // Keep running: the members' own disks may still have space.
-      this.#refusal(`status.json is out of date: ${messageOf(error)}`);
+      this.#tell('failure', `status.json is out of date: ${messageOf(error)}`);
     }
   }
 
   async #passes(): Promise<void> {
     while (this.#signals === 0) {
       this.#isDue = false;
-      this.#readChangedManifest();
+      await this.#readChangedManifest();
       const waitMs = await inPass(() => this.#pass()).catch((error: unknown) => {
         // Changes that cannot be persisted (a full disk) are skipped; the members keep running.
-        if (!(error instanceof ActionError)) this.#refusal(`waiting, because ${messageOf(error)}`);
+        if (!(error instanceof ActionError))
+          this.#tell('failure', `waiting, because ${messageOf(error)}`);
         return PASS_STEP_MS;
       });
       const isReady = this.#isDue && !this.#isUnsettled;
-      if (waitMs > 0 && !isReady) await this.#sleep(Math.min(waitMs, PASS_STEP_MS));
+      if (waitMs <= 0 || isReady) continue;
+      this.#pause = new AbortController();
+      await systemClock.after(Math.min(waitMs, PASS_STEP_MS), this.#pause.signal).catch(() => {});
     }
   }
 
@@ -240,46 +240,30 @@ class Up {
     this.#writeStatus('running');
     this.#display.show(status, (name) => this.#local.pidOf(name));
     this.#answerFirst(status, state);
-    this.#tellSecurity(status);
-    this.#tellNews(new Set([...refused, ...statusNews(status)]));
+    for (const { type, text } of securityNews(status)) this.#tell(type, text);
+    if (status.phase === 'Healthy') this.#tell('use', `to use it: ${this.#clientCommand(status)}`);
+    // The manifest's own warnings are printed as it is read.
+    const news = [...new Set([...refused, ...statusNews(status)])];
+    this.#tell('news', ...news.filter((one) => !this.#cluster.warnings.includes(one)));
     if (status.phase === 'QuorumLost') this.#adviseOnQuorum(state);
   }
 
-  /** Prints each message when it appears. The manifest's own warnings are printed as it is read. */
-  #tellNews(news: ReadonlySet<string>): void {
-    for (const text of news) {
-      if (!this.#lastNews.has(text) && !this.#cluster.warnings.includes(text))
-        this.#display.event(text);
-    }
-    this.#lastNews = news;
-  }
-
-  /** Reports changes of TLS and authentication, and what clients need afterwards. */
-  #tellSecurity(status: EtcdClusterStatus): void {
-    for (const { type, text } of securityNews(status)) {
-      if (this.#lastSecurity.get(type) === text) continue;
-      this.#lastSecurity.set(type, text);
-      this.#display.event(text);
-    }
-    const command = this.#clientCommand(status);
-    if (status.phase !== 'Healthy' || command === this.#lastCommand) return;
-    this.#lastCommand = command;
-    this.#display.event(`to use it: ${command}`);
+  /** Prints the messages that were not among the topic's last ones. */
+  #tell(topic: string, ...messages: readonly string[]): void {
+    const before = this.#told.get(topic) ?? [];
+    this.#told.set(topic, messages);
+    for (const message of messages) if (!before.includes(message)) this.#display.event(message);
   }
 
   #clientCommand({ endpoints }: EtcdClusterStatus): string {
     return this.#local.clientAccess?.command ?? clientCommand(endpoints.members);
   }
 
-  /** Prints the recovery advice once per cause. */
   #adviseOnQuorum(state: ClusterState): void {
     const quorum = lostQuorumOf(state, this.#runner.cluster);
     const command = this.#local.commandOf(quorum?.best ?? '');
     if (quorum === undefined || command === undefined) return;
-    const advice = quorumAdvice(quorum, this.#options.dir, command);
-    if (advice === this.#lastAdvice) return;
-    this.#lastAdvice = advice;
-    this.#display.event(advice);
+    this.#tell('quorum', quorumAdvice(quorum, this.#options.dir, command));
   }
 
   /** Sends the startup result to the parent of a background run, once. */
@@ -309,11 +293,11 @@ class Up {
       this.#isUnsettled = false;
       // Report the exit now, because a pass may block on an unresponsive member.
       this.#writeStatus(this.#state);
-      this.#wake();
+      this.#pause.abort();
     });
   }
 
-  #readChangedManifest(): void {
+  async #readChangedManifest(): Promise<void> {
     const { file } = this.#options;
     const found = file === '-' ? undefined : statSync(file, { throwIfNoEntry: false });
     // Only a regular file can be reread; a pipe is empty after the first read.
@@ -321,25 +305,28 @@ class Up {
     if (mtimeMs === this.#manifestMtimeMs) return;
     const isFirst = this.#manifestMtimeMs === 0;
     this.#manifestMtimeMs = mtimeMs;
-    const read = readManifest(this.#options, this.#local.uid);
+    const read = await readManifest(this.#options);
     const { name, generation } = this.#cluster.metadata;
-    if (typeof read === 'string') {
-      this.#reject(`${read}; keeping the last good manifest`);
-      return;
-    }
+    if (typeof read === 'string') return this.#reject(`${read}; keeping the last good manifest`);
     const next = read.cluster;
     if (next.metadata.name !== name) {
       this.#reject(`${file}: metadata.name of a running cluster cannot change; keeping "${name}"`);
       return;
     }
-    this.#lastRefusal = '';
+    this.#told.delete('failure');
     this.#rejection = '';
     this.#checkReplaces(next);
-    this.#cluster = { ...next, metadata: { ...next.metadata, generation: generation + 1 } };
+    this.#cluster = this.#identified(next, generation + 1);
     this.#declared = read.declared;
     if (isFirst) return;
     this.#display.event(`${file} changed: size ${next.spec.size}`);
     for (const remark of read.remarks) this.#display.event(remark);
+  }
+
+  /** The namespace is fixed: it has no meaning locally, but certificates contain it. */
+  #identified(cluster: EtcdCluster, generation: number): EtcdCluster {
+    const { uid } = this.#local;
+    return { ...cluster, metadata: { ...cluster.metadata, uid, generation, namespace: 'default' } };
   }
 
   /** After a restore, the status cannot tell a mistyped id from a finished one, but an edit can. */
@@ -355,29 +342,6 @@ class Up {
 
   #reject(message: string): void {
     this.#rejection = message;
-    this.#refusal(message);
+    this.#tell('failure', message);
   }
-
-  #refusal(message: string): void {
-    if (message === this.#lastRefusal) return;
-    this.#lastRefusal = message;
-    this.#display.event(message);
-  }
-
-  #sleep(ms: number): Promise<void> {
-    return new Promise((resolvePass) => {
-      const abort = new AbortController();
-      const done = (): void => {
-        abort.abort();
-        resolvePass();
-      };
-      this.#wake = done;
-      systemClock.after(ms, abort.signal).then(done, () => undefined);
-    });
-  }
-}
-
-/** Appends JSON lines to a file; written synchronously, so the last line before a crash is there. */
-function openLogFile(file: string) {
-  return destination({ dest: file, append: true, sync: true, mkdir: true });
 }

@@ -6,6 +6,7 @@ import type { PodAdditions } from '../api/pod-fields.ts';
 import type { MemberPlan } from '../core/member-plan.ts';
 import { backupPlace } from './backup-place.ts';
 import { contentHash } from './content-hash.ts';
+import { initialClusterText } from './server-flags.ts';
 
 export const restoreContainerName = 'restore';
 const scratchVolume = 'restore-scratch';
@@ -78,20 +79,14 @@ export function restoreEnvironment(
  * repeat: it does nothing if data exists or the state is `existing`.
  */
 export function restoreFlags(
-  {
-    name,
-    bootstrap,
-    peerUrl,
-    restore,
-  }: Pick<MemberPlan, 'restore' | 'name' | 'bootstrap' | 'peerUrl'>,
+  { name, bootstrap, peerUrl, restore }: MemberPlan,
   place: { readonly dataDir: string; readonly state: string; readonly resultFile: string },
 ): readonly string[] {
-  const initialCluster = bootstrap.initialCluster.map((one) => `${one.name}=${one.peerUrl}`);
   return [
     `--data-dir=${place.dataDir}`,
     `--name=${name}`,
     `--initial-advertise-peer-urls=${peerUrl}`,
-    `--initial-cluster=${initialCluster.join(',')}`,
+    `--initial-cluster=${initialClusterText(bootstrap)}`,
     `--initial-cluster-state=${place.state}`,
     `--initial-cluster-token=${bootstrap.initialClusterToken}`,
     // The bump and the compaction force watchers and caches to resync.

@@ -23,14 +23,7 @@ import {
 import { podSecurityContext, withAdditions } from './pod-additions.ts';
 import { serverFlags } from './server-flags.ts';
 import { quotaFlags } from './store-quota.ts';
-import {
-  clientEnvironment,
-  listenUrls,
-  tlsFlags,
-  tlsMounts,
-  tlsText,
-  tlsVolumes,
-} from './tls-flags.ts';
+import { clientEnvironment, tlsFlags, tlsMounts, tlsText, tlsVolumes } from './tls-flags.ts';
 
 /** Leadership is handed over within milliseconds of SIGTERM; the rest is for open requests. */
 const terminationGracePeriodSeconds = 30;
@@ -92,10 +85,10 @@ function container(cluster: EtcdCluster, plan: MemberPlan): V1Container {
   const resources = resourcesOf(plan);
   const flags = serverFlags(plan, {
     dataDir: dataDirectory,
-    listenPeerUrl: listenUrls(plan.tls?.peer, ports.peer),
-    listenClientUrl: listenUrls(plan.tls?.client, ports.client),
+    listenPeerUrl: `http://0.0.0.0:${ports.peer}`,
+    listenClientUrl: `http://0.0.0.0:${ports.client}`,
     // Always plain HTTP: kubelet has no client certificate, and this port exposes no keys.
-    listenMetricsUrl: listenUrls('plain', ports.metrics),
+    listenMetricsUrl: `http://0.0.0.0:${ports.metrics}`,
   });
   const env = [
     ...(flags.includes(founding) ? [initialClusterState] : []),

@@ -12,6 +12,7 @@ import { restoreHash, withoutRestore } from './founder-restore.ts';
 import { annotationKeys, memberLabels, memberSelector, ownersOf } from './labels.ts';
 import { memberPodTemplate } from './member-pod.ts';
 import { containerName, peerServiceName } from './names.ts';
+import { initialClusterText } from './server-flags.ts';
 import { tlsText } from './tls-flags.ts';
 
 /**
@@ -109,10 +110,6 @@ export function settlingPatch({ metadata, spec }: V1StatefulSet): readonly objec
       : []),
     { op: 'replace', path: `/metadata/${keyPath}`, value: 'existing' },
   ];
-}
-
-export function initialClusterText(bootstrap: MemberBootstrap): string {
-  return bootstrap.initialCluster.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(',');
 }
 
 export function parseInitialCluster(text: string): MemberBootstrap['initialCluster'] {

@@ -1,8 +1,15 @@
-import type { MemberPlan } from '../core/member-plan.ts';
+import type { TlsStage } from '../api/cluster/tls.ts';
+import {
+  type MemberBootstrap,
+  type MemberPlan,
+  plainUrl,
+  securedUrl,
+} from '../core/member-plan.ts';
 
 /** Where a process listens and keeps its data; a pod and `etcd-ts up` differ only here. */
 export type ServerPlace = {
   readonly dataDir: string;
+  /** The TLS stage of the plan decides the schemes of these two. */
   readonly listenPeerUrl: string;
   readonly listenClientUrl: string;
   readonly listenMetricsUrl: string | undefined;
@@ -13,14 +20,11 @@ export type ServerPlace = {
  * (api/cluster/etcd-options.ts refuses them), so order does not matter.
  */
 export function serverFlags(
-  plan: Pick<
-    MemberPlan,
-    'name' | 'bootstrap' | 'peerUrl' | 'clientUrl' | 'etcdOptions' | 'restore' | 'recovery'
-  >,
+  plan: Pick<MemberPlan, 'name' | 'bootstrap' | 'peerUrl' | 'clientUrl' | 'etcdOptions'> &
+    Partial<MemberPlan>,
   place: ServerPlace,
 ): readonly string[] {
   const { bootstrap } = plan;
-  const initialCluster = bootstrap.initialCluster.map(({ name, peerUrl }) => `${name}=${peerUrl}`);
   const metrics = place.listenMetricsUrl;
   // `existing` keeps a restored member from founding an empty cluster if its data is missing.
   const state = plan.restore === undefined ? bootstrap.initialClusterState : 'existing';
@@ -28,14 +32,24 @@ export function serverFlags(
     ...plan.etcdOptions,
     `--name=${plan.name}`,
     `--data-dir=${place.dataDir}`,
-    `--listen-peer-urls=${place.listenPeerUrl}`,
-    `--listen-client-urls=${place.listenClientUrl}`,
+    `--listen-peer-urls=${listenUrls(place.listenPeerUrl, plan.tls?.peer)}`,
+    `--listen-client-urls=${listenUrls(place.listenClientUrl, plan.tls?.client)}`,
     ...(metrics === undefined ? [] : [`--listen-metrics-urls=${metrics}`]),
     `--initial-advertise-peer-urls=${plan.peerUrl}`,
     `--advertise-client-urls=${plan.clientUrl}`,
-    `--initial-cluster=${initialCluster.join(',')}`,
+    `--initial-cluster=${initialClusterText(bootstrap)}`,
     `--initial-cluster-state=${state}`,
     `--initial-cluster-token=${bootstrap.initialClusterToken}`,
     ...(plan.recovery === undefined ? [] : [`--force-new-cluster-once=${plan.recovery}`]),
   ];
+}
+
+/** Both schemes on one port: the first byte of a connection decides. */
+function listenUrls(url: string, stage: TlsStage = 'plain'): string {
+  const urls = { plain: [plainUrl], both: [plainUrl, securedUrl], tls: [securedUrl] }[stage];
+  return urls.map((spell) => spell(url)).join(',');
+}
+
+export function initialClusterText(bootstrap: MemberBootstrap): string {
+  return bootstrap.initialCluster.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(',');
 }

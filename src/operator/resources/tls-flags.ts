@@ -13,12 +13,6 @@ import {
 
 /** The flags, volumes and variables that give a member its certificates; empty without TLS. */
 
-/** Both schemes on one port: the first byte of a connection decides. */
-export function listenUrls(stage: TlsStage | undefined, port: number): string {
-  const schemes = { plain: ['http'], both: ['http', 'https'], tls: ['https'] }[stage ?? 'plain'];
-  return schemes.map((scheme) => `${scheme}://0.0.0.0:${port}`).join(',');
-}
-
 export function tlsFlags(
   cluster: EtcdCluster,
   tls: MemberTls | undefined,

@@ -2,8 +2,10 @@ import { type EtcdRole, readEtcdRole, roleResource } from '../../api/users/etcd-
 import { type EtcdUser, readEtcdUser, userResource } from '../../api/users/etcd-user.ts';
 import { textsOf, validate } from '../../api/validate.ts';
 
+export type Declared = EtcdRole | EtcdUser;
+
 export type ParsedDeclared =
-  | { readonly kind: 'declared'; readonly declared: EtcdRole | EtcdUser }
+  | { readonly kind: 'declared'; readonly declared: Declared }
   | { readonly kind: 'refused'; readonly problems: readonly string[] };
 
 /** Parses an EtcdRole or EtcdUser from a file; returns undefined for other kinds. */
