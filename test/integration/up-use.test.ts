@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -261,4 +261,20 @@ test('a full output device does not stop the cluster', { skip }, async (t) => {
   assert.equal((await place.run(['down'])).code, 0);
   await ended;
   assert.equal(place.status.phase, 'Stopped');
+});
+
+test('while up has stopped or removed all members, status says what it does', {
+  skip,
+}, async (t) => {
+  const place = new Workplace(t);
+  mkdirSync(join(place.folder, '.etcd-ts'));
+  const progress = 'Restore: the members are being stopped';
+  for (const endpoints of [[], [`http://127.0.0.1:${await place.port}`]]) {
+    const status = { phase: 'Restoring', progress, endpoints, members: [] };
+    writeFileSync(join(place.folder, '.etcd-ts/status.json'), JSON.stringify(status));
+    const { code, out } = await place.run(['status']);
+    assert.equal(code, 1);
+    assert.match(out, /→ leave the members to\s+"\S*etcd-ts up"/);
+    assert.ok(out.includes(`! up reports: ${progress}\n`), out);
+  }
 });

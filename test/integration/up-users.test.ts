@@ -55,8 +55,17 @@ test("the manifest's users and roles stay as declared, across a restart too", {
   write(role('ReadWrite'), user);
   const said = await type(up);
   const [, secret = ''] = /^EtcdUser ann: Secret ann-login does not exist: (.*)$/m.exec(said) ?? [];
+  const status = await type(`'${etcdTs}' status`);
+  assert.match(status, /^The manifest is NOT fully applied/);
+  assert.ok(
+    status.includes(`! EtcdUser ann: Secret ann-login does not exist: ${secret}\n`),
+    status,
+  );
   await type(secret.replace('PASSWORD', "'a b'"));
   await until('ann writes', async () => (await as('ann:a b', 'put /app/x 1')) === 'OK\n');
+  await until('the status is clean', async () =>
+    (await type(`'${etcdTs}' status`)).startsWith('The cluster is healthy'),
+  );
   assert.match(await as('ann:a b', 'put /other 1'), /permission denied/);
 
   write(role('Read'), user);

@@ -8,9 +8,12 @@ import { globalFlags } from './global-flags.ts';
 
 const localStatusFile = '.etcd-ts/status.json';
 
-type RunningCluster = {
+export type RunningCluster = {
   readonly kind: 'running';
+  /** Empty while there are no members, as in the middle of a restore. */
   readonly endpoints: readonly string[];
+  /** What `up` is doing to the members, or why that has stalled. */
+  readonly progress?: string;
   /** Why the manifest, or a part of it, is not in effect. */
   readonly unapplied?: readonly string[];
   /** The credential files and a client command that uses them; undefined for an open cluster. */
@@ -42,17 +45,17 @@ type Recorded = Partial<ProcessIdentity> & {
 export function maybeLocalCluster(): RunningCluster | StoppedCluster | undefined {
   const recorded = maybeRecorded();
   if (!Array.isArray(recorded?.endpoints)) return undefined;
-  const { phase, endpoints, client, unapplied, pid, startTime = '' } = recorded;
+  const { phase, endpoints, client, unapplied, progress, pid, startTime = '' } = recorded;
   // A killed `up` cannot update the file. Its members exit soon after it.
   const isKilled = typeof pid === 'number' && isRunning({ pid, startTime }) === false;
   if (phase === 'Stopped' || isKilled) {
     return { kind: 'stopped', name: recorded.cluster ?? '', start: startOf(recorded) };
   }
-  if (endpoints.length === 0) return undefined;
   return {
     kind: 'running',
     endpoints,
     ...(client && { client }),
+    ...(typeof progress === 'string' && { progress }),
     ...(Array.isArray(unapplied) && { unapplied }),
   };
 }
@@ -94,6 +97,7 @@ export function takeLocalCluster(flags: FlagValues): string | undefined {
   const found = maybeLocalCluster();
   if (found === undefined) return undefined;
   if (found.kind === 'stopped') return stoppedWords(found);
+  if (found.endpoints.length === 0) return undefined;
   const { cacert, cert, key, user, passwordFile } = found.client ?? {};
   const assume = (name: string, text: string | undefined): void => {
     const flag = globalFlags.find((one) => one.name === name);

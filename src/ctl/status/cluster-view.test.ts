@@ -5,6 +5,7 @@ import {
   behindOf,
   type ClusterView,
   leaderOf,
+  leaveToUp,
   type MemberView,
   notesOf,
   problemsOf,
@@ -134,4 +135,16 @@ test('a lag of a few entries is shown but is not a problem', () => {
   assert.deepEqual(behindOf(view, late), { entries: 10, revisions: 0 });
   assert.deepEqual(problemsOf(view), []);
   assert.equal(behindOf(view, member(4n, away)), undefined);
+});
+
+test('under up, no advice is to start, remove, replace or promote a member by hand', () => {
+  const byHand = /\b(start (it|the)|restart|remove|replace|promote|force-new-cluster)\b/;
+  const adviceOn = (view: ClusterView) =>
+    [...problemsOf(view), ...notesOf(view)].map(({ next }) => next);
+  const views = [...problems, ...notes].map(([, view]) => view);
+  assert.ok(views.flatMap(adviceOn).some((next) => byHand.test(next)));
+  for (const view of views) {
+    const expected = adviceOn(view).map((next) => (byHand.test(next) ? leaveToUp : next));
+    assert.deepEqual(adviceOn({ ...view, isManaged: true }), expected);
+  }
 });

@@ -22,7 +22,16 @@ export type Finding = { readonly what: string; readonly next: string };
 export type ClusterView = {
   readonly clusterId: bigint;
   readonly members: readonly MemberView[];
+  /** Whether `etcd-ts up` runs the members. */
+  readonly isManaged?: boolean;
 };
+
+export const leaveToUp = 'leave the members to "etcd-ts up"; its output says if it needs you';
+
+/** A member that is started, removed or promoted by hand would get in the way of `up`. */
+function byHand({ isManaged }: ClusterView, advice: string): string {
+  return isManaged ? leaveToUp : advice;
+}
 
 /** A lag up to this many entries is normal replication delay, not a problem. */
 const behindMax = 5_000;
@@ -54,7 +63,7 @@ export function problemsOf(view: ClusterView): Finding[] {
   const alarms = new Set(members.flatMap((member) => member.alarms));
   return [
     ...quorumProblem(view),
-    ...(alarms.has('CORRUPT') ? [corrupt(members)] : []),
+    ...(alarms.has('CORRUPT') ? [corrupt(view)] : []),
     ...(alarms.has('NOSPACE') ? [noSpace(members)] : []),
     ...members.flatMap((member) => memberProblem(view, member)),
   ];
@@ -65,14 +74,11 @@ function quorumProblem(view: ClusterView): Finding[] {
   const needed = Math.floor(voters.length / 2) + 1;
   const there = voters.filter(({ status }) => status !== undefined).length;
   if (there < needed) {
-    return [
-      {
-        what: `${there} of ${voters.length} voting members answer, ${needed} must: no writes`,
-        next:
-          'start the others again; if their data is lost for good, start the one with the most ' +
-          'data once with --force-new-cluster',
-      },
-    ];
+    const what = `${there} of ${voters.length} voting members answer, ${needed} must: no writes`;
+    const next =
+      'start the others again; if their data is lost for good, start the one with the most ' +
+      'data once with --force-new-cluster';
+    return [{ what, next: byHand(view, next) }];
   }
   if (leaderOf(view) !== undefined) return [];
   const next =
@@ -80,11 +86,14 @@ function quorumProblem(view: ClusterView): Finding[] {
   return [{ what: 'no member leads: nothing can be written', next }];
 }
 
-function corrupt(members: readonly MemberView[]): Finding {
-  const names = members.filter(({ alarms }) => alarms.includes('CORRUPT')).map(nameOf);
+function corrupt(view: ClusterView): Finding {
+  const names = view.members.filter(({ alarms }) => alarms.includes('CORRUPT')).map(nameOf);
   return {
     what: `${names.join(', ')} has different data from the rest`,
-    next: 'compare with "etcd-ts ctl endpoint hashkv --cluster", then replace that member',
+    next: byHand(
+      view,
+      'compare with "etcd-ts ctl endpoint hashkv --cluster", then replace that member',
+    ),
   };
 }
 
@@ -104,10 +113,12 @@ function memberProblem(view: ClusterView, member: MemberView): Finding[] {
   if (name === '') {
     const remove = `"etcd-ts ctl member remove ${formatId(id)}"`;
     const next = `start it with --initial-cluster-state=existing, or ${remove}`;
-    return [{ what: `${nameOf(member)} was added and has never started`, next }];
+    return [
+      { what: `${nameOf(member)} was added and has never started`, next: byHand(view, next) },
+    ];
   }
   if (status === undefined) {
-    const next = 'restart it, or check the network connection to it';
+    const next = byHand(view, 'restart it, or check the network connection to it');
     return [{ what: `${name} does not answer at ${endpoint}: ${error}`, next }];
   }
   if (error !== '' && alarms.length === 0 && leaderOf(view) !== undefined) {
@@ -120,16 +131,20 @@ function memberProblem(view: ClusterView, member: MemberView): Finding[] {
 }
 
 /** Findings that are worth reporting but do not make the cluster unhealthy. */
-export function notesOf({ members }: ClusterView): Finding[] {
+export function notesOf(view: ClusterView): Finding[] {
+  const { members } = view;
   const versions = new Set(members.flatMap(({ status }) => status?.version ?? []));
   const mixed = {
     what: `members have different versions: ${[...versions].sort().join(', ')}`,
-    next: 'replace the older ones, one after the other',
+    next: byHand(view, 'replace the older ones, one after the other'),
   };
-  return [...(versions.size > 1 ? [mixed] : []), ...members.flatMap(memberNotes)];
+  return [
+    ...(versions.size > 1 ? [mixed] : []),
+    ...members.flatMap((one) => memberNotes(view, one)),
+  ];
 }
 
-function memberNotes(member: MemberView): Finding[] {
+function memberNotes(view: ClusterView, member: MemberView): Finding[] {
   const { id, status, isLearner, alarms } = member;
   const notes: Finding[] = [];
   if (status === undefined) return notes;
@@ -137,7 +152,7 @@ function memberNotes(member: MemberView): Finding[] {
   const name = nameOf(member);
   if (isLearner) {
     const next = `when it has caught up: "etcd-ts ctl member promote ${formatId(id)}"`;
-    notes.push({ what: `${name} is a learner and has no vote`, next });
+    notes.push({ what: `${name} is a learner and has no vote`, next: byHand(view, next) });
   }
   if (dbSizeQuota > 0 && dbSize > dbSizeQuota * nearlyFull && !alarms.includes('NOSPACE')) {
     const percent = Math.round((dbSize * 100) / dbSizeQuota);

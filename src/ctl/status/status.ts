@@ -8,7 +8,7 @@ import { formatId, stringifyBigJson } from '../../etcd/proto/ids.ts';
 import { badArguments, exitCodes, Failure } from '../failure.ts';
 import type { Call, Command } from '../session/command.ts';
 import { type Environment, globalFlags } from '../session/global-flags.ts';
-import { isPlaceGiven, maybeLocalCluster } from '../session/local-cluster.ts';
+import { isPlaceGiven, maybeLocalCluster, type RunningCluster } from '../session/local-cluster.ts';
 import { runCommand } from '../session/run-command.ts';
 import { processInput } from '../terminal/input.ts';
 import { processOutput } from '../terminal/output.ts';
@@ -17,6 +17,7 @@ import {
   type ClusterView,
   type Finding,
   leaderOf,
+  leaveToUp,
   type MemberView,
   nameOf,
   notesOf,
@@ -55,32 +56,54 @@ async function runStatusCommand({ flags, session }: Call): Promise<void> {
     throw unseen(session, { what, next: `start it with "${local.start}"` });
   }
   const { endpoints } = await session.settings();
-  const view = await lookAtCluster(session, endpoints).catch((error: Error) => error);
-  if (view instanceof Error) {
-    const what = `the cluster cannot be seen: ${view.message}`;
-    throw unseen(session, { what, next: adviceFor(view.message) });
+  const isMeant = (one: RunningCluster) =>
+    !isPlaceGiven(flags) || endpoints.join() === one.endpoints.join();
+  const up = local?.kind === 'running' && isMeant(local) ? local : undefined;
+  const fromUp = up === undefined ? [] : notesFrom(up);
+  // The default endpoint may lead to another cluster.
+  if (up?.endpoints.length === 0) {
+    const what = 'the cluster of this folder runs no member now';
+    throw unseen(session, asTyped({ what, next: leaveToUp }), fromUp);
   }
+  const seen = await lookAtCluster(session, endpoints).catch((error: Error) => error);
+  if (seen instanceof Error) {
+    const what = `the cluster cannot be seen: ${seen.message}`;
+    throw unseen(session, asTyped({ what, next: adviceFor(seen.message, up) }), fromUp);
+  }
+  const view = { ...seen, isManaged: up !== undefined };
   const problems = problemsOf(view).map(asTyped);
-  const isLocal = local?.kind === 'running' && endpoints.join() === local.endpoints.join();
-  const unapplied = (isLocal ? (local.unapplied ?? []) : []).map((why) => ({
-    what: printableLines(why),
-    next: 'check the manifest; it is read again whenever the file changes',
-  }));
-  const notes = [...unapplied, ...notesOf(view).map(asTyped)];
-  if (form !== 'json' && unapplied.length > 0)
-    output.lines(['The manifest is NOT fully applied: see below']);
-  output.lines(form === 'json' ? [json(view, problems, notes)] : text(view, problems, notes));
-  const client = local?.kind === 'running' ? local.client : undefined;
-  if (isLocal && form !== 'json' && client?.command !== undefined) {
-    output.lines(['', `To use it: ${client.command}`]);
+  const notes = notesOf(view).map(asTyped);
+  if (form === 'json') output.lines([json(view, problems, [...fromUp, ...notes])]);
+  else {
+    if (up?.unapplied?.length) output.lines(['The manifest is NOT fully applied: see below']);
+    output.lines([...text(view, problems, notes), ...fromUp.flatMap(unwrappedLines)]);
+    if (up?.client?.command !== undefined) output.lines(['', `To use it: ${up.client.command}`]);
   }
   if (problems.length > 0) throw new Failure(exitCodes.error, 'not healthy', false);
 }
 
+/** What only `up` knows: the parts of the manifest that are not in effect, and what it is doing. */
+function notesFrom({ unapplied = [], progress }: RunningCluster): readonly Finding[] {
+  const next = 'do as it says, or check the manifest; it is read again whenever the file changes';
+  const notes = unapplied.map((why) => ({ what: printableLines(why), next }));
+  if (progress === undefined || unapplied.includes(progress)) return notes;
+  const what = `up reports: ${printableLines(progress)}`;
+  return [...notes, { what, next: 'its output has each step' }];
+}
+
 /** Prints why the cluster is unreachable and returns a failure that prints nothing more. */
-function unseen({ form, output }: Call['session'], problem: Finding): Failure {
-  if (form === 'json') output.lines([stringifyBigJson({ healthy: false, problems: [problem] })]);
-  else output.lines(findingLines(problem));
+function unseen(
+  { form, output }: Call['session'],
+  problem: Finding,
+  fromUp: readonly Finding[] = [],
+): Failure {
+  const found = {
+    healthy: false,
+    problems: [problem],
+    ...(fromUp.length > 0 && { notes: fromUp }),
+  };
+  if (form === 'json') output.lines([stringifyBigJson(found)]);
+  else output.lines([...findingLines(problem), ...fromUp.flatMap(unwrappedLines)]);
   return new Failure(exitCodes.error, problem.what, false);
 }
 
@@ -90,9 +113,10 @@ function asTyped({ what, next }: Finding): Finding {
   return { what, next: next.replaceAll('"etcd-ts ', `"${program} `) };
 }
 
-function adviceFor(message: string): string {
+function adviceFor(message: string, up: RunningCluster | undefined): string {
   if (mentions(message, 'UserEmpty')) return 'log in with --user=NAME:PASSWORD';
   if (mentions(message, 'AuthFailed', 'NoPasswordUser')) return 'check the user name and password';
+  if (up?.progress !== undefined) return leaveToUp;
   if (/certificate|socket disconnected|TLS|SSL|ECONNRESET/i.test(message)) {
     return 'for a cluster with TLS give --cacert, and --cert and --key if it asks for them';
   }
@@ -174,6 +198,11 @@ function healthOf({ name, status, error, alarms }: MemberView): string {
 
 function findingLines({ what, next }: Finding): string[] {
   return [...wrapped(`! ${what}`, '  '), ...wrapped(`  → ${next}`, '    ')];
+}
+
+/** A message of `up` may end in a command to copy, which has no quotes around it. */
+function unwrappedLines({ what, next }: Finding): string[] {
+  return ['', `! ${what}`, ...wrapped(`  → ${next}`, '    ')];
 }
 
 function wrapped(line: string, indent: string): string[] {

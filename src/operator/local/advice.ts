@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { inShell } from '../../base/in-shell.ts';
+import { conditionIn } from '../api/conditions.ts';
 import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import type { Advice } from '../core/step.ts';
 import type { LostQuorum } from '../features/recovery/lost-quorum.ts';
@@ -36,6 +37,15 @@ export function statusNews({
   const point = revision === undefined ? '' : ` to revision ${revision}`;
   const result = `cluster ${clusterID} was restored${point} from ${backup}`;
   return [warning ? `${result}; ${warning}` : result, ...warnings];
+}
+
+/** What is being done to the members, or why that has stalled; undefined at rest. */
+export function progressOf(status: EtcdClusterStatus): string | undefined {
+  const stalled = conditionIn(status, 'Stalled');
+  if (stalled?.status === 'True') return stalled.message;
+  if (status.operation === undefined) return undefined;
+  const { kind, member, message } = status.operation;
+  return `${kind}${member ? ` of ${member}` : ''}: ${message}`;
 }
 
 export type SecurityNews = {

@@ -17,7 +17,7 @@ function clusterOf(pid: number | undefined, phase = 'Healthy'): DescribedCluster
   const seen = { name: 'c-0', role: 'leader', isHealthy: true, reason: '' };
   const plan = { name: 'c-0', clientUrl: 'http://127.0.0.1:1', peerUrl: 'http://127.0.0.1:2' };
   return {
-    status: { phase, clusterID: '5', members: [seen] },
+    status: { phase, clusterID: '5', members: [seen], conditions: [] },
     workloads: [{ uid: 'u', plan }],
     pidOf: () => pid,
     dataDirOf: (name: string) => `/d/${name}/data`,
@@ -78,4 +78,17 @@ test('stale state from an earlier run or an exited process is omitted', (t) => {
 test('a run that has ended names no process', (t) => {
   const { pid, startTime } = writer(t)(clusterOf(undefined), 'stopped');
   assert.deepEqual([pid, startTime], [null, null]);
+});
+
+test('status.json has the operation under way, or the reason why it has stalled', (t) => {
+  const write = writer(t);
+  const cluster = clusterOf(7);
+  const operation = { kind: 'Rebuild', member: 'c-0', message: 'c-0 catches up' };
+  const progress = (stalled: string) => {
+    const conditions = [{ type: 'Stalled', status: stalled, message: 'edit c.yaml' }];
+    const status = { ...cluster.status, operation, conditions };
+    return write({ ...cluster, status } as unknown as DescribedCluster, 'running').progress;
+  };
+  assert.equal(progress('False'), 'Rebuild of c-0: c-0 catches up');
+  assert.equal(progress('True'), 'edit c.yaml');
 });

@@ -1,6 +1,7 @@
 import type { ProcessIdentity } from '../../base/process-identity.ts';
 import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import { plainUrl, securedUrl } from '../core/member-plan.ts';
+import { progressOf } from './advice.ts';
 import type { ClientAccess } from './client-access.ts';
 import { replaceFile } from './folder-files.ts';
 import type { LocalWorkload } from './state-file.ts';
@@ -82,6 +83,7 @@ function describe(cluster: DescribedCluster, state: RunState, facts: RunFacts): 
     command: facts.command,
     folder: facts.folder,
     phase: phaseOf(cluster, state),
+    progress: status && progressOf(status),
     ready: `${members.filter(({ isHealthy }) => isHealthy).length}/${members.length}`,
     endpoints: access?.endpoints ?? members.map(({ clientUrl }) => clientUrl),
     // Omitted if clients need only the endpoints.

@@ -236,6 +236,7 @@ class Up {
     this.#obstacles = [
       ...refused,
       ...status.warnings.filter((one) => one.startsWith('spec.restore ')),
+      ...this.#accessProblems(status),
     ];
     this.#writeStatus('running');
     this.#display.show(status, (name) => this.#local.pidOf(name));
@@ -255,6 +256,12 @@ class Up {
     for (const message of messages) if (!before.includes(message)) this.#display.event(message);
   }
 
+  /** What the user has to fix in TLS, authentication, users and roles. */
+  #accessProblems(status: EtcdClusterStatus): readonly string[] {
+    const unsafe = securityNews(status).filter(({ isProblem }) => isProblem);
+    return [...unsafe.map(({ text }) => text), ...this.#local.users.problems];
+  }
+
   #clientCommand({ endpoints }: EtcdClusterStatus): string {
     return this.#local.clientAccess?.command ?? clientCommand(endpoints.members);
   }
@@ -272,8 +279,7 @@ class Up {
     const judged = this.#judge?.judge(status, instances, systemClock.wallMs());
     if (judged === undefined) return;
     const command = this.#clientCommand(status);
-    const unsafe = securityNews(status).filter(({ isProblem }) => isProblem);
-    const problems = [...unsafe.map(({ text }) => text), ...this.#local.users.problems];
+    const problems = this.#accessProblems(status);
     const answer = judged.kind === 'serves' ? { ...judged, command, problems } : judged;
     this.#judge = undefined;
     // The parent may already have exited.
