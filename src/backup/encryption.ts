@@ -141,15 +141,27 @@ function through(chunks: Chunks, transform: Transform): Chunks {
   return pipeline(chunks, transform, () => undefined);
 }
 
-export class WrongKey extends Failure {}
+/** No given key opens a file. `inFields` says so to the author of a manifest. */
+export class WrongKey extends Failure {
+  readonly inFields: string;
+
+  constructor(message: string, inFields = message) {
+    super(exitCodes.error, message);
+    this.inFields = inFields;
+  }
+}
 
 function noKey(fact: string, identities: readonly Identity[]): Failure {
   const given = identities.map(({ recipient }) => shown(recipient)).join(', ');
-  const words =
-    given === ''
-      ? `give a private key with --identity-file or ${identityVariable}`
-      : `none of the given private keys opens it (they belong to ${given})`;
-  return new WrongKey(exitCodes.error, `${fact}: ${words}`);
+  if (given !== '') {
+    return new WrongKey(
+      `${fact}: none of the given private keys opens it (they belong to ${given})`,
+    );
+  }
+  return new WrongKey(
+    `${fact}: give a private key with --identity-file or ${identityVariable}`,
+    `${fact}: give a private key with identitySecretRef or, for etcd-ts up, identityFile`,
+  );
 }
 
 /** A post-quantum key has two thousand characters. */

@@ -68,7 +68,7 @@ export function writeResult({ flags }: Call, result: RestoreResult): void {
  */
 export function refusalFor({ flags, session }: Call, error: unknown): unknown {
   if (!(error instanceof Ambiguous || error instanceof WrongKey)) return error;
-  const message = error instanceof Ambiguous ? error.inFields : error.message;
+  const message = error.inFields;
   if (session.environment['ETCD_TS_RESTORE_TRIAL']) return badArguments(message);
   return flags.isGiven('result-file') ? new Failure(error.exitCode, message) : error;
 }

@@ -2,9 +2,10 @@
 
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { etcdTs } from '../support/processes/launcher.ts';
 import type { ServerKind } from '../support/processes/member-process.ts';
 import { missingPeers } from '../support/processes/peers.ts';
@@ -301,5 +302,36 @@ test('up and status explain a restore, and a running stream follows it', limit, 
     assert.match(past.stderr, /the last one that can is 2$/m);
     restore('def', 'latest: true');
     await printed(`is for cluster def, and this is ${idOf(up)}`);
+  });
+});
+
+test('an encrypted backup without its key asks for identityFile', limit, async (t) => {
+  const world = new DbWorld(t);
+  const place = `${world.folder}/backups/`;
+  const key = await generateIdentity();
+  const advice = /is encrypted to .*: give a private key with .*for etcd-ts up, identityFile/;
+  await withUp({ size: 1 }, async (up) => {
+    const flags = [
+      `--endpoints=${up.status().endpoints.join()}`,
+      `--encrypt-to=${await identityToRecipient(key)}`,
+    ];
+    await world.run('etcd-ts', 'backup', 'save', place, ...flags);
+    const former = idOf(up);
+    const restore = `replaces: "${former}", path: ${place}, toRevision: 1`;
+    up.writeManifest(1, [`restore: { ${restore} }`]);
+    await until('the advice', () => advice.test(up.outputTail(100)));
+    assert.doesNotMatch(up.outputTail(100), /--identity-file|AGE_IDENTITY/);
+    writeFileSync(world.path('key'), key);
+    up.writeManifest(1, [`restore: { ${restore}, identityFile: ${world.path('key')} }`]);
+    await until('another cluster', () => idOf(up) !== former);
+    await up.settled(1);
+
+    up.writeManifest(1, [`bootstrap: { restore: { path: ${place} } }`]);
+    await up.stop();
+    rmSync(join(up.folder, 'data'), { recursive: true });
+    await up.run([]);
+    await until('the advice to a new cluster', () =>
+      /ended: .*identityFile/.test(up.outputTail(5)),
+    );
   });
 });

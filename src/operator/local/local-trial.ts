@@ -50,6 +50,8 @@ export class LocalTrial {
     // Detached, so that Ctrl-C reaches only this process, which then stops the child.
     const child = spawn(command, args, {
       stdio: ['ignore', 'ignore', 'pipe'],
+      // Its refusals then name the manifest's fields instead of flags.
+      env: { ...process.env, ETCD_TS_RESTORE_TRIAL: 'true' },
       detached: true,
       timeout,
       killSignal: 'SIGKILL',
