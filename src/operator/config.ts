@@ -1,31 +1,10 @@
-import type { LogLevel } from '../base/log.ts';
+import * as z from 'zod';
 import { readOnlyFlags } from '../command-line/read-flags.ts';
 import { quantityComplaint, quantityValue } from './api/quantity.ts';
+import { given } from './api/schema.ts';
 
 /** The settings of `etcd-ts operator`; frozen once parsed. */
-export type OperatorConfig = {
-  /** Namespaces whose EtcdClusters are managed; empty means all of them. */
-  readonly watchNamespaces: readonly string[];
-  /** `repository:tag` for members of clusters that name no image of their own. */
-  readonly defaultImage: string;
-  readonly fastFailover: boolean;
-  readonly assignedUserIds: boolean;
-  /** The requests of new clusters' members, by resource. */
-  readonly defaultRequests: Readonly<Record<string, string>>;
-  readonly copiesMax: number;
-  readonly leaderElect: boolean;
-  /** Where the Lease lives; '' means the operator's own namespace. */
-  readonly leaderElectionNamespace: string;
-  readonly leaderElectionName: string;
-  /** The namespace of the Lease that cluster-wide installations share; '' disables that Lease. */
-  readonly sharedLeaseNamespace: string;
-  /** undefined: not served. The two may be the same address. */
-  readonly metricsAddress: ListenAddress | undefined;
-  readonly healthAddress: ListenAddress | undefined;
-  /** '' means: KUBECONFIG, ~/.kube/config, or the pod's own account, in this order. */
-  readonly kubeconfig: string;
-  readonly logLevel: LogLevel;
-};
+export type OperatorConfig = ReturnType<typeof configOf>;
 
 /** `host` '' is every address of the machine. */
 export type ListenAddress = { readonly host: string; readonly port: number };
@@ -35,85 +14,117 @@ export type ParsedOperatorConfig =
   | { readonly kind: 'help' }
   | { readonly kind: 'refused'; readonly message: string };
 
-type Environment = Readonly<Record<string, string | undefined>>;
-
-/** `value` names the value in the usage text. */
-function textFlag(name: string, value: string, initial: string, about: string) {
-  return { name, value, type: 'text', initial, about } as const;
+/** `usage` is the flag's name and that of its value. `read` makes the setting from its text. */
+function flag<T>(usage: string, initial: string, read: z.ZodType<T>, about: string) {
+  const [name = '', value] = usage.split(' ');
+  // Unlike pflag's booleans, these may have their value as the next argument.
+  const alone = value === 'BOOL' && { whenAlone: 'true' };
+  return { name, usage, type: 'text', initial, read, about, ...alone } as const;
 }
 
-/** Unlike pflag's booleans, it may have its value as the next argument. */
-function boolFlag(name: string, initial: string, about: string) {
-  return { ...textFlag(name, 'BOOL', initial, about), whenAlone: 'true' };
-}
+const text = z.string();
+const boolean = z.enum(['true', 'false'], 'must be true or false').transform((is) => is === 'true');
+const names = text.transform((all) => all.split(',').flatMap((name) => name.trim() || []));
+const count = text.regex(/^[1-9]\d*$/, 'must be a whole number, at least 1').transform(Number);
+const level = z.enum(['debug', 'info', 'warn', 'error'], 'must be debug, info, warn or error');
+const image = text.min(1, 'is required: which image do members run?');
+const quantity = text
+  .refine((one) => one === '' || quantityValue(one) !== undefined, {
+    error: ({ input }) => quantityComplaint(String(input)),
+  })
+  .transform((one) => one || undefined);
+/** undefined: not served. */
+const address = text
+  .refine((one) => one === '0' || parseAddress(one), 'must be HOST:PORT, :PORT or 0')
+  .transform(parseAddress);
 
-const flags = [
-  {
-    ...textFlag(
-      'watch-namespace',
-      'NAMES',
+const flags = {
+  watchNamespaces: {
+    ...flag(
+      'watch-namespace NAMES',
       '',
+      names,
       'namespaces to manage, separated by commas (default: all); also --namespace',
     ),
     alias: 'namespace',
   },
-  textFlag('default-image', 'IMAGE', '', 'image of members whose cluster names none; required'),
-  textFlag('default-cpu-request', 'CPU', '', 'for members of new clusters (default: none)'),
-  textFlag('default-memory-request', 'BYTES', '', 'for members of new clusters (default: none)'),
-  textFlag('max-concurrent-copies', 'N', '20', 'clusters that add a member at once (default: 20)'),
-  boolFlag(
-    'fast-failover',
+  defaultImage: flag(
+    'default-image IMAGE',
+    '',
+    image,
+    'image of members whose cluster names none; required',
+  ),
+  cpu: flag('default-cpu-request CPU', '', quantity, 'for members of new clusters (default: none)'),
+  memory: flag(
+    'default-memory-request BYTES',
+    '',
+    quantity,
+    'for members of new clusters (default: none)',
+  ),
+  copiesMax: flag(
+    'max-concurrent-copies N',
+    '20',
+    count,
+    'clusters that add a member at once (default: 20)',
+  ),
+  fastFailover: flag(
+    'fast-failover BOOL',
     'true',
+    boolean,
     'call ForgetLeader on the survivors of a dead leader (default: true)',
   ),
-  boolFlag(
-    'assigned-user-ids',
+  assignedUserIds: flag(
+    'assigned-user-ids BOOL',
     'false',
+    boolean,
     'pods of new clusters name no user or group ID, as OpenShift requires',
   ),
-  boolFlag(
-    'leader-elect',
+  leaderElect: flag(
+    'leader-elect BOOL',
     'false',
+    boolean,
     'act only while holding the Lease; needed for more than one replica',
   ),
-  textFlag(
-    'leader-election-namespace',
-    'NAME',
+  leaderElectionNamespace: flag(
+    'leader-election-namespace NAME',
     '',
+    text,
     "namespace of the Lease (default: the operator's own)",
   ),
-  textFlag(
-    'leader-election-name',
-    'NAME',
+  leaderElectionName: flag(
+    'leader-election-name NAME',
     'etcd-ts-operator',
+    text,
     'name of the Lease (default: etcd-ts-operator)',
   ),
-  textFlag(
-    'shared-lease-namespace',
-    'NAME',
+  sharedLeaseNamespace: flag(
+    'shared-lease-namespace NAME',
     '',
+    text,
     'namespace of a Lease that all operators for all namespaces share (default: none)',
   ),
-  textFlag(
-    'metrics-address',
-    'HOST:PORT',
+  metricsAddress: flag(
+    'metrics-address HOST:PORT',
     ':8080',
+    address,
     'where /metrics is served (default: :8080); 0 serves none',
   ),
-  textFlag(
-    'health-address',
-    'HOST:PORT',
+  healthAddress: flag(
+    'health-address HOST:PORT',
     ':8081',
+    address,
     'where /healthz and /readyz are served (default: :8081); 0 serves none',
   ),
-  textFlag(
-    'kubeconfig',
-    'FILE',
+  kubeconfig: flag(
+    'kubeconfig FILE',
     '',
+    text,
     "default: KUBECONFIG, ~/.kube/config, or the pod's own account",
   ),
-  textFlag('log-level', 'LEVEL', 'info', 'debug, info, warn or error (default: info)'),
-];
+  logLevel: flag('log-level LEVEL', 'info', level, 'debug, info, warn or error (default: info)'),
+};
+
+type Settings = { [Key in keyof typeof flags]: z.output<(typeof flags)[Key]['read']> };
 
 const prefix = 'ETCD_TS_OPERATOR_';
 
@@ -122,67 +133,32 @@ export const operatorUsage = `usage: etcd-ts operator [flags]
 Looks after the EtcdClusters of a Kubernetes cluster: the current kubeconfig's, or the one whose pod
 this is. Every flag can be given as a variable, too: --default-image as ${prefix}DEFAULT_IMAGE.
 
-${flags.map(({ name, value, about }) => `  --${`${name} ${value}`.padEnd(32)} ${about}`).join('\n')}
+${Object.values(flags)
+  .map(({ usage, about }) => `  --${usage.padEnd(32)} ${about}`)
+  .join('\n')}
 `;
 
 /** A flag overrides its environment variable, which overrides the default. */
 export function parseOperatorConfig(
   argv: readonly string[],
-  environment: Environment,
+  environment: Readonly<Record<string, string | undefined>>,
 ): ParsedOperatorConfig {
-  const read = readOnlyFlags(flags, argv);
-  if ('kind' in read) return read;
-  return validated(
-    (name) => read.typed(name).at(-1) ?? environment[variableOf(name)] ?? read.text(name),
-  );
+  const typed = readOnlyFlags(Object.values(flags), argv);
+  if ('kind' in typed) return typed;
+  const problems: string[] = [];
+  const settings = Object.entries(flags).map(([key, { name, initial, read }]) => {
+    const variable = environment[`${prefix}${name.toUpperCase().replaceAll('-', '_')}`];
+    const { data, error } = read.safeParse(typed.typed(name).at(-1) ?? variable ?? initial);
+    if (error) problems.push(`--${name} ${error.issues[0]?.message}`);
+    return [key, data];
+  });
+  if (problems.length > 0) return { kind: 'refused', message: problems.join('; ') };
+  return { kind: 'config', config: configOf(Object.fromEntries(settings) as Settings) };
 }
 
-function validated(text: (name: string) => string): ParsedOperatorConfig {
-  const problems: string[] = [];
-  const boolean = (name: string): boolean => {
-    const value = text(name);
-    if (value !== 'true' && value !== 'false') problems.push(`--${name} must be true or false`);
-    return value === 'true';
-  };
-  const address = (name: string): ListenAddress | undefined => {
-    const value = text(name);
-    if (value === '0') return undefined;
-    const parsed = parseAddress(value);
-    if (parsed === undefined) problems.push(`--${name} must be HOST:PORT, :PORT or 0`);
-    return parsed;
-  };
-  const requests = ['cpu', 'memory'].flatMap((resource) => {
-    const name = `default-${resource}-request`;
-    const value = text(name);
-    if (value === '') return [];
-    if (quantityValue(value) === undefined) problems.push(`--${name} ${quantityComplaint(value)}`);
-    return [[resource, value] as const];
-  });
-  if (!/^[1-9]\d*$/.test(text('max-concurrent-copies')))
-    problems.push('--max-concurrent-copies must be a whole number, at least 1');
-  const logLevel = text('log-level');
-  if (!isLogLevel(logLevel)) problems.push('--log-level must be debug, info, warn or error');
-  if (text('default-image') === '') {
-    problems.push('--default-image is required: which image do members run?');
-  }
-  const config: OperatorConfig = {
-    watchNamespaces: text('watch-namespace').split(',').map(trimmed).filter(isNotEmpty),
-    defaultImage: text('default-image'),
-    fastFailover: boolean('fast-failover'),
-    assignedUserIds: boolean('assigned-user-ids'),
-    defaultRequests: Object.fromEntries(requests),
-    copiesMax: Number(text('max-concurrent-copies')),
-    leaderElect: boolean('leader-elect'),
-    leaderElectionNamespace: text('leader-election-namespace'),
-    leaderElectionName: text('leader-election-name'),
-    sharedLeaseNamespace: text('shared-lease-namespace'),
-    metricsAddress: address('metrics-address'),
-    healthAddress: address('health-address'),
-    kubeconfig: text('kubeconfig'),
-    logLevel: isLogLevel(logLevel) ? logLevel : 'info',
-  };
-  if (problems.length > 0) return { kind: 'refused', message: problems.join('; ') };
-  return { kind: 'config', config: Object.freeze(config) };
+function configOf({ cpu, memory, ...settings }: Settings) {
+  const defaultRequests = given({ cpu, memory }) as Readonly<Record<string, string>>;
+  return Object.freeze({ ...settings, defaultRequests });
 }
 
 /** `host:port`, `[v6]:port`, or `:port`. */
@@ -191,20 +167,4 @@ function parseAddress(text: string): ListenAddress | undefined {
   if (found === null) return undefined;
   const port = Number(found[3]);
   return port > 65_535 ? undefined : { host: found[1] ?? found[2] ?? '', port };
-}
-
-function variableOf(name: string): string {
-  return `${prefix}${name.toUpperCase().replaceAll('-', '_')}`;
-}
-
-function isLogLevel(text: string): text is LogLevel {
-  return ['debug', 'info', 'warn', 'error'].includes(text);
-}
-
-function trimmed(text: string): string {
-  return text.trim();
-}
-
-function isNotEmpty(text: string): boolean {
-  return text !== '';
 }
