@@ -2,8 +2,9 @@ import { isoSeconds } from '../../api/conditions.ts';
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import { given, toMs } from '../../api/schema.ts';
 import type { StepInput } from '../../core/step.ts';
-import { readCertificates } from '../tls/certificate-text.ts';
+import { tlsSecret } from '../tls/certificate-text.ts';
 import { mountedSecrets, securedSurfaces } from '../tls/secret-names.ts';
+import { overdueMs } from '../tls/validate-secret.ts';
 
 /** An alert that comes earlier than this before an expiry is not urgent. */
 const overdueMsMax = toMs('14d');
@@ -32,18 +33,11 @@ function backupDueTime(
 function firstOverdue({ cluster, observed }: StepInput) {
   const all = securedSurfaces(cluster).flatMap(([surface, { renewBeforeMs }]) =>
     mountedSecrets(cluster, surface).flatMap(({ name: secret }) => {
-      const pem = observed.tls?.secrets.find(({ name }) => name === secret)?.data['tls.crt'];
-      const [found] = readCertificates(pem ?? '');
+      const { own } = tlsSecret(observed.tls?.secrets ?? [], secret);
       // TLSReady reports one that is missing or unreadable.
-      if (found === undefined) return [];
-      const endMs = found.validToDate.getTime();
-      // An issuer may give a shorter life than was asked for.
-      const earlyMs = Math.min(
-        (endMs - found.validFromDate.getTime()) / 6,
-        renewBeforeMs / 2,
-        overdueMsMax,
-      );
-      return [{ secret, expiryTime: isoSeconds(endMs), overdueTime: isoSeconds(endMs - earlyMs) }];
+      if (own === undefined) return [];
+      const overdueTime = isoSeconds(overdueMs(own, Math.min(renewBeforeMs / 2, overdueMsMax)));
+      return [{ secret, expiryTime: isoSeconds(own.validToDate.getTime()), overdueTime }];
     }),
   );
   return all.toSorted((a, b) => Date.parse(a.overdueTime) - Date.parse(b.overdueTime))[0];

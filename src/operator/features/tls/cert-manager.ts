@@ -2,11 +2,9 @@ import { isIP } from 'node:net';
 import type { KubernetesObject } from '@kubernetes/client-node';
 import type { IssuerRef, SurfaceSpec } from '../../api/cluster/tls.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
-import type { ObservedSecret } from '../../core/observed/tls.ts';
 import { childMetadata } from '../../resources/labels.ts';
-import { issuedSecretName, tlsFiles } from '../../resources/tls-names.ts';
-import { readCertificates } from './certificate-text.ts';
-import { pairOf } from './surface-secrets.ts';
+import { issuedSecretName } from '../../resources/tls-names.ts';
+import type { TlsSecret } from './certificate-text.ts';
 import type { TlsProblem } from './validate-secret.ts';
 
 /**
@@ -44,62 +42,43 @@ export function managedCertificate(
   };
 }
 
-/** Adds what cert-manager says to the problem of a Secret that it issues. */
-export function explained(
-  problem: TlsProblem | undefined,
-  managed: readonly KubernetesObject[],
-  request: KubernetesObject,
-  secret: ObservedSecret | undefined,
-): TlsProblem | undefined {
-  if (problem === undefined || secret?.refusal !== undefined) return problem;
-  const failed = failureOf(managed, request);
-  const { certificate, key } = pairOf(secret);
-  if (certificate === '' || key === '') {
-    const why =
-      failed ??
-      conditionOf(managed, request, 'Ready')?.message ??
-      'cert-manager has not answered yet';
-    return {
-      reason: 'WaitingForCertManager',
-      message: `Certificate ${request.metadata?.name}: ${why}`,
-    };
+type ManagedCondition = Readonly<Partial<Record<'type' | 'status' | 'message', string>>>;
+type Certificate = KubernetesObject & {
+  readonly status?: { readonly conditions?: readonly ManagedCondition[] };
+};
+
+/** What cert-manager says about the Certificate `name`. */
+export function issuingOf(managed: readonly Certificate[], name: string) {
+  const conditions = managed.find(({ metadata }) => metadata?.name === name)?.status?.conditions;
+  const issuing = conditions?.find(({ type }) => type === 'Issuing');
+  // After a failed attempt `Issuing` is False; after a success cert-manager removes it.
+  const failure =
+    issuing?.status === 'False' ? (issuing.message ?? 'issuing has failed') : undefined;
+  return { name, failure, state: conditions?.find(({ type }) => type === 'Ready')?.message };
+}
+
+type Issuing = ReturnType<typeof issuingOf>;
+
+/** Adds that to the problem of the Secret that cert-manager issues. */
+export function explained(problem: TlsProblem, secret: TlsSecret, issuing: Issuing): TlsProblem {
+  const { name, failure, state = 'cert-manager has not answered yet' } = issuing;
+  if (secret.found?.refusal !== undefined) return problem;
+  if (secret.pair.certificate === '' || secret.pair.key === '') {
+    return { reason: 'WaitingForCertManager', message: `Certificate ${name}: ${failure ?? state}` };
   }
-  const advice = secret?.data[tlsFiles.caBundle]
-    ? undefined
-    : 'use an issuer that gives its CA, which ACME does not';
-  return { ...problem, message: [problem.message, advice, failed].filter(Boolean).join('; ') };
+  const advice = secret.caText === '' && 'use an issuer that gives its CA, which ACME does not';
+  return { ...problem, message: [problem.message, advice, failure].filter(Boolean).join('; ') };
 }
 
 /** Reports that cert-manager cannot replace a certificate that is still valid. */
 export function renewalFailure(
-  managed: readonly KubernetesObject[],
-  request: KubernetesObject,
-  secret: ObservedSecret | undefined,
+  { own }: TlsSecret,
+  { name, failure }: Issuing,
 ): TlsProblem | undefined {
-  const why = failureOf(managed, request);
-  const [own] = why === undefined ? [] : readCertificates(pairOf(secret).certificate);
-  const message = `Certificate ${request.metadata?.name} expires on ${own?.validTo}, and is not renewed: ${why}`;
-  return own && { reason: 'RenewalFailed', message };
+  if (own === undefined || failure === undefined) return undefined;
+  const message = `Certificate ${name} expires on ${own.validTo}, and is not renewed: ${failure}`;
+  return { reason: 'RenewalFailed', message };
 }
-
-/** After a failed attempt `Issuing` is False; after a success cert-manager removes it. */
-function failureOf(managed: readonly KubernetesObject[], request: KubernetesObject) {
-  const issuing = conditionOf(managed, request, 'Issuing');
-  return issuing?.status === 'False' ? (issuing.message ?? 'issuing has failed') : undefined;
-}
-
-function conditionOf(
-  managed: readonly KubernetesObject[],
-  { metadata }: KubernetesObject,
-  type: string,
-) {
-  const present = managed.find((one) => one.metadata?.name === metadata?.name) as
-    | { readonly status?: { readonly conditions?: readonly ManagedCondition[] } }
-    | undefined;
-  return present?.status?.conditions?.find((one) => one.type === type);
-}
-
-type ManagedCondition = Readonly<Partial<Record<'type' | 'status' | 'message', string>>>;
 
 function seconds(ms: number): string {
   return `${Math.floor(ms / 1_000)}s`;

@@ -2,8 +2,10 @@ import { createPrivateKey, hash, X509Certificate } from 'node:crypto';
 import { messageOf } from '../../../base/error-text.ts';
 import { parseCertificate } from '../../../base/x509/certificate.ts';
 import { anchorsOf, type Demands, trustProblem } from '../../../base/x509/verify.ts';
+import type { ObservedSecret } from '../../core/observed/tls.ts';
 import { memoized, oncePer } from '../../resources/memoize.ts';
 import type { Pair } from '../../resources/secret-plan.ts';
+import { tlsFiles } from '../../resources/tls-names.ts';
 
 const block = /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g;
 
@@ -24,6 +26,18 @@ export const readCertificates = memoized(
     }
   },
 );
+
+/** A Secret with its certificates parsed. What it lacks is empty. */
+export type TlsSecret = ReturnType<typeof tlsSecret>;
+
+export function tlsSecret(secrets: readonly ObservedSecret[], name: string) {
+  const found = secrets.find((one) => one.name === name);
+  const text = (file: keyof typeof tlsFiles): string => found?.data[tlsFiles[file]] ?? '';
+  const pair: Pair = { certificate: text('certificate'), key: text('key') };
+  const chain = readCertificates(pair.certificate);
+  const caText = text('caBundle');
+  return { name, found, pair, chain, own: chain[0], caText, bundle: readCertificates(caText) };
+}
 
 export function pemOf(certificates: readonly X509Certificate[]): string {
   return certificates.map((one) => one.toString()).join('');

@@ -1,26 +1,20 @@
+import type { X509Certificate } from 'node:crypto';
 import type { KubernetesObject } from '@kubernetes/client-node';
 import type { IssuerRef, SurfaceSpec, TlsSurface } from '../../api/cluster/tls.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
-import type { ObservedSecret, UserCertificates } from '../../core/observed/tls.ts';
+import type { ObservedSecret, ObservedTls } from '../../core/observed/tls.ts';
 import { peerServiceName } from '../../resources/names.ts';
-import type { CertificateOrder, SecretPlan } from '../../resources/secret-plan.ts';
+import type { CertificateOrder, PairPlan, SecretPlan } from '../../resources/secret-plan.ts';
 import {
   anyMemberHost,
   caSecretName,
   certifiedHosts,
   issuedSecretName,
-  tlsFiles,
 } from '../../resources/tls-names.ts';
-import { explained, managedCertificate, renewalFailure } from './cert-manager.ts';
-import { isSelfSigned, readCertificates, union } from './certificate-text.ts';
-import { type MountedSecret, mountedSecrets, securedSurfaces } from './secret-names.ts';
-import {
-  pairOf,
-  planSurface,
-  type SurfacePlan,
-  type WantedLeaf,
-  type WantedSecret,
-} from './surface-secrets.ts';
+import { explained, issuingOf, managedCertificate, renewalFailure } from './cert-manager.ts';
+import { isSelfSigned, tlsSecret, union } from './certificate-text.ts';
+import { mountedSecrets, securedSurfaces } from './secret-names.ts';
+import { planSurface, type SurfacePlan, type WantedSecret } from './surface-secrets.ts';
 import {
   caProblem,
   expiryWarning,
@@ -29,15 +23,8 @@ import {
   type TlsProblem,
 } from './validate-secret.ts';
 
-export type CertificateInput = {
+export type CertificateInput = ObservedTls & {
   readonly cluster: EtcdCluster;
-  readonly users?: UserCertificates;
-  /** The existing Secrets among those that secret-names.ts lists. */
-  readonly secrets: readonly ObservedSecret[];
-  /** The cluster's Certificates, or undefined if cert-manager is not installed. */
-  readonly managed: readonly KubernetesObject[] | undefined;
-  /** The errors of recently failed writes, by object name. */
-  readonly unwritten?: ReadonlyMap<string, string>;
   /** The DNS domain of this Kubernetes cluster's services. */
   readonly clusterDomain: string;
   /** Where the client Service is reached from outside. */
@@ -58,7 +45,7 @@ export type CertificatePlan = {
 const backdatedMs = 300_000;
 const caMsMin = 10 * 365 * 86_400_000;
 /** The time that pods get to pick up a changed Secret; the kubelet needs up to two minutes. */
-const settleMs = { min: 120_000, max: 3_600_000 };
+const settling = { minMs: 120_000, maxMs: 3_600_000 };
 
 /**
  * Computes the next content of the Secrets from their current content, the resource and the time.
@@ -106,30 +93,30 @@ function planOf(input: CertificateInput, surface: TlsSurface, spec: SurfaceSpec)
   if (refused !== undefined) return { problem: refused };
   const taken = mounted.find(({ name }) => find(input, name)?.isOurs === false);
   if (taken !== undefined) return foreignObjects(taken.name);
-  const sources = sourcesOf(input, surface, spec, mounted);
+  const sources = sourcesOf(input, surface, spec);
   if (!('leaves' in sources)) return sources;
-  const wanted = mounted.map(({ name }, at) => {
-    const leaf = sources.leaves[at] ?? { kind: 'none' as const };
-    return { name, present: find(input, name), leaf };
-  });
+  const wanted = mounted.map(
+    ({ name }, at): WantedSecret => ({
+      ...tlsSecret(secrets, name),
+      leaf: sources.leaves[at] ?? { kind: 'none' },
+    }),
+  );
   if (surface === 'client') wanted.push(...userSecrets(input, sources.leaves[0]));
-  const caBundle = union(...sources.caBundle.map(readCertificates));
-  const settle = Math.min(Math.max(spec.durationMs / 100, settleMs.min), settleMs.max);
-  const { requests = [], warning } = sources;
-  return { ...planSurface(wanted, caBundle, settle, nowMs), requests, warning };
+  const settleMs = Math.min(Math.max(spec.durationMs / 100, settling.minMs), settling.maxMs);
+  const { caBundle, requests = [], warning } = sources;
+  return { ...planSurface(wanted, caBundle, { ...spec, settleMs }, nowMs), requests, warning };
 }
 
 /**
  * Users' certificates are signed, renewed and rotated together with the members' `leaf`. A Secret
  * with a problem is left out, so that it cannot block the renewal of the others.
  */
-function userSecrets(input: CertificateInput, leaf: WantedLeaf | undefined): WantedSecret[] {
+function userSecrets(input: CertificateInput, leaf: PairPlan | undefined): WantedSecret[] {
   if (leaf?.kind !== 'issue') return [];
   return (input.users?.wanted ?? [])
     .filter(({ secretName }) => userProblem(input, secretName) === undefined)
     .map(({ secretName: name, userName: commonName }) => ({
-      name,
-      present: find(input, name),
+      ...tlsSecret(input.secrets, name),
       leaf: { ...leaf, order: { ...leaf.order, commonName, hosts: [] } },
     }));
 }
@@ -148,52 +135,50 @@ type Sources = {
   readonly warning: TlsProblem | undefined;
   readonly requests?: readonly KubernetesObject[];
   /** The certificates, in the order of the mounted Secrets. */
-  readonly leaves: readonly WantedLeaf[];
-  /** PEM texts. */
-  readonly caBundle: readonly string[];
+  readonly leaves: readonly PairPlan[];
+  readonly caBundle: readonly X509Certificate[];
 };
 
 function sourcesOf(
   input: CertificateInput,
   surface: TlsSurface,
   spec: SurfaceSpec,
-  mounted: readonly MountedSecret[],
 ): OnePlan | Sources {
   const { source } = spec;
-  if (source.kind === 'auto') return signedHere(input, surface, spec, mounted);
-  if (source.kind === 'secret') {
-    const secret = find(input, source.name);
-    const problem = leafProblem(source.name, secret, needsOf(input, surface), input.nowMs);
-    if (problem !== undefined) return { problem };
-    const caBundle = [secret?.data[tlsFiles.caBundle] ?? ''];
-    const warning = expiryWarning(source.name, secret, input.nowMs);
-    return { leaves: [{ kind: 'given', ...pairOf(secret) }], caBundle, warning };
-  }
-  return managedSources(input, surface, { ...spec, source }, mounted);
+  if (source.kind === 'auto') return signedHere(input, surface, spec, source.authoritySecret);
+  if (source.kind === 'cert-manager') return managedSources(input, surface, spec, source.issuer);
+  const secret = tlsSecret(input.secrets, source.name);
+  const problem = leafProblem(secret, needsOf(input, surface), input.nowMs);
+  if (problem !== undefined) return { problem };
+  const warning = expiryWarning(secret, input.nowMs);
+  return { leaves: [{ kind: 'given', ...secret.pair }], caBundle: secret.bundle, warning };
 }
 
 /** Uses the certificates from cert-manager once they are issued. */
 function managedSources(
   input: CertificateInput,
   surface: TlsSurface,
-  spec: SurfaceSpec & { readonly source: { readonly issuer: IssuerRef } },
-  mounted: readonly MountedSecret[],
+  spec: SurfaceSpec,
+  issuer: IssuerRef,
 ): OnePlan | Sources {
   const { cluster, managed, nowMs } = input;
   if (managed === undefined) {
     const message = 'this Kubernetes cluster does not serve Certificates of cert-manager.io/v1';
     return { problem: { reason: 'CertManagerMissing', message } };
   }
-  const found = mounted.map(({ name, isForMembers }) => {
+  const found = mountedSecrets(cluster, surface).map(({ name, isForMembers }) => {
     const hosts = isForMembers ? hostsOf(input, surface, spec) : [];
-    const request = managedCertificate(cluster, name, spec, spec.source.issuer, hosts);
-    const secret = find(input, issuedSecretName(name));
-    const needs = isForMembers ? needsOf(input, surface) : clientNeeds;
-    const problem = leafProblem(issuedSecretName(name), secret, needs, nowMs);
-    const failure = renewalFailure(managed, request, secret);
+    const request = managedCertificate(cluster, name, spec, issuer, hosts);
+    const secret = tlsSecret(input.secrets, issuedSecretName(name));
+    const issuing = issuingOf(managed, name);
+    const problem = leafProblem(
+      secret,
+      isForMembers ? needsOf(input, surface) : clientNeeds,
+      nowMs,
+    );
     const warning =
-      failure ?? expiryWarning(issuedSecretName(name), secret, nowMs, spec.renewBeforeMs / 2);
-    return { request, secret, warning, problem: explained(problem, managed, request, secret) };
+      renewalFailure(secret, issuing) ?? expiryWarning(secret, nowMs, spec.renewBeforeMs / 2);
+    return { request, secret, warning, problem: problem && explained(problem, secret, issuing) };
   });
   const requests = found.map(({ request }) => request);
   const problem = found.find((one) => one.problem !== undefined)?.problem;
@@ -201,8 +186,8 @@ function managedSources(
   return {
     requests,
     warning: found.find((one) => one.warning !== undefined)?.warning,
-    leaves: found.map(({ secret }) => ({ kind: 'given', ...pairOf(secret) })),
-    caBundle: found.map(({ secret }) => secret?.data[tlsFiles.caBundle] ?? ''),
+    leaves: found.map(({ secret }) => ({ kind: 'given', ...secret.pair })),
+    caBundle: union(...found.map(({ secret }) => secret.bundle)),
   };
 }
 
@@ -216,18 +201,15 @@ function signedHere(
   input: CertificateInput,
   surface: TlsSurface,
   spec: SurfaceSpec,
-  mounted: readonly MountedSecret[],
+  given: string | undefined,
 ): OnePlan | Sources {
   const { cluster, nowMs } = input;
-  const given = spec.source.kind === 'auto' ? spec.source.authoritySecret : undefined;
-  const name = given ?? caSecretName(cluster, surface);
-  const secret = find(input, name);
-  const problem = caProblem(name, secret, nowMs);
-  const ca = pairOf(secret);
-  const [own] = readCertificates(ca.certificate);
+  const secret = tlsSecret(input.secrets, given ?? caSecretName(cluster, surface));
+  const { name, found, own, pair: issuer } = secret;
+  const problem = caProblem(secret, nowMs);
   const expiresMs = own?.validToDate.getTime() ?? 0;
   if (given === undefined) {
-    if (secret?.isOurs === false) return foreignObjects(name);
+    if (found?.isOurs === false) return foreignObjects(name);
     // The CA is renewed early so that no certificate outlives it.
     if (problem !== undefined || nowMs > expiresMs - 2 * spec.durationMs) {
       return { writes: [newCa(cluster, surface, name, spec, nowMs)] };
@@ -241,16 +223,14 @@ function signedHere(
     notBeforeMs: Math.max(nowMs - backdatedMs, own?.validFromDate.getTime() ?? 0),
     notAfterMs: Math.min(nowMs + spec.durationMs, expiresMs),
   });
-  const { renewBeforeMs } = spec;
   const isTop = own !== undefined && isSelfSigned(own);
-  const chain = isTop ? '' : ca.certificate;
-  const above = isTop ? own.toString() : (secret?.data[tlsFiles.caBundle] ?? '');
-  const leaves = mounted.map(({ isForMembers }): WantedLeaf => {
+  const chain = isTop ? '' : issuer.certificate;
+  const leaves = mountedSecrets(cluster, surface).map(({ isForMembers }): PairPlan => {
     const hosts = isForMembers ? hostsOf(input, surface, spec) : [];
-    return { kind: 'issue', order: order(hosts), renewBeforeMs, ca, chain };
+    return { kind: 'issue', order: order(hosts), issuer, chain };
   });
-  const warning = given === undefined ? undefined : expiryWarning(name, secret, nowMs);
-  return { leaves, caBundle: [above], warning };
+  const warning = given === undefined ? undefined : expiryWarning(secret, nowMs);
+  return { leaves, caBundle: isTop ? [own] : secret.bundle, warning };
 }
 
 /** The name includes the creation time, because clients look CAs up by name. */

@@ -8,7 +8,7 @@ import {
   serverSecretName,
 } from '../../resources/tls-names.ts';
 
-export type MountedSecret = { readonly name: string; readonly isForMembers: boolean };
+type MountedSecret = { readonly name: string; readonly isForMembers: boolean };
 
 /** The Secrets of the parties that connect to each other over one surface. */
 export function mountedSecrets(

@@ -1,34 +1,19 @@
 import type { X509Certificate } from 'node:crypto';
-import type { ObservedSecret } from '../../core/observed/tls.ts';
 import { contentHash } from '../../resources/content-hash.ts';
-import type { CertificateOrder, Pair, PairPlan, SecretPlan } from '../../resources/secret-plan.ts';
-import { secretNotes, tlsFiles } from '../../resources/tls-names.ts';
+import type { PairPlan, SecretPlan } from '../../resources/secret-plan.ts';
+import { secretNotes } from '../../resources/tls-names.ts';
 import {
   isKeyFor,
   isTrusted,
   pemOf,
   readCertificates,
+  type TlsSecret,
   union,
   without,
 } from './certificate-text.ts';
 
-/** The certificate that a Secret should have now. */
-export type WantedLeaf =
-  | { readonly kind: 'none' }
-  | ({ readonly kind: 'given' } & Pair)
-  | {
-      readonly kind: 'issue';
-      readonly order: CertificateOrder;
-      readonly renewBeforeMs: number;
-      readonly ca: Pair;
-      readonly chain: string;
-    };
-
-export type WantedSecret = {
-  readonly name: string;
-  readonly present: ObservedSecret | undefined;
-  readonly leaf: WantedLeaf;
-};
+/** A Secret, and the certificate that it should have now. */
+export type WantedSecret = TlsSecret & { readonly leaf: PairPlan };
 
 export type SurfacePlan = {
   readonly writes: readonly SecretPlan[];
@@ -46,7 +31,7 @@ export type SurfacePlan = {
 export function planSurface(
   wanted: readonly WantedSecret[],
   caBundle: readonly X509Certificate[],
-  settleMs: number,
+  { settleMs, renewBeforeMs }: { readonly settleMs: number; readonly renewBeforeMs: number },
   nowMs: number,
 ): SurfacePlan {
   const states = wanted.map((one) => stateOf(one, nowMs));
@@ -61,7 +46,7 @@ export function planSurface(
   if (narrow.length > 0) return act(narrow.map((one) => withCaBundle(one, known, nowMs)));
 
   const atMs = Math.max(...states.map(({ changedMs }) => changedMs)) + settleMs;
-  const due = states.filter((one) => isLeafDue(one, nowMs));
+  const due = states.filter((one) => isLeafDue(one, nowMs + renewBeforeMs));
   const ready = due.filter((one) => nowMs >= atMs || keepsSigner(one, caBundle));
   if (ready.length > 0) {
     return act(
@@ -82,9 +67,6 @@ export function planSurface(
 }
 
 type State = WantedSecret & {
-  readonly pair: Pair;
-  readonly chain: readonly X509Certificate[];
-  readonly bundle: readonly X509Certificate[];
   readonly changedMs: number;
   readonly recipe: string;
   /** Whether the Secret holds nothing that its readers can still use. */
@@ -92,37 +74,24 @@ type State = WantedSecret & {
 };
 
 function stateOf(wanted: WantedSecret, nowMs: number): State {
-  const { present, leaf } = wanted;
-  const pair = pairOf(present);
-  const chain = readCertificates(pair.certificate);
-  const bundle = readCertificates(present?.data[tlsFiles.caBundle] ?? '');
-  const [own] = chain;
+  const { found, leaf, pair, own, bundle } = wanted;
   const isExpired = own !== undefined && nowMs >= own.validToDate.getTime();
   const isPairUseless = own === undefined || isExpired || !isKeyFor(pair);
   return {
     ...wanted,
-    pair,
-    chain,
-    bundle,
-    changedMs: Number(present?.annotations[secretNotes.changed] ?? 0),
-    recipe: present?.annotations[secretNotes.recipe] ?? '',
+    changedMs: Number(found?.annotations[secretNotes.changed] ?? 0),
+    recipe: found?.annotations[secretNotes.recipe] ?? '',
     isUseless: bundle.length === 0 || (leaf.kind !== 'none' && isPairUseless),
   };
 }
 
-export function pairOf(secret: ObservedSecret | undefined): Pair {
-  const { data = {} } = secret ?? {};
-  return { certificate: data[tlsFiles.certificate] ?? '', key: data[tlsFiles.key] ?? '' };
-}
-
-function isLeafDue({ leaf, pair, chain, recipe }: State, nowMs: number): boolean {
+function isLeafDue({ leaf, pair, chain, own, recipe }: State, validUntilMs: number): boolean {
   if (leaf.kind === 'none') return pair.certificate !== '';
   if (leaf.kind === 'given') {
     return pair.certificate !== leaf.certificate || pair.key !== leaf.key;
   }
-  const expiresMs = chain[0]?.validToDate.getTime() ?? 0;
-  if (recipe !== recipeOf(leaf) || nowMs >= expiresMs - leaf.renewBeforeMs) return true;
-  return !isTrusted(chain, readCertificates(leaf.ca.certificate).slice(0, 1));
+  if (recipe !== recipeOf(leaf) || validUntilMs >= (own?.validToDate.getTime() ?? 0)) return true;
+  return !isTrusted(chain, signerOf(leaf));
 }
 
 /** Whether every party that trusts the current certificate will also trust the next one. */
@@ -130,9 +99,13 @@ function keepsSigner({ leaf, chain }: State, caBundle: readonly X509Certificate[
   if (leaf.kind === 'none') return true;
   const signers =
     leaf.kind === 'issue'
-      ? readCertificates(leaf.ca.certificate).slice(0, 1)
+      ? signerOf(leaf)
       : caBundle.filter((one) => isTrusted(readCertificates(leaf.certificate), [one]));
   return isTrusted(chain, signers);
+}
+
+function signerOf({ issuer }: PairPlan & { readonly kind: 'issue' }): readonly X509Certificate[] {
+  return readCertificates(issuer?.certificate ?? '').slice(0, 1);
 }
 
 function withLeaf(
@@ -140,11 +113,7 @@ function withLeaf(
   bundle: readonly X509Certificate[],
   changedMs: number,
 ): SecretPlan {
-  const pair: PairPlan =
-    leaf.kind === 'issue'
-      ? { kind: 'issue', order: leaf.order, issuer: leaf.ca, chain: leaf.chain }
-      : leaf;
-  return { name, pair, caBundle: pemOf(bundle), changedMs, recipe: recipeOf(leaf) };
+  return { name, pair: leaf, caBundle: pemOf(bundle), changedMs, recipe: recipeOf(leaf) };
 }
 
 function withCaBundle(
@@ -156,7 +125,7 @@ function withCaBundle(
   return { name, pair: same, caBundle: pemOf(bundle), changedMs, recipe };
 }
 
-function recipeOf(leaf: WantedLeaf): string {
+function recipeOf(leaf: PairPlan): string {
   if (leaf.kind !== 'issue') return '';
   const { commonName, hosts } = leaf.order;
   return contentHash({ commonName, hosts });
