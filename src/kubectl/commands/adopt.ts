@@ -8,9 +8,9 @@ import {
   clusterNameAdvice,
   isClusterName,
 } from '../../operator/api/etcd-cluster.ts';
+import { isMap } from '../../operator/api/unknown-fields.ts';
 import { takeoverOf } from '../../operator/features/takeover/carried-spec.ts';
 import { resources } from '../../operator/kubernetes-client/resources.ts';
-import { isFields } from '../../operator/resources/content-drift.ts';
 import { type Cluster, clusterOf, type Stored } from '../cluster.ts';
 import type { Call, Command } from '../command.ts';
 import { done, failed, followCluster, waitFlags } from '../wait.ts';
@@ -116,7 +116,7 @@ function manifestOf(
 function merged(spec: Readonly<Record<string, unknown>>, carried: object = {}): object {
   const fields = Object.entries(carried).map(([key, value]: [string, unknown]) => {
     const own = spec[key];
-    return [key, isFields(own) && isFields(value) ? merged(own, value) : value] as const;
+    return [key, isMap(own) && isMap(value) ? merged(own, value) : value] as const;
   });
   return { ...spec, ...Object.fromEntries(fields) };
 }

@@ -1,3 +1,4 @@
+import { isMap } from '../api/unknown-fields.ts';
 import { contentHash } from './content-hash.ts';
 
 /**
@@ -13,8 +14,8 @@ export function driftOf(present: unknown, applied: unknown, path = ''): string |
       present.some((one) => driftOf(one, wanted) === undefined);
     return applied.every(isThere) ? undefined : path;
   }
-  if (!isFields(applied)) return present === applied ? undefined : path;
-  if (!isFields(present)) return path;
+  if (!isMap(applied)) return present === applied ? undefined : path;
+  if (!isMap(present)) return path;
   // A selector is compared as a whole: an extra label selects different pods.
   if (path.endsWith('selector')) {
     return contentHash(present) === contentHash(applied) ? undefined : path;
@@ -25,10 +26,6 @@ export function driftOf(present: unknown, applied: unknown, path = ''): string |
     if (found !== undefined) return found;
   }
   return undefined;
-}
-
-export function isFields(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
 /** The API server omits empty values, so their absence is not drift. */

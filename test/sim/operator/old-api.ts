@@ -1,6 +1,6 @@
 import type { KubernetesObject } from '@kubernetes/client-node';
+import { isMap } from '../../../src/operator/api/unknown-fields.ts';
 import { KubernetesError } from '../../../src/operator/kubernetes-client/kubernetes-client.ts';
-import { isFields } from '../../../src/operator/resources/content-drift.ts';
 
 /** The API server for the objects of a takeover: versions, merge patches and finalizers. */
 export class OldApi {
@@ -60,7 +60,7 @@ function merged(target: unknown, patch: object): KubernetesObject {
   const fields: Record<string, unknown> = { ...(target as object) };
   for (const [key, value] of Object.entries(patch)) {
     if (value === null) delete fields[key];
-    else fields[key] = isFields(value) ? merged(fields[key], value) : value;
+    else fields[key] = isMap(value) ? merged(fields[key], value) : value;
   }
   return fields;
 }

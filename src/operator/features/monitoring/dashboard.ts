@@ -103,7 +103,10 @@ function colors(base: string, from: Readonly<Record<string, number>>) {
 function tilesOf(series: Series, { spec, status }: EtcdCluster): readonly Panel[] {
   const { member, operator, healthyVoters, used, quota, timestamp } = series;
   const ready = operator(clusterMetricNames.condition, 'type="Ready"');
-  const deadline = { thresholds: colors('red', { text: 0 }) };
+  const timeLeft = (title: string, until: Parameters<typeof timestamp>[0]): Panel => {
+    const thresholds = colors('red', { text: 0 });
+    return [title, 's', { left: `${timestamp(until)} - time()` }, { thresholds }];
+  };
   const tiles: Panel[] = [
     ['State', 'name', { '{{reason}}': `max by (reason) (${ready})` }],
     [
@@ -124,20 +127,9 @@ function tilesOf(series: Series, { spec, status }: EtcdCluster): readonly Panel[
       { thresholds: colors('green', { orange: 0.75, red: 0.9 }) },
     ],
   ];
-  if (status?.monitoring?.certificate)
-    tiles.push([
-      'Certificate expires in',
-      's',
-      { left: `${timestamp('certificateExpiry')} - time()` },
-      deadline,
-    ]);
-  if (status?.monitoring?.backupDueTime)
-    tiles.push([
-      'Backup due within',
-      's',
-      { left: `${timestamp('backupDue')} - time()` },
-      deadline,
-    ]);
+  const { certificate, backupDueTime } = status?.monitoring ?? {};
+  if (certificate) tiles.push(timeLeft('Certificate expires in', 'certificateExpiry'));
+  if (backupDueTime) tiles.push(timeLeft('Backup due within', 'backupDue'));
   return tiles;
 }
 

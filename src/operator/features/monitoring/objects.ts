@@ -29,25 +29,16 @@ export function monitoringObjects(
   const { namespace, name } = cluster.metadata;
   // Grafana's sidecar writes the keys of all namespaces' ConfigMaps into one folder.
   const file = `etcd_${namespace}_${name}.json`;
+  const spec = cluster.spec.monitoring?.enabled === true ? cluster.spec.monitoring : undefined;
+  const members = spec && { spec: membersMonitor(cluster, spec) };
+  const operator = spec && { spec: operatorMonitor(cluster, spec, operatorNamespace) };
+  const alerts = spec?.alerts && { spec: alertRules(cluster, spec) };
+  const board = spec?.dashboard && { data: { [file]: JSON.stringify(dashboard(cluster, spec)) } };
   return [
-    child(cluster, 'PodMonitor', membersMonitorName(cluster), (spec) => ({
-      spec: membersMonitor(cluster, spec),
-    })),
-    child(cluster, 'PodMonitor', `${name}-operator`, (spec) => ({
-      spec: operatorMonitor(cluster, spec, operatorNamespace),
-    })),
-    child(
-      cluster,
-      'PrometheusRule',
-      `${name}-alerts`,
-      (spec) => spec.alerts && { spec: alertRules(cluster, spec) },
-    ),
-    child(
-      cluster,
-      'ConfigMap',
-      `${name}-dashboard`,
-      (spec) => spec.dashboard && { data: { [file]: JSON.stringify(dashboard(cluster, spec)) } },
-    ),
+    child(cluster, 'PodMonitor', membersMonitorName(cluster), members),
+    child(cluster, 'PodMonitor', `${name}-operator`, operator),
+    child(cluster, 'PrometheusRule', `${name}-alerts`, alerts),
+    child(cluster, 'ConfigMap', `${name}-dashboard`, board),
   ];
 }
 
@@ -55,11 +46,10 @@ function child(
   cluster: EtcdCluster,
   kind: MonitoringObject['kind'],
   name: string,
-  render: (spec: MonitoringSpec) => object | false,
+  content: object | false | undefined,
 ): MonitoringObject {
   const spec = cluster.spec.monitoring;
-  const content = spec?.enabled === true && render(spec);
-  if (content === false) return { kind, name, wanted: undefined };
+  if (!content) return { kind, name, wanted: undefined };
   const own = childMetadata(cluster, name);
   const isDashboard = kind === 'ConfigMap';
   const labels = { ...(isDashboard && { grafana_dashboard: '1' }), ...spec?.labels, ...own.labels };

@@ -1,13 +1,11 @@
 import { conditionIn, stamped, standingVerdicts } from '../../api/conditions.ts';
 import type { DeclaredStatus } from '../../api/users/declared-access.ts';
-import type { EtcdRole } from '../../api/users/etcd-role.ts';
 import type { EtcdUser } from '../../api/users/etcd-user.ts';
 import type { ObservedAccess } from '../../core/observed/users.ts';
 import { type AccessVerdict, gapVerdict } from './auth-ready.ts';
 import { describeChange } from './describe-change.ts';
+import type { Declared } from './parse-declared.ts';
 import type { AccessPlan, Gap } from './plan-access.ts';
-
-type Declared = EtcdRole | EtcdUser;
 
 /** The status of an EtcdRole or EtcdUser whose cluster is being managed. */
 export function declaredStatus(

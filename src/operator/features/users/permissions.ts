@@ -1,4 +1,4 @@
-import { utf8Bytes } from '../../../base/bytes.ts';
+import { prefixEnd, utf8Bytes } from '../../../base/bytes.ts';
 import type { DeclaredPermission } from '../../api/users/etcd-role.ts';
 import type { Permission } from '../../core/observed/users.ts';
 
@@ -30,9 +30,7 @@ export function describePermission({ key, rangeEnd, access }: Permission): strin
 
 /** The range end that covers all keys with the prefix. */
 function endOf(prefix: string): string {
-  const kept = prefix.replace(/\u00ff+$/, '');
-  if (kept === '') return zero;
-  return kept.slice(0, -1) + String.fromCharCode(kept.charCodeAt(kept.length - 1) + 1);
+  return Buffer.from(prefixEnd(Buffer.from(prefix, 'latin1'))).toString('latin1');
 }
 
 function bytesAsText(text: string): string {

@@ -1,8 +1,10 @@
 import { operatorUser, rootRole, rootSecretKey, rootUser } from '../../api/cluster/users.ts';
+import type { Cause } from '../../api/conditions.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import type { EtcdRole } from '../../api/users/etcd-role.ts';
 import type { EtcdUser } from '../../api/users/etcd-user.ts';
 import type { Permission, SecretSource } from '../../core/observed/users.ts';
+import type { Declared } from './parse-declared.ts';
 import { permissionOf } from './permissions.ts';
 
 export type WantedRole = {
@@ -24,7 +26,7 @@ export type WantedAccess = {
   /** The built-in users come first, because reconciling the others depends on them. */
   readonly users: readonly WantedUser[];
   /** The reason why an object is ignored, by UID. */
-  readonly idle: ReadonlyMap<string, { readonly reason: string; readonly message: string }>;
+  readonly idle: ReadonlyMap<string, Cause>;
 };
 
 /** The users and roles that etcd should have. If two objects declare the same, the older wins. */
@@ -33,19 +35,19 @@ export function wantedAccess(
   roles: readonly EtcdRole[],
   users: readonly EtcdUser[],
 ): WantedAccess {
-  const idle = new Map<string, { readonly reason: string; readonly message: string }>();
-  const reserved = (name: string, by: string) => `${name} belongs to ${by}: choose another name`;
-  const countingRoles = chosen(roles, ({ roleName }) => roleName, idle).filter((role) => {
-    if (role.roleName !== rootRole) return true;
-    idle.set(role.metadata.uid, { reason: 'NameReserved', message: reserved(rootRole, 'etcd') });
+  const idle = new Map<string, Cause>();
+  const isFree = ({ metadata }: Declared, name: string, reserved: string[], owner: string) => {
+    if (!reserved.includes(name)) return true;
+    const message = `${name} belongs to ${owner}: choose another name`;
+    idle.set(metadata.uid, { reason: 'NameReserved', message });
     return false;
-  });
-  const countingUsers = chosen(users, ({ userName }) => userName, idle).filter((user) => {
-    if (user.userName !== rootUser && user.userName !== operatorUser) return true;
-    const message = reserved(user.userName, `EtcdCluster ${cluster.metadata.name}`);
-    idle.set(user.metadata.uid, { reason: 'NameReserved', message });
-    return false;
-  });
+  };
+  const countingRoles = chosen(roles, ({ roleName }) => roleName, idle).filter((role) =>
+    isFree(role, role.roleName, [rootRole], 'etcd'),
+  );
+  const countingUsers = chosen(users, ({ userName }) => userName, idle).filter((user) =>
+    isFree(user, user.userName, [rootUser, operatorUser], `EtcdCluster ${cluster.metadata.name}`),
+  );
   return {
     roles: countingRoles.map((by) => ({
       name: by.roleName,
@@ -83,13 +85,11 @@ export function rootSecret({ metadata, spec }: EtcdCluster): SecretSource {
   return rootSecretKey(metadata.name, spec.auth);
 }
 
-type Declared = EtcdRole | EtcdUser;
-
 /** An object that is being deleted gives way to one that stays. */
 function chosen<T extends Declared>(
   objects: readonly T[],
   nameOf: (object: T) => string,
-  idle: Map<string, { readonly reason: string; readonly message: string }>,
+  idle: Map<string, Cause>,
 ): readonly T[] {
   const rank = ({ metadata }: T): string =>
     `${Number(metadata.isBeingDeleted)} ${metadata.createdAt} ${metadata.name}`;
