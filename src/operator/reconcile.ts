@@ -49,12 +49,12 @@ import { leaveDeletedClaims, moveVolumes, refuseMove } from './features/storage/
 import { applyRetention, retainAtStandstill } from './features/storage/retention.ts';
 import {
   awaitTakeover,
-  failedJoin,
   keepOldObjects,
   moveMembers,
   releaseVersion,
   takeover,
 } from './features/takeover/feature.ts';
+import { failedJoin } from './features/takeover/troubles.ts';
 import { tls } from './features/tls/feature.ts';
 import { awaitCertificates, changePeerUrls, ensureCertificates } from './features/tls/steps.ts';
 import { newerData, upgrades } from './features/upgrades/feature.ts';

@@ -31,13 +31,13 @@ import {
 } from '../../core/step.ts';
 import { ports } from '../../resources/names.ts';
 import { isMoving, isOver, isPlanning, takeoverOf } from './carried-spec.ts';
-import { doing, planMove, reasonOf, restartVoter } from './moves.ts';
+import { doing, planMove, restartVoter } from './moves.ts';
 import { holdOption, isOldName } from './names.ts';
 import { oldMembersOf, withClaims } from './old-members.ts';
 import { objectChanges, spentLabels } from './old-objects.ts';
 import { planOf } from './plan.ts';
 import { nextPhase, ownerStrike, progressOf } from './progress.ts';
-import { crowdedNodes, overdueLearner, ownerWarnings } from './troubles.ts';
+import { crowdedNodes, ownerWarnings } from './troubles.ts';
 import { setting, whatNext } from './what-next.ts';
 
 export const takeover: Feature = {
@@ -69,15 +69,15 @@ function planOldObjects(input: PlanInput): StepOutcome {
   const [spent] = spentLabels(progress).map((one) => doing(progress, one));
   if (spent?.then === 'act') return spent;
   const phase = nextPhase(progress);
-  if (phase !== progress.phase)
-    return waitFor(
-      reasonOf(progress),
-      `the takeover is now ${phase}`,
-      reconcileLimits.recordWaitMs,
-    );
+  if (phase !== progress.phase) return recording(progress.reason, `the takeover is now ${phase}`);
   // A change that keeps failing is left to an operation, so that it holds no repair up.
   const outcomes = objectChanges(progress).map((one) => doing(progress, one));
   return outcomes.find(({ then }) => then === 'act') ?? awaitAnchor(input);
+}
+
+/** What the status is about to say takes effect in the next pass. */
+function recording(reason: string, message: string): StepOutcome {
+  return waitFor(reason, message, reconcileLimits.recordWaitMs);
 }
 
 /** Nothing is made for the first member before it can get its second owner. */
@@ -85,9 +85,7 @@ function awaitAnchor(input: PlanInput): StepOutcome {
   const { phase, anchorUID } = takeoverOf(input.cluster) ?? {};
   if (phase !== 'Joining' || anchorUID || input.observed.workloads.length > 0) return proceed;
   const cause = unfinished(input, fail);
-  return cause.then === 'continue'
-    ? waitFor('TakingOver', 'the plan is confirmed', reconcileLimits.recordWaitMs)
-    : cause;
+  return cause.then === 'continue' ? recording('TakingOver', 'the plan is confirmed') : cause;
 }
 
 /** No member moves while an object that protects the move is missing. */
@@ -104,13 +102,8 @@ export const moveMembers: Requester = (input) => {
   if (!progress || objectChanges(progress).length > 0)
     return requested({ ...subject, phase: 'Waiting' }, unfinished(input));
   const mayTurn = !isBack && progress.set && !input.cluster.spec.bootstrap?.adopt?.giveBack;
-  return [
-    {
-      ...subject,
-      ...(mayTurn && { withdrawal: 'set spec.bootstrap.adopt.giveBack' }),
-      ...planMove(progress),
-    },
-  ];
+  const withdrawal = mayTurn && { withdrawal: 'set spec.bootstrap.adopt.giveBack' };
+  return [{ ...subject, ...withdrawal, ...planMove(progress) }];
 };
 
 export const awaitTakeover = requester(
@@ -129,12 +122,6 @@ export const releaseVersion: Requester = (input) => {
     .map((member) => exchange(input, member, { kind: 'Replace', cause: 'TakeoverFinished' }));
 };
 
-export function failedJoin(input: PlanInput): Cause | undefined {
-  const progress = progressOf(input);
-  const message = progress && overdueLearner(progress);
-  return message === undefined ? undefined : { reason: 'JoinFailed', message };
-}
-
 /** What is wrong, or left to do, where no step can do it. A hold has no deadline, so it fails. */
 function unfinished(
   input: PlanInput,
@@ -151,23 +138,18 @@ function unfinished(
   const strike = ownerStrike(progress);
   if (strike !== undefined) return fail('OwnerInterferes', strike);
   const { giveBack, finish } = cluster.spec.bootstrap?.adopt ?? {};
+  const refuse = (why: string) => fail('TakeoverRefused', why);
+  const old = `StatefulSet ${source.name}`;
   if (giveBack && !set)
-    return fail(
-      'TakeoverRefused',
-      `StatefulSet ${source.name} is deleted, so a rollback is impossible: remove giveBack`,
-    );
-  return finish && set
-    ? fail(
-        'TakeoverRefused',
-        `finish waits until StatefulSet ${source.name} is deleted: see status.takeover.whatNext`,
-      )
-    : proceed;
+    return refuse(`${old} is deleted, so a rollback is impossible: remove giveBack`);
+  if (finish && set)
+    return refuse(`finish waits until ${old} is deleted: see status.takeover.whatNext`);
+  return proceed;
 }
 
 function awaitConfirmation(input: PlanInput): StepOutcome {
   const { source, obstacles, clusterID: confirm } = planOf(input);
-  if (source !== undefined)
-    return waitFor('TakingOver', 'the plan is confirmed', reconcileLimits.recordWaitMs);
+  if (source !== undefined) return recording('TakingOver', 'the plan is confirmed');
   if (obstacles.length > 0) return fail('TakeoverRefused', obstacles.join('; '));
   const message = `status.takeover has the plan. To begin: ${setting(input.cluster, { confirm })}`;
   return waitFor('AwaitingConfirmation', message, reconcileLimits.stableWaitMs);
@@ -178,10 +160,8 @@ function prepare(given: StepInput): StepInput {
   const seen = input.observed.takeover;
   const { source = seen?.survey?.source, phase } = takeoverOf(input.cluster) ?? {};
   if (!source || !seen || seen.problem || !(seen.survey ?? isMoving(phase))) return input;
-  return {
-    ...input,
-    observed: { ...input.observed, oldMembers: oldMembersOf(input, source, seen) },
-  };
+  const oldMembers = oldMembersOf(input, source, seen);
+  return { ...input, observed: { ...input.observed, oldMembers } };
 }
 
 function whileMoving(input: StepInput): StepInput {
@@ -216,10 +196,7 @@ function reportPlan(input: PlanInput, outcome: StepOutcome): Report {
   const isConfirmed = source !== undefined && !standstillOf(cluster);
   const since = (isConfirmed ? undefined : takeoverOf(cluster)?.since) ?? isoSeconds(nowMs);
   const next = plan.obstacles.length === 0 ? [setting(cluster, { confirm: plan.clusterID })] : [];
-  const cause =
-    outcome.then === 'wait' || outcome.then === 'fail'
-      ? outcome
-      : { reason: 'TakingOver', message: '' };
+  const cause = 'message' in outcome ? outcome : { reason: 'TakingOver', message: '' };
   return {
     status: {
       ...(!standstillOf(cluster) && { phase: 'Creating' }),
@@ -296,6 +273,7 @@ function reportProgress(input: PlanInput, outcome: StepOutcome, soFar: EtcdClust
   const phase = progress ? nextPhase(progress) : before.phase;
   const since = phase === before.phase ? before.since : isoSeconds(nowMs);
   const client = oldEndpoint(input, source, phase);
+  const isBeyondRecovery = soFar.phase === 'QuorumLost' && !soFar.recovery?.quorumLoss;
   const anchorUID = progress ? progress.seen.anchor?.metadata?.uid : before.anchorUID;
   return {
     status: {
@@ -305,12 +283,7 @@ function reportProgress(input: PlanInput, outcome: StepOutcome, soFar: EtcdClust
         phase,
         since,
         anchorUID: isOver(phase) ? undefined : anchorUID,
-        whatNext: whatNext(
-          cluster,
-          phase,
-          source,
-          soFar.phase === 'QuorumLost' && !soFar.recovery?.quorumLoss,
-        ),
+        whatNext: whatNext(cluster, phase, source, isBeyondRecovery),
       },
       ...oldReadiness(input),
       ...(outcome.then !== 'fail' && isPlannedStop(input, soFar) && { phase: 'Progressing' }),

@@ -1,4 +1,4 @@
-import type { V1Container, V1Pod, V1StatefulSet } from '@kubernetes/client-node';
+import type { KubernetesObject, V1Container, V1Pod, V1StatefulSet } from '@kubernetes/client-node';
 import { backupKind } from '../../api/backup/etcd-backup.ts';
 import type { OperationPhase } from '../../api/cluster/operation.ts';
 import { conditionIn } from '../../api/conditions.ts';
@@ -55,6 +55,11 @@ function move(phase: OperationPhase, outcome: StepOutcome, member?: MemberState)
   return { phase, outcome, ...(member && about(member)) };
 }
 
+/** The takeover waits for its own work. */
+function awaiting({ reason }: Progress, phase: OperationPhase, what: string, member?: MemberState) {
+  return move(phase, waitFor(reason, what), member);
+}
+
 export function planMove(progress: Progress): Move {
   const { phase, old, kept, set } = progress;
   // A member goes only after its pod: Bitnami's would empty its volume and add itself again.
@@ -83,13 +88,9 @@ export function restartVoter(progress: Progress): Move | undefined {
   return move('Starting', scaleUp(progress, set), next);
 }
 
-export function reasonOf({ phase }: Progress): string {
-  return ['GivingBack', 'Leaving', 'GivenBack'].includes(phase) ? 'GivingBack' : 'TakingOver';
-}
-
 export function doing(progress: Progress, action: TakeoverAction): StepOutcome {
-  const reason = reasonOf(progress);
-  const failure = progress.seen.failures?.get(action.what);
+  const { reason, seen } = progress;
+  const failure = seen.failures?.get(action.what);
   const actions = [action, event('Normal', reason, action.what)];
   const message = `${action.what} failed: ${failure?.why}`;
   if (failure && failure.forMs >= failingMsMax)
@@ -97,25 +98,25 @@ export function doing(progress: Progress, action: TakeoverAction): StepOutcome {
   return failure?.isResting ? blockedBy(reason, message) : act(reason, actions);
 }
 
+function create(progress: Progress, what: string, object: KubernetesObject): StepOutcome {
+  return doing(progress, change(what, { do: 'create', object }));
+}
+
 function remove(progress: Progress, member: MemberState, why: string): Move {
   const actions = removal(progress, member, why);
-  return move(
-    'Leaving',
-    gated(progress, { kind: 'remove', member }, reasonOf(progress), actions),
-    member,
-  );
+  const outcome = gated(progress, { kind: 'remove', member }, progress.reason, actions);
+  return move('Leaving', outcome, member);
 }
 
 function begin(progress: Progress): Move {
   const isFirst = ownMembers(progress.state).length === 0;
-  const misfit = isFirst ? checkCertificates(progress) : undefined;
+  const prepare = () => checkCertificates(progress) ?? backUp(progress) ?? unlessSound(progress);
   return (
-    waiting(progress, oldHindranceOf(progress)) ??
-    (misfit && move('Verifying', misfit)) ??
-    (isFirst ? (backUp(progress) ?? unlessSound(progress)) : undefined) ??
+    hindered(progress, oldHindranceOf(progress)) ??
+    (isFirst ? prepare() : undefined) ??
     grow(progress) ??
     unlessSound(progress) ??
-    move('Verifying', waitFor('TakingOver', 'all new members vote'))
+    awaiting(progress, 'Verifying', 'all new members vote')
   );
 }
 
@@ -130,53 +131,42 @@ function grow(progress: Progress): Move | undefined {
 }
 
 /** While one of our members is unhealthy, the update or replacement that cures it may pass. */
-function waiting(progress: Progress, hindrance: string | undefined): Move | undefined {
+function hindered(progress: Progress, hindrance: string | undefined): Move | undefined {
   if (hindrance === undefined) return undefined;
   const isOurs = voters(progress.state).some(
     ({ identity, health }) => identity && !health.isHealthy,
   );
   const { member } = progress.old.find((one) => one.member?.health.isHealthy === false) ?? {};
-  const outcome = blockedBy(reasonOf(progress), `waiting: ${hindrance}`);
+  const outcome = blockedBy(progress.reason, `waiting: ${hindrance}`);
   return { ...move('Verifying', outcome, member), ...(isOurs && { rank: 'Scale' }) };
 }
 
 /** Undefined if every voter is healthy and has the same store. */
 function unlessSound(progress: Progress): Move | undefined {
-  const { state } = progress;
-  const [alarm] = alarmsOf(state);
-  const wait = waiting(progress, hindranceOf(progress));
+  const wait = hindered(progress, hindranceOf(progress));
   if (wait !== undefined) return wait;
+  const [alarm] = alarmsOf(progress.state);
   if (alarm !== undefined) {
-    const outcome = blockedBy(
-      reasonOf(progress),
-      `waiting: ${alarm.memberName} has the alarm ${alarm.alarm}`,
-    );
-    return {
-      ...move('Verifying', outcome),
-      remedy: 'remove its cause, then: etcdctl alarm disarm',
-    };
+    const why = `waiting: ${alarm.memberName} has the alarm ${alarm.alarm}`;
+    const remedy = 'remove its cause, then: etcdctl alarm disarm';
+    return { ...move('Verifying', blockedBy(progress.reason, why)), remedy };
   }
   const difference = differenceOf(progress);
   if (difference === '') return undefined;
-  if (difference !== undefined)
-    return move(
-      'Verifying',
-      fail(
-        'HashesDiffer',
-        `the stores differ (${difference}), so no member joins or leaves. Delete the claim and the pod of the member that differs, or set giveBack`,
-      ),
-    );
+  const message = `the stores differ (${difference}), so no member joins or leaves. Delete the claim and the pod of the member that differs, or set giveBack`;
+  return move('Verifying', difference ? fail('HashesDiffer', message) : compare(progress));
+}
+
+function compare(progress: Progress): StepOutcome {
+  const { state } = progress;
   const names = voters(state).map(({ name }) => name);
   const revision = Math.min(...voters(state).map(({ report }) => report?.revision ?? 0));
   const comparison = { do: 'compare', voters: votersKey(state), names, revision } as const;
-  return move(
-    'Verifying',
-    doing(progress, change(`comparing the hashes of ${names.length} members`, comparison)),
-  );
+  return doing(progress, change(`comparing the hashes of ${names.length} members`, comparison));
 }
 
 /** A certificate from `spec.tls` may be one that the old members or their clients would refuse. */
-function checkCertificates({ cluster, observed, source }: Progress): StepOutcome | undefined {
+function checkCertificates({ cluster, observed, source }: Progress): Move | undefined {
   for (const [surface, name] of [
     ['peer', peerSecretName(cluster)],
     ['client', serverSecretName(cluster)],
@@ -184,7 +174,7 @@ function checkCertificates({ cluster, observed, source }: Progress): StepOutcome
     const old = source.tls[surface];
     const data = observed.tls?.secrets.find((one) => one.name === name)?.data;
     const misfit = old && misfitOf(surface, old, data);
-    if (misfit) return fail('TakeoverRefused', misfit);
+    if (misfit) return move('Verifying', fail('TakeoverRefused', misfit));
   }
   return undefined;
 }
@@ -204,22 +194,16 @@ function planBackup(progress: Progress): StepOutcome | undefined {
   const backup = observed.backups?.backups.find(({ metadata }) => metadata.name === name);
   if (backup === undefined) {
     const metadata = { namespace, name, ownerReferences: [ownerReference(cluster)] };
-    const object = {
-      apiVersion,
-      kind: backupKind,
-      metadata,
-      spec: { ...written, clusterRef: cluster.metadata.name, verify: true },
-    };
-    return doing(progress, change(`creating EtcdBackup ${name}`, { do: 'create', object }));
+    const spec = { ...written, clusterRef: cluster.metadata.name, verify: true };
+    const object = { apiVersion, kind: backupKind, metadata, spec };
+    return create(progress, `creating EtcdBackup ${name}`, object);
   }
   const { phase, verified, conditions = [] } = backup.status ?? {};
   if (phase === 'Completed' && verified) return undefined;
   const message = `EtcdBackup ${name}: ${conditions[0]?.message ?? 'it has not begun'}`;
-  if (phase !== 'Failed') return waitFor('TakingOver', `waiting for ${message}`);
-  return fail(
-    'TakeoverRefused',
-    `${message}. To try again: kubectl delete etcdbackup -n ${namespace} ${name}`,
-  );
+  const retry = `To try again: kubectl delete etcdbackup -n ${namespace} ${name}`;
+  if (phase === 'Failed') return fail('TakeoverRefused', `${message}. ${retry}`);
+  return waitFor('TakingOver', `waiting for ${message}`);
 }
 
 function retire(progress: Progress): Move {
@@ -231,35 +215,27 @@ function retire(progress: Progress): Move {
   if (retired?.pod) return stop(progress, retired.member, retired.pod);
   const wait = grow(progress) ?? awaitSelector(progress) ?? unlessSound(progress);
   const next = old[kept - 1];
-  if (wait || !next)
-    return wait ?? move('Verifying', waitFor('TakingOver', 'all old pods have stopped'));
+  if (wait || !next) return wait ?? awaiting(progress, 'Verifying', 'all old pods have stopped');
   const action = set ? scaling(progress, set, next.ordinal) : stopping(next.pod ?? {});
   return { ...disturb(progress, next.member, action), member: next.name };
 }
 
 function awaitSelector(progress: Progress): Move | undefined {
   if (progress.nowMs - progress.sinceMs >= selectorMs) return undefined;
-  return move(
-    'Verifying',
-    waitFor(reasonOf(progress), 'the nodes are learning of the Services’ new endpoints'),
-  );
+  return awaiting(progress, 'Verifying', 'the nodes are learning of the Services’ new endpoints');
 }
 
 /** Hands the leadership to the other side, so that it changes only once. */
 function handOver(progress: Progress, member: MemberState | undefined): StepOutcome | undefined {
   if (!member?.isLeader) return undefined;
   const members = progress.state.members.filter(({ identity }) => !identity !== !member.identity);
-  return planHandOver({ ...progress.state, members }, member, reasonOf(progress));
+  return planHandOver({ ...progress.state, members }, member, progress.reason);
 }
 
 /** Executes an action that stops the member's pod, once the gate allows it. */
-function disturb(
-  progress: Progress,
-  member: MemberState | undefined,
-  action: TakeoverAction,
-): Move {
+function disturb(progress: Progress, member: MemberState | undefined, action: TakeoverAction) {
   return (
-    waiting(progress, member && gate(progress, { kind: 'stop', member })) ??
+    hindered(progress, member && gate(progress, { kind: 'stop', member })) ??
     move('Stopping', handOver(progress, member) ?? doing(progress, action), member)
   );
 }
@@ -268,11 +244,7 @@ function stop(progress: Progress, member: MemberState | undefined, pod: V1Pod): 
   if (!isDeleted(pod)) return disturb(progress, member, stopping(pod));
   const node = pod.spec?.nodeName;
   return {
-    ...move(
-      'Stopping',
-      waitFor(reasonOf(progress), `pod ${pod.metadata?.name} is stopping`),
-      member,
-    ),
+    ...awaiting(progress, 'Stopping', `pod ${pod.metadata?.name} is stopping`, member),
     remedy: node && `check its node, and if that is permanently lost: kubectl delete node ${node}`,
   };
 }
@@ -287,45 +259,24 @@ function giveBack(progress: Progress, set: V1StatefulSet): Move {
   const idle = ownMembers(state).find(({ isLearner }) => isLearner);
   if (idle !== undefined) return remove(progress, idle, 'the cluster is given back');
   if (next === undefined)
-    return (
-      unlessSound(progress) ?? move('Verifying', waitFor('GivingBack', 'all old members vote'))
-    );
+    return unlessSound(progress) ?? awaiting(progress, 'Verifying', 'all old members vote');
   if (next.pod !== undefined) return stop(progress, next.member, next.pod);
-  return {
-    member: ownMembers(state).at(-1 - kept)?.name,
-    successor: next.name,
-    ...bringBack(progress, set, next),
-  };
+  const member = ownMembers(state).at(-1 - kept)?.name;
+  return { member, successor: next.name, ...bringBack(progress, set, next) };
 }
 
 /** What a returning member's claims need. The StatefulSet makes a lost one only for its own pod. */
-function prepareClaims(
-  progress: Progress,
-  { spec }: V1StatefulSet,
-  old: OldMember,
-): StepOutcome | undefined {
-  const { cluster, seen, source } = progress;
-  for (const template of spec?.volumeClaimTemplates ?? []) {
-    const name = `${template.metadata?.name}-${old.name}`;
+function prepareClaims(progress: Progress, old: OldMember): StepOutcome | undefined {
+  const { cluster, seen, source, set } = progress;
+  const { namespace } = cluster.metadata;
+  for (const { metadata: given, spec } of set?.spec?.volumeClaimTemplates ?? []) {
+    const name = `${given?.name}-${old.name}`;
     const claim = seen.claims.find(({ metadata }) => metadata?.name === name);
     if (claim === undefined) {
-      const labels = { ...template.metadata?.labels, ...source.selector };
-      const metadata = {
-        ...template.metadata,
-        name,
-        namespace: cluster.metadata.namespace,
-        labels,
-      };
-      const object = {
-        apiVersion: 'v1',
-        kind: 'PersistentVolumeClaim',
-        metadata,
-        spec: template.spec,
-      };
-      return doing(
-        progress,
-        change(`creating the lost claim ${name} again`, { do: 'create', object }),
-      );
+      const labels = { ...given?.labels, ...source.selector };
+      const metadata = { ...given, name, namespace, labels };
+      const object = { apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata, spec };
+      return create(progress, `creating the lost claim ${name} again`, object);
     }
     if (isDeleted(claim)) return waitFor('GivingBack', `claim ${name} is being deleted`);
   }
@@ -334,11 +285,11 @@ function prepareClaims(
 
 function bringBack(progress: Progress, set: V1StatefulSet, next: OldMember): Move {
   const { name, member, peerUrl, returnPod: pod } = next;
-  const claims = prepareClaims(progress, set, next);
+  const claims = prepareClaims(progress, next);
   if (member?.listed === undefined) {
     if (pod !== undefined) return stop(progress, undefined, pod);
     return (
-      waiting(progress, hindranceOf(progress)) ??
+      hindered(progress, hindranceOf(progress)) ??
       move('Joining', claims ?? addLearner(progress, name, peerUrl, 'GivingBack'))
     );
   }
@@ -350,10 +301,7 @@ function bringBack(progress: Progress, set: V1StatefulSet, next: OldMember): Mov
   }
   if (pod === undefined) {
     const object = returnPod(progress, set, next);
-    return move(
-      'Joining',
-      doing(progress, change(`starting pod ${object.metadata?.name}`, { do: 'create', object })),
-    );
+    return move('Joining', create(progress, `starting pod ${object.metadata?.name}`, object));
   }
   const isOutdated =
     !hasStarted &&
@@ -362,9 +310,10 @@ function bringBack(progress: Progress, set: V1StatefulSet, next: OldMember): Mov
     return stop(progress, member, pod);
   if (hasStarted && member.health.isHealthy)
     return move('Joining', promote(progress, member, 'GivingBack'));
-  return move(
+  return awaiting(
+    progress,
     'Joining',
-    waitFor('GivingBack', `waiting for pod ${pod.metadata?.name} to join and catch up`),
+    `waiting for pod ${pod.metadata?.name} to join and catch up`,
   );
 }
 
@@ -396,12 +345,11 @@ function leave(progress: Progress): Move {
   const next = firstBy(ownMembers(state), ({ isLearner, health }) =>
     Number(isLearner || !health.isHealthy),
   );
-  if (next === undefined)
-    return move('Stopping', waitFor('GivingBack', 'the new members are stopping'));
+  if (next === undefined) return awaiting(progress, 'Stopping', 'the new members are stopping');
   const hindrance = next.isLearner || !next.health.isHealthy ? undefined : oldHindranceOf(progress);
   const transfer = handOver(progress, next);
   return (
-    waiting(progress, hindrance) ??
+    hindered(progress, hindrance) ??
     awaitSelector(progress) ??
     (transfer && move('Leaving', transfer, next)) ??
     remove(progress, next, 'the cluster is given back')

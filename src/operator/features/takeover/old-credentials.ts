@@ -2,6 +2,7 @@ import { isIP } from 'node:net';
 import type { OldSurface, SecretKey, Source } from '../../api/cluster/takeover.ts';
 import type { CertificateSource, TlsSurface } from '../../api/cluster/tls.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import type { Survey } from '../../core/observed/takeover.ts';
 import { tlsFiles } from '../../resources/tls-names.ts';
 import {
   isKeyFor,
@@ -16,17 +17,14 @@ import { type Contents, isOn, type OldSettings } from './old-settings.ts';
 
 /** Finds root's password, the keys of tokens and the certificates of a source. */
 
-export type Findings = Readonly<
-  Record<'found' | 'carriedOver' | 'dropped' | 'obstacles', string[]>
-> & {
-  readonly copies: Record<string, Record<string, SecretKey>>;
-};
+export type Findings = Readonly<Record<Exclude<keyof Survey, 'source'>, string[]>>;
 
 export type Search = OldSettings &
   Findings & {
     readonly cluster: EtcdCluster;
     readonly name: string;
     readonly secrets: Contents['secrets'];
+    readonly copies: Record<string, Record<string, SecretKey>>;
   };
 
 export function secretText(
@@ -43,17 +41,10 @@ export function secretText(
 export function otherSecrets(cluster: EtcdCluster, name: string): readonly string[] {
   const { rootPasswordSecretRef, clientSecretRef } = cluster.spec.bootstrap?.adopt ?? {};
   const { root, tokenKeys, peer, client } = ownNames(cluster);
-  return [
-    rootPasswordSecretRef?.name ?? root,
-    clientSecretRef?.name ?? kamajiLogin(name),
-    root,
-    tokenKeys,
-    peer,
-    client,
-    ...[cluster.spec.tls?.peer, cluster.spec.tls?.client].flatMap(
-      (one) => secretOf(one?.source) ?? [],
-    ),
-  ];
+  const { tls } = cluster.spec;
+  const given = [tls?.peer, tls?.client].flatMap((one) => secretOf(one?.source) ?? []);
+  const logins = [rootPasswordSecretRef?.name ?? root, clientSecretRef?.name ?? kamajiLogin(name)];
+  return [...logins, root, tokenKeys, peer, client, ...given];
 }
 
 function kamajiLogin(name: string): string {
@@ -184,11 +175,8 @@ export function misfitOf(
 }
 
 function secretOf(source: CertificateSource | undefined): string | undefined {
-  return source?.kind === 'auto'
-    ? source.authoritySecret
-    : source?.kind === 'secret'
-      ? source.name
-      : undefined;
+  if (source?.kind === 'auto') return source.authoritySecret;
+  return source?.kind === 'secret' ? source.name : undefined;
 }
 
 /** Only what an issuer will sign cannot be known before the confirmation. */

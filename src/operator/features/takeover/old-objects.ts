@@ -4,7 +4,13 @@ import { change, type ObjectPatch, type TakeoverAction } from '../../core/observ
 import { about, operationsIn } from '../../core/operations/request.ts';
 import { hasQuorum } from '../../core/state.ts';
 import { contentHash } from '../../resources/content-hash.ts';
-import { belongsTo, childMetadata, clusterSelector, labelKeys } from '../../resources/labels.ts';
+import {
+  belongsTo,
+  childMetadata,
+  clusterSelector,
+  isOwnedBy,
+  labelKeys,
+} from '../../resources/labels.ts';
 import { oncePer } from '../../resources/memoize.ts';
 import { clientServiceName, fieldManager, ports } from '../../resources/names.ts';
 import { isMoving, isOver } from './carried-spec.ts';
@@ -31,15 +37,12 @@ export const objectChanges = oncePer((progress: Progress): Changes => {
   const set = seen.statefulSet?.metadata?.uid === source.uid ? seen.statefulSet : undefined;
   const isAbandoned =
     phase === 'Finished' && (isDeleted(seen.stored) || !progress.cluster.spec.bootstrap?.adopt);
+  const unnoted = phase === 'GivenBack' ? { annotations: { [replicasNote]: null } } : {};
   const others = [
     ...savedRecord(progress),
     ...anchor(progress),
     // Kubernetes keeps the pods of a deleted StatefulSet for as long as a finalizer holds it.
-    ...finalizer(
-      set,
-      isMoving(phase),
-      phase === 'GivenBack' ? { annotations: { [replicasNote]: null } } : {},
-    ),
+    ...finalizer(set, isMoving(phase), unnoted),
     ...hookGuard(progress),
     ...lostGate(progress),
     ...spentLabels(progress),
@@ -140,35 +143,24 @@ function service({ cluster, phase, source, seen }: Progress, old: OldService): C
       : ['Retiring', 'Held', 'Finished', 'GivingBack'];
   const selector = ours.includes(phase) ? clusterSelector(cluster) : old.spec.selector;
   const labels = { ...clusterSelector(cluster), [labelKeys.clusterUid]: cluster.metadata.uid };
-  const isMarked = live !== undefined && belongsTo(cluster, live);
   if (live === undefined) {
-    const metadata = {
-      name,
-      namespace: cluster.metadata.namespace,
-      labels,
-      annotations: { ...old.annotations, ...keepMarks },
-    };
+    if (phase === 'GivenBack') return [];
+    const annotations = { ...old.annotations, ...keepMarks };
+    const metadata = { name, namespace: cluster.metadata.namespace, labels, annotations };
     const object = { apiVersion: 'v1', kind: 'Service', metadata, spec: { ...old.spec, selector } };
-    return phase === 'GivenBack'
-      ? []
-      : [change(`creating the deleted Service ${name} again`, { do: 'create', object })];
+    return [change(`creating the deleted Service ${name} again`, { do: 'create', object })];
   }
   // After a restore by a backup tool it is adopted for its labels, and would go with the cluster.
-  if (live.metadata?.ownerReferences?.some(({ uid }) => uid === cluster.metadata.uid))
+  if (isOwnedBy(live, cluster.metadata.uid))
     return [patching(`disowning Service ${name}`, live, { metadata: { ownerReferences: null } })];
+  const isMarked = belongsTo(cluster, live);
   const spec = { selector: { ...nulls(live.spec?.selector), ...selector } };
   if (phase === 'GivenBack') {
     const annotations = Object.fromEntries(
       Object.keys(keepMarks).map((key) => [key, old.annotations[key] ?? null]),
     );
-    return isMarked
-      ? [
-          patching(`releasing Service ${name}`, live, {
-            metadata: { labels: nulls(labels), annotations },
-            spec,
-          }),
-        ]
-      : [];
+    const metadata = { labels: nulls(labels), annotations };
+    return isMarked ? [patching(`releasing Service ${name}`, live, { metadata, spec })] : [];
   }
   const isLike = (other: unknown) => contentHash(live.spec?.selector) === contentHash(other);
   if (isMarked && isLike(selector)) return [];

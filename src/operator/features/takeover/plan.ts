@@ -25,37 +25,35 @@ export function planOf(input: PlanInput): Plan {
   const isByCertificate = hasUsers && source.copies[ownNames(cluster).root] === undefined;
   const hasSimpleTokens =
     hasUsers && !source.options.some((one) => one.startsWith('--auth-token=jwt'));
+  const { name: own } = cluster.metadata;
+  const isConfirmed = obstacles.length === 0 && confirm === clusterID;
   return {
-    ...{
-      clusterID,
-      obstacles,
-      steps: stepsOf(input, source),
-      carriedSpec: carriedSpecOf(cluster, source),
-    },
-    found: [
+    clusterID,
+    obstacles,
+    steps: stepsOf(input, source),
+    carriedSpec: carriedSpecOf(cluster, source),
+    found: lines(
       ...said.found,
-      ...state.members.map(
-        ({ name, report }) => `member ${name}, etcd ${report?.version ?? 'unknown'}`,
-      ),
-      ...(hasUsers ? ['authentication is on'] : []),
-    ],
-    carriedOver: [
+      ...state.members.map((one) => `member ${one.name}, etcd ${one.report?.version ?? 'unknown'}`),
+      hasUsers && 'authentication is on',
+    ),
+    carriedOver: lines(
       ...said.carriedOver,
-      ...(isByCertificate
-        ? [
-            `root's login by certificate: those in Secrets ${cluster.metadata.name}-server-tls and ${cluster.metadata.name}-client-tls name root`,
-          ]
-        : []),
-    ],
-    dropped: [
+      isByCertificate &&
+        `root's login by certificate: those in Secrets ${own}-server-tls and ${own}-client-tls name root`,
+    ),
+    dropped: lines(
       ...said.dropped,
-      ...(hasSimpleTokens
-        ? ['simple tokens, which live in the memory of a member: clients log in again']
-        : []),
-    ],
-    ...(obstacles.length === 0 &&
-      confirm === clusterID && { source: recorded(input, source, isByCertificate) }),
+      hasSimpleTokens &&
+        'simple tokens, which live in the memory of a member: clients log in again',
+    ),
+    ...(isConfirmed && { source: recorded(input, source, isByCertificate) }),
   };
+}
+
+/** The lines whose condition holds. */
+function lines(...all: readonly (string | false | undefined)[]): string[] {
+  return all.flatMap((one) => one || []);
 }
 
 function recorded(
@@ -68,11 +66,8 @@ function recorded(
   const members = state.members.map((_, ordinal) => {
     const listed = state.list?.find(({ name }) => name === oldName(source, ordinal));
     const claimUid = slots?.[ordinal]?.claim?.metadata?.uid;
-    return {
-      id: listed?.id.toString(16) ?? '',
-      peerUrl: listed?.peerUrls[0] ?? '',
-      ...(claimUid && { claimUid }),
-    };
+    const id = listed?.id.toString(16) ?? '';
+    return { id, peerUrl: listed?.peerUrls[0] ?? '', ...(claimUid && { claimUid }) };
   });
   const raftIndex = Math.min(...state.members.map(({ report }) => report?.raftAppliedIndex ?? 0));
   const tls = {
@@ -139,24 +134,19 @@ function stepsOf(
 ): readonly string[] {
   const all = services.map((one) => one.name);
   const ofClients = all.filter((one) => one !== headless).join(', ');
-  return [
+  return lines(
     'you pause whatever applies the old manifests by itself, such as Argo CD or Flux',
     `if the cluster's DNS is kube-dns (GKE's default) and not CoreDNS, you first point clients that dial single pods at a Service: kube-dns reads only Endpoints, so names such as ${name}-0.${headless} end with their pods`,
     `Secrets are copied; StatefulSet ${name} gets a finalizer; Services ${all.join(', ')} are marked to be kept`,
-    ...(hookJob
-      ? [`a suspended Job takes the name ${hookJob}, so that an upgrade cannot run that hook`]
-      : []),
+    hookJob && `a suspended Job takes the name ${hookJob}, so that an upgrade cannot run that hook`,
     cluster.spec.bootstrap?.adopt?.backup
       ? `EtcdBackup ${ownNames(cluster).backup} is made and verified`
       : 'NO backup is made: set spec.bootstrap.adopt.backup for one',
     `${Math.max(cluster.spec.size, 2)} members join on new volumes, each as a learner first, and hold the cluster's version`,
-    ...(state.members.length === 3
-      ? [
-          'four members vote for a while, twice: a node that has two of them must not fail then, and status.warnings names it',
-        ]
-      : []),
-    ...(ofClients ? [`hashes are compared, and Service ${ofClients} selects the new members`] : []),
+    state.members.length === 3 &&
+      'four members vote for a while, twice: a node that has two of them must not fail then, and status.warnings names it',
+    ofClients && `hashes are compared, and Service ${ofClients} selects the new members`,
     `the old pods stop one by one, each after a comparison of hashes; their names in ${headless} lead to the new members, and their volumes stay`,
     'you take etcd out of the old release and set finish, or you set giveBack',
-  ];
+  );
 }

@@ -52,6 +52,8 @@ export type OldMember = Slot & {
 
 export type Progress = PlanInput & {
   readonly phase: Phase;
+  /** The reason of its conditions and events. */
+  readonly reason: 'TakingOver' | 'GivingBack';
   readonly sinceMs: number;
   readonly source: Source;
   readonly seen: ObservedTakeover;
@@ -108,7 +110,10 @@ export const progressOf = oncePer((input: PlanInput): Progress | undefined => {
       hasFailed: slot.ordinal < kept && judged?.isRemoved === true && staysAway,
     };
   });
-  return { ...input, phase, sinceMs: Date.parse(since), source, seen, set, kept, old };
+  const reason = ['GivingBack', 'Leaving', 'GivenBack'].includes(phase)
+    ? 'GivingBack'
+    : 'TakingOver';
+  return { ...input, phase, reason, sinceMs: Date.parse(since), source, seen, set, kept, old };
 });
 
 /** A phase is recorded before anything is done in it. */
@@ -151,37 +156,19 @@ function askedPhase({ cluster, state, phase, set, seen, old, kept }: Progress): 
 }
 
 function reachedPhase(progress: Progress): Phase | undefined {
-  const { phase, state, old, kept } = progress;
-  const isSound = hindranceOf(progress) === undefined && ownerStrike(progress) === undefined;
-  switch (phase) {
-    case 'Joining':
-      return isComplete(progress) && isSound && differenceOf(progress) === ''
-        ? 'Retiring'
-        : undefined;
-    case 'Retiring':
-      return kept === 0 && !old.some(({ mayRun, member }) => mayRun || member) ? 'Held' : undefined;
-    case 'GivingBack':
-      return kept === old.length && isSound && differenceOf(progress) === ''
-        ? 'Leaving'
-        : undefined;
-    case 'Leaving':
-      return state.members.some(
-        (one) => one.identity && (one.listed ?? one.volume ?? isRunning(one, progress.nowMs)),
-      )
-        ? undefined
-        : 'GivenBack';
-    default:
-      return undefined;
-  }
-}
-
-/** Whether all new members vote. */
-export function isComplete({ cluster, state }: Progress): boolean {
+  const { cluster, phase, state, old, kept, nowMs } = progress;
+  const isSound = !hindranceOf(progress) && !ownerStrike(progress) && differenceOf(progress) === '';
   const own = ownMembers(state);
-  return (
-    own.length >= cluster.spec.size &&
-    own.every(({ isLearner, workload }) => !isLearner && workload)
+  const allVote = own.every(({ isLearner, workload }) => !isLearner && workload);
+  const hasOld = kept > 0 || old.some(({ mayRun, member }) => mayRun || member);
+  const hasNew = state.members.some(
+    (one) => one.identity && (one.listed ?? one.volume ?? isRunning(one, nowMs)),
   );
+  if (phase === 'Joining' && own.length >= cluster.spec.size && allVote && isSound)
+    return 'Retiring';
+  if (phase === 'Retiring' && !hasOld) return 'Held';
+  if (phase === 'GivingBack' && kept === old.length && isSound) return 'Leaving';
+  return phase === 'Leaving' && !hasNew ? 'GivenBack' : undefined;
 }
 
 /** Names an old pod that should serve and does not, or any unhealthy voter. */
@@ -207,17 +194,11 @@ export function votersKey(state: ClusterState): string {
 }
 
 /** How the stores of the present voters differ: '' if not at all, undefined if not compared. */
-export function differenceOf({
-  phase,
-  old,
-  source,
-  seen: { hashes },
-  state,
-}: Progress): string | undefined {
+export function differenceOf({ phase, old, source, seen, state }: Progress): string | undefined {
   // A member that never left has the original data, and a difference is a reason to return to it.
   if (phase === 'GivingBack' && old[0]?.member?.listed?.id.toString(16) === source.members[0]?.id)
     return '';
-  return hashes?.voters === votersKey(state) ? hashes.difference : undefined;
+  return seen.hashes?.voters === votersKey(state) ? seen.hashes.difference : undefined;
 }
 
 /** Says who has changed the StatefulSet against the takeover, and what undoes it. */

@@ -24,14 +24,13 @@ const soundRecord = z.object({
     .max(takeoverBounds.replicas),
 });
 
-function bareObject(cluster: EtcdCluster, kind: string): KubernetesObject {
+export function ownerless(cluster: EtcdCluster, kind: string, name: string): KubernetesObject {
   const { namespace } = cluster.metadata;
-  const metadata = {
-    namespace,
-    name: ownNames(cluster).safeguard,
-    labels: clusterSelector(cluster),
+  return {
+    apiVersion: 'v1',
+    kind,
+    metadata: { namespace, name, labels: clusterSelector(cluster) },
   };
-  return { apiVersion: 'v1', kind, metadata };
 }
 
 /**
@@ -40,14 +39,14 @@ function bareObject(cluster: EtcdCluster, kind: string): KubernetesObject {
  */
 export function anchor({ cluster, phase, seen }: Progress): readonly TakeoverAction[] {
   const { anchor: object } = seen;
-  const title = `ConfigMap ${ownNames(cluster).safeguard}`;
+  const { safeguard: name } = ownNames(cluster);
   if (object === undefined) {
-    const creation = { do: 'create', object: bareObject(cluster, 'ConfigMap') } as const;
-    return isOver(phase) ? [] : [change(`creating ${title}`, creation)];
+    const creation = { do: 'create', object: ownerless(cluster, 'ConfigMap', name) } as const;
+    return isOver(phase) ? [] : [change(`creating ConfigMap ${name}`, creation)];
   }
   if (!isOver(phase) || object.metadata?.ownerReferences?.length) return [];
   const patch = { metadata: { ownerReferences: [ownerReference(cluster)] } };
-  return [change(`releasing ${title}`, { do: 'patch', object, patch })];
+  return [change(`releasing ConfigMap ${name}`, { do: 'patch', object, patch })];
 }
 
 /**
@@ -61,10 +60,11 @@ export function savedRecord({ cluster, seen }: Progress): readonly TakeoverActio
   if (object ? versionOf(savedIn(object)) === versionOf(record) : isDeleted(seen.stored)) return [];
   const text = JSON.stringify({ ...record, takeover: { ...takeover, anchorUID: undefined } });
   const patch = { data: { status: Buffer.from(text).toString('base64') } };
-  const what = `saving the record in Secret ${ownNames(cluster).safeguard}`;
+  const { safeguard: name } = ownNames(cluster);
+  const what = `saving the record in Secret ${name}`;
   return object
     ? [change(what, { do: 'patch', object, patch })]
-    : [change(what, { do: 'create', object: { ...bareObject(cluster, 'Secret'), ...patch } })];
+    : [change(what, { do: 'create', object: { ...ownerless(cluster, 'Secret', name), ...patch } })];
 }
 
 function versionOf({ clusterID, takeover }: Partial<Saved>): string {
@@ -96,19 +96,10 @@ export function withSavedRecord(
     return cluster;
   if (source.name !== cluster.spec.bootstrap?.adopt?.statefulSetRef.name) return cluster;
   if (set ? !isMarked(set) || takeover.phase === 'Finished' : !hasVolumes) return cluster;
-  const status = {
-    ...(clusterStatus.parse({}) as EtcdClusterStatus),
-    clusterID,
-    // A restored StatefulSet has a new UID, and so have its claims.
-    takeover: {
-      ...takeover,
-      whatNext: [],
-      source: {
-        ...source,
-        uid: set?.metadata?.uid ?? source.uid,
-        members: source.members.map(({ id, peerUrl }) => ({ id, peerUrl })),
-      },
-    },
-  };
-  return { ...cluster, status };
+  // A restored StatefulSet has a new UID, and so have its claims.
+  const uid = set?.metadata?.uid ?? source.uid;
+  const members = source.members.map(({ id, peerUrl }) => ({ id, peerUrl }));
+  const restored = { ...takeover, whatNext: [], source: { ...source, uid, members } };
+  const blank = clusterStatus.parse({}) as EtcdClusterStatus;
+  return { ...cluster, status: { ...blank, clusterID, takeover: restored } };
 }

@@ -46,22 +46,10 @@ export function survey(cluster: EtcdCluster, installation: Installation): Survey
   const { name = '', uid = '', annotations = {} } = set.metadata ?? {};
   const container = etcdContainer(set);
   if (container === undefined) return refusal(`StatefulSet ${name} has no container named etcd`);
-  const { copies, ...said }: Findings = {
-    found: [],
-    carriedOver: [],
-    dropped: [],
-    obstacles: [],
-    copies: {},
-  };
-  const search: Search = {
-    ...settingsOf(set, container, installation),
-    ...said,
-    copies,
-    cluster,
-    name,
-    secrets,
-  };
-  const { flags } = search;
+  const said: Findings = { found: [], carriedOver: [], dropped: [], obstacles: [] };
+  const settings = settingsOf(set, container, installation);
+  const search: Search = { ...settings, ...said, cluster, name, secrets, copies: {} };
+  const { flags, copies } = search;
   const unreadable = whyUnreadable(search);
   if (unreadable !== undefined)
     return refusal(`${unreadable}: start etcd itself, with flags or ETCD_ variables`);

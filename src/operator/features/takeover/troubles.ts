@@ -1,7 +1,9 @@
+import type { Cause } from '../../api/conditions.ts';
 import { reasonOf } from '../../core/member-reason.ts';
 import { quorumOf, voters, withReason } from '../../core/state.ts';
+import type { PlanInput } from '../../core/step.ts';
 import { isMoving } from './carried-spec.ts';
-import { isDeleted, type Progress } from './progress.ts';
+import { isDeleted, type Progress, progressOf } from './progress.ts';
 
 /** What a person should know while members move, and no step can mend. */
 
@@ -9,13 +11,9 @@ import { isDeleted, type Progress } from './progress.ts';
 const joinMax = { ms: 300_000, restarts: 5 };
 
 /** Names a learner that has not come up in time. It has no vote, so it stays and may still do so. */
-export function overdueLearner({
-  cluster,
-  state,
-  phase,
-  old,
-  nowMs,
-}: Progress): string | undefined {
+export function failedJoin(input: PlanInput): Cause | undefined {
+  const { cluster, state, nowMs } = input;
+  const { phase, old = [] } = progressOf(input) ?? {};
   const learner = state.members.find(
     ({ isLearner, report, nodeTrouble }) => isLearner && !report && !nodeTrouble,
   );
@@ -25,9 +23,10 @@ export function overdueLearner({
     return undefined;
   const { returnPod, claimName } = old.find(({ member }) => member === learner) ?? {};
   const [pod, at] = [returnPod?.metadata?.name, `-n ${cluster.metadata.namespace}`];
-  if (pod !== undefined)
-    return `pod ${pod} has not joined (${reasonOf(learner)}); the cluster serves without it. For the cause: kubectl describe pod ${at} ${pod}. To give it a new volume: kubectl delete pvc ${at} ${claimName}`;
-  return `learner ${withReason(learner)}. The cluster serves without it: correct the spec or the cause, or set giveBack`;
+  const message = pod
+    ? `pod ${pod} has not joined (${reasonOf(learner)}); the cluster serves without it. For the cause: kubectl describe pod ${at} ${pod}. To give it a new volume: kubectl delete pvc ${at} ${claimName}`
+    : `learner ${withReason(learner)}. The cluster serves without it: correct the spec or the cause, or set giveBack`;
+  return { reason: 'JoinFailed', message };
 }
 
 /** Old and new voters may share a node, and four voters cannot spare two. */

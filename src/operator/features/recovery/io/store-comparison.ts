@@ -2,10 +2,14 @@ import { methods } from '../../../../etcd/proto/generated/descriptors.ts';
 import type { HashKVResponse } from '../../../../etcd/proto/generated/etcdserverpb.ts';
 import { alarmsIn } from '../../../core/alarms.ts';
 import type { MemberReport, MemberView } from '../../../core/observed.ts';
-import type { MemberClient } from '../../../member-client/member-client.ts';
+import type { MemberCalls, MemberClient } from '../../../member-client/member-client.ts';
 
 /** Hashing reads a whole store. */
 const HASH_TIMEOUT_MS = 300_000;
+
+export function readHash(client: MemberCalls | undefined, revision: number) {
+  return client?.read(methods.Maintenance.HashKV, { revision }, HASH_TIMEOUT_MS);
+}
 
 type Store = NonNullable<MemberReport['store']>;
 type Asked = { readonly memberName: string; readonly client: MemberClient };
@@ -68,9 +72,7 @@ async function compare(
   const answers = await Promise.all(
     voters.map(async ({ memberName, report }) => {
       const client = members.find((one) => one.memberName === memberName)?.client;
-      const answer = await client
-        ?.read(methods.Maintenance.HashKV, { revision }, HASH_TIMEOUT_MS)
-        .catch(() => undefined);
+      const answer = await readHash(client, revision)?.catch(() => undefined);
       return { id: report.memberId, answer };
     }),
   );

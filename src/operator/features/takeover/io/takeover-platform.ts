@@ -32,19 +32,18 @@ import { isAuthRefusal } from '../../../member-client/user-tokens.ts';
 import { clusterSelector, selects } from '../../../resources/labels.ts';
 import { ports } from '../../../resources/names.ts';
 import type { MemberTarget, Platform } from '../../../runner/platform.ts';
+import { readHash } from '../../recovery/io/store-comparison.ts';
 import { assertWithin } from '../bounds.ts';
 import { isMoving, isPlanning, takeoverOf, withCarriedSpec } from '../carried-spec.ts';
 import { isOldName, ownNames } from '../names.ts';
 import { otherSecrets, secretText } from '../old-credentials.ts';
 import { referencesOf } from '../old-settings.ts';
 import { slotsOf } from '../progress.ts';
-import { withSavedRecord } from '../safeguards.ts';
+import { ownerless, withSavedRecord } from '../safeguards.ts';
 import { refusal, survey } from '../survey.ts';
 
 export type Client = ApiVerbs<'get' | 'list' | 'create' | 'mergePatch' | 'delete'>;
 
-/** Hashing reads a whole store. */
-const HASH_TIMEOUT_MS = 300_000;
 /** A comparison counts for this long, and only for the same voters. */
 const HASHES_FRESH_MS = 60_000;
 /** A change that has failed is left alone this long. */
@@ -151,14 +150,7 @@ class OldInstallation {
         ? 'the operator’s chart needs --set rbac.takeover=true: '
         : '';
       const problem = `${advice}the old objects cannot be read: ${messageOf(error)}`;
-      this.#seen = {
-        pods: [],
-        claims: [],
-        services: [],
-        copies: [],
-        ...this.#seen,
-        problem,
-      };
+      this.#seen = { pods: [], claims: [], services: [], copies: [], ...this.#seen, problem };
     }
     this.#source = source ?? this.#seen?.survey?.source;
     const hasOld = source === undefined || isMoving(phase);
@@ -192,11 +184,8 @@ class OldInstallation {
     const source = this.#source;
     if (source === undefined) return own;
     const { root } = ownNames(cluster);
-    const {
-      login,
-      copies,
-      tls: { client },
-    } = source;
+    const { login, copies } = source;
+    const { client } = source.tls;
     const [copied, original, certificate, key] = [
       { name: root, key: 'password' },
       copies[root]?.['password'],
@@ -274,12 +263,7 @@ class OldInstallation {
       if (text === undefined) throw new Error(`Secret ${at.name} has no key ${at.key}`);
       data[key] = Buffer.from(text).toString('base64');
     }
-    const metadata = {
-      name,
-      namespace: cluster.metadata.namespace,
-      labels: clusterSelector(cluster),
-    };
-    return { apiVersion: 'v1', kind: 'Secret', metadata, data };
+    return { ...ownerless(cluster, 'Secret', name), data };
   }
 
   async #compare(
@@ -288,11 +272,7 @@ class OldInstallation {
   ): Promise<void> {
     const answers = await Promise.all(
       names.map(async (name) => {
-        const answer = await clientOf(name)?.read(
-          methods.Maintenance.HashKV,
-          { revision },
-          HASH_TIMEOUT_MS,
-        );
+        const answer = await readHash(clientOf(name), revision);
         if (answer === undefined) throw new Error(`${name} has no address`);
         return { ...answer, name };
       }),
@@ -406,16 +386,8 @@ function targetsOf(
     const expected = peerUrl
       ? { peerUrl, clusterId: BigInt(`0x${cluster.status?.clusterID}`) }
       : undefined;
-    return [
-      {
-        memberName,
-        expected,
-        instanceUid: metadata?.uid ?? '',
-        endpoint,
-        isRunning: true,
-        isForeign: true,
-      },
-    ];
+    const instanceUid = metadata?.uid ?? '';
+    return [{ memberName, expected, instanceUid, endpoint, isRunning: true, isForeign: true }];
   });
 }
 
