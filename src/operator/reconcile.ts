@@ -9,7 +9,7 @@ import { refusedPods, reportRefusals } from './features/admission/feature.ts';
 import { recreateUnprovisioned } from './features/admission/unprovisioned-volumes.ts';
 import { backup } from './features/backup/feature.ts';
 import { failover, forgetDeadLeader } from './features/failover/feature.ts';
-import { hibernation } from './features/hibernation/feature.ts';
+import { fencing, hibernation } from './features/hibernation/feature.ts';
 import { fence } from './features/hibernation/fence.ts';
 import { hibernate } from './features/hibernation/hibernate.ts';
 import { defragment } from './features/maintenance/defragmentation.ts';
@@ -45,7 +45,12 @@ import { expandVolumes } from './features/storage/expand-volumes.ts';
 import { storage } from './features/storage/feature.ts';
 import { labelVolumes } from './features/storage/label-volumes.ts';
 import { restartBootstrap, trackVolumes } from './features/storage/memory-volumes.ts';
-import { leaveDeletedClaims, moveVolumes, refuseMove } from './features/storage/move-volumes.ts';
+import {
+  leaveDeletedClaims,
+  moveVolumes,
+  refuseMove,
+  volumeMoves,
+} from './features/storage/move-volumes.ts';
 import { applyRetention, retainAtStandstill } from './features/storage/retention.ts';
 import {
   awaitTakeover,
@@ -63,8 +68,9 @@ import { changeUsers, users } from './features/users/feature.ts';
 
 export const operatorParts: Parts = {
   features: [
-    ...[membership, rollout, upgrades, failover, placement, storage, tls, users, backup],
-    ...[recovery, restore, maintenance, hibernation, network, monitoring, takeover],
+    ...[membership, rollout, upgrades, failover, placement, storage, volumeMoves],
+    ...[tls, users, backup, recovery, restore, maintenance, fencing, hibernation],
+    ...[network, monitoring, takeover],
     // This one sums up what the others have said.
     readiness,
   ],

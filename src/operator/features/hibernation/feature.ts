@@ -9,13 +9,9 @@ import { isPlanning } from '../takeover/carried-spec.ts';
 import { fencesOf } from './fence.ts';
 import { isHibernating } from './hibernate.ts';
 
+export const fencing: Feature = { report: (input, _, soFar) => fenceReport(input, soFar) };
 export const hibernation: Feature = {
-  report: (input, _, soFar) => {
-    const fenced = fenceReport(input, soFar);
-    const asleep = hibernationReport(input, { ...soFar, ...fenced.status });
-    const conditions = [...(fenced.conditions ?? []), ...(asleep.conditions ?? [])];
-    return { ...fenced, status: { ...fenced.status, ...asleep.status }, conditions };
-  },
+  report: (input, _, soFar) => hibernationReport(input, soFar),
 };
 
 function fenceReport(input: PlanInput, soFar: EtcdClusterStatus): Report {

@@ -16,6 +16,7 @@ import {
   type StepOutcome,
   waitFor,
 } from '../../core/step.ts';
+import { retention } from '../storage/retention.ts';
 
 /** Keeps a workload for every member, and none for a removed one. */
 
@@ -87,17 +88,8 @@ function planCleanup({ cluster, state, nowMs }: PlanInput): StepOutcome {
 }
 
 function release({ spec }: EtcdCluster, volume: ObservedVolume): StepOutcome {
-  const { memberName: name } = volume;
-  const isKept =
-    spec.storageSpec.retentionPolicy.whenScaled === 'Retain' && volume.state !== 'lost';
-  return act('RemovingMember', [
-    { kind: isKept ? 'retain-volume' : 'delete-volume', ...volumeNamed(volume) },
-    isKept
-      ? event(
-          'Normal',
-          'VolumeRetained',
-          `retained the volume of ${name}; its name is not used again`,
-        )
-      : event('Normal', 'VolumeDeleted', `deleted the volume of ${name}`),
-  ]);
+  if (spec.storageSpec.retentionPolicy.whenScaled === 'Retain' && volume.state !== 'lost')
+    return act('RemovingMember', retention(volume));
+  const notice = event('Normal', 'VolumeDeleted', `deleted the volume of ${volume.memberName}`);
+  return act('RemovingMember', [{ kind: 'delete-volume', ...volumeNamed(volume) }, notice]);
 }

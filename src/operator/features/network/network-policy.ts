@@ -11,7 +11,6 @@ import {
   operatorLabels,
 } from '../../resources/labels.ts';
 import { ports } from '../../resources/names.ts';
-import { scrapersOf } from './scrapers.ts';
 
 /** Creates the policy before any member, and deletes it when the manifest no longer asks for it. */
 export const ensureNetworkPolicy = chore({ needs: [], goesFirst: true }, (input) => {
@@ -57,4 +56,15 @@ export function networkPolicy(cluster: EtcdCluster, operatorNamespace: string): 
       ],
     },
   };
+}
+
+/** The pods that the Prometheus operator runs, in any namespace, as sources of a NetworkPolicy. */
+function scrapersOf({ spec }: EtcdCluster): readonly object[] {
+  if (spec.monitoring?.enabled !== true) return [];
+  const named = {
+    key: 'app.kubernetes.io/name',
+    operator: 'In',
+    values: ['prometheus', 'prometheus-agent'],
+  };
+  return [{ namespaceSelector: {}, podSelector: { matchExpressions: [named] } }];
 }

@@ -43,19 +43,12 @@ export const placement: Feature = {
         !isRestoring && state.members.some((its) => its.name === one.name && its.nodeTrouble);
       return isStranded ? { ...one, strandedSince: strandedSince(input, one.name) } : one;
     });
+    const notice = `a new member replaces ${member?.name}: ${verdict?.message}`;
     return {
       status: { members, placement: hasQuorum(state) ? record : before },
       conditions: [verdict],
       warnings: [...fates, ...(isRisky ? [verdict.message] : [])],
-      events: isNew
-        ? [
-            event(
-              'Normal',
-              'MovingMember',
-              `a new member replaces ${member?.name}: ${verdict?.message}`,
-            ),
-          ]
-        : [],
+      events: isNew ? [event('Normal', 'MovingMember', notice)] : [],
     };
   },
 };
@@ -64,7 +57,6 @@ export const placement: Feature = {
 function faultTolerant(input: PlanInput): Verdict | undefined {
   const { observed, state } = input;
   if (observed.volumeAffinities === undefined) return undefined;
-  const type = 'FaultTolerant';
   const all = voters(state);
   const isPlaced = (one: MemberState): boolean =>
     Boolean(one.instance?.nodeName) &&
@@ -72,45 +64,25 @@ function faultTolerant(input: PlanInput): Verdict | undefined {
     // Without a login the list is the status's, and a member that is down may have been removed.
     (!state.isLoginRefused || isServing(one)) &&
     !one.nodeTrouble;
-  const hasOld = all.some(({ old }) => old);
-  if (hasOld || !hasQuorum(state) || !all.every(isPlaced)) {
-    return {
-      type,
-      status: 'Unknown',
-      reason: 'NotPlaced',
-      message: hasOld
-        ? 'the takeover has not placed the members yet'
-        : 'not every voter runs on a ready node',
-    };
-  }
-  if (all.length < 3) {
-    return {
-      type,
-      status: 'False',
-      reason: 'TooFewMembers',
-      message: 'the failure of any member would stop the cluster',
-    };
-  }
+  if (all.some(({ old }) => old))
+    return tolerance('Unknown', 'NotPlaced', 'the takeover has not placed the members yet');
+  if (!hasQuorum(state) || !all.every(isPlaced))
+    return tolerance('Unknown', 'NotPlaced', 'not every voter runs on a ready node');
+  if (all.length < 3)
+    return tolerance('False', 'TooFewMembers', 'the failure of any member would stop the cluster');
   const risks = risksOf(input);
   const risk = risks.find(({ isAvoidable }) => isAvoidable) ?? risks[0];
-  if (risk === undefined) {
-    return {
-      type,
-      status: 'True',
-      reason: 'Spread',
-      message: 'no node and no zone holds a majority',
-    };
-  }
+  if (risk === undefined)
+    return tolerance('True', 'Spread', 'no node and no zone holds a majority');
   const names = risk.members.map(({ name }) => name).join(', ');
   const what = `the failure of ${risk.kind} ${risk.name} would stop the cluster: it has ${names}`;
-  if (risk.isAvoidable) return { type, status: 'False', reason: 'NeedlessMajority', message: what };
+  if (risk.isAvoidable) return tolerance('False', 'NeedlessMajority', what);
   const reason = risk.kind === 'node' ? 'TooFewNodes' : 'TooFewZones';
-  return {
-    type,
-    status: 'False',
-    reason,
-    message: `${what}, and too few other ${risk.kind}s take members`,
-  };
+  return tolerance('False', reason, `${what}, and too few other ${risk.kind}s take members`);
+}
+
+function tolerance(status: Verdict['status'], reason: string, message: string): Verdict {
+  return { type: 'FaultTolerant', status, reason, message };
 }
 
 /** Moves the leadership off a node that is about to be drained, before its pod is evicted. */

@@ -1,11 +1,12 @@
-import { type Action, event, stopAll, volumeNamed } from '../../core/action.ts';
+import { event, stopAll } from '../../core/action.ts';
 import { needsTemplate } from '../../core/liveness.ts';
 import { isRunning } from '../../core/member-health.ts';
 import { memberPlan } from '../../core/member-plans.ts';
 import { requester } from '../../core/operations/request.ts';
-import { type MemberState, withReason } from '../../core/state.ts';
+import { withReason } from '../../core/state.ts';
 import { act, proceed, waitFor } from '../../core/step.ts';
 import { hasAllButImage, isRestartDue } from '../../core/template/data-format.ts';
+import { retention } from '../storage/retention.ts';
 import { recoveryOf } from './recovery.ts';
 
 /**
@@ -30,7 +31,9 @@ export const recoverQuorum = requester(
     const running = others.find((one) => isRunning(one, input.nowMs));
     if (running)
       return waitFor('RecoveringQuorum', `waiting for a member to stop: ${withReason(running)}`);
-    const kept = others.flatMap(retentionOf);
+    const kept = others.flatMap(({ volume }) =>
+      volume && volume.state !== 'deleting' ? retention(volume) : [],
+    );
     if (kept.length > 0) return act('RecoveringQuorum', kept);
     const survivor = members.find((one) => one.name === name);
     const workload = survivor?.workload;
@@ -47,12 +50,3 @@ export const recoverQuorum = requester(
     return waitFor('RecoveringQuorum', `${name} is restarting as the only member${why}`);
   },
 );
-
-function retentionOf({ name, volume }: MemberState): readonly Action[] {
-  if (volume === undefined || volume.state === 'deleting') return [];
-  const message = `retained the volume of ${name}; its name is not used again`;
-  return [
-    { kind: 'retain-volume', ...volumeNamed(volume) },
-    event('Normal', 'VolumeRetained', message),
-  ];
-}

@@ -52,14 +52,11 @@ function restoredOf({ cluster, observed }: PlanInput): RestoredStatus | undefine
 
 /** Warns about volumes kept from before a restore, and a `spec.restore` for another cluster. */
 function restoreWarnings({ cluster, observed }: PlanInput): readonly string[] {
-  const removals = new Map<string, string[]>();
-  for (const { name, removal } of observed.replacedVolumes ?? []) {
-    removals.set(removal, [...(removals.get(removal) ?? []), name]);
-  }
-  const kept = [...removals].map(
-    ([removal, names]) =>
-      `${names.sort().join(', ')}: data from before a restore, kept until you remove it: ${removal}`,
-  );
+  const removals = Map.groupBy(observed.replacedVolumes ?? [], ({ removal }) => removal);
+  const kept = [...removals].map(([removal, volumes]) => {
+    const names = volumes.map(({ name }) => name).sort();
+    return `${names.join(', ')}: data from before a restore, kept until you remove it: ${removal}`;
+  });
   const { restore } = cluster.spec;
   const recorded = cluster.status?.clusterID ?? '';
   const isDone = kept.length > 0 || cluster.status?.restored?.clusterID === recorded;

@@ -9,7 +9,7 @@ import { placeUrl } from '../../resources/backup-place.ts';
  * Resolves each `backupRef` in the cluster's spec to a destination and a name, and lets a restore
  * run as its backup did.
  */
-export function withNamedBackups<Input extends StepInput>(input: Input): Input {
+export function withNamedBackups(input: StepInput): StepInput {
   const { spec, status } = input.cluster;
   const { restorable } = input.observed;
   const found = <Source extends RestoreSource>(source: Source): Source => {
@@ -55,30 +55,20 @@ function saverOf({ place }: RestoreSource, backups: readonly EtcdBackup[]): Etcd
     .at(-1);
 }
 
-function sourceFrom(
-  source: RestoreSource,
-  backups: readonly EtcdBackup[] | undefined,
-): RestoreSource {
+function sourceFrom(source: RestoreSource, backups?: readonly EtcdBackup[]): RestoreSource {
   const { place } = source;
   if (!('backupRef' in place)) return source;
-  const backup = backups?.find(({ metadata }) => metadata.name === place.backupRef);
-  const { phase, name, encrypted, conditions = [] } = backup?.status ?? {};
-  if (backup !== undefined && phase === 'Completed') {
-    const lacksKey = encrypted === true && source.identity === undefined;
-    if (name !== undefined && !lacksKey) return { place: backup.run.destination, name };
-    const why = lacksKey
-      ? 'is encrypted: name the Secret with its private key in identitySecretRef'
-      : 'does not know the name of its file: give destination and name instead';
-    return { place: { ...place, why }, name: undefined };
-  }
-  const [{ message } = { message: 'it has not started' }] = conditions;
-  const why =
-    backups === undefined
-      ? 'cannot be seen: the operator may not list EtcdBackups here'
-      : backup === undefined
-        ? 'does not exist'
-        : phase === 'Failed'
-          ? `has failed, name another one: ${message}`
-          : `is not finished: ${message}`;
-  return { place: { ...place, why }, name: undefined };
+  const unresolved = (why: string) => ({ place: { ...place, why }, name: undefined });
+  if (!backups) return unresolved('cannot be seen: the operator may not list EtcdBackups here');
+  const backup = saverOf(source, backups);
+  if (backup === undefined) return unresolved('does not exist');
+  const { phase, name, encrypted, conditions } = backup.status ?? {};
+  const message = conditions?.[0]?.message ?? 'it has not started';
+  if (phase === 'Failed') return unresolved(`has failed, name another one: ${message}`);
+  if (phase !== 'Completed') return unresolved(`is not finished: ${message}`);
+  if (encrypted === true && source.identity === undefined)
+    return unresolved('is encrypted: name the Secret with its private key in identitySecretRef');
+  if (name === undefined)
+    return unresolved('does not know the name of its file: give destination and name instead');
+  return { place: backup.run.destination, name };
 }

@@ -1,4 +1,4 @@
-import type { Verdict } from '../../api/conditions.ts';
+import type { Cause, Verdict } from '../../api/conditions.ts';
 import { bytesOf } from '../../api/quantity.ts';
 import type { StorageWarning } from '../../core/observed/failover.ts';
 import { standingWarning } from '../../core/standing-warning.ts';
@@ -6,18 +6,12 @@ import { type ClusterState, isInMemory, ownMembers } from '../../core/state.ts';
 import type { Feature, PlanInput } from '../../core/step.ts';
 import { volumeGrowth } from '../../core/template/volume-growth.ts';
 import { copyLimitWarning } from './copy-limit.ts';
-import { moveReport } from './move-volumes.ts';
 
 export const storage: Feature = {
-  report: (input, outcome, soFar) => {
-    const { conditions = [], warnings = [], ...move } = moveReport(input, outcome, soFar);
+  report: (input) => {
     const copy = standingWarning(input, 'StoreOutgrowsVolume', copyLimitWarning(input));
-    return {
-      ...move,
-      conditions: [storageHealthy(input), ...conditions],
-      warnings: [...growingVolumes(input.state), ...copy.warnings, ...warnings],
-      events: [...copy.events, ...(move.events ?? [])],
-    };
+    const warnings = [...growingVolumes(input.state), ...copy.warnings];
+    return { conditions: [storageHealthy(input)], warnings, events: copy.events };
   },
 };
 
@@ -55,10 +49,7 @@ export function storageHealthy(input: PlanInput): Verdict {
   return { type, status: 'False', reason, message };
 }
 
-function growthTrouble({
-  cluster,
-  state,
-}: PlanInput): Pick<Verdict, 'reason' | 'message'> | undefined {
+function growthTrouble({ cluster, state }: PlanInput): Cause | undefined {
   const { size, isAtLimit } = volumeGrowth(cluster, state);
   const held = ownMembers(state).flatMap(({ volume }) => {
     if (volume?.state !== 'bound') return [];

@@ -1,4 +1,3 @@
-import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import { bytesOf } from '../../api/quantity.ts';
 import { event } from '../../core/action.ts';
 import { isOnLeavingVolume } from '../../core/member-health.ts';
@@ -7,14 +6,7 @@ import type { Requester } from '../../core/operations/request.ts';
 import { hasBegun, requester } from '../../core/operations/request.ts';
 import { exchange } from '../../core/operations/succession.ts';
 import { firstBy, hasQuorum, isInMemory, type MemberState, ownMembers } from '../../core/state.ts';
-import {
-  fail,
-  meets,
-  type PlanInput,
-  proceed,
-  type Report,
-  type StepOutcome,
-} from '../../core/step.ts';
+import { type Feature, fail, meets, type PlanInput, proceed } from '../../core/step.ts';
 import { volumeGrowth } from '../../core/template/volume-growth.ts';
 import { waitingReport, windowWait } from '../maintenance/windows.ts';
 import { sizeRemedy } from './copy-limit.ts';
@@ -101,26 +93,24 @@ export const refuseMove = requester(
   },
 );
 
-export function moveReport(
-  input: PlanInput,
-  outcome: StepOutcome,
-  soFar: EtcdClusterStatus,
-): Report {
-  const { cluster, state } = input;
-  if (isInMemory(cluster)) return {};
-  const { storageClassName, volumeSizeRequest } = cluster.spec.storageSpec;
-  const before = cluster.status?.storage?.moving;
-  const next = leavingMember(input);
-  const member = hasBegun(soFar, 'Move', 'Storage', next) ? next : undefined;
-  // Without a quorum no member is listed, and a move is only interrupted.
-  const moving = hasQuorum(state) ? member?.volume?.id : before;
-  const { length } = dueMembers(input);
-  const wait = length > 0 && member === undefined && windowWait(input);
-  const message = `a member on a new volume replaces ${member?.name}; ${length - 1} more to move`;
-  return {
-    ...(wait && waitingReport(outcome, `the move to new volumes waits for ${wait}`)),
-    status: { storage: { storageClassName, volumeSizeRequest, ...markedVolumes(input), moving } },
-    events:
-      moving !== undefined && moving !== before ? [event('Normal', 'MovingMember', message)] : [],
-  };
-}
+export const volumeMoves: Feature = {
+  report: (input, outcome, soFar) => {
+    const { cluster, state } = input;
+    if (isInMemory(cluster)) return {};
+    const { storageClassName, volumeSizeRequest } = cluster.spec.storageSpec;
+    const before = cluster.status?.storage?.moving;
+    const next = leavingMember(input);
+    const member = hasBegun(soFar, 'Move', 'Storage', next) ? next : undefined;
+    // Without a quorum no member is listed, and a move is only interrupted.
+    const moving = hasQuorum(state) ? member?.volume?.id : before;
+    const { length } = dueMembers(input);
+    const wait = length > 0 && member === undefined && windowWait(input);
+    const message = `a member on a new volume replaces ${member?.name}; ${length - 1} more to move`;
+    return {
+      ...(wait && waitingReport(outcome, `the move to new volumes waits for ${wait}`)),
+      status: { storage: { storageClassName, volumeSizeRequest, ...markedVolumes(input), moving } },
+      events:
+        moving !== undefined && moving !== before ? [event('Normal', 'MovingMember', message)] : [],
+    };
+  },
+};

@@ -1,4 +1,5 @@
 import { type Action, event, volumeNamed } from '../../core/action.ts';
+import type { ObservedVolume } from '../../core/observed/storage.ts';
 import { standstillOf } from '../../core/state.ts';
 import type { PlanInput, StepOutcome } from '../../core/step.ts';
 import { act, chore, proceed } from '../../core/step.ts';
@@ -32,4 +33,11 @@ export const applyRetention = chore({ needs: [], goesFirst: true }, ({ cluster, 
 export function retainAtStandstill(input: PlanInput): StepOutcome {
   const isGivenBack = input.cluster.status?.takeover?.phase === 'GivenBack';
   return standstillOf(input.cluster) || isGivenBack ? applyRetention.plan(input) : proceed;
+}
+
+/** Keeps the volume of a member that has left, until a user deletes it. */
+export function retention(volume: ObservedVolume): readonly Action[] {
+  const message = `retained the volume of ${volume.memberName}; its name is not used again`;
+  const notice = event('Normal', 'VolumeRetained', message);
+  return [{ kind: 'retain-volume', ...volumeNamed(volume) }, notice];
 }

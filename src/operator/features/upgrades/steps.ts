@@ -2,13 +2,15 @@ import { strategyByDefault } from '../../api/cluster/upgrades.ts';
 import { event } from '../../core/action.ts';
 import { reconcileLimits } from '../../core/limits.ts';
 import type { Requester } from '../../core/operations/request.ts';
-import { about, requested } from '../../core/operations/request.ts';
+import { about } from '../../core/operations/request.ts';
 import { isResting } from '../../core/refusals.ts';
 import { ownMembers } from '../../core/state.ts';
 import { act, blockedBy, chore, fail, meets, proceed, waitFor } from '../../core/step.ts';
 import { isUnderWay } from '../../core/template/last-good.ts';
 import { progressOf, stallOf } from './explain.ts';
 import { backupOf, backupPlaceOf, startWait, updateOf } from './update.ts';
+
+const subject = { kind: 'Update', cause: 'Template' } as const;
 
 /**
  * Keeps the turn from all planned work while a healthy canary is watched; an unhealthy one closes
@@ -23,17 +25,8 @@ export const awaitCanary: Requester = (input) => {
   if (ownMembers(state).filter(({ isLearner }) => !isLearner).length < cluster.spec.size) return [];
   const { canaryMs } = cluster.spec.updateStrategy ?? strategyByDefault;
   const limitMs = canaryMs + reconcileLimits.phaseMsMax;
-  return requested(
-    {
-      kind: 'Update',
-      cause: 'Template',
-      ...about(canary),
-      rank: 'Canary',
-      phase: 'Verifying',
-      limitMs,
-    },
-    waitFor('RollingOut', progressOf(input, update)),
-  );
+  const outcome = waitFor('RollingOut', progressOf(input, update));
+  return [{ ...subject, ...about(canary), rank: 'Canary', phase: 'Verifying', limitMs, outcome }];
 };
 
 /** The backup's name is in the status before it is created, so a crash here makes no second one. */
@@ -54,9 +47,9 @@ export const backUpFirst = chore({ needs: ['quorum'] }, (input) => {
 export const awaitUpdate: Requester = (input) => {
   const update = meets(input, 'quorum') ? updateOf(input) : undefined;
   if (update === undefined) return [];
-  const request = { kind: 'Update', cause: 'Template', rank: 'Last', phase: 'Waiting' } as const;
+  const request = { ...subject, rank: 'Last', phase: 'Waiting' } as const;
   const stall = stallOf(input, update);
-  if (stall !== undefined) return requested(request, fail(stall.reason, stall.message));
+  if (stall !== undefined) return [{ ...request, outcome: fail(stall.reason, stall.message) }];
   const outcome = blockedBy('BackingUp', progressOf(input, update));
   if (update.phase === 'Pending')
     return [{ ...request, outcome, window: startWait(input) ?? 'its turn' }];
@@ -65,10 +58,8 @@ export const awaitUpdate: Requester = (input) => {
     return [{ ...request, phase: 'Verifying', outcome, limitMs: backupMsMax, withdrawal }];
   }
   if (!isUnderWay(update) || input.askedUpdate?.isHeld !== true) return [];
-  return requested(
-    request,
-    waitFor('RollingOut', 'the update begins', reconcileLimits.recordWaitMs),
-  );
+  const begins = waitFor('RollingOut', 'the update begins', reconcileLimits.recordWaitMs);
+  return [{ ...request, outcome: begins }];
 };
 
 /** A backup that takes longer goes on, but a person is told. */
