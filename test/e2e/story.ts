@@ -8,7 +8,7 @@ type Step = (name: string, body: (t: TestContext) => Promise<void>, skip?: strin
  * Returns a function that declares tests which build on each other: after one failure the rest fail
  * at once. With a writer, each step prints its longest time without an acknowledged write.
  */
-export function story(writer?: ContinuousWriter): Step {
+export function story(writer?: Pick<ContinuousWriter, 'isWriting' | 'takeLongestGapMs'>): Step {
   let brokenBy: string | undefined;
   return (name, body, skip = false) => {
     test(name, { skip }, async (t) => {

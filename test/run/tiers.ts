@@ -260,6 +260,10 @@ export const longSuites: readonly Suite[] = [
     ...e2e('e2e-nodes', ['nodes']),
     env: { K8S_NODES: '4', K8S_NODE_GRACE: '20', K8S_TOLERATION: '20' },
   },
+  {
+    ...e2e('e2e-control-plane', ['control-plane'], 'lab', 'busybox'),
+    env: { K8S_NODES: '3', K8S_NODE_GRACE: '20', K8S_TOLERATION: '20' },
+  },
   { name: 'lab', commands: ['test/e2e/lab/check.sh'], tools: ['lab'], missing: missingLab },
   {
     name: 'apiserver',
