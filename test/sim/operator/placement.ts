@@ -90,7 +90,9 @@ export function judgeReplacement(world: World, name: string): void {
   if (!world.isVoter(name) || world.voters().length > size) return;
   if (!volume || volume.memberId === 0n || volume.deleting || volume.retained) return;
   if (makesRoom(world, name)) return void world.events.push('left before its successor');
-  volume.isOwedRetention = !world.isMemory();
+  // A size that grew during the pass does not turn a scale-in into a replacement.
+  const isSameSpec = world.seen.situation.startsWith(`${world.cluster.metadata.generation},`);
+  volume.isOwedRetention = !world.isMemory() && isSameSpec;
   const isBroken =
     volume.isDamaged ||
     volume.fullBytes === volume.bytes ||

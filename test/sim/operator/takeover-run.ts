@@ -234,6 +234,8 @@ export class Story {
     }
     if ((reason === 'JoinFailed' || reason === 'RolledBack') && world.set('podTemplate', undefined))
       this.#note(reason);
+    const stalled = conditionIn(world.cluster.status, 'Stalled')?.message ?? '';
+    if (stalled.includes('correct spec.podTemplate')) world.set('podTemplate', undefined);
     if (world.random.below(15) === 0) world.set('hibernate', undefined);
     if (message.endsWith('remove giveBack')) world.set('bootstrap.adopt.giveBack', undefined);
     if (reason === 'HashesDiffer' && world.set('bootstrap.adopt.giveBack', true))

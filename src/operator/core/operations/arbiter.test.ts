@@ -2,6 +2,11 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { runPair } from '../../../../test/sim/operator/pairs.ts';
 import type { MemberOptions } from '../../../../test/support/operator/operator-fixtures.ts';
+import {
+  clusterOf,
+  hashOf,
+  templateOf,
+} from '../../../../test/support/operator/operator-fixtures.ts';
 import { doing, Passes } from '../../../../test/support/operator/reconcile-rows.ts';
 import { conditionIn } from '../../api/conditions.ts';
 import { reconcileAnnotation } from '../../api/etcd-cluster.ts';
@@ -107,6 +112,20 @@ test('a crash loop restarts neither clock, and a member without memory is never 
     /For main-1, raise spec.podTemplate.spec.resources.limits.memory/,
   );
   assert.match(doing(last), /^wait/);
+});
+
+test('one of two voters is restarted for an unschedulable learner only if it may repel it', () => {
+  const doingWith = (spec: object) => {
+    const before = clusterOf({ podTemplate: { spec } });
+    const templateHash = hashOf(before);
+    const old = {
+      workload: { templateHash, template: templateOf(before) },
+      instance: { templateHash },
+    };
+    return doing(new Passes({}, { 'main-0': old, 'main-1': old, 'main-2': unplaced }).after(0));
+  };
+  assert.match(doingWith({ priorityClassName: 'high' }), /^wait/);
+  assert.equal(doingWith({ affinity: { podAntiAffinity: {} } }), 'ensure-member main-1');
 });
 
 test('a pause does not count against a deadline', () => {

@@ -58,21 +58,29 @@ export function mayRemove(input: PlanInput, member: MemberState): boolean {
 function restartWait({ state }: PlanInput, member: MemberState, others: readonly MemberState[]) {
   // Members that only a sidecar keeps unready do vote, and would wait for each other for ever.
   const ill = others.find((one) => !one.health.isHealthy && !(isHeld(one) && isHeld(member)));
-  const learner = ownMembers(state).find((one) => one.isLearner && !isStuckAnyway(one, others));
+  const learner = ownMembers(state).find(
+    (one) => one.isLearner && !isStuckAnyway(one, member, others),
+  );
   const awaited = ill ?? (isServing(member) && !member.isLearner ? learner : undefined);
   return awaited && `the next member waits for ${withReason(awaited)}`;
 }
 
 /**
  * A learner has the newest template, and voters wait to see it run. But their own old template may
- * keep it off the nodes, and a missing volume or node says nothing about the template.
+ * keep it off the nodes, and a missing volume or node says nothing about the template. A voter that
+ * the quorum cannot spare goes ahead only if it has an anti-affinity.
  */
 function isStuckAnyway(
   { liveness: { cause }, workload }: MemberState,
+  voter: MemberState,
   others: readonly MemberState[],
 ) {
+  // Workloads of 0.2.0 and earlier do not record their template.
+  const { template } = voter.workload ?? {};
+  const mayRepel = template === undefined || template.podTemplate.spec.affinity !== undefined;
+  if (cause === 'Scheduling') return mayRepel || others.length >= 2;
   const lacksPlace = cause === 'Volume' || cause === 'Node' || (cause === 'Admission' && !workload);
-  return cause === 'Scheduling' || (lacksPlace && others.length >= 2);
+  return lacksPlace && others.length >= 2;
 }
 
 export function isHeld({ liveness: { state, cause }, report }: MemberState): boolean {
