@@ -40,6 +40,14 @@ export const reconcileLimits = Object.freeze({
   defragPauseMs: 3_600_000,
   /** The polling interval of a stable cluster; watches and streams wake the operator earlier. */
   stableWaitMs: 15_000,
+  /**
+   * The same for a cluster at rest, drawn from this range to spread a fleet's passes. It bounds
+   * how late a changed Secret is noticed, which the manual states.
+   */
+  restMinMs: 80_000,
+  restMaxMs: 100_000,
+  /** How long what a pass has read of passwords and users serves the next ones. */
+  freshMs: 10_000,
   /** The delay before the pass that reads a status just written. */
   recordWaitMs: 50,
   /**

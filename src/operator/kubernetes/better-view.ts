@@ -17,19 +17,22 @@ const silenceMsMax = 5_000;
  */
 export function seesBetter(all: readonly Views[], nowMs: number): boolean {
   const available = ({ cluster }: Views) => conditionIn(cluster.status, 'Available');
-  const isUnseen = (one: Views) => available(one)?.reason === 'MembersUnreachable';
   const isGained = (one: Views) =>
-    isUnseen(one) &&
+    isUnseen(one.cluster) &&
     nowMs - Date.parse(available(one)?.lastTransitionTime ?? '') >= unseenMsMin &&
     one.streams.some(
       ({ last }) =>
         last?.leader && nowMs - last.receivedMs + last.millisSinceLeaderHeard < silenceMsMax,
     );
-  const serving = all.filter((one) => isUnseen(one) || available(one)?.status === 'True');
+  const serving = all.filter((one) => isUnseen(one.cluster) || available(one)?.status === 'True');
   const namespaces = [
     ...Map.groupBy(serving, ({ cluster }) => cluster.metadata.namespace).values(),
   ];
   return most(namespaces, (clusters) => most(clusters, isGained));
+}
+
+export function isUnseen({ status }: EtcdCluster): boolean {
+  return conditionIn(status, 'Available')?.reason === 'MembersUnreachable';
 }
 
 function most<T>(all: readonly T[], holds: (one: T) => boolean): boolean {

@@ -17,6 +17,7 @@ import {
 } from '../kubernetes-client/resources.ts';
 import { contentHash } from '../resources/content-hash.ts';
 import { labelKeys } from '../resources/labels.ts';
+import { oncePer } from '../resources/memoize.ts';
 import { Informer, type ListWatchClient } from './informers.ts';
 import type { WriteCache } from './kubernetes-actions.ts';
 import type { ObjectChange } from './object-cache.ts';
@@ -104,7 +105,7 @@ export class ClusterCaches implements WriteCache {
   /** Returns undefined if the cluster does not exist or its manifest is invalid. */
   parsed(key: string): EtcdCluster | undefined {
     const manifest = this.cluster(key);
-    const parsed = manifest && parseEtcdCluster(manifest, 'stored');
+    const parsed = manifest && parseStored(manifest);
     return parsed?.kind === 'cluster' ? parsed.cluster : undefined;
   }
 
@@ -120,27 +121,16 @@ export class ClusterCaches implements WriteCache {
 
   /** EtcdRoles and EtcdUsers that refer to `namespace/name`, even if that cluster is missing. */
   declaredFor(key: string): DeclaredAccess {
-    const [namespace = ''] = key.split('/');
-    const meant = ({ clusterRef }: { readonly clusterRef: string }): boolean =>
-      `${namespace}/${clusterRef}` === key;
     return {
-      roles: this.#of(resources.etcdRole)
-        .cache.inNamespace(namespace)
-        .map(readEtcdRole)
-        .filter(meant),
-      users: this.#of(resources.etcdUser)
-        .cache.inNamespace(namespace)
-        .map(readEtcdUser)
-        .filter(meant),
+      roles: this.#of(resources.etcdRole).cache.ofCluster(key).map(readEtcdRole),
+      users: this.#of(resources.etcdUser).cache.ofCluster(key).map(readEtcdUser),
     };
   }
 
   /** All objects with the cluster's label in its namespace, including an earlier cluster's. */
   objectsOf({ metadata: { namespace, name } }: EtcdCluster): ClusterObjects {
-    const labelled = <T extends KubernetesObject>(resource: Resource): T[] =>
-      this.#of<T>(resource)
-        .cache.inNamespace(namespace)
-        .filter((one) => one.metadata?.labels?.[labelKeys.cluster] === name);
+    const labelled = <T extends KubernetesObject>(resource: Resource): readonly T[] =>
+      this.#of<T>(resource).cache.ofCluster(`${namespace}/${name}`);
     return {
       statefulSets: labelled(resources.statefulSet),
       pods: labelled(resources.pod),
@@ -203,6 +193,8 @@ export class ClusterCaches implements WriteCache {
     }
   }
 }
+
+export const parseStored = oncePer((manifest: object) => parseEtcdCluster(manifest, 'stored'));
 
 const others = [resources.service, resources.disruptionBudget, resources.networkPolicy];
 

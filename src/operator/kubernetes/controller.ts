@@ -11,9 +11,9 @@ import { AccessReconciler } from '../features/users/io/access-reconciler.ts';
 import { inNamespace, type ObjectClient } from '../kubernetes-client/namespaced-client.ts';
 import { resources } from '../kubernetes-client/resources.ts';
 import type { OperatorMetrics } from '../metrics.ts';
-import { CHECK_MS, OBSTACLE_MS, Runner } from '../runner/runner.ts';
-import { seesBetter } from './better-view.ts';
-import { ClusterCaches } from './cluster-caches.ts';
+import { OBSTACLE_MS, Runner } from '../runner/runner.ts';
+import { isUnseen, seesBetter } from './better-view.ts';
+import { ClusterCaches, parseStored } from './cluster-caches.ts';
 import { CopyLimit } from './copy-limit.ts';
 import type { EventRecorder } from './event-recorder.ts';
 import type { ListWatchClient } from './informers.ts';
@@ -105,9 +105,11 @@ export class Controller {
   seesBetter(): boolean {
     const views = [...this.#caches.keys()].flatMap((key) => {
       const cluster = this.#caches.parsed(key);
-      return cluster
-        ? { cluster, streams: this.#runners.get(key)?.connections.streams() ?? [] }
-        : [];
+      if (cluster === undefined) return [];
+      const connections = isUnseen(cluster) ? this.#runners.get(key)?.connections : undefined;
+      // Members report only changes, so an open stream does not show that they can be reached.
+      connections?.pingAll();
+      return { cluster, streams: connections?.streams() ?? [] };
     });
     return this.isSynced && seesBetter(views, this.#options.clock.wallMs());
   }
@@ -120,11 +122,7 @@ export class Controller {
   async run(signal: AbortSignal): Promise<void> {
     this.#caches.start(signal);
     if (!this.#options.isStandby) this.#backups.start(signal);
-    const stopChecking = this.#options.clock.every(CHECK_MS, () => {
-      for (const runner of this.#runners.values()) runner.check();
-    });
     if (!signal.aborted) await once(signal, 'abort');
-    stopChecking();
     await Promise.all([this.#queue.close(), this.#backups.close()]);
     for (const runner of this.#runners.values()) runner.close();
     this.#runners.clear();
@@ -147,7 +145,7 @@ export class Controller {
       this.#copies.note(key, undefined);
       return undefined;
     }
-    const parsed = parseEtcdCluster(manifest, 'stored');
+    const parsed = parseStored(manifest);
     if (isStandby) {
       if (parsed.kind === 'refused' || unknown.length > 0) return OBSTACLE_MS.lasting;
       return await this.#runnerOf(key, parsed.cluster).standBy(parsed.cluster);
@@ -204,6 +202,7 @@ export class Controller {
     const runner: Runner = new Runner(cluster, {
       ...options,
       platform: withTakeovers(platform, parts.client, parts.clock),
+      rests: true,
       onChange,
       onResult: () => monitoring.follow(runner.cluster),
     });

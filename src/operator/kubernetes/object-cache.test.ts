@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { KubernetesObject } from '@kubernetes/client-node';
+import { labelKeys } from '../resources/labels.ts';
 import { ObjectCache } from './object-cache.ts';
 
 function object(name: string, uid: string, resourceVersion: number): KubernetesObject {
@@ -102,4 +103,21 @@ test('managed fields are not kept', () => {
   const one = object('a', 'u', 1);
   const { cache } = cacheWith({ metadata: { ...one.metadata, managedFields: [{}] } });
   assert.equal(cache.get('n', 'a')?.metadata?.managedFields, undefined);
+});
+
+test('a cluster has the objects that refer to it or have its label, while they do', () => {
+  const labelled = (name: string, version: number, cluster: string) => {
+    const { metadata } = object(name, name, version);
+    return { metadata: { ...metadata, labels: { [labelKeys.cluster]: cluster } } };
+  };
+  const user = { ...labelled('user', 1, 'one'), spec: { clusterRef: 'two' } };
+  const { cache } = cacheWith(labelled('a', 1, 'one'), labelled('b', 1, 'one'), user);
+  const names = (key: string) => cache.ofCluster(key).map(({ metadata }) => metadata?.name);
+  assert.deepEqual([names('n/one'), names('n/two'), names('m/one')], [['a', 'b'], ['user'], []]);
+  cache.put(labelled('a', 2, 'two'));
+  cache.remove('n', 'b', 'b');
+  assert.deepEqual([names('n/one'), names('n/two')], [[], ['user', 'a']]);
+  cache.replaceAll([structuredClone(user)], '3');
+  assert.deepEqual(names('n/two'), ['user']);
+  assert.equal(cache.inNamespace('n')[0], user, 'a list keeps an unchanged object');
 });

@@ -1,4 +1,5 @@
 import type { KubernetesObject } from '@kubernetes/client-node';
+import { labelKeys } from '../resources/labels.ts';
 
 /** What happened to one object; `before` is undefined for a new one. */
 export type ObjectChange<T> = {
@@ -26,6 +27,8 @@ type Departed = { readonly version: bigint | undefined; readonly learnedAt: numb
  */
 export class ObjectCache<T extends KubernetesObject> {
   readonly #objects = new Map<string, Known<T>>();
+  /** The objects of each namespace, and of each cluster as `namespace/name`. */
+  readonly #groups = new Map<string, Set<string>>();
   readonly #departed = new Map<string, Departed>();
   readonly #onChange: (change: ObjectChange<T>) => void;
   #events = 0;
@@ -48,7 +51,14 @@ export class ObjectCache<T extends KubernetesObject> {
   }
 
   inNamespace(namespace: string): readonly T[] {
-    return [...this.values()].filter((one) => one.metadata?.namespace === namespace);
+    return this.ofCluster(namespace);
+  }
+
+  /** The objects that refer to the cluster `namespace/name`, or else have its label. */
+  ofCluster(group: string): readonly T[] {
+    return [...(this.#groups.get(group) ?? [])].flatMap(
+      (key) => this.#objects.get(key)?.object ?? [],
+    );
   }
 
   /** Stores an object from a watch event or from the response to a write. */
@@ -74,7 +84,7 @@ export class ObjectCache<T extends KubernetesObject> {
     if (isNewer && uidOf(before) === uid) return;
     this.#depart(uid, at);
     if (before === undefined || uidOf(before) !== uid) return;
-    this.#objects.delete(`${namespace}/${name}`);
+    this.#set(`${namespace}/${name}`, undefined);
     this.#onChange({ before, after: undefined });
   }
 
@@ -94,7 +104,7 @@ export class ObjectCache<T extends KubernetesObject> {
       if (listed.has(key)) continue;
       if (namespace !== '' && object.metadata?.namespace !== namespace) continue;
       if (learnedAt > since && versionOf(object) > listVersion) continue;
-      this.#objects.delete(key);
+      this.#set(key, undefined);
       this.#depart(uidOf(object), listVersion);
       this.#onChange({ before: object, after: undefined });
     }
@@ -116,10 +126,24 @@ export class ObjectCache<T extends KubernetesObject> {
     if (object.metadata?.managedFields !== undefined) delete object.metadata.managedFields;
     this.#departed.delete(uidOf(object));
     this.#events += 1;
-    this.#objects.set(`${namespace}/${name}`, { object, learnedAt: this.#events });
-    if (before?.metadata?.resourceVersion !== object.metadata?.resourceVersion) {
-      this.#onChange({ before, after: object });
+    const isSame = before?.metadata?.resourceVersion === object.metadata?.resourceVersion;
+    // What was derived from an unchanged object stays valid.
+    const kept = isSame && before && uidOf(before) === uidOf(object) ? before : object;
+    this.#set(`${namespace}/${name}`, { object: kept, learnedAt: this.#events });
+    if (!isSame) this.#onChange({ before, after: object });
+  }
+
+  #set(key: string, known: Known<T> | undefined): void {
+    const groups = groupsOf(known?.object);
+    for (const name of groupsOf(this.#objects.get(key)?.object)) {
+      const group = this.#groups.get(name);
+      if (!groups.includes(name) && group?.delete(key) && group.size === 0)
+        this.#groups.delete(name);
     }
+    for (const name of groups)
+      this.#groups.set(name, (this.#groups.get(name) ?? new Set<string>()).add(key));
+    if (known === undefined) this.#objects.delete(key);
+    else this.#objects.set(key, known);
   }
 
   #depart(uid: string, version: bigint | undefined): void {
@@ -129,6 +153,14 @@ export class ObjectCache<T extends KubernetesObject> {
     const [oldest] = this.#departed.keys();
     if (this.#departed.size > DEPARTED_MAX && oldest !== undefined) this.#departed.delete(oldest);
   }
+}
+
+function groupsOf(object: KubernetesObject | undefined): readonly string[] {
+  if (object === undefined) return [];
+  const { namespace = '', labels } = object.metadata ?? {};
+  const { spec } = object as { readonly spec?: { readonly clusterRef?: unknown } };
+  const cluster = spec?.clusterRef ?? labels?.[labelKeys.cluster];
+  return typeof cluster === 'string' ? [namespace, `${namespace}/${cluster}`] : [namespace];
 }
 
 function nameOf({ metadata }: KubernetesObject): readonly [namespace: string, name: string] {

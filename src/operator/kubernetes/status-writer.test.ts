@@ -35,6 +35,11 @@ test('changed figures are written later, other changes at once', () => {
   assert.equal(isWorthWriting(status, { ...busier, phase: 'Degraded' }, 0), true);
 });
 
+test('log indexes alone are never written', () => {
+  const members = status.members.map((one) => ({ ...one, raftIndex: 101, raftAppliedIndex: 101 }));
+  assert.equal(isWorthWriting(status, { ...status, members }, Infinity), false);
+});
+
 test('a status patch names its resource version and clears removed fields', async () => {
   const calls: unknown[] = [];
   const client = {

@@ -7,12 +7,13 @@ import { contentHash } from '../resources/content-hash.ts';
 
 export type StatusClient = ApiVerbs<'mergePatch'>;
 
-/** The minimum interval between status writes that only update revisions, indexes and sizes. */
+/** The minimum interval between status writes that only update revisions and sizes. */
 export const FIGURES_MS = 10_000;
 
 /**
  * Whether to write the status: immediately for a meaningful change, occasionally if only figures
- * changed. Otherwise a busy cluster would write in every pass and wake every watcher.
+ * changed. Otherwise a busy cluster would write in every pass and wake every watcher. Log
+ * indexes alone are never worth it: the operator's own questions about users advance them.
  */
 export function isWorthWriting(
   stored: EtcdClusterStatus | undefined,
@@ -20,20 +21,11 @@ export function isWorthWriting(
   sinceLastWriteMs: number,
 ): boolean {
   if (stored === undefined) return true;
-  if (contentHash(stored) === contentHash(next)) return false;
-  return sinceLastWriteMs >= FIGURES_MS || withoutFigures(stored) !== withoutFigures(next);
-}
-
-function withoutFigures(status: EtcdClusterStatus): string {
-  const members = status.members.map((member) => ({
-    ...member,
-    revision: 0,
-    raftIndex: 0,
-    raftAppliedIndex: 0,
-    dbSize: 0,
-    dbSizeInUse: 0,
-  }));
-  return contentHash({ ...status, members });
+  const figures = sinceLastWriteMs < FIGURES_MS && { revision: 0, dbSize: 0, dbSizeInUse: 0 };
+  const ignored = { raftIndex: 0, raftAppliedIndex: 0, ...figures };
+  const hashOf = (status: EtcdClusterStatus): string =>
+    contentHash({ ...status, members: status.members.map((one) => ({ ...one, ...ignored })) });
+  return hashOf(stored) !== hashOf(next);
 }
 
 /**

@@ -11,7 +11,7 @@ import type { ReconcileResult } from '../core/pass.ts';
 import type { ClusterState } from '../core/state.ts';
 import { lostQuorumOf } from '../features/recovery/lost-quorum.ts';
 import { inPass, withPassFields } from '../runner/pass-log.ts';
-import { ActionError, CHECK_MS, Runner } from '../runner/runner.ts';
+import { ActionError, Runner } from '../runner/runner.ts';
 import { localAdvice, quorumAdvice, securityNews, statusNews } from './advice.ts';
 import { runInBackground } from './background.ts';
 import { clientCommand } from './client-access.ts';
@@ -170,10 +170,8 @@ class Up {
     this.#display.event(`running ${shown} with its data in ${dir}`);
     for (const remark of this.#remarks) this.#display.event(remark);
     this.#local.start();
-    const stopLooking = systemClock.every(CHECK_MS, () => this.#runner.check());
     // A pass that is interrupted by the stop fails or finishes on its own.
     await Promise.race([this.#passes(), this.#stopAsked.promise]);
-    stopLooking();
     this.#runner.close();
     const leader = this.#local.status?.members.find((member) => member.isLeader);
     this.#writeStatus('stopping');

@@ -1,3 +1,4 @@
+import { status } from '@grpc/grpc-js';
 import { type ClientTls, grpcTlsContext } from '../../base/net/grpc-client.ts';
 import { Channel, keepAliveMsMin } from '../../client/channel.ts';
 import { isSameTls, type TlsCredentials } from './member-credentials.ts';
@@ -11,27 +12,53 @@ type Connection = {
   calls: number;
 };
 
+/** The members of a cluster share one context, which is dear in time and memory. */
+export class TlsContexts {
+  #last: { readonly text: string; readonly context: ClientTls['context'] } | undefined;
+
+  for(tls: TlsCredentials | undefined): ClientTls {
+    const pems = [tls?.certificate, tls?.key, tls?.caBundle];
+    const text = JSON.stringify(pems);
+    if (this.#last?.text !== text) {
+      const [certificate, key, authorities] = pems.map((pem) =>
+        pem === undefined ? undefined : Buffer.from(pem),
+      );
+      this.#last = { text, context: grpcTlsContext({ certificate, key, authorities }) };
+    }
+    return { context: this.#last.context, serverName: tls?.serverName };
+  }
+}
+
 /**
  * The connection to one member. New certificates open a new connection for all later calls. Calls
- * in flight finish on the old one, which then closes.
+ * in flight finish on the old one, which then closes. So does one that has failed: gRPC would
+ * keep redialing by itself, and refuse calls in between.
  */
 export class MemberChannel {
   readonly #endpoint: URL;
   readonly #tls: () => TlsCredentials | undefined;
+  readonly #contexts: TlsContexts;
   readonly #open = new Set<Connection>();
   #current: Connection | undefined;
 
-  constructor(endpoint: string, tls: () => TlsCredentials | undefined) {
+  constructor(
+    endpoint: string,
+    tls: () => TlsCredentials | undefined,
+    contexts = new TlsContexts(),
+  ) {
     this.#endpoint = new URL(endpoint);
     this.#tls = tls;
+    this.#contexts = contexts;
   }
 
-  /** Returns a channel for one call; `done` must be called when it ends. Throws on invalid PEM. */
-  forCall(): { readonly channel: Channel; readonly done: () => void } {
+  /** A channel for one call; `done` takes its status code at its end. Throws on invalid PEM. */
+  forCall(): { readonly channel: Channel; readonly done: (code?: number) => void } {
     const connection = this.#connection();
     connection.calls += 1;
-    const done = (): void => {
+    const done = (code?: number): void => {
       connection.calls -= 1;
+      const hasFailed = code === status.UNAVAILABLE && connection.calls === 0;
+      if (hasFailed && connection === this.#current) this.#current = undefined;
       this.#closeIfReplaced(connection);
     };
     return { channel: connection.channel, done };
@@ -43,10 +70,12 @@ export class MemberChannel {
   }
 
   #connection(): Connection {
-    const tls = this.#endpoint.protocol === 'https:' ? this.#tls() : undefined;
+    const isSecured = this.#endpoint.protocol === 'https:';
+    const tls = isSecured ? this.#tls() : undefined;
     const before = this.#current;
     if (before !== undefined && isSameTls(before.tls, tls)) return before;
-    const current = { tls, channel: connect(this.#endpoint, tls), calls: 0 };
+    const channel = connect(this.#endpoint, isSecured ? this.#contexts.for(tls) : undefined);
+    const current = { tls, channel, calls: 0 };
     this.#current = current;
     this.#open.add(current);
     if (before !== undefined) this.#closeIfReplaced(before);
@@ -60,28 +89,16 @@ export class MemberChannel {
 }
 
 /** Members run beside the operator, so no proxy is asked. */
-function connect({ protocol, hostname, port }: URL, tls: TlsCredentials | undefined): Channel {
-  const isSecured = protocol === 'https:';
-  const target = `${hostname}:${port || (isSecured ? '443' : '80')}`;
+function connect({ hostname, port }: URL, tls: ClientTls | undefined): Channel {
+  const target = `${hostname}:${port || (tls ? '443' : '80')}`;
   return new Channel(
-    { target, tls: isSecured ? secured(tls) : undefined, isDirect: true },
+    { target, tls, isDirect: true },
     {
-      // A short back-off reconnects quickly to a restarted member.
-      'grpc.initial_reconnect_backoff_ms': 20,
-      'grpc.min_reconnect_backoff_ms': 20,
-      'grpc.max_reconnect_backoff_ms': 500,
+      'grpc.enable_channelz': 0,
       // Pings find a connection whose other end is gone without a word, as after a node's loss.
       // They go out only while a call is open: etcd takes no others.
       'grpc.keepalive_time_ms': keepAliveMsMin,
       'grpc.keepalive_timeout_ms': PING_TIMEOUT_MS,
     },
   );
-}
-
-function secured(tls: TlsCredentials | undefined): ClientTls {
-  const [certificate, key, caBundle] = [tls?.certificate, tls?.key, tls?.caBundle].map((pem) =>
-    pem === undefined ? undefined : Buffer.from(pem),
-  );
-  const context = grpcTlsContext({ certificate, key, authorities: caBundle });
-  return { context, serverName: tls?.serverName };
 }

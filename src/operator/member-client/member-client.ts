@@ -1,9 +1,10 @@
-import type { Method } from '../../client/channel.ts';
+import { type StatusObject, status } from '@grpc/grpc-js';
+import type { Channel, Method } from '../../client/channel.ts';
 import { mentions } from '../../etcd/errors.ts';
 import { methods } from '../../etcd/proto/generated/descriptors.ts';
 import type { Member, StatusResponse } from '../../etcd/proto/generated/etcdserverpb.ts';
-import type { ObserveResponse } from '../../etcd/proto/generated/etcdtspb.ts';
-import { MemberChannel } from './member-channel.ts';
+import type { ObserveRequestInit, ObserveResponse } from '../../etcd/proto/generated/etcdtspb.ts';
+import { MemberChannel, type TlsContexts } from './member-channel.ts';
 import type { MemberCredentials, UserCredentials } from './member-credentials.ts';
 import {
   type ExpectedMember,
@@ -14,7 +15,7 @@ import {
 } from './member-identity.ts';
 import { isWrongPassword, type LogIn, UserTokens, wantsLogin } from './user-tokens.ts';
 
-const { Auth, Cluster, Failover, Maintenance } = methods;
+const { Auth, Cluster, Failover, Health, Maintenance } = methods;
 
 /** How long a call to a member may take; a member that does not answer is unreachable. */
 const CALL_TIMEOUT_MS = 2_000;
@@ -55,24 +56,27 @@ export class MemberClient {
   readonly #channel: MemberChannel;
   readonly #logIn: LogIn = (user) => this.#authenticate(user);
   readonly #leave: () => void;
+  /** The connection of the newest stream. */
+  #observed: Channel | undefined;
 
   /**
    * `endpoint` is a client URL such as `http://127.0.0.1:2379`. Without an expected member the
    * client is read-only. Credentials are fetched for every call, so changes apply immediately.
-   * Clients of one cluster share its tokens.
+   * Clients of one cluster share its tokens and TLS contexts.
    */
   constructor(
     endpoint: string,
     expected: () => ExpectedMember | undefined = () => undefined,
     memberCredentials: () => MemberCredentials | undefined = () => undefined,
     tokens = new UserTokens(),
+    contexts?: TlsContexts,
   ) {
     this.endpoint = endpoint;
     this.#expected = expected;
     this.#credentials = memberCredentials;
     this.#tokens = tokens;
     this.#leave = tokens.join(this.#logIn);
-    this.#channel = new MemberChannel(endpoint, () => memberCredentials()?.tls);
+    this.#channel = new MemberChannel(endpoint, () => memberCredentials()?.tls, contexts);
   }
 
   get hasUser(): boolean {
@@ -113,7 +117,11 @@ export class MemberClient {
   }
 
   /** Reports until the returned function is called or the stream ends; `onEnd` is called at most once. */
-  observe(onReport: (report: ObserveResponse) => void, onEnd: (error: Error) => void): () => void {
+  observe(
+    onReport: (report: ObserveResponse) => void,
+    onEnd: (error: Error) => void,
+    request: ObserveRequestInit = {},
+  ): () => void {
     let cancel = (): void => {};
     let isCancelled = false;
     const report = (one: ObserveResponse): void => {
@@ -126,7 +134,7 @@ export class MemberClient {
         if (isCancelled) return new Error('cancelled');
         const token = this.#token();
         const ended = await new Promise<Error>((resolve) => {
-          cancel = this.#openStream(token, report, resolve);
+          cancel = this.#openStream(request, token, report, resolve);
         });
         if (logins === LOGINS_MAX) return ended;
         await this.#loginAfter(ended, token);
@@ -143,14 +151,31 @@ export class MemberClient {
     };
   }
 
+  /**
+   * Resolves to whether the process behind the stream answers; a refusal is an answer too. It needs
+   * no login, and waits for as long as the connection lasts.
+   */
+  async ping(): Promise<boolean> {
+    try {
+      return (await this.#observed?.call(bounded(Health.Check), {}, {})) !== undefined;
+    } catch (error) {
+      const { code = status.UNAVAILABLE } = error as Partial<StatusObject>;
+      return ![status.UNAVAILABLE, status.CANCELLED, status.INTERNAL].includes(code);
+    }
+  }
+
   #openStream(
+    request: ObserveRequestInit,
     token: string | undefined,
     onReport: (report: ObserveResponse) => void,
     onEnd: (error: Error) => void,
   ): () => void {
     const { channel, done } = this.#channel.forCall();
-    const stream = channel.serverStream(bounded(Failover.Observe), {}, { token });
+    this.#observed = channel;
+    const stream = channel.serverStream(bounded(Failover.Observe), request, { token });
+    let wasOpen = false;
     stream.on('data', (report: ObserveResponse) => {
+      wasOpen = true;
       try {
         onReport(report);
       } catch (error) {
@@ -161,8 +186,8 @@ export class MemberClient {
     });
     stream.on('error', onEnd);
     stream.on('end', () => onEnd(new Error('the member ended the stream')));
-    // This event fires exactly once, however the stream ends.
-    stream.on('status', done);
+    // This event fires exactly once, however the stream ends. The first redial keeps the channel.
+    stream.on('status', ({ code }: StatusObject) => done(wasOpen ? undefined : code));
     return () => stream.cancel();
   }
 
@@ -188,9 +213,9 @@ export class MemberClient {
       throw new ForeignServerError('no member is expected at this address');
     // Authentication may hide the member list; the cluster id must then suffice.
     const list = this.memberList(false).catch(() => undefined);
-    const status = await this.status();
+    const { header } = await this.status();
     const peerUrls = (await list)?.flatMap(({ peerURLs }) => peerURLs);
-    requireProof(expected, { clusterId: status.header?.clusterId ?? 0n, peerUrls });
+    requireProof(expected, { clusterId: header?.clusterId ?? 0n, peerUrls });
   }
 
   async #call<Q, R>(
@@ -236,14 +261,13 @@ export class MemberClient {
     token?: string,
   ): Promise<R> {
     const { channel, done } = this.#channel.forCall();
-    try {
-      return await channel.call(bounded(method), request, {
-        deadline: Date.now() + timeoutMs,
-        token,
-      });
-    } finally {
-      done();
-    }
+    const deadline = Date.now() + timeoutMs;
+    const answer = channel.call(bounded(method), request, { deadline, token });
+    answer.then(
+      () => done(),
+      ({ code }: Partial<StatusObject>) => done(code),
+    );
+    return await answer;
   }
 }
 

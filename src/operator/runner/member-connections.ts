@@ -1,57 +1,72 @@
 import type { Clock } from '../../base/clock.ts';
 import type { ObservedStream } from '../core/observed/failover.ts';
 import type { MemberView } from '../core/observed.ts';
-import { FailoverStreams, type StreamTarget } from '../features/failover/io/failover-streams.ts';
+import {
+  FailoverStreams,
+  isSameTarget,
+  type StreamListeners,
+  type StreamTarget,
+} from '../features/failover/io/failover-streams.ts';
+import { withStalls } from '../features/failover/io/running-time.ts';
 import { LastCompactions } from '../features/maintenance/io/last-compactions.ts';
 import { StoreComparison } from '../features/recovery/io/store-comparison.ts';
+import { TlsContexts } from '../member-client/member-channel.ts';
 import { type ClientOf, MemberClient } from '../member-client/member-client.ts';
 import type { MemberCredentials } from '../member-client/member-credentials.ts';
 import type { ExpectedMember } from '../member-client/member-identity.ts';
 import type { UserTokens } from '../member-client/user-tokens.ts';
-import { observeMembers } from './observe-members.ts';
+import { isInDoubt, observeMembers } from './observe-members.ts';
 import type { MemberTarget } from './platform.ts';
 import { publicReportOf } from './public-endpoints.ts';
 
 /** What the runner needs of the members; the tests' world has its own. */
 export type Members = Pick<
   MemberConnections,
-  'targets' | 'views' | 'streams' | 'whenCaughtUp' | 'setTargets' | 'refreshViews' | 'close'
+  | 'targets'
+  | 'views'
+  | 'streams'
+  | 'isCalm'
+  | 'pingAll'
+  | 'whenCaughtUp'
+  | 'setTargets'
+  | 'refreshViews'
 > & { readonly clientOf: ClientOf };
 
-export type ConnectionOptions = {
+/** Members that have not answered during a longer stall of the operator are asked again. */
+const STALL = { msMax: 500, triesMax: 3 };
+
+export type ConnectionOptions = StreamListeners & {
   readonly clock: Clock;
   readonly tokens: UserTokens;
   readonly expected: (memberName: string) => ExpectedMember | undefined;
   readonly credentials: (memberName: string) => MemberCredentials;
-  /** A stream has changed in a way that a failover could depend on. */
-  readonly onChange: () => void;
 };
 
 /**
- * The operator's connections to the members of one cluster: a client each for calls, and a stream
- * each for failover evidence. They follow the pods: a new address is a new connection.
+ * The operator's connections to the members of one cluster: one to each, for calls and for the
+ * stream of its reports. They follow the pods: a new pod or address is a new connection.
  */
 export class MemberConnections {
   readonly #streams: FailoverStreams;
-  readonly #newClient: (target: StreamTarget) => MemberClient;
-  readonly #clients = new Map<string, MemberClient>();
+  readonly #options: ConnectionOptions;
+  readonly #contexts = new TlsContexts();
+  readonly #clients = new Map<
+    string,
+    { readonly target: StreamTarget; readonly client: MemberClient }
+  >();
   #targets: readonly MemberTarget[] = [];
   #views: readonly MemberView[] = [];
   readonly #stores = new StoreComparison();
   readonly #compactions: LastCompactions;
 
-  constructor({ clock, tokens, expected, credentials, onChange }: ConnectionOptions) {
-    this.#newClient = ({ memberName, endpoint }) =>
-      new MemberClient(
-        endpoint,
-        () => expected(memberName),
-        () => credentials(memberName),
-        tokens,
-      );
-    this.#streams = new FailoverStreams(clock, this.#newClient, onChange);
-    this.#compactions = new LastCompactions(clock, async (name) => {
+  constructor(options: ConnectionOptions) {
+    this.#options = options;
+    this.#streams = new FailoverStreams(options.clock, (one) => this.#clientFor(one), options);
+    this.#compactions = new LastCompactions(options.clock, async (name) => {
       const target = this.#targets.find(({ memberName }) => memberName === name);
-      return target && (await publicReportOf(target.probesUrl ?? target.endpoint)).compaction;
+      const report = target && (await publicReportOf(target.probesUrl ?? target.endpoint));
+      options.onChange();
+      return report?.compaction;
     });
   }
 
@@ -72,41 +87,63 @@ export class MemberConnections {
     this.#streams.whenCaughtUp(work);
   }
 
+  /** Whether the members are well, and will all report when that changes. */
+  get isCalm(): boolean {
+    return this.#streams.isCalm && !this.#targets.some(({ isForeign }) => isForeign);
+  }
+
+  pingAll(): void {
+    this.#streams.pingAll();
+  }
+
+  /** Without targets, nothing stays open. */
   setTargets(targets: readonly MemberTarget[]): void {
     this.#targets = targets;
+    const left = [...this.#clients].filter(
+      ([, { target }]) => !targets.some((one) => isSameTarget(one, target)),
+    );
+    for (const [name] of left) this.#clients.delete(name);
     this.#streams.setTargets(targets.filter(({ isForeign }) => !isForeign));
-    for (const [name, client] of this.#clients) {
-      if (targets.some((one) => one.memberName === name && one.endpoint === client.endpoint)) {
-        continue;
-      }
-      client.close();
-      this.#clients.delete(name);
-    }
+    for (const [, { client }] of left) client.close();
   }
 
   /** undefined while the member has no address. */
   readonly clientOf = (memberName: string): MemberClient | undefined => {
     const target = this.#targets.find((one) => one.memberName === memberName);
-    if (target === undefined) return undefined;
-    const known = this.#clients.get(memberName);
-    if (known !== undefined) return known;
-    const client = this.#newClient(target);
-    this.#clients.set(memberName, client);
-    return client;
+    return target && this.#clientFor(target);
   };
 
   async refreshViews(): Promise<void> {
-    const members = this.#targets.flatMap((target) => {
-      const client = target.isRunning ? this.clientOf(target.memberName) : undefined;
-      return client === undefined ? [] : [{ ...target, client }];
-    });
-    const views = this.#compactions.follow(await observeMembers(members));
-    this.#views = this.#stores.follow(members, views);
+    for (let tries = 0; tries < STALL.triesMax; tries += 1) {
+      const members = this.#targets.flatMap((target) => {
+        const isSilent = this.#streams.isSilent(target.memberName);
+        return target.isRunning ? { ...target, client: this.#clientFor(target), isSilent } : [];
+      });
+      const asked = await withStalls(this.#options.clock, () => observeMembers(members));
+      const views = asked.result.filter((_, at) => !members[at]?.isSilent);
+      if (asked.stalledMs > STALL.msMax && views.some(isInDoubt)) continue;
+      for (const view of views) if (view.kind === 'reported') this.#streams.redial(view.memberName);
+      this.#views = this.#stores.follow(members, this.#compactions.follow(asked.result));
+      return;
+    }
+    throw new Error(
+      'the operator is too busy to tell whether the members answer; give it more CPU',
+    );
   }
 
-  close(): void {
-    this.#streams.close();
-    for (const client of this.#clients.values()) client.close();
-    this.#clients.clear();
+  #clientFor(target: StreamTarget): MemberClient {
+    const { memberName, endpoint } = target;
+    const { expected, credentials, tokens } = this.#options;
+    const client =
+      this.#clients.get(memberName)?.client ??
+      new MemberClient(
+        endpoint,
+        () => expected(memberName),
+        () => credentials(memberName),
+        tokens,
+        this.#contexts,
+      );
+    this.#clients.set(memberName, { target, client });
+    return client;
   }
 }

@@ -12,20 +12,37 @@ type AskedMember = {
   readonly client: MemberClient;
   /** The probe address, if it cannot be derived from the client's endpoint. */
   readonly probesUrl?: string;
+  /** Whether it is known not to answer, so that no pass waits for it. */
+  readonly isSilent?: boolean;
 };
+
+const lateReason = 'does not answer in time';
+const refusedReason = 'refuses connections';
 
 /** Queries all members in parallel. Unreachable and foreign servers are results, not errors. */
 export function observeMembers(members: readonly AskedMember[]): Promise<readonly MemberView[]> {
   return Promise.all(members.map(viewOf));
 }
 
-async function viewOf({ memberName, client, probesUrl }: AskedMember): Promise<MemberView> {
+/** Whether a timeout may have shaped this view. */
+export function isInDoubt(view: MemberView): boolean {
+  if (view.kind !== 'reported') return view.kind === 'unreachable' && view.reason !== refusedReason;
+  return !view.report.isLearner && view.report.memberList?.isConfirmed !== true;
+}
+
+async function viewOf({
+  memberName,
+  client,
+  probesUrl,
+  isSilent,
+}: AskedMember): Promise<MemberView> {
+  if (isSilent) return { kind: 'unreachable', memberName, reason: lateReason };
   const probes = probesUrl ?? client.endpoint;
   try {
     const told = await withLogEnd(await reportOf(client), client, probes);
     // With authentication on, the list needs a login, which is impossible without a leader.
-    const isSilent = told.memberList === undefined && !told.isLearner && probesUrl === undefined;
-    const report = isSilent ? { ...told, peerUrls: await knownPeerUrls(client.endpoint) } : told;
+    const lacksList = told.memberList === undefined && !told.isLearner && probesUrl === undefined;
+    const report = lacksList ? { ...told, peerUrls: await knownPeerUrls(client.endpoint) } : told;
     const peerUrls = report.memberList?.members.flatMap((member) => member.peerUrls);
     const reason = client.foreignReason({ clusterId: report.clusterId, peerUrls });
     if (reason !== undefined) return { kind: 'foreign', memberName, reason };
@@ -74,9 +91,9 @@ function unreachable(
 export function steadyReason(error: unknown): string {
   const text = messageOf(error);
   const { code } = error as { readonly code?: unknown };
-  if (code === grpcStatus.DEADLINE_EXCEEDED) return 'does not answer in time';
+  if (code === grpcStatus.DEADLINE_EXCEEDED) return lateReason;
   if (code !== grpcStatus.UNAVAILABLE) return text;
-  if (text.includes('ECONNREFUSED')) return 'refuses connections';
+  if (text.includes('ECONNREFUSED')) return refusedReason;
   const cause = text
     .replace(/^14 UNAVAILABLE: (No connection established\.?( Last error: (Error: )?)?)?/, '')
     .replace(/\.? ?Resolution note:.*| \(\d{4}-\d\d-\d\dT[^)]*\)/gs, '');

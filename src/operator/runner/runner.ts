@@ -1,6 +1,7 @@
 import type { Clock } from '../../base/clock.ts';
 import { messageOf } from '../../base/error-text.ts';
 import type { Log, LogFields } from '../../base/log.ts';
+import { plainRandom } from '../../base/random.ts';
 import { mentions } from '../../etcd/errors.ts';
 import { conditionIn } from '../api/conditions.ts';
 import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
@@ -13,6 +14,7 @@ import {
 } from '../core/action.ts';
 import { readObject } from '../core/apply-objects.ts';
 import { identityOf } from '../core/identity.ts';
+import { reconcileLimits } from '../core/limits.ts';
 import type { ObservedTls } from '../core/observed/tls.ts';
 import type { ObservedAccess } from '../core/observed/users.ts';
 import type { Observed } from '../core/observed.ts';
@@ -37,6 +39,7 @@ import { executeMemberAction } from './member-actions.ts';
 import { type ConnectionOptions, MemberConnections, type Members } from './member-connections.ts';
 import { inPass } from './pass-log.ts';
 import type { Platform, PlatformObserved, Snapshot } from './platform.ts';
+import { mayRest } from './rest.ts';
 
 export type RunnerOptions = {
   readonly platform: Platform;
@@ -50,13 +53,13 @@ export type RunnerOptions = {
   readonly onResult?: (result: ReconcileResult) => void;
   /** Whether this is a replica without the lease, which only calls `standBy`. */
   readonly isStandby?: boolean;
+  /** Whether a cluster with nothing to do gets passes only rarely, as in a fleet. */
+  readonly rests?: boolean;
   readonly connect?: (options: ConnectionOptions) => Members;
   /** The simulation plants faults in these, and shuffles the urgency of operations. */
   readonly parts?: Parts | undefined;
 };
 
-/** How often `check` must be called: a silent leader causes no event. */
-export const CHECK_MS = 100;
 /** After actions the caches may need a moment; a plan that never settles must not spin. */
 const AFTER_ACTION_MS = 50;
 /** etcd wants all members to have been connected for five seconds before the next change. */
@@ -86,6 +89,7 @@ export class Runner {
   #snapshot: Snapshot | undefined;
   /** When each marked instance may be marked again. */
   readonly #marked = new Map<string, number>();
+  #passedMs = Infinity;
   #isCheckDue = false;
   #isClosed = false;
   readonly access: AccessObserver;
@@ -127,12 +131,13 @@ export class Runner {
         this.#checkSoon();
         options.onChange();
       },
+      onTick: () => this.check(),
     });
   }
 
   /** Runs one pass and resolves to the delay before the next. */
   async pass(stored: EtcdCluster): Promise<number> {
-    const { platform, settings, clock, metrics, parts } = this.#options;
+    const { platform, settings, clock, metrics, parts, rests } = this.#options;
     const startedMs = clock.monotonicMs();
     let outcome = 'error';
     try {
@@ -152,10 +157,18 @@ export class Runner {
       }
       const access = await this.#observeUsers(declared, { ...found, tls: secrets });
       const observed = { ...this.#withTls(found, secrets), access, ...this.#memory() };
-      const result = reconcile({ cluster, observed, nowMs: clock.wallMs(), settings }, parts);
+      const input = { cluster, observed, nowMs: clock.wallMs(), settings };
+      const result = reconcile(input, parts);
       outcome = result.outcome.then;
-      return await this.#carryOut(result);
+      const waitMs = await this.#carryOut(result);
+      const { stableWaitMs, freshMs, restMinMs, restMaxMs } = reconcileLimits;
+      // A pass that follows another closely may not have read everything anew.
+      const isSettled = waitMs === stableWaitMs && startedMs - this.#passedMs >= freshMs;
+      const isCalm = rests && isSettled && this.connections.isCalm && !this.#users.isBehind(this);
+      if (!isCalm || !mayRest(input, result, (later) => reconcile(later, parts))) return waitMs;
+      return restMaxMs - plainRandom.below(restMaxMs - restMinMs);
     } finally {
+      this.#passedMs = clock.monotonicMs();
       metrics?.pass(outcome, (clock.monotonicMs() - startedMs) / 1_000);
     }
   }
@@ -166,12 +179,13 @@ export class Runner {
    * take that member out of the Service. That mark is the only write that needs no lease: it names
    * the pod's UID, and a living kubelet undoes it.
    */
-  async standBy(stored: EtcdCluster): Promise<number> {
+  async standBy(stored: EtcdCluster): Promise<number | undefined> {
     const cluster = await this.#prepare(stored);
     const declared = this.#options.platform.declared();
     if (cluster.spec.auth !== undefined) await this.access.readSecrets(cluster, declared);
     await this.#connect(declared);
-    return OBSTACLE_MS.lasting;
+    // Credentials matter only for a new stream, and the end of the old one causes a call.
+    return this.connections.isCalm ? undefined : OBSTACLE_MS.lasting;
   }
 
   /** Writes the status of a cluster that cannot be reconciled, and resolves to the retry delay. */
@@ -189,18 +203,20 @@ export class Runner {
 
   /** The platform has seen a change, which may be the leader's death. */
   changed(): void {
+    // The first pass connects, once it has the credentials.
+    if (this.#snapshot === undefined) return;
     this.#guarded(() => this.#follow());
     this.#checkSoon();
   }
 
-  /** Looks for a leader that has gone silent. */
+  /** Looks for a member that has gone silent. */
   check(): void {
-    this.connections.whenCaughtUp(() => this.#failovers.isSuspicious && this.#failOver());
+    if (this.#failovers.isSuspicious) this.#failOver();
   }
 
   close(): void {
     this.#isClosed = true;
-    this.connections.close();
+    this.connections.setTargets([]);
   }
 
   async #prepare(stored: EtcdCluster): Promise<EtcdCluster> {
@@ -210,7 +226,8 @@ export class Runner {
 
   async #connect({ users }: DeclaredAccess): Promise<ObservedTls | undefined> {
     const { cluster } = this;
-    const { workloads } = this.#follow();
+    const isFirst = this.#snapshot === undefined;
+    const { workloads } = isFirst ? this.#options.platform.snapshot(cluster, []) : this.#follow();
     const isSecured = cluster.status?.tlsStages !== undefined || workloads.some(({ tls }) => tls);
     const secrets = await readTlsObjects(
       this.#options.platform.objects,
@@ -219,6 +236,7 @@ export class Runner {
       userCertificatesOf(cluster, users),
     );
     this.#certificate.take(cluster, secrets);
+    if (isFirst) this.#follow();
     return secrets;
   }
 

@@ -70,7 +70,14 @@ export class WorldMembers implements Members {
     work();
   }
 
-  close(): void {}
+  get isCalm(): boolean {
+    const led = this.streams().filter(
+      ({ state, last }) => state.kind === 'connected' && last?.leader,
+    );
+    return this.#world.hasQuorum && led.length === this.targets.length;
+  }
+
+  pingAll(): void {}
 
   async refreshViews(): Promise<void> {
     await this.#wire.read('Status', () => {});
@@ -100,6 +107,10 @@ export class WorldMembers implements Members {
       const isOpen = this.#streams.get(memberName)?.instanceUid === instanceUid;
       if (!isOpen && !this.#hasToken(memberName, instanceUid)) continue;
       const isLed = this.#world.runs(memberId);
+      // A member reports the end of its log only along with another change.
+      const told = isOpen ? this.#streams.get(memberName)?.last : undefined;
+      const holds = isLed && this.#world.hasQuorum && told?.leader === leader && told.term === term;
+      const lastIndex = holds ? told.lastIndex : volume.index;
       const last = {
         ...{
           memberId,
@@ -107,7 +118,7 @@ export class WorldMembers implements Members {
           term,
           storageWarnings: [],
         },
-        ...{ lastTerm: volume.term, lastIndex: volume.index, receivedMs: nowMs },
+        ...{ lastTerm: volume.term, lastIndex, receivedMs: nowMs },
         dataFormat: formatOf(instance),
         millisSinceLeaderHeard: isLed ? (this.#world.hasQuorum ? 0 : nowMs - ledMs) : 60_000,
       };

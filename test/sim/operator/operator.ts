@@ -131,7 +131,14 @@ export class Operator {
     const wire = isStandby ? this.#standbyWire() : this.#wire();
     const platform = new WorldPlatform(world, wire);
     return new Runner(world.cluster, {
-      ...{ parts, isStandby, settings: podSettings, clock: world.clock, onChange: () => {} },
+      ...{
+        parts,
+        isStandby,
+        rests: true,
+        settings: podSettings,
+        clock: world.clock,
+        onChange: () => {},
+      },
       platform:
         world instanceof OldWorld
           ? withTakeovers(platform, world.client(wire), world.clock)

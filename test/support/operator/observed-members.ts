@@ -22,6 +22,8 @@ import {
 type Listed = { readonly name: string; readonly peerUrl: string };
 type Work = {
   readonly members: readonly Listed[];
+  /** Whether their reports hold until the next; otherwise they are as members of 0.3.0. */
+  readonly reportChanges: boolean;
   /** Shared counts: the finished rounds of reports, then the streams that the last one reached. */
   readonly signal: Int32Array;
 };
@@ -45,10 +47,10 @@ export class ObservedMembers implements AsyncDisposable {
     this.#signal = signal;
   }
 
-  static async start(members: readonly Listed[]): Promise<ObservedMembers> {
+  static async start(members: readonly Listed[], reportChanges = false): Promise<ObservedMembers> {
     const signal = new Int32Array(new SharedArrayBuffer(8));
     const worker = new Worker(new URL(import.meta.url), {
-      workerData: { members, signal },
+      workerData: { members, signal, reportChanges },
     });
     const ports = await new Promise<readonly number[]>((resolve, reject) => {
       worker.once('message', resolve);
@@ -100,6 +102,7 @@ function report({ memberId, call }: Observer, term: number): Promise<void> {
   const bytes = encodeObserveResponse({
     header: { clusterId, memberId },
     ...{ leaderId, term, lastTerm: term, lastIndex: 9 },
+    heartbeatMillis: (workerData as Work).reportChanges ? 100 : 0,
   });
   return new Promise((resolve) => {
     call.write(Buffer.from(bytes), () => resolve());

@@ -19,13 +19,14 @@ export type FailoverReport = {
   readonly memberId: bigint;
   readonly leader: bigint;
   readonly term: number;
+  /** The log's end is current only while the member has no leader, or misses it. */
   readonly lastTerm: number;
   readonly lastIndex: number;
   readonly millisSinceLeaderHeard: number;
   readonly storageWarnings: readonly StorageWarning[];
   /** 0 from members of 0.2.0 and earlier. */
   readonly dataFormat: number;
-  /** The edge's clock when it arrived; same clock as `nowMs`. */
+  /** When the report was last known to hold; same clock as `nowMs`. */
   readonly receivedMs: number;
 };
 

@@ -3,7 +3,7 @@ import { quorumOf } from '../../core/state.ts';
 import type { StepInput } from '../../core/step.ts';
 import { heartbeatOf } from './forget-dead-leader.ts';
 
-/** A member reports once per heartbeat; this much silence takes it out of the Service. */
+/** This much silence takes it out of the Service. */
 const silence = { msMin: 1_500, heartbeats: 5 };
 
 /**

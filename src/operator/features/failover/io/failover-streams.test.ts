@@ -18,7 +18,6 @@ type Opened = {
 function setUp() {
   const clock = new ManualClock();
   const opened: Opened[] = [];
-  const closed: string[] = [];
   const changes = { count: 0 };
   const connect = ({ endpoint }: StreamTarget): ObservableMember => ({
     observe: (onReport, onEnd) => {
@@ -36,18 +35,17 @@ function setUp() {
         stream.canceled = true;
       };
     },
-    close: () => void closed.push(endpoint),
+    ping: () => Promise.resolve(true),
   });
-  const streams = new FailoverStreams(clock, connect, () => {
-    changes.count += 1;
-  });
+  const onChange = (): void => void (changes.count += 1);
+  const streams = new FailoverStreams(clock, connect, { onChange, onTick: () => {} });
   const last = (): Opened => {
     const stream = opened.at(-1);
     assert.ok(stream);
     return stream;
   };
   const state = () => streams.observed()[0]?.state;
-  return { clock, streams, opened, closed, changes, last, state };
+  return { clock, streams, opened, changes, last, state };
 }
 
 const target = (uid: string): StreamTarget => ({
@@ -92,7 +90,7 @@ test('a broken stream keeps its last report and the time of the break', async ()
   const brokenMs = clock.wallMs();
   last().end('reset');
   for (let i = 0; i < 5; i += 1) {
-    clock.advance(50);
+    clock.advance(1_000);
     await turns(1);
     last().end('connect ECONNREFUSED');
   }
@@ -112,13 +110,12 @@ test('a member that answers again is connected again', async () => {
 });
 
 test('a new instance gets a new stream, and nothing of the old one counts any more', async () => {
-  const { streams, clock, opened, closed, changes, state } = setUp();
+  const { streams, clock, opened, changes, state } = setUp();
   streams.setTargets([target('1')]);
   const [old] = opened;
   old?.report(9n, 2);
   streams.setTargets([target('2')]);
   assert.equal(old?.canceled, true);
-  assert.deepEqual(closed, ['http://m-0:2379']);
   const before = changes.count;
   old?.report(5n, 9);
   old?.end('reset');
@@ -141,7 +138,7 @@ test('closed streams neither reconnect nor report changes', async () => {
   streams.setTargets([target('1')]);
   last().end('reset');
   const before = changes.count;
-  streams.close();
+  streams.setTargets([]);
   clock.advance(1_000);
   await turns(1);
   assert.deepEqual([opened.length, changes.count, streams.observed().length], [1, before, 0]);
@@ -155,6 +152,7 @@ test('a member is silent only for the time in which the operator ran and read it
   };
   const catchUp = (): Promise<void> => new Promise((resolve) => streams.whenCaughtUp(resolve));
   streams.setTargets([target('1')]);
+  await turns(1);
   last().report(9n, 2);
   for (let looks = 0; looks < 7; looks += 1) {
     clock.advance(100);
@@ -185,4 +183,32 @@ test('a stream that needs a login reconnects soon after logins work again', asyn
   clock.advance(500);
   await turns(1);
   assert.equal(opened.length, 2, 'a refused login costs the member a slow hash each time');
+});
+
+test('redials back off to ten seconds, and not in step with those of other members', async () => {
+  const { streams, clock, last, opened } = setUp();
+  streams.setTargets([target('1')]);
+  const pauses: number[] = [];
+  for (let dials = 1; dials <= 16; dials += 1) {
+    last().end('connect ECONNREFUSED');
+    const endedMs = clock.monotonicMs();
+    while (opened.length === dials) {
+      clock.advance(10);
+      await Promise.resolve();
+    }
+    pauses.push(clock.monotonicMs() - endedMs);
+  }
+  for (const [at, ms] of pauses.entries()) {
+    const longestMs = Math.min(50 * 2 ** at, 10_000);
+    assert.ok(ms >= longestMs / 2 && ms <= longestMs + 20, `pause ${at} took ${ms} ms`);
+  }
+  assert.ok(new Set(pauses.slice(8)).size > 1);
+
+  last().end('connect ECONNREFUSED');
+  streams.redial('m-0');
+  assert.equal(opened.length, 18, 'a member that answers a call is dialed at once');
+  streams.redial('m-0');
+  clock.advance(10_000);
+  await turns(1);
+  assert.equal(opened.length, 18, 'and only once');
 });

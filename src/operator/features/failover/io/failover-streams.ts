@@ -1,8 +1,11 @@
 import type { Clock } from '../../../../base/clock.ts';
 import { whenAllIsRead } from '../../../../base/end-of-turn.ts';
+import { plainRandom } from '../../../../base/random.ts';
 import type { ObserveResponse } from '../../../../etcd/proto/generated/etcdtspb.ts';
 import type { FailoverReport, ObservedStream } from '../../../core/observed/failover.ts';
+import type { MemberClient } from '../../../member-client/member-client.ts';
 import { asksForUser, isAuthRefusal } from '../../../member-client/user-tokens.ts';
+import { RunningTime, TICK_MS } from './running-time.ts';
 
 /** One instance of a member's process, and its address. */
 export type StreamTarget = {
@@ -11,76 +14,88 @@ export type StreamTarget = {
   readonly endpoint: string;
 };
 
-/** The part of a member client that the streams use. */
-export interface ObservableMember {
-  observe(onReport: (report: ObserveResponse) => void, onEnd: (error: Error) => void): () => void;
-  close(): void;
-}
+export type ObservableMember = Pick<MemberClient, 'observe' | 'ping'>;
+
+export type StreamListeners = {
+  /** Something that a pass or a failover could depend on has changed. */
+  readonly onChange: () => void;
+  /** Called after each tick: a member's silence causes no event. */
+  readonly onTick: () => void;
+};
 
 type Stream = {
   readonly target: StreamTarget;
   readonly member: ObservableMember;
   state: ObservedStream['state'];
-  /** The last report, and when it came in the operator's running time. */
-  last: (Omit<FailoverReport, 'receivedMs'> & { readonly heardMs: number }) | undefined;
+  last: ObserveResponse | undefined;
+  receivedMs: number;
+  /** The running time since which a sign of life is due: a ping's answer, or the next heartbeat. */
+  dueSinceMs: number | undefined;
+  isPinged: boolean;
+  isSilent: boolean;
+  failures: number;
+  /** Ends the call, or the wait for the next one. */
   cancel: () => void;
-  closed: boolean;
+  isWaiting: boolean;
 };
 
-/**
- * The reconnect interval. A refused connection is cheap, so a restarted member is found quickly.
- */
-const RECONNECT_MS = 50;
-/** The retry interval after authentication refuses the operator, which only a user can fix. */
-const REFUSED_MS = 5_000;
-/** The retry interval after an unanswered login, which cost the member a slow hash. */
-const LOGIN_MS = 500;
+/** The pause before a redial doubles, and up to half of it is left out at random. */
+const REDIAL_MS = { first: 50, longest: 10_000 };
+/** The least pause after a refused login, and after an unanswered one, which cost a slow hash. */
+const LOGIN_MS = { refused: 5_000, unanswered: 500 };
+/** A member that owes a sign of life for this long is silent; as long as a call would wait. */
+const SILENT = { msMin: 2_000, heartbeats: 10, msMax: 60_000 };
+/** A peer is reported as missed after about this many heartbeats. */
+const MISSED_HEARTBEATS = 3;
 /** Bounds the warnings copied into the status; a member has one per kind. */
 const STORAGE_WARNINGS_MAX = 8;
 
 /**
  * Keeps one Failover.Observe stream to every member. The kernel closes a dead process's stream
  * within a millisecond, long before the pod status changes, and a refused reconnect confirms it.
+ *
+ * A report holds until the next one, so a healthy cluster causes no work and has no timer. When a
+ * member misses a peer, the others are pinged, and their reports age until they answer. Members of
+ * 0.3.0 and earlier report on every heartbeat, and their reports age from their arrival.
  */
 export class FailoverStreams {
   readonly #clock: Clock;
   readonly #connect: (target: StreamTarget) => ObservableMember;
-  /** Something a failover could depend on has changed. */
-  readonly #onChange: () => void;
+  readonly #listeners: StreamListeners;
   readonly #streams = new Map<string, Stream>();
   readonly #running: RunningTime;
-  /** Every report that arrived before this running time has been read. */
+  /** Everything that arrived before this running time has been read. */
   #caughtUpMs = 0;
+  /** The running time until which every tick is passed on. */
+  #alertUntilMs = 0;
+  #ticks = 0;
+  #stopTicking: (() => void) | undefined;
 
   constructor(
     clock: Clock,
     connect: (target: StreamTarget) => ObservableMember,
-    onChange: () => void,
+    listeners: StreamListeners,
   ) {
     this.#clock = clock;
     this.#running = new RunningTime(clock);
     this.#connect = connect;
-    this.#onChange = onChange;
+    this.#listeners = listeners;
   }
 
   /** Opens streams to new instances and closes those to instances that are not named any more. */
   setTargets(targets: readonly StreamTarget[]): void {
-    const wanted = new Map(targets.map((target) => [target.memberName, target]));
-    for (const [name, stream] of this.#streams) {
-      const target = wanted.get(name);
-      const isSame =
-        target?.instanceUid === stream.target.instanceUid &&
-        target.endpoint === stream.target.endpoint;
-      if (isSame) wanted.delete(name);
-      else this.#close(stream);
+    for (const [name, { target, cancel }] of this.#streams) {
+      if (targets.some((one) => isSameTarget(one, target))) continue;
+      this.#streams.delete(name);
+      cancel();
     }
-    for (const target of wanted.values()) this.#open(target);
+    for (const target of targets) if (!this.#streams.has(target.memberName)) this.#open(target);
+    if (targets.length === 0) this.#endTicks();
   }
 
   /**
-   * Runs `work` once the reports that have arrived are read; call it ten times a second. Reports
-   * age only here. After a stall, timers and passes run before pending reports are read, and a
-   * healthy leader would otherwise look silent to them.
+   * Runs `work` once all that has arrived is read. Reports age only here. After a stall, timers and
+   * passes run before pending reports are read, and a healthy leader would look silent to them.
    */
   whenCaughtUp(work: () => void): void {
     const runningMs = this.#running.read();
@@ -91,113 +106,214 @@ export class FailoverStreams {
   }
 
   observed(): readonly ObservedStream[] {
-    const nowMs = this.#clock.wallMs();
-    return [...this.#streams.values()].map(({ target, state, last }) => {
+    return [...this.#streams.values()].map((stream) => {
+      const { target, state, last } = stream;
       const { memberName, instanceUid } = target;
-      if (last === undefined) return { memberName, instanceUid, state, last };
-      const { heardMs, ...report } = last;
-      const receivedMs = nowMs - Math.max(0, this.#caughtUpMs - heardMs);
-      return { memberName, instanceUid, state, last: { ...report, receivedMs } };
+      return { memberName, instanceUid, state, last: last && this.#reportOf(stream, last) };
     });
   }
 
-  close(): void {
-    for (const stream of this.#streams.values()) this.#close(stream);
+  /** Whether every member has a leader, misses no peer, and will report when that changes. */
+  get isCalm(): boolean {
+    return [...this.#streams.values()].every(
+      (one) => reportsChanges(one) && !one.isPinged && !isTroubled(one.last),
+    );
+  }
+
+  /** Whether a call to this member would only wait for its timeout. */
+  isSilent(memberName: string): boolean {
+    return this.#streams.get(memberName)?.isSilent === true;
+  }
+
+  /** The member answers calls, so its stream does not wait for the end of a back-off. */
+  redial(memberName: string): void {
+    const stream = this.#streams.get(memberName);
+    if (stream?.isWaiting === true) this.#listen(stream);
+  }
+
+  /** Pings the members that report only changes. A leader may be overdue by `overdueMs` already. */
+  pingAll(except?: string, overdueMs = 0): void {
+    for (const [name, stream] of this.#streams) {
+      if (name === except || !reportsChanges(stream)) continue;
+      this.#ping(stream, stream.last && leads(stream.last) ? overdueMs : 0);
+    }
+  }
+
+  #reportOf(stream: Stream, last: ObserveResponse): FailoverReport {
+    const nowMs = this.#clock.wallMs();
+    const isHeard = stream.state.kind === 'connected' && !stream.isSilent;
+    const receivedMs = isHeard ? nowMs - this.#overdueMs(stream) : stream.receivedMs;
+    const isLed = leads(last) || !isTroubled(last);
+    const unledMs = isLed ? 0 : last.millisSinceLeader + receivedMs - stream.receivedMs;
+    return {
+      memberId: last.header?.memberId ?? 0n,
+      leader: last.leaderId,
+      term: last.term,
+      lastTerm: last.lastTerm,
+      lastIndex: last.lastIndex,
+      millisSinceLeaderHeard: last.heartbeatMillis > 0 ? unledMs : last.millisSinceLeader,
+      storageWarnings: last.storageWarnings.slice(0, STORAGE_WARNINGS_MAX),
+      dataFormat: last.dataFormat,
+      receivedMs,
+    };
+  }
+
+  #overdueMs({ dueSinceMs = Infinity }: Stream): number {
+    return Math.max(0, this.#caughtUpMs - dueSinceMs);
   }
 
   #open(target: StreamTarget): void {
     const stream: Stream = {
-      target,
-      member: this.#connect(target),
+      ...{ target, member: this.#connect(target), cancel: () => {}, isWaiting: false, failures: 0 },
+      ...{
+        last: undefined,
+        receivedMs: 0,
+        dueSinceMs: undefined,
+        isPinged: false,
+        isSilent: false,
+      },
       state: { kind: 'connecting', sinceMs: this.#clock.wallMs() },
-      last: undefined,
-      cancel: () => {},
-      closed: false,
     };
     this.#streams.set(target.memberName, stream);
     this.#listen(stream);
   }
 
+  #isOpen(stream: Stream): boolean {
+    return this.#streams.get(stream.target.memberName) === stream;
+  }
+
   #listen(stream: Stream): void {
+    if (stream.isWaiting) stream.cancel();
+    stream.isWaiting = false;
     stream.cancel = stream.member.observe(
-      (report) => this.#reported(stream, report),
-      (error) => this.#ended(stream, error),
+      (report) => this.#isOpen(stream) && this.#reported(stream, report),
+      (error) => this.#isOpen(stream) && this.#ended(stream, error),
+      { changesOnly: true },
     );
+    // A first report may wait for a login, and the ping shows whether anything is at the address.
+    this.#ping(stream, 0);
+  }
+
+  #ping(stream: Stream, overdueMs: number): void {
+    if (stream.isPinged) return;
+    stream.isPinged = true;
+    const askedMs = this.#clock.monotonicMs();
+    stream.dueSinceMs = this.#running.read() - overdueMs;
+    this.#startTicks();
+    void stream.member.ping().then((isAnswered) => {
+      stream.isPinged = false;
+      // A quick failure is no silence either: a call gets its error at once.
+      const isQuick = this.#clock.monotonicMs() - askedMs < SILENT.msMin;
+      if (this.#isOpen(stream) && (isAnswered || isQuick)) this.#heard(stream);
+    });
+  }
+
+  #heard(stream: Stream): void {
+    stream.dueSinceMs = owesSignOfLife(stream) ? this.#running.read() : undefined;
+    if (!stream.isSilent) return;
+    stream.isSilent = false;
+    this.#listeners.onChange();
   }
 
   #reported(stream: Stream, report: ObserveResponse): void {
-    if (stream.closed) return;
-    const before = stream.last;
-    const wasConnected = stream.state.kind === 'connected';
-    const nowMs = this.#clock.wallMs();
-    if (!wasConnected) stream.state = { kind: 'connected', sinceMs: nowMs };
-    stream.last = {
-      memberId: report.header?.memberId ?? 0n,
-      leader: report.leaderId,
-      term: report.term,
-      lastTerm: report.lastTerm,
-      lastIndex: report.lastIndex,
-      millisSinceLeaderHeard: report.millisSinceLeader,
-      storageWarnings: report.storageWarnings.slice(0, STORAGE_WARNINGS_MAX),
-      dataFormat: report.dataFormat,
-      heardMs: this.#running.read(),
-    };
-    const changed = before?.leader !== report.leaderId || before.term !== report.term;
-    if (!wasConnected || changed) this.#onChange();
+    const before = stream.state.kind === 'connected' ? stream.last : undefined;
+    stream.receivedMs = this.#clock.wallMs();
+    if (before === undefined) stream.state = { kind: 'connected', sinceMs: stream.receivedMs };
+    stream.last = report;
+    stream.failures = 0;
+    this.#heard(stream);
+    if (isTroubled(report)) {
+      this.pingAll(stream.target.memberName, MISSED_HEARTBEATS * report.heartbeatMillis);
+    }
+    if (isTroubled(report) || reportsHeartbeats(stream)) this.#alert(stream);
+    const facts = ['leaderId', 'term', 'stateHash'] as const;
+    if (facts.some((fact) => before?.[fact] !== report[fact])) this.#listeners.onChange();
   }
 
   #ended(stream: Stream, error: Error): void {
-    if (stream.closed) return;
     const isRefused = error.message.includes('ECONNREFUSED');
     const was = stream.state;
     if (was.kind !== 'broken' || (isRefused && !was.isRefused)) {
       const sinceMs = was.kind === 'broken' ? was.sinceMs : this.#clock.wallMs();
       stream.state = { kind: 'broken', sinceMs, isRefused };
-      this.#onChange();
+      this.#alert(stream);
+      this.#listeners.onChange();
     }
+    const waiting = new AbortController();
+    stream.isWaiting = true;
+    stream.cancel = () => waiting.abort();
     // The first reconnect is immediate, because its refusal confirms that the process is dead.
-    const unheardMs = asksForUser(error) ? LOGIN_MS : RECONNECT_MS;
-    const againMs = isAuthRefusal(error) ? REFUSED_MS : unheardMs;
-    const waitMs = was.kind === 'connected' ? 0 : againMs;
-    void this.#clock.after(waitMs).then(() => {
-      if (!stream.closed) this.#listen(stream);
-    });
+    const waitMs = was.kind === 'connected' ? 0 : redialMs(error, stream.failures++);
+    this.#clock.after(waitMs, waiting.signal).then(
+      () => waiting.signal.aborted || this.#listen(stream),
+      () => {},
+    );
   }
 
-  #close(stream: Stream): void {
-    stream.closed = true;
-    stream.cancel();
-    stream.member.close();
-    if (this.#streams.get(stream.target.memberName) === stream) {
-      this.#streams.delete(stream.target.memberName);
+  #alert(stream: Stream): void {
+    this.#alertUntilMs = this.#running.read() + silentMsOf(stream);
+    this.#startTicks();
+  }
+
+  #startTicks(): void {
+    this.#stopTicking ??= this.#clock.every(TICK_MS, () => this.whenCaughtUp(() => this.#tick()));
+  }
+
+  #endTicks(): void {
+    this.#stopTicking?.();
+    this.#stopTicking = undefined;
+  }
+
+  #tick(): void {
+    const streams = [...this.#streams.values()];
+    const isDue = (one: Stream) => !one.isSilent && owesSignOfLife(one);
+    for (const stream of streams.filter(isDue)) {
+      stream.isSilent = this.#overdueMs(stream) >= silentMsOf(stream);
+      if (stream.isSilent) this.#listeners.onChange();
     }
+    // Members of older releases do not say that they miss a peer.
+    if (streams.some(reportsHeartbeats)) this.pingAll();
+    this.#ticks += 1;
+    if (this.#caughtUpMs < this.#alertUntilMs || streams.some(isDue)) this.#listeners.onTick();
+    else if (!streams.some((one) => one.isSilent && one.state.kind === 'connected'))
+      this.#endTicks();
+    // The mark on a silent member's pod may have failed, or been undone.
+    else if (this.#ticks % 10 === 0) this.#listeners.onTick();
   }
 }
 
-/**
- * The longest gap between two readings that counts as running time. The operator reads ten times a
- * second, so a longer gap means that it was stopped, starved or busy and has unread reports.
- */
-const GAP_MS_MAX = 150;
+export function isSameTarget(one: StreamTarget, other: StreamTarget): boolean {
+  const facts = ['memberName', 'instanceUid', 'endpoint'] as const;
+  return facts.every((fact) => one[fact] === other[fact]);
+}
 
-/**
- * A clock that advances only while this process runs, so that its own stalls do not count as a
- * member's silence. It must be read at least every `GAP_MS_MAX`.
- */
-class RunningTime {
-  readonly #clock: Clock;
-  #lookedMs: number;
-  #passedMs = 0;
+function reportsChanges({ state, last }: Stream): boolean {
+  return state.kind === 'connected' && last?.heartbeatMillis !== 0;
+}
 
-  constructor(clock: Clock) {
-    this.#clock = clock;
-    this.#lookedMs = clock.monotonicMs();
-  }
+function reportsHeartbeats({ state, last }: Stream): boolean {
+  return state.kind === 'connected' && last?.heartbeatMillis === 0;
+}
 
-  read(): number {
-    const nowMs = this.#clock.monotonicMs();
-    this.#passedMs += Math.min(nowMs - this.#lookedMs, GAP_MS_MAX);
-    this.#lookedMs = nowMs;
-    return this.#passedMs;
-  }
+function owesSignOfLife(stream: Stream): boolean {
+  return stream.isPinged || reportsHeartbeats(stream);
+}
+
+function leads({ leaderId, header }: ObserveResponse): boolean {
+  return leaderId === header?.memberId;
+}
+
+function isTroubled(report: ObserveResponse | undefined): boolean {
+  return report === undefined || report.leaderId === 0n || report.missedPeers > 0;
+}
+
+function silentMsOf({ last }: Stream): number {
+  const ms = SILENT.heartbeats * (last?.heartbeatMillis ?? 0);
+  return Math.min(Math.max(SILENT.msMin, ms), SILENT.msMax);
+}
+
+function redialMs(error: Error, failures: number): number {
+  const ms = Math.min(REDIAL_MS.first * 2 ** failures, REDIAL_MS.longest);
+  const loginMs = isAuthRefusal(error) ? LOGIN_MS.refused : LOGIN_MS.unanswered;
+  return Math.max(ms - plainRandom.below(ms / 2), asksForUser(error) ? loginMs : 0);
 }

@@ -5,6 +5,7 @@ import { operatorUser, rootUser } from '../../../api/cluster/users.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
 import type { EtcdRole } from '../../../api/users/etcd-role.ts';
 import type { EtcdUser } from '../../../api/users/etcd-user.ts';
+import { reconcileLimits } from '../../../core/limits.ts';
 import {
   type AccessChange,
   type ObservedAccess,
@@ -27,9 +28,6 @@ import { EtcdAccess } from './etcd-access.ts';
 export type PasswordReader = Pick<SecretReader, 'get'>;
 
 export type DeclaredAccess = Pick<ObservedAccess, 'roles' | 'users'>;
-
-/** The maximum age of cached Secrets and etcd state when nothing else has changed. */
-const FRESH_MS = 10_000;
 
 /** A Secret that the operator made. */
 type MadeSecret = {
@@ -97,7 +95,7 @@ export class AccessObserver {
     const declaration = declarationOf(cluster, declared);
     const nowMs = this.#clock.monotonicMs();
     const isNew = declaration !== this.#declaration;
-    if (!isNew && nowMs - this.#readMs < FRESH_MS) return;
+    if (!isNew && nowMs - this.#readMs < reconcileLimits.freshMs) return;
     const own = { operator: operatorSecret(cluster), root: rootSecret(cluster) };
     const { users } = wantedAccess(cluster, declared.roles, declared.users);
     const sources = [own.operator, own.root, ...users.map(({ secret }) => secret)];
@@ -122,7 +120,7 @@ export class AccessObserver {
     client: MemberCalls | undefined,
   ): Promise<void> {
     const nowMs = this.#clock.monotonicMs();
-    if (client !== undefined && nowMs - this.#askedMs < FRESH_MS) return;
+    if (client !== undefined && nowMs - this.#askedMs < reconcileLimits.freshMs) return;
     this.#askedMs = -Infinity;
     if (client === undefined) return this.etcd.lose();
     const wanted = wantedAccess(cluster, roles, users);

@@ -96,6 +96,12 @@ export class AccessReconciler {
     }
   }
 
+  /** Whether work remains that is done a part in each pass. */
+  isBehind({ access }: ManagedCluster): boolean {
+    const isEnabled = access.etcd.found?.isEnabled === true;
+    return this.#connections.isBehind || (isEnabled && access.unprovenPasswords().length > 0);
+  }
+
   /** Returns undefined if nothing is declared. */
   async observe(
     managed: ManagedCluster,

@@ -34,6 +34,8 @@ export class ConnectionSecrets {
   readonly #options: Options;
   /** By the UID of the EtcdUser. */
   readonly #checks = new Map<string, Check>();
+  /** Whether the last round has left Secrets for the next one. */
+  isBehind = false;
 
   constructor(options: Options) {
     this.#options = options;
@@ -57,6 +59,7 @@ export class ConnectionSecrets {
       })
       .filter(({ ageMs }) => ageMs >= RECHECK_MS)
       .sort((a, b) => b.ageMs - a.ageMs);
+    this.isBehind = due.length > SECRETS_MAX;
     const writes = due.slice(0, SECRETS_MAX).map(async ({ one, hash }) => {
       const name = await this.#ensure(cluster, one).catch(async (error: unknown) => {
         const message = `Secret ${one.secretName} is not written: ${messageOf(error)}`;

@@ -1,0 +1,45 @@
+import { optionValue } from '../api/cluster/etcd-options.ts';
+import { reconcileLimits } from '../core/limits.ts';
+import type { ReconcileResult } from '../core/pass.ts';
+import type { StepInput } from '../core/step.ts';
+import { contentHash } from '../resources/content-hash.ts';
+
+/** While one of these is not true, the cluster may be waiting for an object that is not watched. */
+const settled: readonly string[] = ['Ready', 'TLSReady', 'AuthReady', 'MonitoringReady'];
+
+/**
+ * Whether a cluster whose members report every change needs no pass for `restMaxMs`. The planner is
+ * asked what it would do by then, so no feature has to know when its next deadline comes.
+ */
+export function mayRest(
+  input: StepInput,
+  result: ReconcileResult,
+  plan: (input: StepInput) => ReconcileResult,
+): boolean {
+  const { cluster, observed, nowMs } = input;
+  const { status } = result;
+  // A failover needs a valid token. Only etcd's default one lives longer than a rest after its use.
+  const hasOwnTokens = ['auth-token', 'auth-token-ttl'].some(
+    (flag) => optionValue(cluster.spec.etcdOptions, flag) !== undefined,
+  );
+  const isWaiting =
+    status.conditions.some((one) => settled.includes(one.type) && one.status !== 'True') ||
+    [...(observed.access?.passwords.values() ?? [])].some(({ kind }) => kind !== 'current');
+  if (hasOwnTokens || isWaiting || !isIdle(result)) return false;
+  const ms = reconcileLimits.restMaxMs;
+  const streams = observed.streams.map(({ last, ...stream }) => ({
+    ...stream,
+    last: last && { ...last, receivedMs: last.receivedMs + ms },
+  }));
+  const later = plan({
+    ...input,
+    cluster: { ...cluster, status },
+    observed: { ...observed, streams },
+    nowMs: nowMs + ms,
+  });
+  return isIdle(later) && contentHash(later.status) === contentHash(status);
+}
+
+function isIdle({ outcome, actions }: ReconcileResult): boolean {
+  return outcome.then === 'continue' && actions.length === 0;
+}
