@@ -1,9 +1,11 @@
 /** `etcd-ts up` repairs lost and damaged members, and leads the way back from a lost quorum. */
+
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname } from 'node:path';
+import { spawn, spawnSync } from 'node:child_process';
+import { readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { test } from 'node:test';
+import { etcdTs } from '../support/processes/launcher.ts';
 import { withClient, withUp } from '../support/processes/up-cluster.ts';
 import { changeStoredBytes } from '../support/storage/damage.ts';
 import { until } from '../support/until.ts';
@@ -54,6 +56,10 @@ for (const [what, folderOf] of [
       );
       assert.equal(lost, 'up-1, up-2');
       assert.match(command, new RegExp(`--name=${first?.name} `));
+      symlinkSync('data', join(up.folder, '.etcd-ts'));
+      const { stdout } = spawnSync(etcdTs, ['status'], { cwd: up.folder, encoding: 'utf8' });
+      assert.match(stdout, /→ leave the members to/);
+      assert.doesNotMatch(stdout, /restart it|start the others/);
       await up.stop();
       await runUntil(command, 'became leader');
       await up.run([]);

@@ -331,7 +331,7 @@ test('an encrypted backup without its key asks for identityFile', limit, async (
     rmSync(join(up.folder, 'data'), { recursive: true });
     await up.run([]);
     await until('the advice to a new cluster', () =>
-      /ended: .*identityFile/.test(up.outputTail(5)),
+      /\(pid \d+\) ended: .*identityFile/.test(up.outputTail(100)),
     );
   });
 });
