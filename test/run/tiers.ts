@@ -242,6 +242,13 @@ export const longSuites: readonly Suite[] = [
   },
   { name: 'bench', commands: ['npm run --silent bench -- --quick'], tools: ['peers', 'h2load'] },
   { name: 'schema', files: ['test/integration/schema/*.test.ts'], tools: ['peers', 'lab'] },
+  {
+    name: 'fleet',
+    files: ['test/fleet/*.test.ts'],
+    through: 'test/fleet/own-machine.sh',
+    tools: [...withPeers, 'lab', 'ip'],
+    missing: missingRoot,
+  },
   { name: 'kubeconfigs', files: ['test/integration/kubectl/*.test.ts'], tools: ['lab'] },
   // On a Kubernetes that stays, the files that need it untouched must come first.
   e2e('e2e-install', ['upgrade', 'manifests', 'releases', 'readme']),

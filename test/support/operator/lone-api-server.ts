@@ -13,12 +13,19 @@ import { until } from '../until.ts';
 
 export type Answer = { readonly code: number; readonly text: string };
 export type LoneApiServer = AsyncDisposable & {
+  readonly url: string;
+  readonly caFile: string;
+  /** An administrator's. */
+  readonly token: string;
+  /** The client URL of its etcd. */
+  readonly storeUrl: string;
   send(method: string, path: string, body?: object): Promise<Answer>;
-  /** Runs a script in which kubectl reaches this server, and returns its output. */
+  /** Runs a script that has helm and a kubectl for this server, and returns its output. */
   shell(script: string): string;
 };
 
-export async function startLoneApiServer(): Promise<LoneApiServer> {
+/** `flags` come last, so they override the usual ones. */
+export async function startLoneApiServer(flags: readonly string[] = []): Promise<LoneApiServer> {
   await using stack = new AsyncDisposableStack();
   const folder = mkdtempSync(join(tmpdir(), 'api-server-'));
   stack.defer(() => rmSync(folder, { recursive: true }));
@@ -26,11 +33,12 @@ export async function startLoneApiServer(): Promise<LoneApiServer> {
   writeFileSync(tokens, `${token},admin,admin,system:masters\n`);
   const { privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
   writeFileSync(key, privateKey.export({ type: 'pkcs1', format: 'pem' }));
-  const [client, peer] = [await freePort(), await freePort()].map((at) => `http://127.0.0.1:${at}`);
+  const client = `http://127.0.0.1:${await freePort()}`;
+  const peer = `http://127.0.0.1:${await freePort()}`;
   const port = await freePort();
   stack.use(
     new RunningCommand(peerProgram('etcd'), [
-      ...[`--data-dir=${folder}/etcd`, `--listen-peer-urls=${peer}`],
+      ...[`--data-dir=${folder}/etcd`, `--listen-peer-urls=${peer}`, '--unsafe-no-fsync'],
       ...[`--listen-client-urls=${client}`, `--advertise-client-urls=${client}`],
     ]),
   );
@@ -43,17 +51,25 @@ export async function startLoneApiServer(): Promise<LoneApiServer> {
       ...['--endpoint-reconciler-type=none', '--service-cluster-ip-range=10.0.0.0/24'],
       ...[`--service-account-key-file=${key}`, `--service-account-signing-key-file=${key}`],
       '--service-account-issuer=https://kubernetes.default.svc',
+      ...flags,
     ]),
   );
+  const [url, caFile] = [`https://127.0.0.1:${port}`, join(folder, 'apiserver.crt')];
   const send: LoneApiServer['send'] = (method, path, body) =>
     new Promise((resolve, reject) => {
-      const ca = readFileSync(join(folder, 'apiserver.crt'));
-      const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' };
+      const ca = readFileSync(caFile);
+      const sent = body === undefined ? '' : JSON.stringify(body);
+      const headers = {
+        authorization: `Bearer ${token}`,
+        'content-type': 'application/json',
+        // Node.js announces no body of a DELETE by itself.
+        'content-length': Buffer.byteLength(sent),
+      };
       request({ host: '127.0.0.1', port, method, path, ca, headers }, (response) => {
         text(response).then((text) => resolve({ code: response.statusCode ?? 0, text }), reject);
       })
         .on('error', reject)
-        .end(body && JSON.stringify(body));
+        .end(sent);
     });
   await until('the API server', async () => {
     const answer = await send('GET', '/api/v1/namespaces/default').catch(() => undefined);
@@ -61,10 +77,14 @@ export async function startLoneApiServer(): Promise<LoneApiServer> {
     return true;
   });
   const shell = (commands: string): string => {
-    const flags = `--kubeconfig=/dev/null --cache-dir=${folder}/cache --server=https://127.0.0.1:${port} --certificate-authority=${folder}/apiserver.crt --token=${token}`;
-    const kubectl = `kubectl() { '${join(program, '../kubectl')}' ${flags} "$@"; }`;
-    return execFileSync('bash', ['-ec', `${kubectl}\n${commands}`]).toString();
+    const access = `--kubeconfig=/dev/null --cache-dir=${folder}/cache --server=${url} --certificate-authority=${caFile} --token=${token}`;
+    const kubectl = `kubectl() { '${join(program, '../kubectl')}' ${access} "$@"; }`;
+    const helm = `helm() { '${join(program, '../helm')}' "$@"; }`;
+    return execFileSync('bash', ['-ec', `${kubectl}\n${helm}\n${commands}`]).toString();
   };
   const running = stack.move();
-  return { send, shell, [Symbol.asyncDispose]: () => running.disposeAsync() };
+  return {
+    ...{ url, caFile, token, storeUrl: client, send, shell },
+    [Symbol.asyncDispose]: () => running.disposeAsync(),
+  };
 }

@@ -1,0 +1,76 @@
+/** One replica of the operator, run as the chart runs it, under a memory limit. */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { globSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { V1Container } from '@kubernetes/client-node';
+import { freePort } from '../support/network/ports.ts';
+import { etcdTs } from '../support/processes/launcher.ts';
+import { MemoryGroup } from '../support/processes/memory-group.ts';
+
+export type ReplicaOptions = {
+  readonly container: V1Container;
+  readonly kubeconfig: string;
+  /** Its working directory, which gets its log. */
+  readonly folder: string;
+  /** bin/etcd-ts derives Node's heap flags from it. */
+  readonly limitMib: number;
+  readonly flags: readonly string[];
+};
+
+export class Replica {
+  readonly metricsUrl: string;
+  readonly #folder: string;
+  readonly #group = new MemoryGroup();
+  readonly #child: ChildProcess;
+
+  private constructor(options: ReplicaOptions, address: string) {
+    const { container, kubeconfig, folder, limitMib, flags } = options;
+    this.metricsUrl = `http://${address}/metrics`;
+    this.#folder = folder;
+    mkdirSync(folder, { recursive: true });
+    writeFileSync(join(folder, 'kubeconfig'), kubeconfig);
+    this.#group.limit(limitMib);
+    const [program, ...prefix] = this.#group.runBy;
+    const args = [
+      ...[...prefix, etcdTs, 'operator', ...(container.args ?? []), '--kubeconfig=kubeconfig'],
+      ...[`--metrics-address=${address}`, `--health-address=${address}`, ...flags],
+    ];
+    const env = {
+      ...Object.fromEntries((container.env ?? []).map(({ name, value }) => [name, value])),
+      ...{ PATH: process.env['PATH'], NODE_OPTIONS: process.env['FLEET_NODE_OPTIONS'] },
+    };
+    const log = openSync(join(folder, 'log'), 'a');
+    this.#child = spawn(program, args, { cwd: folder, env, stdio: ['ignore', log, log] });
+  }
+
+  static async start(options: ReplicaOptions): Promise<Replica> {
+    return new Replica(options, `127.0.0.1:${await freePort()}`);
+  }
+
+  /** Why it no longer runs, with the end of its log. */
+  get failure(): string | undefined {
+    const end = this.#child.exitCode ?? this.#child.signalCode;
+    if (end === null) return undefined;
+    const log = readFileSync(join(this.#folder, 'log'), 'utf8').slice(-1_500);
+    return `the operator in ${this.#folder} has ended with ${end}\n${log}`;
+  }
+
+  /** The processor time of all its threads. */
+  get processorMs(): number {
+    const threads = globSync(`/proc/${this.#child.pid}/task/*/schedstat`);
+    return (
+      threads.reduce((sum, file) => sum + Number.parseInt(readFileSync(file, 'utf8'), 10), 0) / 1e6
+    );
+  }
+
+  /** As kubelet counts it, and as the limit does. */
+  get workingSetMib(): number {
+    return this.#group.workingSetMib();
+  }
+
+  async stop(): Promise<void> {
+    if (this.#child.kill('SIGTERM')) await once(this.#child, 'exit');
+    await this.#group.remove();
+  }
+}
