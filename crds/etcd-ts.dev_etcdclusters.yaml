@@ -3721,6 +3721,7 @@ spec:
                           - EtcdSlowDisk
                           - EtcdQuotaFilling
                           - EtcdClientsWaiting
+                          - EtcdStoreOutgrowsVolume
                           - EtcdQuotaAlmostFull
                           - EtcdQuotaExceeded
                           - EtcdMembersDiffer

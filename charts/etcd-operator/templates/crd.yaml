@@ -5677,6 +5677,7 @@ spec:
                           - EtcdSlowDisk
                           - EtcdQuotaFilling
                           - EtcdClientsWaiting
+                          - EtcdStoreOutgrowsVolume
                           - EtcdQuotaAlmostFull
                           - EtcdQuotaExceeded
                           - EtcdMembersDiffer

@@ -13,7 +13,7 @@ import { clusterOf } from '../../support/operator/operator-fixtures.ts';
 import { testRules } from './promtool.ts';
 import { always, condition, inputSeries, type Scene } from './scene.ts';
 
-type Given = Scene & { readonly status?: Partial<EtcdClusterStatus> };
+type Given = Scene & { readonly spec?: object; readonly status?: Partial<EtcdClusterStatus> };
 /** The end of each firing alert's summary. */
 type Firing = Partial<Record<AlertName, string>>;
 type Row = readonly [claim: string, minute: number, given: Given, firing: Firing];
@@ -31,6 +31,19 @@ const fenced = {
   operator: { ...condition('Fenced', 'True'), ...condition('Reconciling', 'True') },
 };
 const usage = (values: string) => ({ all: { etcd_mvcc_db_total_size_in_use_in_bytes: values } });
+const stored = (mebibytes: number, quotaMebibytes: number, size: string, ownQuota = false) => ({
+  all: {
+    ...usage(always(mebibytes * 2 ** 20)).all,
+    etcd_server_quota_backend_bytes: always(quotaMebibytes * 2 ** 20),
+  },
+  spec: {
+    storageSpec: { volumeSizeRequest: size },
+    etcdOptions: ownQuota ? [`--quota-backend-bytes=${quotaMebibytes * 2 ** 20}`] : [],
+  },
+});
+const outgrows = (size: string) => ({
+  EtcdStoreOutgrowsVolume: `is near or above the size that a new member can receive on a volume of ${size}`,
+});
 const alarm = (type: string, values: string) => ({
   all: { [`etcd_debugging_server_alarms{alarm_type="${type}"}`]: values },
 });
@@ -188,6 +201,11 @@ const rows: readonly Row[] = [
     usage(always(9_500)),
     { EtcdQuotaAlmostFull: 'uses 95% of its quota' },
   ],
+  ['the store fits a small volume twice', 16, stored(360, 819, '1Gi'), {}],
+  ['the store nears half of a small volume', 16, stored(380, 819, '1Gi'), outgrows('1Gi')],
+  ['the quota keeps the store small enough', 16, stored(3_100, 3_686, '8Gi'), {}],
+  ['the volume is larger than requested', 16, stored(900, 4_608, '1Gi'), {}],
+  ['a quota of its own is too large', 16, stored(3_100, 7_000, '8Gi', true), outgrows('8Gi')],
   [
     'there is no quota',
     80,
@@ -288,8 +306,8 @@ for (const [claim, minute, given, firing] of rows) {
   });
 }
 
-function groupsOf(namespace: string, { size = 3, status = {} }: Given) {
-  const cluster = clusterOf({ size, monitoring: { runbookUrl } }, { status });
+function groupsOf(namespace: string, { size = 3, spec, status = {} }: Given) {
+  const cluster = clusterOf({ size, ...spec, monitoring: { runbookUrl } }, { status });
   assert.ok(cluster.spec.monitoring);
   return alertRules(
     { ...cluster, metadata: { ...cluster.metadata, namespace } },

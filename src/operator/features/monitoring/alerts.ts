@@ -1,6 +1,9 @@
 import { type AlertName, alertNames, type MonitoringSpec } from '../../api/cluster/monitoring.ts';
 import { conditionIn } from '../../api/conditions.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import { bytesOf } from '../../api/quantity.ts';
+import { usedShareMax } from '../../core/template/volume-quota.ts';
+import { defaultQuotaBytes, hasOwnQuota, volumeBytesFor } from '../../resources/store-quota.ts';
 import { clusterMetricNames, type Series, seriesOf } from './series.ts';
 
 type Alert = {
@@ -28,6 +31,7 @@ export function alertRules(cluster: EtcdCluster, spec: MonitoringSpec) {
     ...quorumAlerts(series, cluster),
     ...leaderAlerts(series),
     ...storeAlerts(series),
+    ...volumeAlerts(series, cluster),
     ...clientAlerts(series),
     ...deadlineAlerts(series),
     ...operatorAlerts(series),
@@ -183,6 +187,23 @@ function storeAlerts({ member, quota, used, p99 }: Series) {
       for: '2m',
       severity: 'critical',
       says: 'has members whose data differ',
+    },
+  } satisfies Alerts;
+}
+
+/** No metric has a volume's size, so this goes by the size that the manifest requests. */
+function volumeAlerts({ quota, used }: Series, { spec }: EtcdCluster) {
+  const size = spec.storageSpec.volumeSizeRequest;
+  // A tmpfs of size 0 has no limit.
+  const limit = Math.floor(bytesOf(size) / volumeBytesFor(1)) || 'Inf';
+  // The operator sets a quota above the default only where the actual volume holds it twice.
+  const isLarger = hasOwnQuota(spec.etcdOptions) ? '' : ` unless ${quota} > ${defaultQuotaBytes}`;
+  return {
+    EtcdStoreOutgrowsVolume: {
+      expr: `${used} / ${limit} > ${usedShareMax} unless ${quota} <= ${limit}${isLarger}`,
+      for: '15m',
+      severity: 'warning',
+      says: `is near or above the size that a new member can receive on a volume of ${size}`,
     },
   } satisfies Alerts;
 }
