@@ -67,10 +67,10 @@ export class Claim {
   }
 
   /** A claim that cannot be removed is a leftover, as after a kill. */
-  async release(): Promise<void> {
+  async release(failed: (error: Error) => void = () => {}): Promise<void> {
     this.#stopRenewing();
     await this.#renewal;
-    await this.#store.remove(this.#name + claimSuffix).catch(() => {});
+    await this.#store.remove(this.#name + claimSuffix).catch(failed);
   }
 
   /** Ends a failed save. If its files cannot be removed, the claim stays for the next save to see. */

@@ -110,8 +110,10 @@ async function storeSnapshot(work: Work, opened: Opened, saving: Saving): Promis
   const { figures, member, version } = snapshot;
   const { request } = saving;
   const { savedAt, name, claim } = await takeName(work, figures.revision, request);
+  // A store that refuses deletions, as under a legal hold, must still get its backups.
+  const cannotRemove = ({ message }: Error): void => say(`Warning: cannot clean up: ${message}`);
   try {
-    for (const left of await removeLeftovers(work, name, request)) {
+    for (const left of (await removeLeftovers(work, name, request).catch(cannotRemove)) ?? []) {
       say(`removed what a killed save has left: ${left}`);
     }
     const { recipients } = encryption;
@@ -131,7 +133,7 @@ async function storeSnapshot(work: Work, opened: Opened, saving: Saving): Promis
     if (!(await store.create(name + noteSuffix, formatJson(note)))) {
       throw new Error(`${store.location}${name}${noteSuffix} exists`);
     }
-    await claim.release();
+    await claim.release(cannotRemove);
     return { name, note, isWhole: true, plainPath };
   } catch (error) {
     await claim.abandon();

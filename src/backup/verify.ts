@@ -144,7 +144,10 @@ export async function verifyBackup(work: Work, backup: Backup, extras: Extras): 
     await scratch.withRestored(path, progress, (source) => compare(source, note));
   } catch (error) {
     if (!(error instanceof DamagedBackup)) throw error;
-    await write({ damage: error.message });
+    // A store that refuses the write must not hide the damage.
+    await write({ damage: error.message }).catch(({ message }: Error) => {
+      work.say(`Warning: cannot record the damage: ${message}`);
+    });
     throw new Failure(ExitCode.damaged, `${shown} is DAMAGED: ${error.message}`);
   }
   const verified = await write({ verifiedAt: timeText(clock.wallMs()) });

@@ -78,7 +78,7 @@ async function startAzurite(t: TestContext, world: DbWorld) {
   return { port, container };
 }
 
-const azure: Emulator = {
+export const azure: Emulator = {
   name: 'Azure',
   scheme: 'azblob',
   missing: existsSync(azurite) ? false : 'needs Azurite: run "make backup"',

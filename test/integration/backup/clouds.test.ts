@@ -6,7 +6,7 @@ import { forward, ScriptedCloud } from '../../support/network/scripted-cloud.ts'
 import { DbWorld } from '../../support/storage/db-world.ts';
 import { until } from '../../support/until.ts';
 import type { ListedBackup } from './backup-world.ts';
-import { commandVariables, emulators } from './cloud-world.ts';
+import { azure, commandVariables, emulators } from './cloud-world.ts';
 import { backupCommand, bucket, ended } from './s3-world.ts';
 
 for (const emulator of emulators) {
@@ -68,3 +68,57 @@ for (const emulator of emulators) {
     assert.deepEqual(absent, { code: 1, output: `Error: ${place}none: there is no such file\n` });
   });
 }
+
+test('an immutable container keeps and takes backups, and every refusal is named', {
+  skip: azure.missing,
+}, async (t) => {
+  const world = new DbWorld(t);
+  const { port, keys } = await azure.start(t, world);
+  // Azurite has no policies. As on Azure, a blob can be created, but not replaced or deleted.
+  const blobs = new Set<string>();
+  using front = await ScriptedCloud.start((asked) => {
+    const [blob = ''] = asked.url.split('?');
+    const isWrite = azure.isFinal(asked);
+    if (blobs.has(blob) && (isWrite || asked.method === 'DELETE')) {
+      return { status: 409, headers: { 'x-ms-error-code': 'BlobImmutableDueToPolicy' } };
+    }
+    if (isWrite) blobs.add(blob);
+    return forward(port, asked);
+  });
+  const member = await world.member('etcd-ts', 'source');
+  await world.start(member);
+  const client = new EtcdClient(member.endpoint);
+  t.after(() => client.close());
+  const place = `azblob://${bucket}/main/`;
+  const flags = Object.entries(azure.flags(front.origin)).map((one) => `--${one.join('=')}`);
+  const env = { ...commandVariables, ...keys, ETCDCTL_ENDPOINTS: member.endpoint };
+  const run = (...args: readonly string[]) =>
+    ended(backupCommand(world, [...args, place, ...flags], env));
+
+  for (const [expected, ...args] of [
+    [0, 'save'],
+    [0, 'save'], // It finds the first one's claim.
+    [1, 'save', '--verify'], // The result cannot be recorded.
+    [1, 'prune', '--keep=1'],
+  ] as const) {
+    if (args[0] === 'save') await client.put('key', 'value');
+    const { code, output } = await run(...args);
+    assert.equal(code, expected, output);
+    assert.match(output, /409 BlobImmutableDueToPolicy .*use versioning and soft delete/);
+  }
+  const dataDir = world.path('restored');
+  const { code, output } = await run('restore', `--data-dir=${dataDir}`);
+  assert.equal(code, 0, output);
+  const restored = (await world.json('etcd-ts', 'db', 'hash', dataDir)) as { hash: number };
+  assert.equal(restored.hash, (await client.hashKv(0)).hash);
+
+  const { script } = front;
+  front.script = async (asked) => {
+    const answer = await script(asked);
+    if (answer === 'no answer' || !asked.url.includes('.snapshot')) return answer;
+    return { ...answer, body: Buffer.alloc(answer.body?.length ?? 0) };
+  };
+  const damaged = await run('verify');
+  assert.equal(damaged.code, 2, damaged.output);
+  assert.match(damaged.output, /cannot record the damage: .* 409 [^]* is DAMAGED/);
+});
