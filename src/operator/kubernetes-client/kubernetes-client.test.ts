@@ -80,7 +80,7 @@ test('a list returns all pages and gives each item its kind', async () => {
       ['apps/v1 StatefulSet a', 'apps/v1 StatefulSet b'],
     );
     assert.equal(list.resourceVersion, '7');
-    const path = '/apis/apps/v1/namespaces/n/statefulsets?limit=500&labelSelector=x%3Dy';
+    const path = '/apis/apps/v1/namespaces/n/statefulsets?limit=100&labelSelector=x%3Dy';
     assert.deepEqual(
       seen.map(({ line }) => line),
       [`GET ${path}`, `GET ${path}&continue=more`],

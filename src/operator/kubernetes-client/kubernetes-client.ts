@@ -67,8 +67,8 @@ export type KubernetesTimes = {
 const usualTimes: KubernetesTimes = { callMs: 30_000, watchSilenceMs: 120_000, watchMs: 600_000 };
 /** A watch that the server has not closed this long after its timeout is considered dead. */
 const WATCH_OVERTIME_MS = 60_000;
-/** The page size of a list, which bounds each response. */
-const PAGE_OBJECTS = 500;
+/** The page size of a list, which bounds the memory and the stall that one response causes. */
+const PAGE_OBJECTS = 100;
 
 /**
  * The API verbs that the operator needs, over plain JSON so that objects stay as received, except
@@ -82,7 +82,8 @@ export class KubernetesClient {
   readonly #agent = new Agent({
     keepAlive: true,
     scheduling: 'fifo',
-    maxFreeSockets: 8,
+    // All workers read several objects at once. With fewer, most reads need a TLS handshake.
+    maxFreeSockets: 256,
     lookup: nameLookup.forSockets(),
   });
 
@@ -106,12 +107,16 @@ export class KubernetesClient {
     }
   }
 
-  /** Lists all pages, by labels or by fields. The returned version includes every write acknowledged before the call. */
+  /**
+   * Lists all pages, by labels or by fields, and holds only what `keep` returns for each item. The
+   * returned version includes every write acknowledged before the call.
+   */
   async list<T extends KubernetesObject>(
     resource: Resource,
     namespace: string,
     selector: Selector | { readonly fields: Selector },
     signal?: AbortSignal,
+    keep = (item: T): T => item,
   ): Promise<ObjectList<T>> {
     const items: T[] = [];
     let next = '';
@@ -124,7 +129,7 @@ export class KubernetesClient {
         method: 'GET',
         path: collectionPath(resource, namespace),
         query: {
-          limit: String(resource.trim ? PAGE_OBJECTS / 5 : PAGE_OBJECTS),
+          limit: String(PAGE_OBJECTS),
           ...(typeof selector === 'string'
             ? selector !== '' && { labelSelector: selector }
             : { fieldSelector: selector.fields }),
@@ -132,7 +137,7 @@ export class KubernetesClient {
         },
         signal,
       });
-      for (const item of page.items ?? []) items.push(keptOf(resource, clipSpec(item)));
+      for (const item of page.items ?? []) items.push(keep(keptOf(resource, clipSpec(item))));
       next = page.metadata?.continue ?? '';
       resourceVersion = page.metadata?.resourceVersion ?? '';
     } while (next !== '');
@@ -165,7 +170,7 @@ export class KubernetesClient {
       },
       signal: whole,
     };
-    const response = await this.#send(call, callMs);
+    const response = await this.#send(call, AbortSignal.timeout(callMs));
     response.setTimeout(watchSilenceMs, () => {
       response.destroy(new Error(`watch of ${resource.plural}: no data received for too long`));
     });
@@ -263,7 +268,7 @@ export class KubernetesClient {
     const { callMs } = this.#times;
     const path = `${objectPath(resources.pod, pod)}/log`;
     const signal = AbortSignal.timeout(callMs);
-    return await textOf(await this.#send({ method: 'GET', path, query, signal }, callMs));
+    return await textOf(await this.#send({ method: 'GET', path, query, signal }, signal));
   }
 
   close(): void {
@@ -290,12 +295,13 @@ export class KubernetesClient {
   async #json<T>(call: Call): Promise<T> {
     const limit = AbortSignal.timeout(this.#times.callMs);
     const signal = call.signal === undefined ? limit : AbortSignal.any([call.signal, limit]);
-    const response = await this.#send({ ...call, signal }, this.#times.callMs);
+    const response = await this.#send({ ...call, signal }, limit);
     return clipSpec(JSON.parse(await textOf(response)) as T);
   }
 
-  /** Returns a successful response with its body unread. Headers must arrive within `headMs`. */
-  async #send(call: Call, headMs: number): Promise<IncomingMessage> {
+  /** Returns a successful response with its body unread. Headers must arrive before `limit`. */
+  async #send(call: Call, limit: AbortSignal): Promise<IncomingMessage> {
+    const { callMs } = this.#times;
     const cluster = this.#kubeConfig.getCurrentCluster();
     if (cluster === null) throw new Error('the kubeconfig has no current cluster');
     const url = new URL(cluster.server.replace(/\/$/, '') + call.path);
@@ -303,7 +309,7 @@ export class KubernetesClient {
     const body = call.body === undefined ? undefined : JSON.stringify(call.body);
     const options: RequestOptions = { method: call.method, signal: call.signal };
     // This may run a credentials plugin from the kubeconfig, which can hang.
-    await inTime(this.#kubeConfig.applyToHTTPSOptions(options), headMs);
+    await inTime(this.#kubeConfig.applyToHTTPSOptions(options), limit, callMs);
     if (cluster.proxyUrl === undefined && url.protocol === 'https:') options.agent = this.#agent;
     options.headers = {
       ...(options.headers as Record<string, string> | undefined),
@@ -319,7 +325,7 @@ export class KubernetesClient {
       request.on('error', reject);
     });
     request.end(body);
-    const response = await inTime(head, headMs).catch((error: unknown) => {
+    const response = await inTime(head, limit, callMs).catch((error: unknown) => {
       request.destroy();
       throw error;
     });
@@ -329,8 +335,7 @@ export class KubernetesClient {
   }
 }
 
-function inTime<T>(work: Promise<T>, ms: number): Promise<T> {
-  const limit = AbortSignal.timeout(ms);
+function inTime<T>(work: Promise<T>, limit: AbortSignal, ms: number): Promise<T> {
   return new Promise((resolve, reject) => {
     const late = (): void => reject(new Error(`no answer from the API server within ${ms} ms`));
     limit.addEventListener('abort', late, { once: true });

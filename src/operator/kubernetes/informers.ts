@@ -138,7 +138,8 @@ export class Informer<T extends KubernetesObject> {
     const { resource, labelSelector } = this.#options;
     const { namespace } = source;
     const since = this.cache.moment;
-    const list = await this.#client.list<T>(resource, namespace, labelSelector, signal);
+    const keep = (item: T): T => this.cache.lean(item);
+    const list = await this.#client.list<T>(resource, namespace, labelSelector, signal, keep);
     this.cache.replaceAll(list.items, list.resourceVersion, since, namespace);
     const isNews = !source.isSynced;
     source.isSynced = true;

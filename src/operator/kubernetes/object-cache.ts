@@ -61,6 +61,19 @@ export class ObjectCache<T extends KubernetesObject> {
     );
   }
 
+  /**
+   * The cached copy if the object is unchanged, so that a list does not hold the fleet twice.
+   * Otherwise the object without its managedFields, which are large and unused.
+   */
+  lean(object: T): T {
+    const known = this.get(...nameOf(object));
+    const { metadata = {} } = object;
+    const { uid, resourceVersion } = known?.metadata ?? {};
+    if (known && uid === metadata.uid && resourceVersion === metadata.resourceVersion) return known;
+    delete metadata.managedFields;
+    return object;
+  }
+
   /** Stores an object from a watch event or from the response to a write. */
   put(object: T): void {
     const departed = this.#departed.get(uidOf(object));
@@ -122,15 +135,12 @@ export class ObjectCache<T extends KubernetesObject> {
   #store(object: T): void {
     const [namespace, name] = nameOf(object);
     const before = this.get(namespace, name);
-    // managedFields is large and unused.
-    if (object.metadata?.managedFields !== undefined) delete object.metadata.managedFields;
     this.#departed.delete(uidOf(object));
     this.#events += 1;
-    const isSame = before?.metadata?.resourceVersion === object.metadata?.resourceVersion;
-    // What was derived from an unchanged object stays valid.
-    const kept = isSame && before && uidOf(before) === uidOf(object) ? before : object;
-    this.#set(`${namespace}/${name}`, { object: kept, learnedAt: this.#events });
-    if (!isSame) this.#onChange({ before, after: object });
+    const after = this.lean(object);
+    this.#set(`${namespace}/${name}`, { object: after, learnedAt: this.#events });
+    if (before?.metadata?.resourceVersion !== after.metadata?.resourceVersion)
+      this.#onChange({ before, after });
   }
 
   #set(key: string, known: Known<T> | undefined): void {

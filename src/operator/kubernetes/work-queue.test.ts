@@ -179,3 +179,21 @@ test('a key that keeps adding itself is slowed down, and not dropped', async () 
   await turns();
   assert.equal(runs, 34);
 });
+
+test('while no worker is free, a change goes before a key that is only due, but not for ever', async () => {
+  const bench = new Bench(1);
+  const seconds = async (count: number): Promise<void> => {
+    for (let passed = 0; passed < count; passed += 1) {
+      bench.clock.advance(1_000);
+      await turns(1);
+    }
+  };
+  bench.queue.add('busy');
+  bench.queue.addAfter('due', 1_000);
+  await seconds(15);
+  bench.queue.add('changed');
+  await seconds(1);
+  bench.queue.add('later');
+  for (const key of ['busy', 'changed', 'due']) await bench.finish(key);
+  assert.deepEqual(bench.started, ['busy', 'changed', 'due', 'later']);
+});

@@ -17,6 +17,9 @@ export type WorkOutcome = { readonly againAfterMs: number | undefined };
 /** Objects that contradict each other can make every pass undo the last, and so queue the next. */
 const SPINNING = { reruns: 32, pauseMs: 100 };
 
+/** While no worker is free, a key that is only due lets keys with a change go first. */
+const YIELDING = { timesMax: 15, pauseMs: 1_000 };
+
 type Entry = {
   isRunning: boolean;
   /** Whether the key was added while running, or is waiting for a worker. */
@@ -39,7 +42,8 @@ export class WorkQueue {
   readonly #work: (key: string) => Promise<WorkOutcome>;
   readonly #onError: (key: string, error: unknown) => void;
   readonly #entries = new Map<string, Entry>();
-  readonly #waiting: string[] = [];
+  /** The groups take turns, each with its keys in the order of arrival. */
+  readonly #waiting = new Map<string, string[]>();
   /** The number of running keys in each non-empty group. */
   readonly #busy = new Map<string, number>();
   #running = 0;
@@ -60,7 +64,7 @@ export class WorkQueue {
 
   /** Keys that wait for a worker now. */
   get depth(): number {
-    return this.#waiting.length;
+    return [...this.#waiting.values()].reduce((sum, keys) => sum + keys.length, 0);
   }
 
   add(key: string): void {
@@ -70,12 +74,12 @@ export class WorkQueue {
     if (entry.isWanted) return;
     entry.isWanted = true;
     if (entry.isRunning) return;
-    this.#waiting.push(key);
+    this.#enqueue(key);
     this.#dispatch();
   }
 
   /** Adds the key after `ms`; of several such calls the earliest counts. */
-  addAfter(key: string, ms: number): void {
+  addAfter(key: string, ms: number, yields = 0): void {
     if (this.#closed) return;
     if (ms <= 0) {
       this.add(key);
@@ -90,7 +94,13 @@ export class WorkQueue {
     entry.dueMs = dueMs;
     this.#clock.after(ms, timer.signal).then(
       () => {
-        if (entry.timer === timer) this.add(key);
+        if (entry.timer !== timer) return;
+        const isBusy =
+          this.#running >= this.#options.workersMax ||
+          this.#waiting.has(this.#options.groupOf(key));
+        if (!isBusy || yields >= YIELDING.timesMax) return this.add(key);
+        entry.timer = undefined;
+        this.addAfter(key, YIELDING.pauseMs, yields + 1);
       },
       () => undefined,
     );
@@ -99,7 +109,7 @@ export class WorkQueue {
   /** Stops starting keys, and resolves when the running ones have finished. */
   async close(): Promise<void> {
     this.#closed = true;
-    this.#waiting.length = 0;
+    this.#waiting.clear();
     for (const entry of this.#entries.values()) this.#disarm(entry);
     if (this.#running === 0) return;
     await new Promise<void>((resolve) => {
@@ -107,13 +117,22 @@ export class WorkQueue {
     });
   }
 
+  #enqueue(key: string): void {
+    const group = this.#options.groupOf(key);
+    if (!this.#waiting.get(group)?.push(key)) this.#waiting.set(group, [key]);
+  }
+
   #dispatch(): void {
-    while (this.#running < this.#options.workersMax) {
-      const at = this.#waiting.findIndex((one) => this.#busyIn(one) < this.#options.perGroupMax);
-      const [key] = at < 0 ? [] : this.#waiting.splice(at, 1);
-      if (key === undefined) return;
+    const { workersMax, perGroupMax } = this.#options;
+    for (const [group, keys] of this.#waiting) {
+      if (this.#running >= workersMax) return;
+      const busy = this.#busy.get(group) ?? 0;
+      if (busy >= perGroupMax) continue;
+      const key = keys.shift() as string;
+      this.#waiting.delete(group);
+      if (keys.length > 0) this.#waiting.set(group, keys);
       this.#running += 1;
-      this.#busy.set(this.#options.groupOf(key), this.#busyIn(key) + 1);
+      this.#busy.set(group, busy + 1);
       const entry = this.#entryOf(key);
       entry.isRunning = true;
       entry.isWanted = false;
@@ -133,9 +152,10 @@ export class WorkQueue {
     }
     entry.isRunning = false;
     this.#running -= 1;
-    const busy = this.#busyIn(key) - 1;
-    if (busy > 0) this.#busy.set(this.#options.groupOf(key), busy);
-    else this.#busy.delete(this.#options.groupOf(key));
+    const group = this.#options.groupOf(key);
+    const busy = (this.#busy.get(group) ?? 0) - 1;
+    if (busy > 0) this.#busy.set(group, busy);
+    else this.#busy.delete(group);
     if (this.#closed) {
       if (this.#running === 0) this.#onIdle();
       return;
@@ -144,14 +164,10 @@ export class WorkQueue {
     if (entry.reruns > SPINNING.reruns) {
       entry.isWanted = false;
       this.addAfter(key, SPINNING.pauseMs);
-    } else if (entry.isWanted) this.#waiting.push(key);
+    } else if (entry.isWanted) this.#enqueue(key);
     else if (againAfterMs !== undefined) this.addAfter(key, againAfterMs);
     else if (entry.timer === undefined) this.#entries.delete(key);
     this.#dispatch();
-  }
-
-  #busyIn(key: string): number {
-    return this.#busy.get(this.#options.groupOf(key)) ?? 0;
   }
 
   #retryMs(failures: number): number {

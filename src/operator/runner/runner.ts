@@ -181,11 +181,12 @@ export class Runner {
    */
   async standBy(stored: EtcdCluster): Promise<number | undefined> {
     const cluster = await this.#prepare(stored);
+    // Credentials matter only for a new stream, and the end of the old one causes a call.
+    if (this.#snapshot && this.#follow() && this.connections.isCalm) return undefined;
     const declared = this.#options.platform.declared();
     if (cluster.spec.auth !== undefined) await this.access.readSecrets(cluster, declared);
     await this.#connect(declared);
-    // Credentials matter only for a new stream, and the end of the old one causes a call.
-    return this.connections.isCalm ? undefined : OBSTACLE_MS.lasting;
+    return OBSTACLE_MS.lasting;
   }
 
   /** Writes the status of a cluster that cannot be reconciled, and resolves to the retry delay. */
