@@ -27,7 +27,7 @@ test('the tree finds exactly the ranges that a plain list finds', () => {
     }
     const key = Uint8Array.of(random.below(64));
     const found: number[] = [];
-    tree.visitContaining(key, (value) => found.push(value));
+    tree.visitContaining(key, (values) => found.push(...values));
     const expected = list.filter((item) => contains(item.range, key)).map((item) => item.value);
     assert.equal(tree.covers(key), expected.length > 0, `SEED=${seed} step ${step}`);
     const sort = (values: number[]): number[] => values.sort((a, b) => a - b);
@@ -54,7 +54,7 @@ test('lookups among 10,000 ranges are exact before and after half are removed', 
       const key =
         random.below(2) === 0 ? randomKey() : (list[random.below(100)] as Item).range.from;
       const found = new Set<number>();
-      tree.visitContaining(key, (value) => found.add(value));
+      tree.visitContaining(key, (values) => values.forEach((value) => found.add(value)));
       const wanted = list.filter(({ range }) => contains(range, key)).map(({ value }) => value);
       assert.equal(found.size, wanted.length, `SEED=${seed}`);
       assert.ok(

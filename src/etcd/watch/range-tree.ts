@@ -4,6 +4,8 @@ import { type Random, seededRandom } from '../../base/random.ts';
 /** Keys from `from` up to, not including, `to`; without `to` all keys from `from` on. */
 export type KeyRange = { readonly from: Uint8Array; readonly to: Uint8Array | undefined };
 
+type Visit<T> = (values: Set<T>, range: KeyRange) => void;
+
 type Node<T> = {
   readonly range: KeyRange;
   readonly values: Set<T>;
@@ -36,8 +38,13 @@ export class RangeTree<T> {
     this.#root = remove(this.#root, range, value);
   }
 
-  /** Visits every value whose range contains the key. The tree must not change meanwhile. */
-  visitContaining(key: Uint8Array, visit: (value: T) => void): void {
+  /** Forgets the range, and leaves the set of its values as it is. */
+  removeAll(range: KeyRange): void {
+    this.#root = remove(this.#root, range, undefined);
+  }
+
+  /** Visits every range that contains the key. The tree must not change meanwhile. */
+  visitContaining(key: Uint8Array, visit: Visit<T>): void {
     stab(this.#root, key, visit);
   }
 
@@ -69,11 +76,11 @@ export class RangeTree<T> {
   }
 }
 
-function stab<T>(node: Node<T> | undefined, key: Uint8Array, visit: (value: T) => void): void {
+function stab<T>(node: Node<T> | undefined, key: Uint8Array, visit: Visit<T>): void {
   if (node === undefined || !isBefore(key, node.maxTo)) return;
   stab(node.left, key, visit);
   if (compareBytes(node.range.from, key) > 0) return;
-  if (isBefore(key, node.range.to)) for (const value of node.values) visit(value);
+  if (isBefore(key, node.range.to)) visit(node.values, node.range);
   stab(node.right, key, visit);
 }
 
@@ -84,12 +91,17 @@ function anyContaining<T>(node: Node<T> | undefined, key: Uint8Array): boolean {
   return isBefore(key, node.range.to) || anyContaining(node.right, key);
 }
 
-function remove<T>(node: Node<T> | undefined, range: KeyRange, value: T): Node<T> | undefined {
+/** Without a value, removes the whole range. */
+function remove<T>(
+  node: Node<T> | undefined,
+  range: KeyRange,
+  value: T | undefined,
+): Node<T> | undefined {
   if (node === undefined) return undefined;
   const order = compareRanges(range, node.range);
   if (order === 0) {
-    node.values.delete(value);
-    return node.values.size === 0 ? merge(node.left, node.right) : node;
+    if (value !== undefined) node.values.delete(value);
+    return value === undefined || node.values.size === 0 ? merge(node.left, node.right) : node;
   }
   if (order < 0) node.left = remove(node.left, range, value);
   else node.right = remove(node.right, range, value);

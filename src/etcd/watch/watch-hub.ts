@@ -4,6 +4,7 @@ import type { Random } from '../../base/random.ts';
 import type { MemoryAccount } from '../sharing/memory-account.ts';
 import type { Sharing } from '../sharing/sharing.ts';
 import { CatchUp, type CatchUpLimits } from './catch-up.ts';
+import { Crowds } from './crowds.ts';
 import { EventRun } from './event-run.ts';
 import { LargeRevisions } from './large-revisions.ts';
 import { SharedEvent } from './shared-event.ts';
@@ -40,6 +41,7 @@ export class WatchHub {
   #revision: number;
   readonly #options: WatchHubOptions;
   readonly #synced = new WatcherGroup();
+  readonly #crowds: Crowds;
   readonly #catchUp: CatchUp;
   readonly #large: LargeRevisions;
   /** Defined from `foresee` until `publishForeseen`. */
@@ -60,6 +62,12 @@ export class WatchHub {
       admit: (watcher: Watcher) => this.admit(watcher),
       scheduler: options.sharing.scheduler,
     };
+    this.#crowds = new Crowds({
+      scheduler: host.scheduler,
+      sliceSize: options.fanOutMax,
+      isPaused: () => this.#foreseen !== undefined,
+      behind: (watcher, revision) => this.#fellBehind(watcher, revision),
+    });
     this.#catchUp = new CatchUp(host, options.catchUpLimits);
     this.#large = new LargeRevisions({ ...options, ...options.streamLimits, ...host });
   }
@@ -71,7 +79,7 @@ export class WatchHub {
 
   /** For metrics. `catchingUp` includes the watchers that wait for a client that does not read. */
   get counts(): { readonly streams: number; readonly synced: number; readonly catchingUp: number } {
-    let catchingUp = this.#catchUp.size + this.#large.size;
+    let catchingUp = this.#crowds.size + this.#catchUp.size + this.#large.size;
     for (const stream of this.#streams) catchingUp += stream.waitingCount;
     const synced = this.#synced.size + (this.#foreseen?.size ?? 0);
     return { streams: this.#streams.size, synced, catchingUp };
@@ -110,9 +118,10 @@ export class WatchHub {
       if (watcher.gathered === undefined) touched.push(watcher);
       watcher.gathered = EventRun.extend(watcher.gathered, event);
     };
+    const claim = (watchers: Set<Watcher>): boolean => this.#crowds.claim(watchers, first);
     for (change of changes) {
       event = undefined;
-      this.#synced.visitCovering(change.key, gather);
+      this.#synced.visitCovering(change.key, gather, claim);
       if (postponed.length > 0) for (const one of postponed.splice(0)) this.#postpone(one, first);
     }
     for (const watcher of touched) this.#deliver(watcher);
@@ -122,9 +131,10 @@ export class WatchHub {
   foresee(changes: readonly WatchedChange[]): void {
     this.#foreseen ??= new Set();
     const found: Watcher[] = [];
+    const claim = (crowd: Set<Watcher>): boolean => this.#crowds.claim(crowd, this.#revision + 1);
     for (const change of changes) {
       if (this.#synced.size === 0) return;
-      this.#synced.visitCovering(change.key, (watcher) => found.push(watcher));
+      this.#synced.visitCovering(change.key, (watcher) => found.push(watcher), claim);
       for (const watcher of found.splice(0)) {
         this.#synced.remove(watcher);
         this.#sync(watcher);
@@ -142,6 +152,7 @@ export class WatchHub {
       if (watcher.nextRevision > revision) this.#sync(watcher);
       else this.#stopped(watcher);
     }
+    this.#crowds.wake();
   }
 
   /** Switches to a store restored from a snapshot. Watchers resume from their positions. */
@@ -149,6 +160,7 @@ export class WatchHub {
     const publishedBefore = this.#revision;
     this.#store = store;
     this.#revision = store.currentRevision;
+    this.#crowds.passOn(Number.POSITIVE_INFINITY);
     for (const stream of this.#streams) {
       for (const watcher of stream.watchers) {
         if (watcher.state !== 'synced') continue;
@@ -184,11 +196,11 @@ export class WatchHub {
   /** Synced, and not waiting for a revision that has yet to come (etcd issue 20221). */
   isUpToDate(watcher: Watcher): boolean {
     const isSynced = watcher.state === 'synced' || watcher.state === 'foreseen';
-    return isSynced && watcher.startRevision <= this.#revision;
+    return isSynced && watcher.startRevision <= this.#revision && !this.#crowds.has(watcher);
   }
 
   dismiss(watcher: Watcher): void {
-    if (watcher.state === 'synced') this.#synced.remove(watcher);
+    if (watcher.state === 'synced' && !this.#crowds.remove(watcher)) this.#synced.remove(watcher);
     else if (watcher.state === 'catching-up') this.#catchUp.remove(watcher);
     else if (watcher.state === 'waiting') watcher.stream.stopWaiting(watcher);
     else if (watcher.state === 'foreseen') this.#foreseen?.delete(watcher);
@@ -220,8 +232,12 @@ export class WatchHub {
   /** Leaves the batch that begins with `revision` to catch-up, which runs in slices. */
   #postpone(watcher: Watcher, revision: number): void {
     watcher.gathered = undefined;
-    watcher.nextRevision = Math.max(watcher.nextRevision, revision);
     this.#synced.remove(watcher);
+    this.#fellBehind(watcher, revision);
+  }
+
+  #fellBehind(watcher: Watcher, revision: number): void {
+    watcher.nextRevision = Math.max(watcher.nextRevision, revision);
     this.#catchUp.add(watcher);
   }
 

@@ -468,6 +468,64 @@ test('every watcher sees exactly the events of its keys, in order, whatever is s
   }
 });
 
+for (const [what, rangeEnd] of [
+  ['key', ''],
+  ['range', 'l'],
+] as const) {
+  const crowded = () => {
+    const world = new World({ fanOutMax: 4 });
+    const [sink, other] = [new TestSink(), new TestSink()];
+    const stream = world.hub.openStream(sink);
+    for (let i = 0; i < 40; i += 1)
+      stream.create(createRequest('k', { rangeEnd: utf8Bytes(rangeEnd) }));
+    world.hub.openStream(other).create(createRequest('j', { rangeEnd: utf8Bytes('m') }));
+    sink.received.length = 0;
+    const inCatchUp = () => [...stream.watchers].filter(({ state }) => state !== 'synced').length;
+    const revisionsOf = (id: number) =>
+      sink.received
+        .filter(({ response }) => response.watchId === BigInt(id))
+        .flatMap(({ response }) => response.events.map(({ kv }) => kv?.modRevision));
+    return { world, sink, other, stream, inCatchUp, revisionsOf };
+  };
+
+  test(`a crowd on one ${what} goes to catch-up in slices, and misses no event`, () => {
+    const { world, sink, other, stream, inCatchUp, revisionsOf } = crowded();
+    world.apply([['k', 'first']]);
+    assert.equal(other.received.at(-1)?.response.events.length, 1, 'others do not wait for it');
+    assert.equal(inCatchUp(), 0);
+    assert.deepEqual(world.hub.counts, { streams: 2, synced: 1, catchingUp: 40 });
+    stream.requestProgress();
+    assert.deepEqual(sink.received, [], 'no progress is reported ahead of the event');
+    world.step();
+    assert.equal(inCatchUp(), 4);
+    stream.cancel(39n);
+    world.apply([['k', 'second']]);
+    world.settle();
+    for (let id = 0; id < 40; id += 1) assert.deepEqual(revisionsOf(id), id === 39 ? [] : [2, 3]);
+    assert.deepEqual(world.hub.counts, { streams: 2, synced: 40, catchingUp: 0 });
+  });
+
+  test(`a crowd on one ${what} waits for the end of a long entry`, async () => {
+    const { world, inCatchUp, revisionsOf } = crowded();
+    world.hub.foresee(world.store.apply([['k', 'long']]));
+    world.settle();
+    assert.equal(inCatchUp(), 0);
+    world.hub.publishForeseen(2);
+    await world.settleAll();
+    for (let id = 0; id < 40; id += 1) assert.deepEqual(revisionsOf(id), [2]);
+  });
+
+  test(`a crowd on one ${what} keeps its position when a snapshot replaces the store`, () => {
+    const { world, revisionsOf } = crowded();
+    world.apply([['k', 'published']]);
+    world.store.apply([['k', 'in the snapshot']]);
+    world.hub.restored(world.store);
+    world.settle();
+    for (let id = 0; id < 40; id += 1) assert.deepEqual(revisionsOf(id), [2, 3]);
+    assert.deepEqual(world.hub.counts, { streams: 2, synced: 41, catchingUp: 0 });
+  });
+}
+
 test('a stalled stream buffers at most one response beyond its capacity', async () => {
   const world = new World();
   const slow = new TestSink();

@@ -1,6 +1,8 @@
 import { latin1Text } from '../../base/bytes.ts';
-import { RangeTree } from './range-tree.ts';
+import { type KeyRange, RangeTree } from './range-tree.ts';
 import type { Watcher } from './watcher.ts';
+
+type Claim = (watchers: Set<Watcher>) => boolean;
 
 /** The synced watchers, found by the key of a change: a map for single keys, a tree for ranges. */
 export class WatcherGroup {
@@ -31,13 +33,31 @@ export class WatcherGroup {
     if (found instanceof Set ? found.size === 0 : found === watcher) this.#byKey.delete(target);
   }
 
-  /** Visits every watcher that covers the key. The group must not change meanwhile. */
-  visitCovering(key: Uint8Array, visit: (watcher: Watcher) => void): void {
+  /**
+   * Visits every watcher that covers the key. The group must not change meanwhile. `claim` is first
+   * offered each set of watchers with the same target; one that it takes leaves the group instead.
+   */
+  visitCovering(key: Uint8Array, visit: (watcher: Watcher) => void, claim?: Claim): void {
     if (this.#byKey.size > 0) {
-      const found = this.#byKey.get(latin1Text(key));
-      if (found instanceof Set) for (const watcher of found) visit(watcher);
-      else if (found !== undefined) visit(found);
+      const target = latin1Text(key);
+      const found = this.#byKey.get(target);
+      if (found instanceof Set) {
+        if (this.#offer(found, visit, claim)) this.#byKey.delete(target);
+      } else if (found !== undefined) visit(found);
     }
-    if (!this.#byRange.isEmpty) this.#byRange.visitContaining(key, visit);
+    if (this.#byRange.isEmpty) return;
+    const claimed: KeyRange[] = [];
+    this.#byRange.visitContaining(key, (watchers, range) => {
+      if (this.#offer(watchers, visit, claim)) claimed.push(range);
+    });
+    for (const range of claimed) this.#byRange.removeAll(range);
+  }
+
+  /** Returns true if the set was claimed. */
+  #offer(watchers: Set<Watcher>, visit: (watcher: Watcher) => void, claim?: Claim): boolean {
+    const isClaimed = claim?.(watchers) === true;
+    if (isClaimed) this.#size -= watchers.size;
+    else for (const watcher of watchers) visit(watcher);
+    return isClaimed;
   }
 }

@@ -22,7 +22,8 @@ export type WatcherOptions = {
  *       ▲                                                     │ the stream drained
  *       └──(it has seen everything published)── catching-up ◀─┘
  *
- * - synced: it has got every event up to the hub's revision; new ones go to it directly.
+ * - synced: it has got every event up to the hub's revision; new ones go to it directly. The
+ *   exception is a watcher in a crowd (crowds.ts).
  * - catching-up: it reads events from `nextRevision` on out of the store's history.
  * - waiting: as catching-up, but its stream cannot take more; it costs nothing meanwhile.
  * - foreseen: as synced, but the long entry that is being applied may have events for it.
