@@ -2,7 +2,11 @@ import { concatBytes } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Budget, Steps } from '../../base/steps.ts';
 import { leaseGrantCost } from '../alarm/quota.ts';
-import { checkLeaseReadAllowed, checkLeaseWriteAllowed } from '../auth/request-permission.ts';
+import {
+  type Asking,
+  checkLeaseReadAllowed,
+  checkLeaseWriteAllowed,
+} from '../auth/request-permission.ts';
 import type { Client } from '../calls/client.ts';
 import { limits } from '../config/limits.ts';
 import { promised } from '../consensus/caller.ts';
@@ -179,24 +183,11 @@ export class LeaseService {
     const asking = access.isEnabled ? await access.asking(call) : undefined;
     const job = new Job(access.clientOf(call), () => 'LeaseLeases').until(call.signal);
     const build = await memory.build(job);
-    function* list(budget: Budget): Steps<Answer> {
-      const [all, revision, { keysMax }] = [lessor().list(), currentRevision(), limits.readSlice];
+    const list = (budget: Budget): Steps<Answer> => {
+      const all = lessor().list();
       build.set(all.length * listedLeaseBytes);
-      const sort = new SlicedSort(byExpiry, all.length, budget);
-      for (let at = 0; at < all.length; at += keysMax) {
-        const some = all.slice(at, at + keysMax);
-        if (asking !== undefined) for (const { id } of some) checkLeaseReadAllowed(asking, id);
-        yield* sort.add(some);
-        if (budget.spend(some.length)) yield;
-      }
-      const [sorted, parts] = [yield* sort.result(), [] as Uint8Array[]];
-      for (let at = 0; at < sorted.length; at += keysMax) {
-        const leases = sorted.slice(at, at + keysMax).map(({ id }) => ({ ID: id }));
-        parts.push(encodeLeaseLeasesResponse({ leases }));
-        if (budget.spend(leases.length)) yield;
-      }
-      return { body: concatBytes(parts), revision };
-    }
+      return listLeases(all, currentRevision(), asking, budget);
+    };
     return await scheduler.steps(job, list).finally(() => build.release());
   }
 
@@ -289,4 +280,29 @@ export class LeaseService {
 function zeroWhenNotFound(error: unknown): number {
   if (isEtcdError(error, 'LeaseNotFound')) return 0;
   throw error;
+}
+
+/** Sorts the leases by expiry and encodes them. Throws if `asking` may not read one of them. */
+function* listLeases(
+  all: readonly LeaseExpiry[],
+  revision: number,
+  asking: Asking | undefined,
+  budget: Budget,
+): Steps<Answer> {
+  const { keysMax } = limits.readSlice;
+  const sort = new SlicedSort(byExpiry, all.length, budget);
+  for (let at = 0; at < all.length; at += keysMax) {
+    const some = all.slice(at, at + keysMax);
+    if (asking !== undefined) for (const { id } of some) checkLeaseReadAllowed(asking, id);
+    yield* sort.add(some);
+    if (budget.spend(some.length)) yield;
+  }
+  const sorted = yield* sort.result();
+  const parts: Uint8Array[] = [];
+  for (let at = 0; at < sorted.length; at += keysMax) {
+    const leases = sorted.slice(at, at + keysMax).map(({ id }) => ({ ID: id }));
+    parts.push(encodeLeaseLeasesResponse({ leases }));
+    if (budget.spend(leases.length)) yield;
+  }
+  return { body: concatBytes(parts), revision };
 }
