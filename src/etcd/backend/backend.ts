@@ -76,18 +76,25 @@ export interface ReadTxn {
   ): Iterable<Entry>;
   /** How many keys `range` would yield, without reading values. */
   count(bucket: Bucket, from: Uint8Array, to: Uint8Array | undefined): number;
-  /**
-   * A key about `count` entries after `from` and before `to`, found at the speed of `count`, so
-   * that a long count can be split. Undefined if there is none.
-   */
-  keyAhead?(
-    bucket: Bucket,
-    from: Uint8Array,
-    to: Uint8Array | undefined,
-    count: number,
-  ): Uint8Array | undefined;
+  /** Splits a long count, where that is possible: see `countSomeOf`. */
+  countSome?(bucket: Bucket, from: Uint8Array, to: Uint8Array | undefined, about: number): Counted;
   /** A faster way to read whole buckets, where there is one: see `cursorsOf`. */
   cursors?(): Promise<OpenCursor>;
+}
+
+/** `next` is the key at which counting has stopped; undefined if the whole range was counted. */
+export type Counted = { readonly count: number; readonly next: Uint8Array | undefined };
+
+/** Counts until the range ends, or `about` so many keys. It may take the time of that many. */
+export function countSomeOf(
+  txn: ReadTxn,
+  bucket: Bucket,
+  from: Uint8Array,
+  to: Uint8Array | undefined,
+  about: number,
+): Counted {
+  const some = Number.isFinite(about) ? txn.countSome?.(bucket, from, to, about) : undefined;
+  return some ?? { count: txn.count(bucket, from, to), next: undefined };
 }
 
 export type OpenCursor = (bucket: Bucket) => Cursor;

@@ -1,5 +1,5 @@
 import type { OpenCursor, PinnedRead } from './backend.ts';
-import { cursorsOf } from './backend.ts';
+import { countSomeOf, cursorsOf } from './backend.ts';
 
 /** A handle on a pin. Its owner counts the handles, and closes the pin itself. */
 export class CountedPin implements PinnedRead {
@@ -16,7 +16,7 @@ export class CountedPin implements PinnedRead {
   range: PinnedRead['range'] = (bucket, from, to, options) =>
     this.#pin.range(bucket, from, to, options);
   count: PinnedRead['count'] = (bucket, from, to) => this.#pin.count(bucket, from, to);
-  keyAhead: NonNullable<PinnedRead['keyAhead']> = (...range) => this.#pin.keyAhead?.(...range);
+  countSome: NonNullable<PinnedRead['countSome']> = (...range) => countSomeOf(this.#pin, ...range);
   cursors = (): Promise<OpenCursor> => cursorsOf(this.#pin);
 
   close(): void {

@@ -1,6 +1,8 @@
 import { emptyBytes } from '../../base/bytes.ts';
 import {
   type Bucket,
+  type Counted,
+  countSomeOf,
   cursorsOf,
   type Entry,
   type OpenCursor,
@@ -95,20 +97,15 @@ export class LayeredTxn implements WriteTxn, PinnedRead {
   }
 
   count(bucket: Bucket, from: Uint8Array, to: Uint8Array | undefined): number {
-    const pending = this.#pendingIn(bucket, from, to);
-    const below = this.#below.count(bucket, from, to);
-    if (pending.length === 0) return below;
-    return below + countMerged(this.#below, pending, bucket, from, to);
+    return this.countSome(bucket, from, to, Number.POSITIVE_INFINITY).count;
   }
 
-  /** Pending writes are few, and are left out. */
-  keyAhead(
-    bucket: Bucket,
-    from: Uint8Array,
-    to: Uint8Array | undefined,
-    count: number,
-  ): Uint8Array | undefined {
-    return this.#below.keyAhead?.(bucket, from, to, count);
+  countSome(bucket: Bucket, from: Uint8Array, to: Uint8Array | undefined, about: number): Counted {
+    const below = countSomeOf(this.#below, bucket, from, to, about);
+    const { count, next } = below;
+    const pending = this.#pendingIn(bucket, from, next ?? to);
+    if (pending.length === 0) return below;
+    return { count: count + countMerged(this.#below, pending, bucket, from, next ?? to), next };
   }
 
   async cursors(): Promise<OpenCursor> {

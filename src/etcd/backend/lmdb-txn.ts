@@ -1,6 +1,6 @@
 import { emptyBytes } from '../../base/bytes.ts';
 import { ScratchBuffer } from '../../base/scratch-buffer.ts';
-import type { Bucket, Entry, PinnedRead, RangeOptions, WriteTxn } from './backend.ts';
+import type { Bucket, Counted, Entry, PinnedRead, RangeOptions, WriteTxn } from './backend.ts';
 import { assertKey } from './pending-writes.ts';
 import type { ValuePlace } from './value-place.ts';
 
@@ -96,15 +96,11 @@ export class LmdbTxn implements WriteTxn, PinnedRead {
     return this.#dbs[bucket].getKeysCount(this.#rangeOptions(from, to, undefined));
   }
 
-  keyAhead(
-    bucket: Bucket,
-    from: Uint8Array,
-    to: Uint8Array | undefined,
-    count: number,
-  ): Uint8Array | undefined {
-    const bounds = { ...this.#rangeOptions(from, to, { limit: 1 }), offset: count };
-    for (const key of this.#dbs[bucket].getKeys(bounds)) return key;
-    return undefined;
+  /** The binding skips to an offset without looking at the range's end, and cannot limit a count. */
+  countSome(bucket: Bucket, from: Uint8Array, to: Uint8Array | undefined, about: number): Counted {
+    const bounds = { ...this.#rangeOptions(from, to, { limit: 1 }), offset: about };
+    for (const next of this.#dbs[bucket].getKeys(bounds)) return { count: about, next };
+    return { count: this.count(bucket, from, to), next: undefined };
   }
 
   put(bucket: Bucket, key: Uint8Array, value: Uint8Array): void {

@@ -2,6 +2,7 @@ import { latin1Text } from '../../base/bytes.ts';
 import {
   type Bucket,
   buckets,
+  countSomeOf,
   type Entry,
   type RangeOptions,
   type ReadTxn,
@@ -132,7 +133,7 @@ class RecordingTxn implements WriteTxn {
     return this.#txn.count(bucket, from, to);
   }
 
-  keyAhead: NonNullable<WriteTxn['keyAhead']> = (...range) => this.#txn.keyAhead?.(...range);
+  countSome: NonNullable<WriteTxn['countSome']> = (...range) => countSomeOf(this.#txn, ...range);
 
   put(bucket: Bucket, key: Uint8Array, value: Uint8Array): void {
     this.#journal.changed(bucket, key, value.length);

@@ -41,7 +41,15 @@ test('keys of every length are found, counted and listed in order between any tw
           found,
           wanted.map(({ length }) => length),
         );
-        assert.equal(index.countLive(txn, from, to), wanted.filter(isLive).length);
+        for (const stride of [1, 20, Number.POSITIVE_INFINITY]) {
+          let live = 0;
+          for (let at: Uint8Array | undefined = from; at !== undefined; ) {
+            const { count, next } = index.countLive(txn, at, to, stride);
+            live += count;
+            at = next;
+          }
+          assert.equal(live, wanted.filter(isLive).length);
+        }
       }
     }
   });

@@ -1,5 +1,6 @@
 import { compareBytes, concatBytes, emptyBytes } from '../../base/bytes.ts';
-import type { Entry, PointTxn, RangeOptions, ReadTxn } from '../backend/backend.ts';
+import type { Counted, Entry, PointTxn, RangeOptions, ReadTxn } from '../backend/backend.ts';
+import { countSomeOf } from '../backend/backend.ts';
 import type { ValuePlace } from '../backend/value-place.ts';
 import { isTombstoneRecord } from './index-record.ts';
 import { LongKeys, shortKeyBytesMax } from './long-keys.ts';
@@ -61,25 +62,20 @@ export class KeyIndex {
     return this.#hasLongKeys ? merge(shorts, this.#longRange(txn, from, to)) : shorts;
   }
 
-  /** Counts the live keys without reading their records. */
-  countLive(txn: ReadTxn, from: Uint8Array, to: Uint8Array | undefined): number {
-    const [start, end] = [shortStart(from), shortEnd(to)];
-    const shorts = txn.count('index', start, end) - txn.count('graves', start, end);
-    if (!this.#hasLongKeys) return shorts;
-    let longs = 0;
-    for (const [, record] of this.#longRange(txn, from, to))
-      if (!isTombstoneRecord(record)) longs++;
-    return shorts + longs;
-  }
-
-  /** A key about `count` keys after `from` and before `to`, if there is one. */
-  keyAhead(
+  /** Counts live keys without reading their records, and stops after `about` so many keys. */
+  countLive(
     txn: ReadTxn,
     from: Uint8Array,
     to: Uint8Array | undefined,
-    count: number,
-  ): Uint8Array | undefined {
-    return txn.keyAhead?.('index', shortStart(from), shortEnd(to), count);
+    about = Number.POSITIVE_INFINITY,
+  ): Counted {
+    const [start, end] = [shortStart(from), shortEnd(to)];
+    const { count: shorts, next } = countSomeOf(txn, 'index', start, end, about);
+    let count = shorts - txn.count('graves', start, next ?? end);
+    if (!this.#hasLongKeys) return { count, next };
+    for (const [, record] of this.#longRange(txn, from, next ?? to))
+      if (!isTombstoneRecord(record)) count++;
+    return { count, next };
   }
 
   #longRange(txn: ReadTxn, from: Uint8Array, to: Uint8Array | undefined): Generator<Entry> {

@@ -127,17 +127,20 @@ function* countStored(point: ReadPoint, range: KeyRange, revision: number): Step
 
 /** lmdb counts this many keys in the time that reading one takes. */
 const countedPerKey = 64;
+/** A stride takes its whole time even if the range ends sooner, so strides begin short and double. */
+const firstStride = 1_024;
 
 function* countLive(point: ReadPoint, { from, to }: KeyRange): Steps<number> {
   const { index, budget } = point;
-  for (let [at, live] = [from, 0]; ; yield) {
-    const stride = Math.ceil(Math.max(budget.keys, 1)) * countedPerKey;
-    const next = Number.isFinite(stride) ? index.keyAhead(point.txn, at, to, stride) : undefined;
-    const count = index.countLive(point.txn, at, next ?? to);
-    budget.spend(count / countedPerKey);
+  for (let [at, live, wanted] = [from, 0, firstStride]; ; wanted *= 2) {
+    const allowed = Math.ceil(Math.max(budget.keys, 1)) * countedPerKey;
+    const stride = Number.isFinite(allowed) ? Math.min(wanted, allowed) : allowed;
+    const { count, next } = index.countLive(point.txn, at, to, stride);
     live += count;
+    const isSpent = budget.spend((next === undefined ? count : stride) / countedPerKey);
     if (next === undefined) return live;
     at = next;
+    if (isSpent) yield;
   }
 }
 

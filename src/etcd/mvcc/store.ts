@@ -172,7 +172,9 @@ export class MvccStore {
 
   /** The number of live keys, counted on first use and then maintained incrementally. */
   get keyCount(): number {
-    this.#keys ??= this.#backend.read((txn) => this.#index.countLive(txn, emptyBytes, undefined));
+    this.#keys ??= this.#backend.read(
+      (txn) => this.#index.countLive(txn, emptyBytes, undefined).count,
+    );
     return this.#keys;
   }
 

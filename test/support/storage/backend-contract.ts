@@ -5,6 +5,7 @@ import { type Random, seededRandom } from '../../../src/base/random.ts';
 import {
   type Backend,
   backendKeyBytesMax,
+  countSomeOf,
   type ReadTxn,
 } from '../../../src/etcd/backend/backend.ts';
 import { ValuePlace } from '../../../src/etcd/backend/value-place.ts';
@@ -60,7 +61,10 @@ export function backendContract(name: string, open: () => Promise<Backend>): voi
       assert.equal(txn.count('meta', b('b'), b('d')), 2);
       assert.equal(txn.count('meta', b(''), undefined), 4);
       assert.equal(txn.count('meta', b('x'), undefined), 0);
-      assert.equal(txn.keyAhead?.('meta', b('b'), b('c'), 1), undefined);
+      for (const about of [1, 2, 3, 4, 5]) {
+        const { count, next } = countSomeOf(txn, 'meta', b('aa'), b('d'), about);
+        assert.equal(count + (next ? txn.count('meta', next, b('d')) : 0), 2);
+      }
     });
   });
 
@@ -270,6 +274,8 @@ function equalsMap(backend: Backend, random: Random): void {
       assert.equal(pairs(txn, from, to), expected.join(' '));
       assert.equal(pairs(txn, from, to, true, 3), expected.reverse().slice(0, 3).join(' '));
       assert.equal(txn.count('meta', b(from), b(to)), expected.length);
+      const { count, next } = countSomeOf(txn, 'meta', b(from), b(to), 2);
+      assert.equal(count + (next ? txn.count('meta', next, b(to)) : 0), expected.length);
     });
   }
 }

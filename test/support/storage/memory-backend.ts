@@ -6,6 +6,7 @@ import {
   buckets,
   type Changes,
   type CommittingBackend,
+  type Counted,
   type Entry,
   type PinnedRead,
   type RangeOptions,
@@ -197,14 +198,10 @@ class MemoryTxn implements WriteTxn, PinnedRead {
   }
 
   /** It comes up short, so that counts are split also among the few keys of a test. */
-  keyAhead(
-    bucket: Bucket,
-    from: Uint8Array,
-    to: Uint8Array | undefined,
-    count: number,
-  ): Uint8Array | undefined {
-    const skipped = Math.ceil(count / 16);
-    return [...this.range(bucket, from, to, { limit: skipped + 1 })][skipped]?.[0];
+  countSome(bucket: Bucket, from: Uint8Array, to: Uint8Array | undefined, about: number): Counted {
+    const skipped = Math.ceil(about / 16);
+    const next = [...this.range(bucket, from, to, { limit: skipped + 1 })][skipped]?.[0];
+    return { count: this.count(bucket, from, next ?? to), next };
   }
 
   count(bucket: Bucket, from: Uint8Array, to: Uint8Array | undefined): number {
