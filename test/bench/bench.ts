@@ -1,14 +1,14 @@
 /**
  * `make bench`: measures etcd-ts beside Go etcd in alternating pairs and checks the project's
- * goals. A whole run of five pairs or more rewrites the tables of docs/reference/benchmarks.md and
- * README.
+ * goals. A run of three pairs or more rewrites the sections of docs/reference/benchmarks.md whose
+ * rows it has all measured, and README's table.
  *
  *   --quick                 one short pair of the scenarios that have a goal
  *   ONLY=name[,name…]       the scenarios whose names start this way, long ones too
  *   ONLY=bystander[-name]   instead, a modest client beside careless ones; a load lasts 5 s
  *   AGAINST=path[,path…]    other checkouts as opponents instead of Go etcd
- *   PAIRS=5                 the pairs of all but the long scenarios
- *   SECONDS_EACH=1          the length of a load
+ *   PAIRS=3                 the pairs of all but the long scenarios
+ *   SECONDS_EACH=2          the length of a load; kube-apiserver's lasts 15 times as long
  *   SEED=n                  the sizes and counts of an earlier run
  *   BENCH_HUGE=1            adds the long scenarios, ten million keys and 20 GB of history
  */
@@ -21,10 +21,12 @@ import { measuredBy, writeMarkedSection } from '../support/text/marked-section.t
 import { chosenLoads, compareBystanders } from './bystander/table.ts';
 import { type Contender, goEtcd, install } from './contender.ts';
 import { missingH2load } from './load/h2load.ts';
+import { missingKubeApiserver } from './load/kube-apiserver.ts';
 import { writeOverview } from './overview.ts';
 import { compare } from './pairs.ts';
 import { formatGoals, formatReport, type Row } from './report.ts';
 import { isHuge, type Scenario } from './scenario.ts';
+import { apiserverScenario } from './scenarios/apiserver.ts';
 import { controlPlaneScenarios } from './scenarios/control-plane.ts';
 import { everydayScenarios } from './scenarios/everyday.ts';
 import { growthScenarios } from './scenarios/growth.ts';
@@ -34,7 +36,7 @@ import { putScenarios } from './scenarios/put.ts';
 import { rangeScenarios } from './scenarios/range.ts';
 import { watchScenarios } from './scenarios/watch.ts';
 
-const all: readonly Scenario[] = [
+const general: readonly Scenario[] = [
   ...everydayScenarios,
   ...rangeScenarios,
   ...putScenarios,
@@ -44,8 +46,11 @@ const all: readonly Scenario[] = [
   ...growthScenarios,
   ...controlPlaneScenarios,
 ];
+const all = [...general, apiserverScenario];
+/** The marked sections of the manual. */
+const sections = { bench: general, apiserver: [apiserverScenario] };
 
-const publishedPairsMin = 5;
+const publishedPairsMin = 3;
 
 function refuse(why: string): never {
   console.error(`bench: ${why}`);
@@ -65,13 +70,16 @@ const only = listOf('ONLY');
 const against = listOf('AGAINST');
 const plan = {
   isQuick,
-  seconds: numberOf('SECONDS_EACH', isQuick ? 0.2 : 1),
+  seconds: numberOf('SECONDS_EACH', isQuick ? 0.2 : 2),
   pairs: numberOf('PAIRS', isQuick ? 1 : publishedPairsMin),
   seed: Math.ceil(numberOf('SEED', 1 + systemRandom.below(1_000_000))),
 };
 
-function isChosen({ name, isLong, goals = [] }: Scenario): boolean {
+const noApiserver = missingKubeApiserver();
+
+function isChosen({ name, table, isLong, goals = [] }: Scenario): boolean {
   if (only.length > 0) return only.some((start) => name.startsWith(start));
+  if (table === 'kubernetes') return !isQuick && noApiserver === false;
   return isQuick ? goals.length > 0 : isHuge || !isLong;
 }
 
@@ -85,18 +93,23 @@ function publish(rows: readonly Row[]): void {
   const settings = isQuick
     ? 'one short pair; a million stands for 20,000'
     : `${plan.pairs} pairs, ${plan.seconds} s a load, ${process.uptime().toFixed(0)} s in all`;
-  const command = `SEED=${plan.seed} make ${isQuick ? 'bench-quick' : 'bench'}`;
+  const choice = only.length > 0 ? ` ONLY=${only.join()}` : '';
+  const command = `SEED=${plan.seed} make ${isQuick ? 'bench-quick' : 'bench'}${choice}`;
   const by = measuredBy(command).replace(/\.$/, `, ${settings}.`);
-  const text = `${by}\n\n${formatReport(rows)}\n`;
+  const textOf = (some: readonly Row[]): string => `${by}\n\n${formatReport(some)}\n`;
   // The goals are the project's own, so they are printed and not published.
-  console.log(`\n${text}\n${formatGoals(rows)}\n`);
-  if (isQuick || only.length > 0 || rows.some(({ pairs }) => pairs.length < publishedPairsMin)) {
-    return console.log(
-      `Only a whole run with ${publishedPairsMin} pairs of each row is published.`,
-    );
+  console.log(`\n${textOf(rows)}\n${formatGoals(rows)}\n`);
+  const measured = rows.filter(({ pairs }) => !isQuick && pairs.length >= publishedPairsMin);
+  let isPublished = false;
+  for (const [name, scenarios] of Object.entries(sections)) {
+    const own = measured.filter(({ scenario }) => scenarios.includes(scenario));
+    if (own.length < scenarios.filter(({ isLong }) => !isLong).length) continue;
+    writeMarkedSection('docs/reference/benchmarks.md', name, textOf(own));
+    isPublished = true;
   }
-  writeMarkedSection('docs/reference/benchmarks.md', 'bench', text);
-  writeOverview(text);
+  if (isPublished) writeOverview();
+  else
+    console.log(`Only a whole section with ${publishedPairsMin} pairs of each row is published.`);
 }
 
 const careless = chosenLoads(only);
@@ -115,7 +128,10 @@ if (missing !== false) refuse(missing);
 const chosen = all.filter(isChosen);
 if (chosen.length === 0)
   refuse(`ONLY must match one of\n${all.map(({ name }) => name).join('\n')}`);
+if (noApiserver !== false && chosen.includes(apiserverScenario)) refuse(noApiserver);
 console.log(`SEED=${plan.seed}`);
+if (noApiserver !== false && !isQuick && only.length === 0)
+  console.log(`One row is left out, which ${noApiserver}.`);
 if (!MemoryGroup.isPossible())
   console.log('The working set is left out: control groups need root.');
 const ours = install('etcd-ts', repositoryRoot);

@@ -133,12 +133,11 @@ ${lines.join('\n')}
 `;
 }
 
-/** `report` is the text of docs/reference/benchmarks.md. */
-export function writeOverview(report: string): void {
+export function writeOverview(): void {
+  const report = readFileSync(join(repositoryRoot, 'docs/reference/benchmarks.md'), 'utf8');
   const rows = overviewRows(report);
   writeFileSync(join(repositoryRoot, 'docs/images/throughput.svg'), drawOverview(rows));
   writeMarkedSection('README.md', 'bench', `\n${formatOverview(rows)}\n`);
 }
 
-if (import.meta.main)
-  writeOverview(readFileSync(join(repositoryRoot, 'docs/reference/benchmarks.md'), 'utf8'));
+if (import.meta.main) writeOverview();

@@ -13,6 +13,7 @@ export type Row = {
 export const columns: Readonly<Record<FigureName, string>> = {
   perSecond: 'per second',
   seconds: 'seconds',
+  cpuSeconds: 'CPU seconds',
   millicores: 'millicores',
   databaseMib: 'MiB on disk',
   p50Ms: 'p50 ms',

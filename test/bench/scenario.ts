@@ -17,6 +17,8 @@ export type Figures = {
   readonly databaseMib?: number;
   /** Run time of a command, or from a start to the first answer. */
   readonly seconds?: number;
+  /** CPU time of all members during those seconds. */
+  readonly cpuSeconds?: number;
 };
 export type FigureName = keyof Figures;
 
@@ -49,6 +51,8 @@ export type ServerSpec = {
   readonly fill?: (target: Target, scale: Scale) => Promise<unknown>;
   /** Adds an https port, `Target.securedEndpoint`. */
   readonly isSecured?: boolean;
+  /** Peers use mutual TLS, and so does a further port of each member: `Target.mutualTls`. */
+  readonly isMutual?: boolean;
 };
 
 /** The tables of the report, in their order. */
@@ -58,6 +62,7 @@ export const tables = {
   rest: 'At rest',
   starts: 'Starts',
   ceiling: "The server's ceiling",
+  kubernetes: 'Under kube-apiserver',
 } as const;
 
 export type Scenario = {
@@ -66,7 +71,7 @@ export type Scenario = {
   readonly title: string;
   readonly table: keyof typeof tables;
   readonly server: ServerSpec;
-  /** It takes too long for five pairs, so it runs only on request, once, and is not published. */
+  /** It takes too long for several pairs, so it runs only on request, once, and is not published. */
   readonly isLong?: boolean;
   readonly goals?: readonly Goal[];
   run(target: Target, scale: Scale): Promise<Figures>;

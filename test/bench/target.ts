@@ -9,7 +9,7 @@ import {
   type StatusResponse,
 } from '../../src/etcd/proto/generated/etcdserverpb.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
-import { CertificateAuthority } from '../support/network/certificates.ts';
+import { CertificateAuthority, type CertificateFiles } from '../support/network/certificates.ts';
 import { MemberProcess } from '../support/processes/member-process.ts';
 import { MemoryGroup } from '../support/processes/memory-group.ts';
 import { until } from '../support/until.ts';
@@ -21,12 +21,16 @@ type Settings = {
   readonly members: number;
   readonly quotaGib: number;
   readonly isSecured?: boolean;
+  readonly isMutual?: boolean;
   /** A memory limit for each member. */
   readonly memberMib?: number;
   readonly flags?: readonly string[];
   /** Environment variables as `NAME=value`, given the target's folder. */
   readonly variables?: (folder: string) => readonly string[];
 };
+
+/** The members' ports that ask for a client certificate, and the files of such a client. */
+type MutualTls = CertificateFiles & { readonly ca: string; readonly urls: readonly string[] };
 
 const startTimeoutMs = 300_000;
 
@@ -38,6 +42,7 @@ export class Target {
   #client: EtcdClient | undefined;
   #group: MemoryGroup | undefined;
   #limited: readonly MemoryGroup[] = [];
+  #mutualTls: MutualTls | undefined;
   #isPaused = false;
   readonly #securedPort: number | undefined;
 
@@ -48,6 +53,7 @@ export class Target {
     const group = MemoryGroup.isPossible() ? new MemoryGroup() : undefined;
     const folder = mkdtempSync(join(tmpdir(), 'bench-'));
     const securedPort = isSecured ? await freePort() : undefined;
+    const mutual = settings.isMutual ? await issueMutualTls(folder, size) : undefined;
     const members: MemberProcess[] = [];
     for (let i = 1; i <= size; i += 1) {
       const clientPort = await freePort();
@@ -58,8 +64,10 @@ export class Target {
           flags: [
             `--quota-backend-bytes=${quotaGib * 2 ** 30}`,
             ...securedFlags(folder, clientPort, securedPort),
+            ...(mutual ? mutualFlags(mutual, clientPort, i - 1) : []),
             ...flags,
           ],
+          isSecured: mutual !== undefined,
           runBy: variables ? ['env', ...variables(folder), ...(runBy ?? [])] : runBy,
           launcher: contender.launcher,
           name: `m${i}`,
@@ -73,6 +81,7 @@ export class Target {
     const target = new Target(contender, folder, members, securedPort);
     target.#group = group;
     target.#limited = limited;
+    target.#mutualTls = mutual;
     for (const member of members) member.start(target.#initialCluster(), 'new');
     try {
       await Promise.all(members.map((member) => member.ready()));
@@ -107,6 +116,11 @@ export class Target {
     if (this.#securedPort === undefined)
       throw new Error(`${this.contender.name} has no https port`);
     return `https://127.0.0.1:${this.#securedPort}`;
+  }
+
+  get mutualTls(): MutualTls {
+    if (this.#mutualTls === undefined) throw new Error(`${this.contender.name} has no mutual TLS`);
+    return this.#mutualTls;
   }
 
   /** A client of the first member, with time for large answers. */
@@ -266,6 +280,24 @@ async function freePort(): Promise<number> {
     if (isFree) return port;
   }
   throw new Error(`no free port from ${portFirst} to ${portFirst + portCount - 1}`);
+}
+
+/** One certificate serves all members, and their client. */
+async function issueMutualTls(folder: string, size: number): Promise<MutualTls> {
+  const authority = new CertificateAuthority(folder);
+  const urls: string[] = [];
+  while (urls.length < size) urls.push(`https://127.0.0.1:${await freePort()}`);
+  return { urls, ca: authority.file, ...authority.issue('member', 'member', ['127.0.0.1']) };
+}
+
+/** The flags that kubeadm gives. Loading and checking the store use a plain port. */
+function mutualFlags({ urls, ca, cert, key }: MutualTls, plainPort: number, at: number): string[] {
+  const files = [`cert-file=${cert}`, `key-file=${key}`, `trusted-ca-file=${ca}`];
+  return [
+    `--listen-client-urls=http://127.0.0.1:${plainPort},${urls[at]}`,
+    `--advertise-client-urls=${urls[at]}`,
+    ...[...files, 'client-cert-auth=true'].flatMap((flag) => [`--${flag}`, `--peer-${flag}`]),
+  ];
 }
 
 /** Adds an https client URL. Loading and checking the store still use the plain one. */

@@ -100,9 +100,10 @@ const idle: Scenario = {
   server: three,
   goals: [{ figure: 'millicores', max: 1.25 }],
   run: async (target, scale) => {
-    if (scale.pair === 0) await setTimeout(8_000 * scale.seconds);
+    const share = scale.isQuick ? 0.2 : 1;
+    if (scale.pair === 0) await setTimeout(8_000 * share);
     const [startMs, before] = [performance.now(), target.cpuSeconds()];
-    await setTimeout(1_500 * scale.seconds);
+    await setTimeout(1_500 * share);
     const millicores = ((target.cpuSeconds() - before) * 1e6) / (performance.now() - startMs);
     return { millicores, ...target.memory() };
   },

@@ -84,7 +84,7 @@ async function largeLists(target: Target, scale: Scale): Promise<Figures> {
 /** The same from two processes that decode nothing. */
 async function largeReads(target: Target, scale: Scale): Promise<Figures> {
   return await whileWriting(target, scale, async () => {
-    const endMs = performance.now() + 4_000 * scale.seconds;
+    const endMs = performance.now() + 2_000 * scale.seconds;
     let keysRead = 0;
     const read = async (keys: number, keysOnly: boolean): Promise<void> => {
       const message = encodeRangeRequest({ key: keyAt(0), rangeEnd: keyAt(keys), keysOnly });
