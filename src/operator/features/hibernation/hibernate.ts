@@ -37,8 +37,9 @@ function stopNext({ cluster, state, nowMs }: PlanInput): StepOutcome {
   // The leader steps down when it loses its quorum; its log is then the longest.
   const leader =
     state.leader?.name ?? cluster.status?.members.find(({ isLeader }) => isLeader)?.name;
-  const next = firstBy(running, ({ name, logEnd }) =>
-    name === leader ? -Infinity : -(logEnd?.index ?? 0),
+  // A stream does not follow the log's end while there is a leader.
+  const next = firstBy(running, ({ name, logEnd, report }) =>
+    name === leader ? -Infinity : -Math.max(logEnd?.index ?? 0, report?.raftIndex ?? 0),
   );
   if (next === undefined) return proceed;
   const notice = event('Normal', 'Hibernating', `stopped ${next.name}; its volume stays`);

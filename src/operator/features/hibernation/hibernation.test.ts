@@ -29,6 +29,12 @@ const leaving = { volume: { state: 'deleting' } } as const;
 testRows([
   ['a follower stops first', asleep, three, 'delete-member main-2'],
   [
+    'the follower with the shortest log stops first',
+    asleep,
+    { ...three, 'main-1': { report: { raftIndex: 1 } } },
+    'delete-member main-1',
+  ],
+  [
     'the next member waits for the end of the last',
     asleep,
     { ...three, 'main-2': { ...stopped, instance: {} } },
