@@ -68,7 +68,7 @@ export type Observed = ObservedPlacement & {
   readonly backups?: ObservedBackups | undefined;
   /** The backup before an update, on a platform without EtcdBackups. */
   readonly updateBackup?: UpdateBackup | undefined;
-  /** All EtcdBackups in the namespace that a restore could name, of any cluster. */
+  /** All EtcdBackups in the namespace, of any cluster, if the spec has a restore. */
   readonly restorable?: readonly EtcdBackup[] | undefined;
   /** The trial restore of the backup that `spec.restore` names, if there is one. */
   readonly trial?: ObservedTrial | undefined;

@@ -357,7 +357,9 @@ test('a cluster sees its own backups, and can add one to a schedule', async () =
     backups?.backups.map(({ metadata, schedule, run }) => [metadata.name, schedule, run.verify]),
     [['update', 'nightly', true]],
   );
-  assert.deepEqual([backups.schedules.length, restorable?.length], [1, 2]);
+  assert.deepEqual([backups.schedules.length, restorable], [1, undefined]);
+  const restoring = clusterOf({ bootstrap: { restore: { backupRef: { name: 'others' } } } });
+  assert.equal((await controller.observe(restoring)).restorable?.length, 2);
   bench.kill();
   await assert.rejects(controller.execute(formed, { ...save, name: 'without-lease' }));
   assert.deepEqual(bench.names(resources.etcdBackup), ['others', 'update']);

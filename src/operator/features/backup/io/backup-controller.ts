@@ -73,13 +73,15 @@ export class BackupController {
     const { namespace, name } = cluster.metadata;
     const objects = this.#objectsIn(namespace);
     const trial = await this.#trials.observe(objects, cluster);
-    const backups = objects.all(resources.etcdBackup).map(readEtcdBackup);
-    const schedules = objects.all(resources.etcdBackupSchedule).map(readEtcdBackupSchedule);
-    const isIts = ({ clusterRef }: { readonly clusterRef: string }) => clusterRef === name;
-    const own = { backups: backups.filter(isIts), schedules: schedules.filter(isIts) };
+    const backups = objects.all(resources.etcdBackup, name).map(readEtcdBackup);
+    const schedules = objects.all(resources.etcdBackupSchedule, name).map(readEtcdBackupSchedule);
+    // A namespace may hold a whole fleet's backups, and only a restore looks at the others'.
+    const isRestorable =
+      (cluster.spec.restore ?? cluster.spec.bootstrap?.restore) !== undefined &&
+      this.#caches.knows(namespace, [resources.etcdBackup]);
     return {
-      backups: this.#caches.knows(namespace) ? own : undefined,
-      restorable: this.#caches.knows(namespace, [resources.etcdBackup]) ? backups : undefined,
+      backups: this.#caches.knows(namespace) ? { backups, schedules } : undefined,
+      restorable: isRestorable ? objects.all(resources.etcdBackup).map(readEtcdBackup) : undefined,
       trial,
     };
   }

@@ -28,8 +28,11 @@ export class BackupObjects {
     this.#assertMayAct = assertMayAct;
   }
 
-  all(resource: Resource): readonly KubernetesObject[] {
-    return this.#caches.of(resource)?.inNamespace(this.client.namespace) ?? [];
+  /** All in the namespace, or only those that refer to this cluster. */
+  all(resource: Resource, clusterName?: string): readonly KubernetesObject[] {
+    const [cache, { namespace }] = [this.#caches.of(resource), this.client];
+    if (clusterName === undefined) return cache?.inNamespace(namespace) ?? [];
+    return cache?.ofCluster(`${namespace}/${clusterName}`) ?? [];
   }
 
   cached(resource: Resource, name: string): KubernetesObject | undefined {

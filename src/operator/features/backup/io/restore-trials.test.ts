@@ -30,11 +30,17 @@ function bench() {
     nothing,
   );
   const objects = new BackupObjects(inNamespace(server, 'db'), caches, nothing);
-  return { server, clock, caches, objects, trials: new RestoreTrials(clock) };
+  // As at the API server, a change gives the Job a new version.
+  let version = 1_000;
+  const change = (job: V1Job) => {
+    const metadata = { ...job.metadata, resourceVersion: `${(version += 1)}` };
+    caches.of(resources.job)?.put({ ...job, metadata });
+  };
+  return { server, clock, change, objects, trials: new RestoreTrials(clock) };
 }
 
 test('a trial Job restores as a member would, and its pod reports the result', async () => {
-  const { server, caches, objects, trials } = bench();
+  const { server, change, objects, trials } = bench();
   assert.equal(await trials.observe(objects, cluster), undefined);
   await trials.execute(objects, cluster, begin);
   await trials.execute(objects, cluster, begin);
@@ -55,7 +61,7 @@ test('a trial Job restores as a member would, and its pod reports the result', a
   assert.equal(again?.state, 'running');
   assert.match(again.message, /will be retried: its checksum/);
   const failed = { conditions: [{ type: 'Failed', status: 'True' }] };
-  caches.of(resources.job)?.put({ ...job, ...{ status: failed } });
+  change({ ...job, ...{ status: failed } });
   const found = await trials.observe(objects, cluster);
   assert.equal(found?.state, 'failed');
   assert.match(
@@ -88,14 +94,14 @@ test('an unrelated Job is left alone', async () => {
 });
 
 test('a trial without a pod, past its deadline or refused with candidates says so', async () => {
-  const { server, clock, caches, objects, trials } = bench();
+  const { server, clock, change, objects, trials } = bench();
   await trials.execute(objects, cluster, begin);
   const made = (await server.get<V1Job>(resources.job, named)) ?? assert.fail('there is no Job');
   const job = {
     ...made,
     metadata: { ...made.metadata, creationTimestamp: new Date(clock.wallMs()) },
   };
-  caches.of(resources.job)?.put(job);
+  change(job);
   assert.equal((await trials.observe(objects, cluster))?.message, '');
   clock.advance(20_000);
   const podless = await trials.observe(objects, cluster);
@@ -109,7 +115,7 @@ test('a trial without a pod, past its deadline or refused with candidates says s
   const labels = { 'batch.kubernetes.io/job-name': named.name };
   server.store(resources.pod, { metadata: { namespace: 'db', name: 'p', labels }, ...{ status } });
   const conditions = [{ type: 'Failed', status: 'True', reason: 'DeadlineExceeded' }];
-  caches.of(resources.job)?.put({ ...job, ...{ status: { conditions } } });
+  change({ ...job, ...{ status: { conditions } } });
   assert.equal(
     (await trials.observe(objects, cluster))?.message.split('; to try again')[0],
     `not done within spec.restore.timeout (7200 s): Error: choose one: ${choices.join('; ')}`,
