@@ -40,6 +40,24 @@ export function mayRest(
   return isIdle(later) && contentHash(later.status) === contentHash(status);
 }
 
+/**
+ * Slows the passes of a cluster that stays blocked, as a whole fleet is after the loss of a zone.
+ * Watches and streams still wake it at once. What only a pass can see comes a tenth later at most.
+ */
+export class BlockedPace {
+  #message: string | undefined;
+  #sinceMs = 0;
+
+  /** The least pause before the next pass. */
+  pauseMs({ outcome, actions }: ReconcileResult, nowMs: number): number {
+    const isBlocked = outcome.then === 'wait' && outcome.isBlocked && actions.length === 0;
+    const message = isBlocked ? outcome.message : undefined;
+    if (message === undefined || message !== this.#message) this.#sinceMs = nowMs;
+    this.#message = message;
+    return Math.min((nowMs - this.#sinceMs) / 10, reconcileLimits.stableWaitMs);
+  }
+}
+
 function isIdle({ outcome, actions }: ReconcileResult): boolean {
   return outcome.then === 'continue' && actions.length === 0;
 }

@@ -39,7 +39,7 @@ import { executeMemberAction } from './member-actions.ts';
 import { type ConnectionOptions, MemberConnections, type Members } from './member-connections.ts';
 import { inPass } from './pass-log.ts';
 import type { Platform, PlatformObserved, Snapshot } from './platform.ts';
-import { mayRest } from './rest.ts';
+import { BlockedPace, mayRest } from './rest.ts';
 
 export type RunnerOptions = {
   readonly platform: Platform;
@@ -84,6 +84,7 @@ export class Runner {
   readonly #options: RunnerOptions;
   readonly #users: AccessReconciler;
   readonly #failovers: Failovers;
+  readonly #pace = new BlockedPace();
   readonly #certificate = new OperatorCertificate();
   readonly #unwritten = new Map<string, { readonly why: string; readonly untilMs: number }>();
   #snapshot: Snapshot | undefined;
@@ -160,7 +161,8 @@ export class Runner {
       const input = { cluster, observed, nowMs: clock.wallMs(), settings };
       const result = reconcile(input, parts);
       outcome = result.outcome.then;
-      const waitMs = await this.#carryOut(result);
+      const pauseMs = rests ? this.#pace.pauseMs(result, startedMs) : 0;
+      const waitMs = Math.max(await this.#carryOut(result), pauseMs);
       const { stableWaitMs, freshMs, restMinMs, restMaxMs } = reconcileLimits;
       // A pass that follows another closely may not have read everything anew.
       const isSettled = waitMs === stableWaitMs && startedMs - this.#passedMs >= freshMs;
