@@ -128,6 +128,14 @@ test('one of two voters is restarted for an unschedulable learner only if it may
   assert.equal(doingWith({ affinity: { podAntiAffinity: {} } }), 'ensure-member main-1');
 });
 
+test('a crashing member is replaced, but not while its restart is under way', () => {
+  const crashing = waiting('CrashLoopBackOff', { restartCount: 9, endedMs: 0, revision: 'a' });
+  const doingAt = (revision: string) =>
+    doing(new Passes({}, { ...three, 'main-1': { ...crashing, workload: { revision } } }).after(0));
+  assert.match(doingAt('a'), /remove-member main-1/);
+  assert.match(doingAt('b'), /^wait/);
+});
+
 test('a pause does not count against a deadline', () => {
   const passes = new Passes({ size: 5 }, { ...three, 'main-3': unplaced });
   passes.after(0);

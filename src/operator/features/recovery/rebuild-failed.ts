@@ -1,5 +1,5 @@
 import { type Action, event, volumeNamed } from '../../core/action.ts';
-import { endsAgainAndAgain, whyEnded } from '../../core/member-health.ts';
+import { awaitsRestart, endsAgainAndAgain, whyEnded } from '../../core/member-health.ts';
 import { healthyCount } from '../../core/operations/gate.ts';
 import type { Requester } from '../../core/operations/request.ts';
 import { rebuild } from '../../core/operations/succession.ts';
@@ -45,8 +45,8 @@ function lastingCrashOf(
   if (!isCurable || !instance || report || isLearner || !(old ?? isUpdated)) return undefined;
   // An old pod that crashes on fresh data would be retired and brought back without end.
   if (old && cluster.status?.takeover?.phase === 'GivingBack') return undefined;
-  // The pod of a template that was just taken back says nothing about the data.
-  if (!old && instance.templateHash !== workload?.templateHash) return undefined;
+  // A pod that is about to be restarted, as for a larger volume, says nothing about the next one.
+  if (!old && (!workload || awaitsRestart(instance, workload))) return undefined;
   const others = voters(state).filter((one) => one !== member);
   const isAlone =
     others.length > 1 && others.every((one) => one.health.isHealthy && (old ?? one.isUpdated));
