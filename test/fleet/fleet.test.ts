@@ -17,14 +17,14 @@
  */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { changesIn, summaryOf, writesIn } from './control-plane.ts';
+import { changesIn, writesIn } from './control-plane.ts';
 import { Fleet, realName, say, standInName } from './fleet.ts';
 import { zoneOf } from './nodes.ts';
 import { RealWriter } from './real-writer.ts';
-import { callsOf, measureRest, perCluster, type Rest } from './rest.ts';
+import { measureRest, perCluster, type Rest, sayCost } from './rest.ts';
 import { loseZone, replaceZone } from './zone-loss.ts';
 
-const sizes = (process.env['FLEET_SIZES'] ?? '0,30').split(',').map(Number);
+const sizes = (process.env['FLEET_SIZES'] ?? '0,100,200,1000').split(',').map(Number);
 const steps = (process.env['FLEET_STEPS'] ?? 'rest,zone,repairs').split(',');
 const hasReal = process.env['FLEET_REAL'] !== '0';
 
@@ -87,11 +87,7 @@ async function restart(t: TestContext, fleet: Fleet, size: number): Promise<void
     `the operator has seen all ${((performance.now() - startMs) / 1_000).toFixed(0)} s after its start`,
   );
   await fleet.untilCalm();
-  say(
-    `  processor time until it is at rest: ${fleet.replicas.map((one) => (one.processorMs / 1_000).toFixed(1)).join(' + ')} s`,
-  );
-  say(`  requests to the API: ${summaryOf(requests())}`);
-  say(`  calls to stand-ins: ${callsOf(fleet)}`);
+  sayCost(fleet, requests());
   await t.test(`an operator that starts beside ${size} clusters disturbs no member`, () => {
     assert.deepEqual(changesIn(requests()), []);
     assert.deepEqual(

@@ -175,7 +175,7 @@ export class Fleet implements AsyncDisposable {
   }
 
   checkReplicas(): void {
-    for (const { failure } of this.replicas) if (failure) throw new Error(failure);
+    for (const replica of this.replicas) replica.check();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

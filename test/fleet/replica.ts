@@ -19,14 +19,14 @@ export type ReplicaOptions = {
 };
 
 export class Replica {
-  readonly metricsUrl: string;
+  /** The largest working set that `check` has seen. */
+  peakMib = 0;
   readonly #folder: string;
   readonly #group = new MemoryGroup();
   readonly #child: ChildProcess;
 
   private constructor(options: ReplicaOptions, address: string) {
     const { container, kubeconfig, folder, limitMib, flags } = options;
-    this.metricsUrl = `http://${address}/metrics`;
     this.#folder = folder;
     mkdirSync(folder, { recursive: true });
     writeFileSync(join(folder, 'kubeconfig'), kubeconfig);
@@ -48,12 +48,13 @@ export class Replica {
     return new Replica(options, `127.0.0.1:${await freePort()}`);
   }
 
-  /** Why it no longer runs, with the end of its log. */
-  get failure(): string | undefined {
+  /** Throws if it no longer runs, with the end of its log. */
+  check(): void {
+    this.peakMib = Math.max(this.peakMib, this.workingSetMib);
     const end = this.#child.exitCode ?? this.#child.signalCode;
-    if (end === null) return undefined;
+    if (end === null) return;
     const log = readFileSync(join(this.#folder, 'log'), 'utf8').slice(-1_500);
-    return `the operator in ${this.#folder} has ended with ${end}\n${log}`;
+    throw new Error(`the operator in ${this.#folder} has ended with ${end}\n${log}`);
   }
 
   /** The processor time of all its threads. */

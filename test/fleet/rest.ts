@@ -35,11 +35,9 @@ export async function measureRest(fleet: Fleet): Promise<Rest> {
     mebibytes: replicas.map((_, at) => sum(readings.map((one) => one[at] ?? 0)) / readings.length),
     requests: requests(),
   };
-  const both = (figures: readonly number[]) => figures.map((one) => one.toFixed(1)).join(' + ');
   say(`at rest for ${passed.toFixed(0)} s, leader + standby:`);
   say(`  ${both(rest.millicores)} millicores, ${both(rest.mebibytes)} MiB`);
-  say(`  requests to the API: ${summaryOf(rest.requests)}`);
-  say(`  calls to stand-ins: ${callsOf(fleet)}`);
+  sayCost(fleet, rest.requests);
   return rest;
 }
 
@@ -49,6 +47,19 @@ export function perCluster(rest: Rest, empty: Rest, count: number): string {
   return `${added('millicores').toFixed(2)} millicores and ${added('mebibytes').toFixed(2)} MiB`;
 }
 
-export function callsOf({ standIns }: Fleet): string {
+/** Prints what the operator has used since its start, and what it has asked for. */
+export function sayCost(fleet: Fleet, requests: readonly ApiRequest[]): void {
+  const seconds = both(fleet.replicas.map((one) => one.processorMs / 1_000));
+  const peaks = both(fleet.replicas.map((one) => one.peakMib));
+  say(`  since its start: ${seconds} s of processor time, at most ${peaks} MiB`);
+  say(`  requests to the API: ${summaryOf(requests)}`);
+  say(`  calls to stand-ins: ${callsOf(fleet)}`);
+}
+
+function both(figures: readonly number[]): string {
+  return figures.map((one) => one.toFixed(1)).join(' + ');
+}
+
+function callsOf({ standIns }: Fleet): string {
   return [...standIns.calls].map(([name, count]) => `${count} ${name}`).join(', ') || 'none';
 }

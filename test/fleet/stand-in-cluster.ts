@@ -79,10 +79,12 @@ export class StandInCluster {
 
   /** The peers that have been silent for `ms`: a follower's leader, or a leader's followers. */
   missedBy({ id: own }: Listed, ms: number): readonly bigint[] {
-    const { leader } = this;
-    const isMissed = ({ id, isUp, stoppedMs }: Listed): boolean =>
-      !isUp && (own === leader || id === leader) && performance.now() - stoppedMs > ms;
-    return this.members.filter(isMissed).map(({ id }) => id);
+    const missed = [];
+    for (const { id, isUp, stoppedMs } of this.members) {
+      if (isUp || (own !== this.leader && id !== this.leader)) continue;
+      if (performance.now() - stoppedMs > ms) missed.push(id);
+    }
+    return missed;
   }
 
   onChange(listener: () => void): () => void {

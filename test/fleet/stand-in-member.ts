@@ -1,6 +1,6 @@
 /** How one stand-in member answers the operator. Its Failover service is the server's own. */
 import { randomUUID } from 'node:crypto';
-import { systemClock } from '../../src/base/clock.ts';
+import { type Clock, systemClock } from '../../src/base/clock.ts';
 import { silentLog } from '../../src/base/log.ts';
 import { serveObserve } from '../../src/etcd/api/grpc/failover.ts';
 import { ResponseHeader } from '../../src/etcd/api/grpc/response-header.ts';
@@ -32,6 +32,20 @@ const TOKEN_MS = 300_000;
 const store = { revision: 1, dbSize: 65_536, dbSizeInUse: 65_536 };
 
 const serving = encodeHealthCheckResponse({ status: HealthCheckResponse_ServingStatus.SERVING });
+
+/** Thousands of streams share one timer for their heartbeats. */
+const heartbeats = new Set<() => void>();
+systemClock.every(HEARTBEAT_MS, () => {
+  for (const run of heartbeats) run();
+});
+const clock: Clock = {
+  ...systemClock,
+  every: (ms, run) => {
+    if (ms !== HEARTBEAT_MS) return systemClock.every(ms, run);
+    heartbeats.add(run);
+    return () => heartbeats.delete(run);
+  },
+};
 
 export type UnaryMethod = {
   readonly name: string;
@@ -72,7 +86,7 @@ export class StandInMember {
     } satisfies Partial<Consensus> as Consensus;
     this.#header = new ResponseHeader(consensus);
     this.#failover = new FailoverService({
-      ...{ consensus, clock: systemClock, heartbeatMs: HEARTBEAT_MS },
+      ...{ consensus, clock, heartbeatMs: HEARTBEAT_MS },
       drain: new Drain(0, systemClock, silentLog),
       currentRevision: () => store.revision,
       storageWarnings: () => [],

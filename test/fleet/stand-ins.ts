@@ -2,6 +2,7 @@
  * All stand-in members, in this process. Each listens on its pod's address, with the certificate of
  * its pod's Secret, and all share one instance of the server's own gRPC transport.
  */
+import { constants } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer as createHttpServer } from 'node:http';
 import { createServer, type Server, type Socket } from 'node:net';
@@ -95,7 +96,10 @@ export class StandIns {
     const [cert, key, ca] = ['cert-file', 'key-file', 'trusted-ca-file'].map(
       (flag) => files[basename(flagIn(args, flag))],
     );
-    const options = { cert, key, ca, requestCert: ca !== undefined, ALPNProtocols: ['h2'] };
+    const options = {
+      ...{ cert, key, ca, requestCert: ca !== undefined, ALPNProtocols: ['h2'] },
+      secureOptions: constants.SSL_OP_NO_TICKET,
+    };
     return createTlsServer(options, (socket) => this.#grpc.accept(socket.on('error', () => {})));
   }
 

@@ -1,11 +1,11 @@
 /** A zone with one member of every cluster loses power, and is later given up. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { resources } from '../../src/operator/kubernetes-client/resources.ts';
-import { nameOf, summaryOf } from './control-plane.ts';
+import { nameOf } from './control-plane.ts';
 import { type Fleet, holds, type StoredCluster, say } from './fleet.ts';
 import { isReady } from './kubelets.ts';
 import { zoneName } from './nodes.ts';
-import { callsOf } from './rest.ts';
+import { sayCost } from './rest.ts';
 
 /** The node controller's default `--node-monitor-grace-period`. */
 const NODE_GRACE_MS = 50_000;
@@ -32,8 +32,7 @@ export async function loseZone(fleet: Fleet, zone: number): Promise<void> {
     `  and names the node after ${seconds()} s; Kubernetes noticed after ${NODE_GRACE_MS / 1_000}`,
   );
   await noticed;
-  say(`  requests to the API: ${summaryOf(requests())}`);
-  say(`  calls to stand-ins: ${callsOf(fleet)}`);
+  sayCost(fleet, requests());
 }
 
 /**
@@ -42,6 +41,7 @@ export async function loseZone(fleet: Fleet, zone: number): Promise<void> {
  */
 export async function replaceZone(fleet: Fleet, zone: number, count: number): Promise<void> {
   const requests = fleet.plane.record();
+  fleet.standIns.calls.clear();
   const startMs = performance.now();
   const pods = fleet.kubelets.podsIn(zone);
   await fleet.nodes.addZone(4);
@@ -54,7 +54,7 @@ export async function replaceZone(fleet: Fleet, zone: number, count: number): Pr
   const seconds = ((performance.now() - startMs) / 1_000).toFixed(0);
   say(`${count} clusters are repaired ${seconds} s after the zone's Nodes were deleted`);
   say(`  at most ${fleet.standIns.learnersMax} copied data at once`);
-  say(`  requests to the API: ${summaryOf(requests())}`);
+  sayCost(fleet, requests());
 }
 
 /** Says where a status differs from the truth. Only stand-ins tell which survivor leads. */
