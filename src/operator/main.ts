@@ -77,6 +77,8 @@ class Operator {
   readonly #config: OperatorConfig;
   readonly #log: Log;
   readonly #client: KubernetesClient;
+  /** It has its own connections, so that a renewal never waits for a handshake behind the passes. */
+  readonly #leaseClient: KubernetesClient;
   readonly #identity = `${hostname()}_${randomUUID()}`;
   readonly #ownLease: ObjectName;
   /** Undefined until all leases are known. */
@@ -93,6 +95,7 @@ class Operator {
     this.#log = log;
     const client = new KubernetesClient(kubeConfig);
     this.#client = client;
+    this.#leaseClient = new KubernetesClient(kubeConfig);
     const clock = systemClock;
     this.#ownLease = {
       namespace: config.leaderElectionNamespace || ownNamespace(kubeConfig),
@@ -148,6 +151,7 @@ class Operator {
     } finally {
       for (const stop of stopServing) await stop();
       this.#client.close();
+      this.#leaseClient.close();
     }
   }
 
@@ -196,7 +200,7 @@ class Operator {
   #electionFor(lease: ObjectName, identity: string, asksForLease?: () => boolean): LeaderElection {
     const options = { lease, identity, asksForLease, ...leaderElectionTimes };
     const log = this.#log.child('operator/leader-election');
-    return new LeaderElection(options, this.#client, systemClock, log);
+    return new LeaderElection(options, this.#leaseClient, systemClock, log);
   }
 
   /** Skips the shared lease if custom roles forbid it; a single installation works without it. */

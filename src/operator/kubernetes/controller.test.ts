@@ -9,6 +9,7 @@ import { apiVersion, clusterKind, type EtcdClusterStatus } from '../api/etcd-clu
 import { KubernetesError } from '../kubernetes-client/kubernetes-client.ts';
 import { objectPath, type Resource, resources } from '../kubernetes-client/resources.ts';
 import { OperatorMetrics } from '../metrics.ts';
+import { Runner } from '../runner/runner.ts';
 import { Controller } from './controller.ts';
 import { EventRecorder } from './event-recorder.ts';
 
@@ -298,4 +299,23 @@ test('a paused cluster is left alone, and its status says so', async () => {
   await bench.stop();
   assert.deepEqual(bench.changes(), []);
   assert.equal(bench.statusOf()?.phase, 'Paused');
+});
+
+test('passes begin one in each turn of the event loop, and then run side by side', async (t) => {
+  const ended = Promise.withResolvers<number>();
+  const { mock } = t.mock.method(Runner.prototype, 'pass', () => ended.promise);
+  const bench = new Bench(
+    ['a', 'b', 'c', 'd', 'e'].map((namespace) => ({
+      ...manifest,
+      metadata: { ...manifest.metadata, namespace },
+    })),
+  );
+  const counts = new Set<number>();
+  for (let turn = 0; turn < 50; turn += 1) {
+    counts.add(mock.callCount());
+    await turns(1);
+  }
+  assert.deepEqual([...counts], [0, 1, 2, 3, 4, 5]);
+  ended.resolve(1_000);
+  await bench.stop();
 });

@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import type { Clock } from '../../base/clock.ts';
+import { yieldToLoop } from '../../base/end-of-turn.ts';
 import type { Log } from '../../base/log.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { parseEtcdCluster } from '../api/parse.ts';
@@ -50,6 +51,8 @@ export class Controller {
   readonly #queue: WorkQueue;
   readonly #copies: CopyLimit;
   readonly #runners = new Map<string, Runner>();
+  readonly #marks = { underWay: 0 };
+  #lastStart = Promise.resolve();
 
   constructor(options: ControllerOptions) {
     this.#options = options;
@@ -83,7 +86,7 @@ export class Controller {
     this.#queue = new WorkQueue(
       queueOptions(WORKERS_MAX),
       clock,
-      async (key) => ({ againAfterMs: await this.#pass(key) }),
+      async (key) => ({ againAfterMs: await this.#nextTurn().then(() => this.#pass(key)) }),
       (key, error) => log.warn('the pass failed; trying again', { cluster: key, error }),
     );
   }
@@ -126,6 +129,16 @@ export class Controller {
     await Promise.all([this.#queue.close(), this.#backups.close()]);
     for (const runner of this.#runners.values()) runner.close();
     this.#runners.clear();
+  }
+
+  /**
+   * One pass begins in each turn of the event loop. If all workers began together, their handshakes
+   * would make a turn take seconds on a busy node, and the lease would run out. Passes that only
+   * wait for answers still fill all workers, because turns are short then.
+   */
+  #nextTurn(): Promise<void> {
+    this.#lastStart = this.#lastStart.then(yieldToLoop);
+    return this.#lastStart;
   }
 
   /** Resolves to the delay before the next pass, or undefined to wait for a change. */
@@ -203,6 +216,7 @@ export class Controller {
       ...options,
       platform: withTakeovers(platform, parts.client, parts.clock),
       rests: true,
+      marks: this.#marks,
       onChange,
       onResult: () => monitoring.follow(runner.cluster),
     });

@@ -55,6 +55,8 @@ export type RunnerOptions = {
   readonly isStandby?: boolean;
   /** Whether a cluster with nothing to do gets passes only rarely, as in a fleet. */
   readonly rests?: boolean;
+  /** Counts the marks on silent members' pods that are being written, for all runners. */
+  readonly marks?: { underWay: number };
   readonly connect?: (options: ConnectionOptions) => Members;
   /** The simulation plants faults in these, and shuffles the urgency of operations. */
   readonly parts?: Parts | undefined;
@@ -71,6 +73,9 @@ const SECRET_RETRY_MS = 30_000;
 
 /** The pause before a pod is marked again: its kubelet has undone the mark, or the write failed. */
 const MARK_PAUSE_MS = { done: 10_000, failed: 1_000 };
+
+/** A lost zone silences a member of every cluster at once. Further marks wait for a later check. */
+const MARKS_MAX = 32;
 
 /** An action has failed, and an event has said so. */
 export class ActionError extends Error {}
@@ -404,7 +409,7 @@ export class Runner {
   }
 
   #failOver(): void {
-    const { platform, settings, clock, log, isStandby } = this.#options;
+    const { platform, settings, clock, log, isStandby, marks = { underWay: 0 } } = this.#options;
     const { cluster } = this;
     if (this.#isClosed || this.#failovers.isUnderWay) return;
     if (!isStandby && !platform.mayAct(cluster)) return;
@@ -417,13 +422,16 @@ export class Runner {
       if (outcome?.then === 'act') {
         return void inPass(() => this.#executeAll(outcome.actions).catch(failed));
       }
-      for (const mark of this.#unready(input)) void inPass(() => this.#mark(mark).catch(failed));
+      for (const mark of this.#unready(input)) {
+        marks.underWay += 1;
+        void inPass(() => this.#mark(mark).catch(failed)).finally(() => (marks.underWay -= 1));
+      }
     });
   }
 
   /** A kubelet that still reaches the member undoes a mark, so marks are spaced. */
   #unready(input: StepInput): readonly UnreadyAction[] {
-    if (standstillOf(input.cluster)) return [];
+    if (standstillOf(input.cluster) || (this.#options.marks?.underWay ?? 0) >= MARKS_MAX) return [];
     for (const [uid, untilMs] of this.#marked) if (untilMs <= input.nowMs) this.#marked.delete(uid);
     return planUnready(input).filter(({ instanceUid }) => !this.#marked.has(instanceUid));
   }
