@@ -95,7 +95,8 @@ resources:
     cpu: 200m
     memory: 128Mi
   limits:
-    memory: 256Mi
+    # Enough for 200 clusters. docs/guides/production.md has the sizes for more.
+    memory: 512Mi
 
 podLabels: {}
 podAnnotations: {}

@@ -30,6 +30,8 @@ const hasReal = process.env['FLEET_REAL'] !== '0';
 
 /** The most clusters that the chart's default resources are meant for. */
 const CHART_CLUSTERS_MAX = 200;
+/** What the production guide advises for a thousand. */
+const LARGE_LIMIT_MIB = 1_536;
 const SECRET_READS_MAX = 6;
 /** The calls that only look at a member. */
 const looks = /^(Check|Observe|Authenticate|(Auth)?Status|(Member|User|Role)(List|Get)|GET .*)$/;
@@ -72,7 +74,7 @@ async function grow(fleet: Fleet, size: number): Promise<void> {
 /** A new operator knows only what the API server and the members tell it. */
 async function restart(t: TestContext, fleet: Fleet, size: number): Promise<void> {
   const { standIns, kubelets, plane } = fleet;
-  const limitMib = size <= CHART_CLUSTERS_MAX ? fleet.chartLimitMib : 1_024;
+  const limitMib = size <= CHART_CLUSTERS_MAX ? fleet.chartLimitMib : LARGE_LIMIT_MIB;
   say(`${size} clusters, and ${limitMib} MiB for each replica`);
   const containers = () => ({ ...kubelets.counts, restarts: kubelets.restarts });
   const [startMs, before, requests] = [performance.now(), containers(), plane.record()];

@@ -433,7 +433,7 @@ spec:
               drop: [ALL]
           resources:
             limits:
-              memory: 256Mi
+              memory: 512Mi
             requests:
               cpu: 200m
               memory: 128Mi
