@@ -41,7 +41,10 @@ test('the operator treats stand-ins as it treats real members', async () => {
   assert.deepEqual([...fleet.standIns.unanswered], []);
   const gistOf = ({ status }: StoredCluster) => ({
     fields: Object.keys(status ?? {}),
-    conditions: status?.conditions.map(({ type, status, reason }) => [type, status, reason]),
+    // A real member reports this machine's disk if it is slow.
+    conditions: status?.conditions.map(({ type, status, reason }) =>
+      type === 'StorageHealthy' ? type : [type, status, reason],
+    ),
     members: status?.members.map((one) => [Object.keys(one), one.state, one.version]),
   });
   const expected = gistOf(fleet.clusters.get(realName(0), 'main') ?? {});
