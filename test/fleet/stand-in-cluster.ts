@@ -8,6 +8,8 @@ import type {
 import { EtcdError } from '../../src/etcd/errors.ts';
 import { AuthModel } from '../sim/operator/auth-model.ts';
 
+/** The server's default. */
+export const HEARTBEAT_MS = 100;
 /** Between the server's default election timeout and twice that. */
 const ELECTION_MS = 1_500;
 /** How long a learner takes to receive the store. */
@@ -40,6 +42,7 @@ export class StandInCluster {
   /** How many learners have become voters. */
   promotions = 0;
   readonly #listeners = new Set<() => void>();
+  readonly #heartbeats = new Set<() => void>();
   /** When the leader was last heard, if it is gone. */
   #heardMs: number | undefined = performance.now();
   #isElecting = false;
@@ -92,6 +95,15 @@ export class StandInCluster {
     return () => this.#listeners.delete(listener);
   }
 
+  /**
+   * Only the first heartbeats after a member starts or stops can change a report, and only those
+   * happen: thousands of streams would otherwise keep this process busy.
+   */
+  onHeartbeat(listener: () => void): () => void {
+    this.#heartbeats.add(listener);
+    return () => this.#heartbeats.delete(listener);
+  }
+
   statusOf(member: Listed): ConsensusStatus {
     const { leader, term } = this;
     const nowMs = performance.now();
@@ -109,6 +121,7 @@ export class StandInCluster {
     if (member === undefined) throw new Error(`${peerUrl} is not in the member list`);
     if (member.isLearner) member.copiedMs = performance.now() + COPY_MS;
     Object.assign(member, { name, isUp: true });
+    this.#beatLater();
     this.#electLater();
     return member;
   }
@@ -116,6 +129,7 @@ export class StandInCluster {
   stopped(member: Listed): void {
     Object.assign(member, { isUp: false, stoppedMs: performance.now() });
     if (member.id === this.leader || !this.hasQuorum) this.#heardMs ??= performance.now();
+    this.#beatLater();
     this.#electLater();
   }
 
@@ -170,6 +184,14 @@ export class StandInCluster {
     const id = idOf(`${this.id} ${peerUrl} ${this.index}`);
     const copiedMs = isLearner ? Infinity : 0;
     return { id, peerUrl, name: '', isLearner, isUp: false, stoppedMs: -Infinity, copiedMs };
+  }
+
+  #beatLater(): void {
+    for (const count of [1, 3]) {
+      setTimeout(() => {
+        for (const listener of this.#heartbeats) listener();
+      }, count * HEARTBEAT_MS).unref();
+    }
   }
 
   #electLater(): void {

@@ -21,31 +21,16 @@ import { FailoverService } from '../../src/etcd/service/failover.ts';
 import type { Call, RpcStream } from '../../src/etcd/transport/rpc.ts';
 import { servedEtcdVersion } from '../../src/version.ts';
 import { type Handler, on } from '../sim/operator/rpc.ts';
-import type { Listed, StandInCluster } from './stand-in-cluster.ts';
+import { HEARTBEAT_MS, type Listed, type StandInCluster } from './stand-in-cluster.ts';
 
 const { Auth, Cluster, Failover, Health, Maintenance } = methods;
 
-/** The server's defaults. */
-const HEARTBEAT_MS = 100;
+/** The server's default. */
 const TOKEN_MS = 300_000;
 /** The store of an idle cluster. */
 const store = { revision: 1, dbSize: 65_536, dbSizeInUse: 65_536 };
 
 const serving = encodeHealthCheckResponse({ status: HealthCheckResponse_ServingStatus.SERVING });
-
-/** Thousands of streams share one timer for their heartbeats. */
-const heartbeats = new Set<() => void>();
-systemClock.every(HEARTBEAT_MS, () => {
-  for (const run of heartbeats) run();
-});
-const clock: Clock = {
-  ...systemClock,
-  every: (ms, run) => {
-    if (ms !== HEARTBEAT_MS) return systemClock.every(ms, run);
-    heartbeats.add(run);
-    return () => heartbeats.delete(run);
-  },
-};
 
 export type UnaryMethod = {
   readonly name: string;
@@ -85,6 +70,11 @@ export class StandInMember {
       forgetLeader: (request) => cluster.forgetLeader(listed, request),
     } satisfies Partial<Consensus> as Consensus;
     this.#header = new ResponseHeader(consensus);
+    const clock: Clock = {
+      ...systemClock,
+      every: (ms, run) =>
+        ms === HEARTBEAT_MS ? cluster.onHeartbeat(run) : systemClock.every(ms, run),
+    };
     this.#failover = new FailoverService({
       ...{ consensus, clock, heartbeatMs: HEARTBEAT_MS },
       drain: new Drain(0, systemClock, silentLog),
