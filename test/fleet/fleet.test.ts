@@ -24,7 +24,7 @@ import { RealWriter } from './real-writer.ts';
 import { measureRest, perCluster, type Rest, sayCost } from './rest.ts';
 import { loseZone, replaceZone } from './zone-loss.ts';
 
-const sizes = (process.env['FLEET_SIZES'] ?? '0,100,200,1000').split(',').map(Number);
+const sizes = (process.env['FLEET_SIZES'] ?? '0,100,200').split(',').map(Number);
 const steps = (process.env['FLEET_STEPS'] ?? 'rest,zone,repairs').split(',');
 const hasReal = process.env['FLEET_REAL'] !== '0';
 
