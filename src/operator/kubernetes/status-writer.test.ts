@@ -40,6 +40,15 @@ test('log indexes alone are never written', () => {
   assert.equal(isWorthWriting(status, { ...status, members }, Infinity), false);
 });
 
+test('sizes are written only when they change by a page', () => {
+  const sized = (dbSize: number) => ({
+    ...status,
+    members: status.members.map((one) => ({ ...one, dbSize, dbSizeInUse: dbSize })),
+  });
+  assert.equal(isWorthWriting(sized(32_768), sized(32_908), Infinity), false);
+  assert.equal(isWorthWriting(sized(32_768), sized(36_864), Infinity), true);
+});
+
 test('a status patch names its resource version and clears removed fields', async () => {
   const calls: unknown[] = [];
   const client = {

@@ -24,8 +24,16 @@ export function isWorthWriting(
   const figures = sinceLastWriteMs < FIGURES_MS && { revision: 0, dbSize: 0, dbSizeInUse: 0 };
   const ignored = { raftIndex: 0, raftAppliedIndex: 0, ...figures };
   const hashOf = (status: EtcdClusterStatus): string =>
-    contentHash({ ...status, members: status.members.map((one) => ({ ...one, ...ignored })) });
+    contentHash({
+      ...status,
+      members: status.members.map((one) => ({ ...one, ...pagesOf(one), ...ignored })),
+    });
   return hashOf(stored) !== hashOf(next);
+}
+
+/** A member's sizes include the few bytes that it has yet to write, as after a login. */
+function pagesOf({ dbSize, dbSizeInUse }: EtcdClusterStatus['members'][number]) {
+  return { dbSize: Math.floor(dbSize / 4_096), dbSizeInUse: Math.floor(dbSizeInUse / 4_096) };
 }
 
 /**
