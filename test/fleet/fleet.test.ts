@@ -17,7 +17,7 @@
  */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { changesIn, writesIn } from './control-plane.ts';
+import { changesIn } from './control-plane.ts';
 import { Fleet, realName, say, standInName } from './fleet.ts';
 import { zoneOf } from './nodes.ts';
 import { RealWriter } from './real-writer.ts';
@@ -48,7 +48,7 @@ test('a fleet', async (t) => {
     if (size === 0) empty = rest;
     else if (empty !== undefined) say(`  each cluster: ${perCluster(rest, empty, size)}`);
     await t.test(`with ${size} idle clusters the operator writes nothing`, () => {
-      assert.deepEqual(writesIn(rest.requests), []);
+      assert.deepEqual(rest.needlessWrites, []);
     });
     await t.test(`and reads at most ${SECRET_READS_MAX} Secrets a minute for each`, () => {
       const reads = rest.requests.filter(({ resource }) => resource === 'secrets').length;

@@ -1,7 +1,8 @@
 /** Measures what the running operator costs while nothing happens. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type ApiRequest, summaryOf } from './control-plane.ts';
-import { type Fleet, say } from './fleet.ts';
+import { conditionIn } from '../../src/operator/api/conditions.ts';
+import { type ApiRequest, nameOf, summaryOf, writesIn } from './control-plane.ts';
+import { type Fleet, type StoredCluster, say } from './fleet.ts';
 
 /** By default the mean time between two passes over a cluster at rest. */
 const restSeconds = Number(process.env['FLEET_REST_SECONDS'] ?? 90);
@@ -13,14 +14,23 @@ export type Rest = {
   /** The mean of one reading a second. */
   readonly mebibytes: readonly number[];
   readonly requests: readonly ApiRequest[];
+  /** The writes, but for those to a cluster that had news meanwhile. */
+  readonly needlessWrites: ReturnType<typeof writesIn>;
 };
 
 const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a + b, 0);
+
+/** On a busy machine, real members report a slow disk or hold an election, and that is written. */
+function newsOf({ status }: StoredCluster): string {
+  const terms = status?.members.map(({ raftTerm }) => raftTerm);
+  return JSON.stringify([terms, conditionIn(status, 'StorageHealthy')]);
+}
 
 export async function measureRest(fleet: Fleet): Promise<Rest> {
   const { replicas, plane, standIns } = fleet;
   const requests = plane.record();
   standIns.calls.clear();
+  const before = new Map(fleet.all.map((one) => [nameOf(one).namespace, newsOf(one)]));
   const [startMs, usedMs] = [performance.now(), replicas.map((one) => one.processorMs)];
   const readings: (readonly number[])[] = [];
   while (performance.now() - startMs < restSeconds * 1_000) {
@@ -29,11 +39,17 @@ export async function measureRest(fleet: Fleet): Promise<Rest> {
     readings.push(replicas.map((one) => one.workingSetMib));
   }
   const passed = (performance.now() - startMs) / 1_000;
+  const changed = fleet.all.filter((one) => before.get(nameOf(one).namespace) !== newsOf(one));
+  for (const one of changed) say(`${nameOf(one).namespace} was not idle: ${newsOf(one)}`);
+  const made = requests();
   const rest = {
     seconds: passed,
     millicores: replicas.map((one, at) => (one.processorMs - (usedMs[at] ?? 0)) / passed),
     mebibytes: replicas.map((_, at) => sum(readings.map((one) => one[at] ?? 0)) / readings.length),
-    requests: requests(),
+    requests: made,
+    needlessWrites: writesIn(made).filter(({ namespace }) =>
+      changed.every((one) => nameOf(one).namespace !== namespace),
+    ),
   };
   say(`at rest for ${passed.toFixed(0)} s, leader + standby:`);
   say(`  ${both(rest.millicores)} millicores, ${both(rest.mebibytes)} MiB`);

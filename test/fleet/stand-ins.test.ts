@@ -4,7 +4,6 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { writesIn } from './control-plane.ts';
 import { Fleet, realName, type StoredCluster, say, standInName } from './fleet.ts';
 import { measureRest, perCluster, type Rest } from './rest.ts';
 
@@ -37,7 +36,7 @@ test('the operator treats stand-ins as it treats real members', async () => {
   say(`a real cluster costs ${perCluster(real, none, COUNT)}`);
   say(`a cluster of stand-ins costs ${perCluster(standIn, none, COUNT)}`);
 
-  assert.deepEqual(writesIn([...real.requests, ...standIn.requests]), []);
+  assert.deepEqual([...real.needlessWrites, ...standIn.needlessWrites], []);
   assert.deepEqual([...fleet.standIns.unanswered], []);
   const gistOf = ({ status }: StoredCluster) => ({
     fields: Object.keys(status ?? {}),
