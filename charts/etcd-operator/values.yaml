@@ -95,7 +95,7 @@ resources:
     cpu: 200m
     memory: 128Mi
   limits:
-    # Enough for 200 clusters. docs/guides/production.md has the sizes for more.
+    # Enough for 200 clusters. Above 50, raise the request too: docs/guides/production.md.
     memory: 512Mi
 
 podLabels: {}

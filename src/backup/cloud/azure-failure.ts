@@ -10,13 +10,14 @@ const badLogin =
   "check the account's name and key, the SAS token's expiry, and this machine's clock";
 
 const remedies: Readonly<Record<string, string>> = {
-  ContainerNotFound: 'create the container first',
+  ContainerNotFound: 'create the container first; the URL begins with its name, not the account',
   AuthenticationFailed: badLogin,
   InvalidAuthenticationInfo: "the identity must be in the storage account's tenant",
   KeyBasedAuthenticationNotPermitted: 'the account refuses keys: use an identity',
   AuthorizationPermissionMismatch: role,
   AuthorizationResourceTypeMismatch: "an account's SAS token needs the resource types c and o",
-  AuthorizationFailure: "the account's network rules may refuse this address",
+  AuthorizationFailure:
+    "check the account's name and key, and that its network rules allow this address",
   AccountRequiresHttps: 'use an https:// endpoint',
   BlobImmutableDueToPolicy: immutable,
   BlobImmutableDueToLegalHold: immutable,
