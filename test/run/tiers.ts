@@ -54,7 +54,7 @@ export const testSuites: readonly Suite[] = [
     name: 'unit',
     files: [
       '{test/sim,src/operator}/few-seeds.test.ts',
-      'test/sim/long-entry.test.ts',
+      'test/sim/{first-term,long-entry}.test.ts',
       'src/etcd/{bootstrap,backend,wal,member}/*.test.ts',
       '{src,tools,test/support,test/run}/**/*.test.ts',
       ...not([...Object.values(besideCode), ...seeds]),

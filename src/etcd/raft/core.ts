@@ -57,6 +57,8 @@ export class Core {
   transferee = 0n;
   /** No conf change may be proposed until this index is applied. */
   pendingConfIndex = 0;
+  /** The term that is on disk. */
+  stableTerm = 0;
   /** Bytes proposed in this leadership and not yet applied. */
   uncommittedBytes = 0;
   /** Followers are told at once of a commit up to here, see `tellsCommitAtOnce`. */

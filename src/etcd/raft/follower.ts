@@ -24,6 +24,7 @@ export function stepFollower(core: Core, m: Message): StepResult {
       receiveSnapshot(core, m);
       return 'accepted';
     case MessageType.MsgProp:
+      return mayPropose(core) ? forward(core, m) : 'dropped:no-leader';
     case MessageType.MsgReadIndex:
     case MessageType.MsgTransferLeader:
       return forward(core, m);
@@ -75,6 +76,14 @@ function hearLeader(core: Core, lead: bigint): void {
   core.ticksSinceLeaderHeard = 0;
   core.lead = lead;
   core.suspicion = undefined;
+}
+
+/**
+ * A member's proposal shows its peers that it has run, so its own disk must show that first, by a
+ * term above the founding one. After a crash it would otherwise look like a member that lost its log.
+ */
+function mayPropose({ stableTerm, term }: Core): boolean {
+  return stableTerm > 1 || stableTerm === term;
 }
 
 /** Forwards a request unchanged, so that the leader answers its original sender. */

@@ -60,6 +60,7 @@ export class Raft {
     restoreConfState(tracker, restored.confState, log.lastIndex, config.maxInflightMessages);
     becomeFollower(this.#core, hardState.term, 0n);
     this.#core.vote = hardState.vote;
+    this.#core.stableTerm = hardState.term;
     this.#ready = new ReadyBuilder(this.#core, hardState);
   }
 
@@ -189,6 +190,7 @@ export class Raft {
   appendDone(work: AppendWork): void {
     const stable = this.#ready.appendDone(work);
     const core = this.#core;
+    core.stableTerm = stable.term;
     core.log.wroteUnstable(work.snapshot);
     if (work.snapshot !== undefined) snapshotInstalled(core, work.snapshot);
     if (core.role === 'leader') {
