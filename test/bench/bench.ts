@@ -1,7 +1,7 @@
 /**
  * `make bench`: measures etcd-ts beside Go etcd in alternating pairs and checks the project's
  * goals. A run of three pairs or more rewrites the sections of docs/reference/benchmarks.md whose
- * rows it has all measured, and README's table.
+ * rows it has all measured, and README's summary.
  *
  *   --quick                 one short pair of the scenarios that have a goal
  *   ONLY=name[,name…]       the scenarios whose names start this way, long ones too

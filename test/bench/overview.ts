@@ -1,5 +1,5 @@
 /**
- * Derives the README's chart, and its table of what Go etcd does better, from the figures in
+ * Derives the README's chart, and its sentence on what Go etcd does better, from the figures in
  * docs/reference/benchmarks.md. `make bench` runs this after measuring;
  * `node test/bench/overview.ts` uses the existing figures.
  */
@@ -7,7 +7,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { repositoryRoot } from '../support/processes/peers.ts';
 import { writeMarkedSection } from '../support/text/marked-section.ts';
-import { columns, formatTable } from './report.ts';
+import { columns } from './report.ts';
 import { tables } from './scenario.ts';
 
 /** `ratios` has the median, the least and the greatest. */
@@ -21,7 +21,13 @@ type OverviewRow = {
   readonly figure: Cell;
 };
 
-/** The first figure of every row, and the memory of the rows at rest. */
+/** The columns that count besides a row's first, by table. */
+const further: Readonly<Record<string, readonly string[]>> = {
+  [tables.rest]: [columns.anonMib],
+  [tables.kubernetes]: [columns.cpuSeconds, columns.p99Ms, columns.cpuMicros],
+};
+
+/** The first figure of every row, and the `further` ones. */
 export function overviewRows(report: string): OverviewRow[] {
   return report.split('\n\n').flatMap((text) => {
     const [head = [], , ...rows] = text
@@ -41,7 +47,7 @@ export function overviewRows(report: string): OverviewRow[] {
           const figure = parseCell(texts[at] ?? '');
           return figure ? { table, title: texts[0] ?? '', unit, figure } : [];
         })
-        .filter(({ unit }, at) => at === 0 || (table === tables.rest && unit === columns.anonMib)),
+        .filter(({ unit }, at) => at === 0 || further[table]?.includes(unit)),
     );
   });
 }
@@ -52,14 +58,31 @@ function parseCell(text: string): Cell | undefined {
   return ours === undefined || theirs === undefined ? undefined : { ours, theirs, ratios };
 }
 
+/** What the README calls a row, by its title. Any other row goes by the title itself. */
+const subjects: readonly (readonly [RegExp, string])[] = [
+  [/^JSON.* get/, 'JSON reads'],
+  [/^JSON.* put/, 'JSON writes'],
+  [/^List a million/, 'lists of a million keys'],
+  [/^Delete/, 'large deletions'],
+  [/^Snapshot/, 'snapshots'],
+  [/^Compact/, 'compaction'],
+  [/restore$/, 'restores'],
+  [/one client puts|1×1/, "a single client's puts"],
+  [/^Store with/, 'size on disk'],
+  [/idle/, 'idle CPU'],
+];
+
+function subjectOf({ table, title, unit, figure: { ours, theirs } }: OverviewRow): string {
+  if (unit === columns.anonMib) return `idle memory (three members: ${theirs} MiB, ours ${ours})`;
+  if (table !== tables.kubernetes) return subjects.find(([is]) => is.test(title))?.[1] ?? title;
+  if (unit === columns.seconds) return "kube-apiserver's start";
+  return `${unit === columns.p99Ms ? 'p99' : 'CPU'} under kube-apiserver`;
+}
+
+/** One sentence, in lines of up to 100 columns. */
 export function formatOverview(rows: readonly OverviewRow[]): string {
-  return formatTable(
-    ['Where Go etcd is ahead', 'unit', 'etcd-ts', 'Go etcd', 'ratio'],
-    rows.filter(isBehind).map(({ title, unit, figure: { ours, theirs, ratios } }) => {
-      const [median, ...spread] = ratios;
-      return [title, unit, ours, theirs, `**${median}** (${spread.join('–')})`];
-    }),
-  );
+  const behind = new Intl.ListFormat('en').format(new Set(rows.filter(isBehind).map(subjectOf)));
+  return `Go etcd is ahead in ${behind || 'no row'}. `.replace(/(.{1,100}) /g, '$1\n');
 }
 
 function isBehind({ unit, figure }: OverviewRow): boolean {
@@ -137,7 +160,7 @@ export function writeOverview(): void {
   const report = readFileSync(join(repositoryRoot, 'docs/reference/benchmarks.md'), 'utf8');
   const rows = overviewRows(report);
   writeFileSync(join(repositoryRoot, 'docs/images/throughput.svg'), drawOverview(rows));
-  writeMarkedSection('README.md', 'bench', `\n${formatOverview(rows)}\n`);
+  writeMarkedSection('README.md', 'bench', formatOverview(rows));
 }
 
 if (import.meta.main) writeOverview();

@@ -8,13 +8,12 @@ import type { Figures, Scenario } from '../../bench/scenario.ts';
 import { repositoryRoot } from '../processes/peers.ts';
 
 const read = (name: string): string => readFileSync(join(repositoryRoot, name), 'utf8');
-const bare = (markdown: string): string => markdown.replace(/ +|-+/g, ' ').replace(/\| +/g, '|');
 
 test('README and its picture show what docs/reference/benchmarks.md says', () => {
   const rows = overviewRows(read('docs/reference/benchmarks.md'));
   assert.ok(rows.length > 8, `${rows.length} rows`);
   assert.equal(read('docs/images/throughput.svg'), drawOverview(rows));
-  assert.ok(bare(read('README.md')).includes(bare(formatOverview(rows))));
+  assert.ok(read('README.md').includes(formatOverview(rows)));
 });
 
 test('README lists what Go etcd does better, with idle memory; the chart has no ceiling', () => {
@@ -28,11 +27,12 @@ test('README lists what Go etcd does better, with idle memory; the chart has no 
       rowOf('everyday', rates, { perSecond: 100 }),
       rowOf('ceiling', rates, { perSecond: 10 }),
       rowOf('rest', [{ millicores: 5, anonMib: 80 }], { millicores: 10, anonMib: 20 }),
+      rowOf('kubernetes', [{ seconds: 1, p99Ms: 3 }], { seconds: 2, p99Ms: 2 }),
     ]),
   );
-  assert.deepEqual(formatOverview(rows).split('\n').slice(2), [
-    '| everyday row | per second | 80 | 100 | **0.80** (0.50–3.00) |',
-    '| rest row | anonymous MiB | 80 | 20 | **4.00** (4.00–4.00) |',
-  ]);
+  assert.equal(
+    formatOverview(rows),
+    'Go etcd is ahead in everyday row, idle memory (three members: 20 MiB, ours 80), and p99 under\nkube-apiserver.\n',
+  );
   assert.deepEqual(drawOverview(rows).match(/\w+ row/g), ['everyday row']);
 });
