@@ -101,6 +101,7 @@ const programs = Object.fromEntries(entries.map((name) => [basename(name), `src/
 const bundles = [
   await bundle(programs, [serverApart]),
   await bundle({ server: 'src/etcd/main.ts' }, [lazyBuiltins, leanFastify]),
+  await bundle({ 'read-thread': 'src/etcd/member/read-thread.ts' }, [lazyBuiltins]),
 ];
 for (const path of bundles.flatMap(({ outputs }) => Object.keys(outputs))) keepToAscii(path);
 const bill = packageBill('.', bundles.flatMap(packagesOf));

@@ -95,7 +95,10 @@ class KeyBucketCursor implements Cursor {
     history.copyValue(this.#head, 0, 0, this.#head.length);
     const tombstone = isTombstone(this.#head);
     this.key = tombstone ? this.#tombstoneKey : this.#putKey;
-    writeEtcdRevisionKey(this.key, 0, mainOf(history.key), subOf(history.key), tombstone);
+    if (!this.#sizesOnly) {
+      const { key } = history;
+      writeEtcdRevisionKey(this.key, 0, mainOf(key), subOf(key), tombstone);
+    }
     this.valueBytes = history.valueBytes - keyValueOffset(this.#head, 0);
     if (this.valueBytes < 0) throw new Error('a history record is shorter than its header');
     this.spareBytes = isEstimated ? history.valueBytes - this.valueBytes - Number(tombstone) : 0;

@@ -1,5 +1,7 @@
 import { emptyBytes } from '../../base/bytes.ts';
 import { type Cursor, IterableCursor } from '../../base/cursor.ts';
+import type { Mapping } from './file-mapping.ts';
+import type { Meta } from './lmdb-page.ts';
 import type { ValuePlace } from './value-place.ts';
 
 /**
@@ -119,8 +121,21 @@ export type PointTxn = Pick<WriteTxn, 'get' | 'put' | 'delete'>;
 
 /** A fixed view for long-running work (snapshots, hashes). It retains old pages until closed. */
 export interface PinnedRead extends ReadTxn {
+  /**
+   * A commit that has all of this view's writes, and any part of later ones. lmdb reuses none of
+   * its pages while this view is open. Resolves with undefined if there is none; never rejects.
+   */
+  laterCommit?(): Promise<FileCommit | undefined>;
   close(): void;
 }
+
+/** All that a thread needs to read a commit: see `FileTxn`. */
+export type FileCommit = {
+  readonly fd: number;
+  readonly meta: Meta;
+  /** Cut to the file's size. */
+  readonly mapping: Mapping | undefined;
+};
 
 /**
  * Makes one transaction of many calls of `write`, which may be larger than memory. Until it ends,

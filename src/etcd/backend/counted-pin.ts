@@ -1,4 +1,4 @@
-import type { OpenCursor, PinnedRead } from './backend.ts';
+import type { FileCommit, OpenCursor, PinnedRead } from './backend.ts';
 import { countSomeOf, cursorsOf } from './backend.ts';
 
 /** A handle on a pin. Its owner counts the handles, and closes the pin itself. */
@@ -18,6 +18,7 @@ export class CountedPin implements PinnedRead {
   count: PinnedRead['count'] = (bucket, from, to) => this.#pin.count(bucket, from, to);
   countSome: NonNullable<PinnedRead['countSome']> = (...range) => countSomeOf(this.#pin, ...range);
   cursors = (): Promise<OpenCursor> => cursorsOf(this.#pin);
+  laterCommit = async (): Promise<FileCommit | undefined> => await this.#pin.laterCommit?.();
 
   close(): void {
     this.#onClose();

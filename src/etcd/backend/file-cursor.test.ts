@@ -10,7 +10,8 @@ import { type Cursor, IterableCursor } from '../../base/cursor.ts';
 import { silentLog } from '../../base/log.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
 import { nodeDisk } from '../io/node-disk.ts';
-import { type Backend, cursorsOf } from './backend.ts';
+import { type Backend, cursorsOf, type ReadTxn } from './backend.ts';
+import { FileTxn } from './file-txn.ts';
 import { LmdbBackend } from './lmdb-backend.ts';
 import { dataName, pageBytes } from './prepare-file.ts';
 import { WriteBehindBackend } from './write-behind.ts';
@@ -38,12 +39,16 @@ function readAll(cursor: Cursor): Buffer[] {
   return found;
 }
 
+function drawKey(random: Random): Buffer {
+  const number = random.below(400);
+  return Buffer.from(`${number}`.padEnd(number, '.'));
+}
+
 /** Long keys make the tree deep; long values need overflow pages. */
 function change(backend: Backend, random: Random): void {
   backend.write((txn) => {
     for (let i = 0; i < 60; i++) {
-      const number = random.below(400);
-      const key = Buffer.from(`${number}`.padEnd(number, '.'));
+      const key = drawKey(random);
       const bytes = random.below(random.below(4) === 0 ? 10_000 : 100);
       if (random.below(4) === 0) txn.delete('history', key);
       else txn.put('history', key, Buffer.alloc(bytes, `${random.below(1e9)}`));
@@ -74,6 +79,38 @@ test('a cursor shows the pinned moment, whatever is pending, committing or writt
     pin.close();
   }
 });
+
+for (const isMapped of [true, false]) {
+  test(`a commit reads as its pin does, by ${isMapped ? 'the mapping' : 'read(2)'}`, async (t) => {
+    const seed = testSeed();
+    t.diagnostic(`SEED=${seed}`);
+    const random = seededRandom(seed);
+    const { backend } = await openStore(t);
+    for (let round = 0; round < 12; round++) {
+      // Without a pin, lmdb reuses the pages that the last round has kept.
+      for (let i = 0; i < 2; i++) await backend.checkpoint().then(() => change(backend, random));
+      const pin = backend.pin();
+      const commit = await pin.laterCommit?.();
+      assert.ok(commit);
+      assert.equal(commit.mapping !== undefined, process.platform === 'linux');
+      change(backend, random);
+      await backend.checkpoint();
+      const file = new FileTxn(isMapped ? commit : { ...commit, mapping: undefined });
+      for (let i = 0; i < 20; i++) {
+        const [from, to] = [drawKey(random), i === 0 ? undefined : drawKey(random)];
+        const read = (txn: ReadTxn): Buffer =>
+          Buffer.concat([
+            txn.get('history', from) ?? from,
+            ...[...txn.range('history', from, to)].flat(),
+          ]);
+        assert.ok(read(file).equals(read(pin)));
+      }
+      file.close();
+      pin.close();
+      assert.equal(await pin.laterCommit?.(), undefined);
+    }
+  });
+}
 
 test('a cursor fails on a damaged page, and reads nothing once its pin is closed', async (t) => {
   const { backend, path } = await openStore(t);

@@ -1,20 +1,23 @@
 import { readSync } from 'node:fs';
-import { assert } from '../../base/assert.ts';
-import { emptyBytes, utf8Text } from '../../base/bytes.ts';
+import { utf8Text } from '../../base/bytes.ts';
 import { type Cursor, copyBytes } from '../../base/cursor.ts';
-import type { OpenCursor } from './backend.ts';
+import { ScratchBuffer } from '../../base/scratch-buffer.ts';
+import type { Bucket, OpenCursor } from './backend.ts';
+import type { Read } from './file-mapping.ts';
 import {
   childAt,
-  headerBytes,
+  compareKeyAt,
   isLeaf,
   keyCountOf,
+  lastNotAbove,
+  type Meta,
   newestMeta,
   nodeAt,
   nodeFlag,
   nodeFlagsAt,
   nodeHeadBytes,
   nodePageProblem,
-  overflowAt,
+  overflowStartAt,
   readRoot,
   rootBytes,
   type TreeRoot,
@@ -33,38 +36,67 @@ import type { ScanAhead } from './scan-ahead.ts';
  * pages. `fd` must throw once that transaction is closed.
  */
 export function fileCursors(fd: () => number, metaPages: Buffer, ahead: ScanAhead): OpenCursor {
-  const read: Read = (target, at, length, position) => {
+  const tables = new FileTables(newestMeta(metaPages), (target, at, length, position) => {
     ahead.reading(position, length);
     return readSync(fd(), target, at, length, position);
-  };
-  const { transaction, tables } = newestMeta(metaPages);
-  const roots = new Map<string, TreeRoot>();
-  for (const table = new FileCursor(read, transaction, tables); table.next(); ) {
-    const root = Buffer.alloc(rootBytes);
-    table.copyValue(root, 0, 0, rootBytes);
-    roots.set(utf8Text(table.key), readRoot(root, 0));
-  }
-  return (bucket) => {
-    // The binding ends a table's name with a zero byte.
-    const root = roots.get(`${bucket}\0`);
-    assert(root !== undefined, `the store has a table ${bucket}`);
-    return new FileCursor(read, transaction, root);
-  };
+  });
+  return (bucket) => new FileCursor(tables, tables.rootOf(bucket));
 }
 
-/** Returns how many bytes it read. */
-type Read = (target: Uint8Array, at: number, length: number, position: number) => number;
+/** The tables of one commit, and checked reads of their pages. */
+export class FileTables {
+  readonly readSome: Read;
+  readonly #transaction: number;
+  readonly #roots = new Map<string, TreeRoot>();
 
-/** A page on the path from the root to the current entry. */
+  constructor({ transaction, tables }: Meta, read: Read) {
+    this.readSome = read;
+    this.#transaction = transaction;
+    for (const table = new FileCursor(this, tables); table.next(); ) {
+      const root = Buffer.alloc(rootBytes);
+      table.copyValue(root, 0, 0, rootBytes);
+      // The binding ends a table's name with a zero byte.
+      this.#roots.set(utf8Text(table.key.subarray(0, -1)), readRoot(root, 0));
+    }
+  }
+
+  rootOf(bucket: Bucket): TreeRoot {
+    const root = this.#roots.get(bucket);
+    if (root === undefined) throw damaged(`it has no table ${bucket}`);
+    return root;
+  }
+
+  /** Throws unless `page` can be the page with this number, so far above the leaves. */
+  check(page: Buffer, number: number, height: number): void {
+    const problem = nodePageProblem(page, number);
+    if (problem !== undefined) throw damaged(`page ${number}: ${problem}`);
+    if (isLeaf(page) !== (height === 0) || transactionOf(page) > this.#transaction) {
+      throw damaged(`page ${number} does not belong to transaction ${this.#transaction}`);
+    }
+  }
+
+  readAll(target: Uint8Array, at: number, length: number, position: number): void {
+    for (let done = 0; done < length; ) {
+      const count = this.readSome(target, at + done, length - done, position + done);
+      if (count === 0) throw damaged(`the file ends before byte ${position + length}`);
+      done += count;
+    }
+  }
+}
+
+/** A page on the path from the root to the current entry. `count` ends at the cursor's bound. */
 type Level = { readonly page: Buffer; count: number; next: number };
 
 const aheadPagesMax = 16;
 
-class FileCursor implements Cursor {
-  key: Uint8Array = emptyBytes;
+type Bounds = { readonly from: Uint8Array; readonly to: Uint8Array | undefined };
+
+export class FileCursor implements Cursor {
   valueBytes = 0;
-  readonly #readSome: Read;
-  readonly #transaction: number;
+  readonly #tables: FileTables;
+  readonly #bounds: Bounds | undefined;
+  readonly #keys = new ScratchBuffer();
+  #key: Uint8Array | undefined;
   /** The leaf first, the root last. */
   readonly #path: readonly Level[];
   /** The pages from `#aheadStart` up to `#aheadEnd`. Those of this commit never change. */
@@ -74,26 +106,33 @@ class FileCursor implements Cursor {
   #node = 0;
   #entriesLeft: number;
 
-  constructor(read: Read, transaction: number, root: TreeRoot) {
-    this.#readSome = read;
-    this.#transaction = transaction;
+  /** Without `bounds` it visits the whole table. */
+  constructor(tables: FileTables, root: TreeRoot, bounds?: Bounds) {
+    this.#tables = tables;
+    this.#bounds = bounds;
     this.#entriesLeft = root.entries;
     const newLevel = (): Level => ({ page: Buffer.alloc(pageBytes), count: 0, next: 0 });
     this.#path = Array.from({ length: root.depth }, newLevel);
-    if (root.page !== undefined) this.#load(root.depth - 1, root.page);
+    if (root.page === undefined) return;
+    this.#load(root.depth - 1, root.page);
+    if (bounds !== undefined) this.#seek(bounds.from);
+  }
+
+  /** Copied on demand: a snapshot's plan needs none. */
+  get key(): Uint8Array {
+    const { page } = this.#path[0] as Level;
+    const node = this.#node;
+    return (this.#key ??= this.#keys.copyOf(page, node + nodeHeadBytes, valueStartAt(page, node)));
   }
 
   next(): boolean {
     const node = this.#nextNode(0);
     if (node < 0) {
-      if (this.#entriesLeft !== 0) throw damaged('a table does not match its count of entries');
-      return false;
+      if (this.#bounds !== undefined || this.#entriesLeft === 0) return false;
+      throw damaged('a table does not match its count of entries');
     }
     const { page } = this.#path[0] as Level;
-    const start = node + nodeHeadBytes;
-    const end = valueStartAt(page, node);
-    if (this.key.length !== end - start) this.key = Buffer.allocUnsafe(end - start);
-    copyBytes(page, start, end, this.key, 0);
+    this.#key = undefined;
     this.valueBytes = valueLengthAt(page, node);
     this.#node = node;
     this.#entriesLeft -= 1;
@@ -103,19 +142,29 @@ class FileCursor implements Cursor {
   copyValue(target: Uint8Array, at: number, start: number, end: number): void {
     const { page } = this.#path[0] as Level;
     if (nodeFlagsAt(page, this.#node) === nodeFlag.bigData) {
-      const position = overflowAt(page, this.#node).page * pageBytes + headerBytes;
-      this.#read(target, at, end - start, position + start);
+      this.#tables.readAll(target, at, end - start, overflowStartAt(page, this.#node) + start);
     } else {
       const value = valueStartAt(page, this.#node);
       copyBytes(page, value + start, value + end, target, at);
     }
   }
 
+  #seek(from: Uint8Array): void {
+    for (let height = this.#path.length - 1; height > 0; height--) {
+      const level = this.#path[height] as Level;
+      level.next = lastNotAbove(level.page, from);
+      this.#load(height - 1, childAt(level.page, nodeAt(level.page, level.next++)));
+    }
+    const leaf = this.#path[0] as Level;
+    leaf.next = countBelow(leaf.page, from);
+  }
+
   /** The offset of the next node at this height, in its page; -1 after the last one. */
   #nextNode(height: number): number {
     const level = this.#path[height];
     if (level === undefined) return -1;
-    if (level.next === level.count) {
+    while (level.next >= level.count) {
+      if (level.count < keyCountOf(level.page)) return -1;
       const parent = this.#nextNode(height + 1);
       if (parent < 0) return -1;
       this.#load(height, childAt((this.#path[height + 1] as Level).page, parent));
@@ -127,12 +176,9 @@ class FileCursor implements Cursor {
     const level = this.#path[height] as Level;
     const { page } = level;
     this.#readPage(page, number);
-    const problem = nodePageProblem(page, number);
-    if (problem !== undefined) throw damaged(`page ${number}: ${problem}`);
-    if (isLeaf(page) !== (height === 0) || transactionOf(page) > this.#transaction) {
-      throw damaged(`page ${number} does not belong to transaction ${this.#transaction}`);
-    }
-    level.count = keyCountOf(page);
+    this.#tables.check(page, number, height);
+    const to = height === 0 ? this.#bounds?.to : undefined;
+    level.count = to === undefined ? keyCountOf(page) : countBelow(page, to);
     level.next = 0;
   }
 
@@ -141,21 +187,18 @@ class FileCursor implements Cursor {
     if (number < this.#aheadStart || number >= this.#aheadEnd) {
       const wanted = number === this.#aheadEnd ? 2 * (number - this.#aheadStart) : 1;
       const bytes = Math.min(wanted, aheadPagesMax) * pageBytes;
-      const count = this.#readSome(this.#ahead, 0, bytes, number * pageBytes);
+      const count = this.#tables.readSome(this.#ahead, 0, bytes, number * pageBytes);
       if (count < pageBytes) throw damaged(`page ${number} cannot be read`);
       this.#aheadStart = number;
       this.#aheadEnd = number + Math.floor(count / pageBytes);
     }
     this.#ahead.copy(page, 0, (number - this.#aheadStart) * pageBytes);
   }
+}
 
-  #read(target: Uint8Array, at: number, length: number, position: number): void {
-    for (let done = 0; done < length; ) {
-      const count = this.#readSome(target, at + done, length - done, position + done);
-      if (count === 0) throw damaged(`the file ends before byte ${position + length}`);
-      done += count;
-    }
-  }
+function countBelow(leaf: Buffer, key: Uint8Array): number {
+  const last = lastNotAbove(leaf, key);
+  return last >= 0 && compareKeyAt(leaf, last, key) === 0 ? last : last + 1;
 }
 
 function damaged(reason: string): Error {

@@ -5,6 +5,7 @@ import {
   countSomeOf,
   cursorsOf,
   type Entry,
+  type FileCommit,
   type OpenCursor,
   type PinnedRead,
   type RangeOptions,
@@ -16,6 +17,8 @@ import { countMerged, MergedCursor, mergeRange } from './merged-range.ts';
 import { hashKey, type PendingWrites } from './pending-writes.ts';
 import type { Layer, ReadCache } from './read-cache.ts';
 import { ValuePlace } from './value-place.ts';
+
+type PinEnds = Pick<PinnedRead, 'laterCommit' | 'close'>;
 
 const scratchPlace = new ValuePlace();
 
@@ -29,18 +32,13 @@ export class LayeredTxn implements WriteTxn, PinnedRead {
   readonly #below: ReadTxn;
   readonly #history: LaneView;
   readonly #keys: LaneView;
-  readonly #onClose: () => void;
+  readonly #pin: PinEnds | undefined;
 
-  constructor(
-    below: ReadTxn,
-    history: LaneView,
-    keys: LaneView,
-    onClose: () => void = () => undefined,
-  ) {
+  constructor(below: ReadTxn, history: LaneView, keys: LaneView, pin?: PinEnds) {
     this.#below = below;
     this.#history = history;
     this.#keys = keys;
-    this.#onClose = onClose;
+    this.#pin = pin;
   }
 
   get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
@@ -130,8 +128,12 @@ export class LayeredTxn implements WriteTxn, PinnedRead {
     this.#activeOf(bucket).set(bucket, key, undefined);
   }
 
+  async laterCommit(): Promise<FileCommit | undefined> {
+    return await this.#pin?.laterCommit?.();
+  }
+
   close(): void {
-    this.#onClose();
+    this.#pin?.close();
   }
 
   #laneOf(bucket: Bucket): LaneView {

@@ -1,4 +1,4 @@
-import fs, { closeSync, openSync, readSync, statfsSync } from 'node:fs';
+import fs, { closeSync, fstatSync, openSync, readSync, statfsSync } from 'node:fs';
 import { chmod } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { promisify } from 'node:util';
@@ -14,6 +14,7 @@ import {
   buckets,
   type Changes,
   type CommittingBackend,
+  type FileCommit,
   type OpenCursor,
   type PinnedRead,
   type ReadTxn,
@@ -22,7 +23,9 @@ import {
 import { pageCountOf, writeCheckpoint } from './checkpoint-file.ts';
 import { fileCursors } from './file-cursor.ts';
 import { FileGaps } from './file-gaps.ts';
+import { type Mapping, mappingOf } from './file-mapping.ts';
 import { CommitInstructions, type WritingThread } from './lmdb-commit.ts';
+import { newestMeta } from './lmdb-page.ts';
 import { type Db, type Dbs, LmdbTxn, type Pin } from './lmdb-txn.ts';
 import { bucketNumber } from './pending-writes.ts';
 import {
@@ -125,6 +128,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
   /** The tail of the prefetch queue. Prefetches run one at a time to leave threads for the WAL. */
   #loading: Promise<void> = Promise.resolve();
   #isClosing = false;
+  #mapping: Mapping | undefined;
 
   static async open(options: LmdbOptions): Promise<LmdbBackend> {
     const checkpoint = await prepareFile(options);
@@ -216,10 +220,24 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
       assert(begun === this.#writeCount + this.#commitCount, 'cursors directly follow their pin');
       return fileCursors(fd, readMetaPages(fd()), this.#scanAhead());
     };
+    const laterCommit = async (): Promise<FileCommit | undefined> => {
+      try {
+        while (this.#committing !== undefined) await this.#committing;
+        if (this.#failure !== undefined) return undefined;
+        const meta = newestMeta(readMetaPages(fd()));
+        const { size: bytes } = fstatSync(fd());
+        const whole = (this.#mapping ??= mappingOf(fd()));
+        const mapping = whole && bytes <= whole.bytes ? { ...whole, bytes } : undefined;
+        return { fd: fd(), meta, mapping };
+      } catch {
+        // The pin is closed, or the disk has failed, which the writer reports.
+        return undefined;
+      }
+    };
     const pinned = closing(new LmdbTxn(this.#dbs, this.#pinLatest()), () => {
       isOpen = false;
     });
-    return Object.assign(pinned, { cursors });
+    return Object.assign(pinned, { cursors, laterCommit });
   }
 
   write<T>(fn: (txn: WriteTxn) => T): T {

@@ -1,4 +1,5 @@
 import { writeU64 } from '../../base/bytes.ts';
+import { comparePlaced } from '../../base/cursor.ts';
 import { pageBytes } from './prepare-file.ts';
 
 /*
@@ -120,6 +121,29 @@ export function keyAt(page: Buffer, node: number): Buffer {
   return page.subarray(start, start + u16(page, node + 6));
 }
 
+/** Negative if the element's key sorts before `key`. */
+export function compareKeyAt(page: Buffer, element: number, key: Uint8Array): number {
+  const node = nodeAt(page, element);
+  return comparePlaced(page, node + nodeHeadBytes, u16(page, node + 6), key, 0, key.length);
+}
+
+/**
+ * The last element with a key ≤ `key`, or −1. The first element of a branch has no key. The search
+ * tries `guess` and its neighbours first.
+ */
+export function lastNotAbove(page: Buffer, key: Uint8Array, guess = -1): number {
+  let low = isLeaf(page) ? 0 : 1;
+  let high = keyCountOf(page) - 1;
+  for (let guesses = guess < 0 ? 0 : 3; low <= high; guesses--) {
+    const middle = guesses > 0 ? Math.max(low, Math.min(guess, high)) : (low + high) >> 1;
+    const order = compareKeyAt(page, middle, key);
+    if (order === 0) return middle;
+    if (order < 0) low = middle + 1;
+    else high = middle - 1;
+  }
+  return high;
+}
+
 /** The binding ends a table's name with a zero byte. */
 export function tableNameAt(page: Buffer, node: number): string {
   return keyAt(page, node).toString('latin1').replace(/\0$/, '');
@@ -131,7 +155,7 @@ export function nodeFlagsAt(page: Buffer, node: number): number {
 
 /** The child page of a branch node. */
 export function childAt(page: Buffer, node: number): number {
-  return page.readUInt32LE(node) + u16(page, node + 4) * TWO_32;
+  return valueLengthAt(page, node) + u16(page, node + 4) * TWO_32;
 }
 
 export function valueLengthAt(page: Buffer, node: number): number {
@@ -152,6 +176,11 @@ export type OverflowRef = {
 export function overflowAt(page: Buffer, node: number): OverflowRef {
   const at = valueStartAt(page, node);
   return { page: u64(page, at), transaction: u64(page, at + 8), pages: u64(page, at + 16) };
+}
+
+/** Where in the file the value of a `bigData` node begins. */
+export function overflowStartAt(page: Buffer, node: number): number {
+  return u64(page, valueStartAt(page, node)) * pageBytes + headerBytes;
 }
 
 /** Why a page cannot be read as the branch or leaf with this number; undefined when it can. */

@@ -158,10 +158,17 @@ export class WriteBehindBackend implements FileBackend {
     const below = this.#below.pin();
     this.#pins += 1;
     for (const layer of layers) layer.hold();
-    return new LayeredTxn(below, history, keys, () => {
-      this.#pins -= 1;
-      below.close();
-      for (const layer of layers) layer.release();
+    return new LayeredTxn(below, history, keys, {
+      laterCommit: () =>
+        this.drain().then(
+          () => below.laterCommit?.(),
+          () => undefined,
+        ),
+      close: () => {
+        this.#pins -= 1;
+        below.close();
+        for (const layer of layers) layer.release();
+      },
     });
   }
 

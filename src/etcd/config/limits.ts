@@ -80,6 +80,28 @@ export const limits = Object.freeze({
     costlyWriteBytes: 16 * 1024,
     writesBytes: 4 * 1024 * 1024,
   }),
+  /** The threads for heavy reads. */
+  threads: Object.freeze({
+    /** The event loop sends all that they read, and cannot keep up with more. */
+    countMax: 3,
+    /** Tasks that take turns on one thread. */
+    seatsMax: 4,
+    /** A thread's heap, code and kept pages, and the share of the account that all may take. */
+    bytes: 24 * 1024 * 1024,
+    accountShare: 1 / 8,
+    /** A thread's slice in multiples of `readSlice`, and the time after which it ends anyway. */
+    sliceScale: Object.freeze({ keys: 16, bytes: 2 }),
+    sliceMs: 20,
+    /** Shorter lists past the cache, and smaller snapshots, are not worth a thread. */
+    listSlicesMin: 2,
+    snapshotBytesMin: 32 * 1024 * 1024,
+    checkMs: 1_000,
+    /** An idle thread ends before the process returns its free memory, which takes five seconds. */
+    idleMs: 4_000,
+    /** A thread that owes a reply for this long has failed. None starts for `retryMs` then. */
+    silentMs: 30_000,
+    retryMs: 60_000,
+  }),
   /** What a client keeps open, as measured on Node.js 26 and rounded up. Keys come on top. */
   openBytes: Object.freeze({
     connection: 24 * 1024,

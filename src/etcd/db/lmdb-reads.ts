@@ -9,6 +9,7 @@ import {
   keyAt,
   keyCountOf,
   keyOrderProblem,
+  lastNotAbove,
   type Meta,
   nodeAt,
   nodeFlag,
@@ -246,16 +247,4 @@ export function readOverflow(file: LmdbFile, page: Buffer, node: number): Uint8A
   const problem = overflowProblem(file.pages(ref.page, 1), ref, length);
   if (problem !== undefined) throw new DamagedPage(ref.page, problem);
   return file.pages(ref.page, ref.pages).subarray(headerBytes, headerBytes + length);
-}
-
-/** The last element with a key ≤ `key`, or −1. The first element of a branch has no key. */
-function lastNotAbove(page: Buffer, key: Uint8Array): number {
-  let low = isLeaf(page) ? 0 : 1;
-  let high = keyCountOf(page) - 1;
-  while (low <= high) {
-    const middle = (low + high) >> 1;
-    if (compareBytes(keyAt(page, nodeAt(page, middle)), key) <= 0) low = middle + 1;
-    else high = middle - 1;
-  }
-  return high;
 }

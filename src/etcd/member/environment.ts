@@ -13,6 +13,7 @@ import type { DiskLock } from '../io/disk.ts';
 import { readIfThere } from '../io/read-if-there.ts';
 import { HttpPeerTransport, type HttpPeerTransportOptions } from '../peer/http-transport.ts';
 import type { PeerTransport } from '../peer/transport.ts';
+import type { ThreadSource } from '../sharing/threads.ts';
 import { type Machine, systemMachine } from '../state/machine.ts';
 import { PageWaits, processPageFacts } from '../state/page-waits.ts';
 import { fileDescriptors } from '../state/state-meter.ts';
@@ -23,6 +24,7 @@ import type { ClientPorts } from './client-ports.ts';
 import { preflightPorts } from './port-preflight.ts';
 import { type MemberPortsParts, openClientPorts } from './ports.ts';
 import { checkSecurity, type MemberSecurity, openSecurity } from './security.ts';
+import { workerThreads } from './worker-threads.ts';
 
 /**
  * Everything that a member takes from outside itself. With a simulated one, whole members run in
@@ -35,6 +37,8 @@ export type Environment = Machine & {
   readonly secretRandom: Random;
   /** The container's CPU limit in cores; infinite without one. */
   readonly cpus: number;
+  /** Without them, all reads run on the event loop. */
+  readonly threads?: ThreadSource;
   claim(config: Config, log: Log): Promise<Claim>;
   /** Returns a function that tells whether reads of a store of this size wait for the disk. */
   diskWaits(storeBytes: () => number): () => boolean;
@@ -62,6 +66,7 @@ export const systemEnvironment: Environment = {
   get cpus() {
     return readContainerLimits(readIfThere).cpus ?? Number.POSITIVE_INFINITY;
   },
+  threads: workerThreads(() => systemEnvironment.cpus),
   claim,
   diskWaits: (storeBytes) => {
     const waits = new PageWaits(systemMachine.clock, processPageFacts(storeBytes));

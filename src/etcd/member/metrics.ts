@@ -44,7 +44,7 @@ export function sampleBeforeScrapes(
 export function sampleSharing(
   { server }: EtcdMetrics,
   contention: Contention,
-  { memory }: Sharing,
+  { memory, scheduler: { threads } }: Sharing,
 ): void {
   const { queueWaitSeconds, queueLongWaits, queueRefusals } = server;
   for (const counter of [queueWaitSeconds, queueLongWaits, queueRefusals]) counter.reset();
@@ -54,6 +54,9 @@ export function sampleSharing(
     queueRefusals.inc({ resource }, refused);
   }
   setTotal(server.longSlices, contention.longSlices);
+  server.readThreads.set(threads?.count ?? 0);
+  setTotal(server.readThreadSlices, threads?.totals.slices ?? 0);
+  setTotal(server.readThreadFailures, threads?.totals.failures ?? 0);
   server.clientBytes.set(memory.heldBytes);
   server.clientCapacityBytes.set(memory.capacityBytes);
 }

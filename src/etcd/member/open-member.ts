@@ -102,11 +102,12 @@ export async function openMember(
   return { config, log, environment, contention, ...opened };
 }
 
-function openSharing({ clock, turns }: Environment, meter: Contention, log: Log): Sharing {
+function openSharing({ clock, turns, threads }: Environment, meter: Contention, log: Log): Sharing {
   return createSharing({
     clock,
     atEndOfTurn: turns.atEndOfTurn,
     meter,
+    threads: threads && { source: threads, log: log.child('sharing') },
     capacityBytes: capacityUnder(memoryLimit()),
     responseMemoryGuard: responseMemoryGuard(new NodeMemory(), process.constrainedMemory(), log),
   });

@@ -229,6 +229,7 @@ export class RunningMember implements Participant {
     await this.#ports?.stop();
     this.#hub.close(new EtcdError('Stopped'));
     await this.replicatedLog.stop();
+    state.current.store.sharing.scheduler.threads?.stop();
     await state.close();
     await boot.wal.close();
     await lock.release();

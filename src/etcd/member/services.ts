@@ -137,6 +137,7 @@ export function createRpcServices(parts: ServiceParts, peers: PeerRequests): Rpc
       quotaShownBytes: config.quotaShownBytes,
       defragment: () => defragment(parts, serving),
       hash: (signal, client) => state.hash(signal, client),
+      threads: state.current.store.sharing.scheduler.threads,
       openSnapshot: (client) => state.openDatabase('client', client),
     }),
     downgrade: new DowngradeService({

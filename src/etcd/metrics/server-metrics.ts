@@ -27,6 +27,18 @@ function sharingMetrics(make: Instruments) {
       'Requests refused by a full queue, and clients whose unread responses were ended.',
       ['resource'],
     ),
+    readThreads: make.gauge(
+      'etcd_ts_read_threads',
+      'Threads that run for long lists and snapshots.',
+    ),
+    readThreadSlices: make.counter(
+      'etcd_ts_read_thread_slices_total',
+      'Slices of work that read threads have done.',
+    ),
+    readThreadFailures: make.counter(
+      'etcd_ts_read_thread_failures_total',
+      'Read threads that failed and left their work to the event loop.',
+    ),
     longSlices: make.counter(
       'etcd_ts_long_slices_total',
       'Slices of work that held up the event loop for more than 50 ms.',

@@ -5,9 +5,13 @@ const noBuffer = Buffer.alloc(0);
 /** A larger entry gets its own buffer, so that a borrowed one is at least three quarters full. */
 const entryBytesMax = lentBufferBytes / 4;
 
+export type Lender = { take(): Buffer; give(buffer: Buffer): void };
+const usualLender: Lender = { take: borrowBuffer, give: returnBuffer };
+
 /** Writes the entries that the cache does not take straight into a response's chunks. */
 export class LentEntries extends EntryWriter {
   readonly #chunks: Uint8Array[];
+  readonly #lender: Lender;
   #buffer: Buffer = noBuffer;
   /** The entries in the buffer that are in no chunk yet. */
   #start = 0;
@@ -15,8 +19,9 @@ export class LentEntries extends EntryWriter {
   /** The positions of the buffer's chunks in the response. */
   #positions: number[] = [];
 
-  constructor(chunks: Uint8Array[]) {
+  constructor(chunks: Uint8Array[], lender: Lender = usualLender) {
     super();
+    this.#lender = lender;
     this.#chunks = chunks;
   }
 
@@ -38,7 +43,7 @@ export class LentEntries extends EntryWriter {
       lendUntil(chunks[last] as Uint8Array, this.#buffer);
     } else {
       for (const at of this.#positions) chunks[at] = Buffer.from(chunks[at] as Uint8Array);
-      returnBuffer(this.#buffer);
+      this.#lender.give(this.#buffer);
     }
     this.#buffer = noBuffer;
     this.#positions = [];
@@ -55,7 +60,7 @@ export class LentEntries extends EntryWriter {
     }
     if (this.#end + entryBytes > this.#buffer.length) {
       this.finish();
-      this.#buffer = borrowBuffer();
+      this.#buffer = this.#lender.take();
     }
     this.target = this.#buffer;
     this.#end += entryBytes;

@@ -3,7 +3,7 @@ import type { Budget } from '../../base/steps.ts';
 import type { Entry, ReadTxn } from '../backend/backend.ts';
 import { answerTooLarge } from '../errors.ts';
 import { type EntryWriter, RunBuilder } from './entry-run.ts';
-import { LentEntries } from './lent-entries.ts';
+import { type Lender, LentEntries } from './lent-entries.ts';
 import { type EntryForm, ListBlock, ownKey, span } from './list-block.ts';
 import { refresh, runOf } from './list-refresh.ts';
 import { addLiveEntry, newestRevision } from './live-version.ts';
@@ -13,6 +13,8 @@ import type { KeyRange, ReadPoint } from './read-point.ts';
 const runBytesDefault = 32 * 1024;
 /** A typical key with its record. It makes a range of deleted keys worth caching too. */
 const indexEntryBytes = 64;
+/** Only the event loop fills the cache, so what a thread reads makes it change more slowly. */
+const partMissedShare = 1 / 8;
 
 export type ScanQuery = {
   readonly range: KeyRange;
@@ -23,6 +25,11 @@ export type ScanQuery = {
   readonly entriesMax: number;
   /** The scan fails once it has collected more than this. */
   readonly bytesMax: number;
+};
+
+/** One slice of a gap, read by another scan. */
+export type ScanPart = Pick<RangeScan, 'chunks' | 'length' | 'sizeBytes' | 'next'> & {
+  readonly missedBytes: number;
 };
 
 /**
@@ -41,9 +48,12 @@ export class RangeScan {
   #at: Uint8Array | undefined;
   #keysRead = 0;
   #hasUsedCache = false;
-  readonly #uncached = new LentEntries(this.chunks);
+  readonly #uncached: LentEntries;
+  /** The rest of the gap in which the last slice ended, if it was read past the cache. */
+  #gap: KeyRange | undefined;
 
-  constructor(point: ReadPoint, query: ScanQuery) {
+  constructor(point: ReadPoint, query: ScanQuery, lender?: Lender) {
+    this.#uncached = new LentEntries(this.chunks, lender);
     this.#point = point;
     const { from, to } = query.range;
     this.#query = { ...query, range: { from, to: to && ownKey(to) } };
@@ -60,6 +70,35 @@ export class RangeScan {
     return this.#at === undefined || this.length === this.#query.entriesMax;
   }
 
+  /** What comes next, if that needs nothing of the cache. Any thread can `readPart` of it. */
+  get gap(): ScanQuery | undefined {
+    const range = this.#gap;
+    if (range === undefined || this.isComplete) return undefined;
+    if ((this.#point.lists?.cache.roomBytes ?? 0) > 0) return undefined;
+    const entriesMax = this.#query.entriesMax - this.length;
+    return { ...this.#query, range, entriesMax, bytesMax: Number.POSITIVE_INFINITY };
+  }
+
+  /** Reads this scan's only slice. */
+  readPart(): ScanPart {
+    const missedBytes = this.#passGap(this.#point, this.#query.range, this.#point.budget);
+    this.#uncached.finish();
+    const { chunks, length, sizeBytes, next } = this;
+    return { chunks, length, sizeBytes, next, missedBytes };
+  }
+
+  /** Takes a part of `gap` in place of a slice. Throws if the response is too large. */
+  addPart({ chunks, length, sizeBytes, next, missedBytes }: ScanPart): void {
+    const { to } = this.#gap as KeyRange;
+    this.#collected(sizeBytes);
+    this.chunks.push(...chunks);
+    this.length += length;
+    this.#gap = next && { from: next, to };
+    this.#goTo(next ?? to);
+    this.#point.lists?.cache.missed(missedBytes * partMissedShare);
+    this.#point.lists?.cache.makeRoom();
+  }
+
   /** Reads one slice and returns true if it was the last. Throws if the response is too large. */
   read(): boolean {
     const point = this.#point;
@@ -67,6 +106,7 @@ export class RangeScan {
     const { range, revision, form } = this.#query;
     const cache = point.lists?.cache;
     const gaps: ListBlock[][] = [];
+    this.#gap = undefined;
     while (this.#at !== undefined && !this.isComplete && !budget.isSpent) {
       const block = cache?.next(this.#at, revision, form);
       if (block !== undefined && compareBytes(block.from, this.#at) <= 0) {
@@ -117,6 +157,7 @@ export class RangeScan {
     for (const entry of index.range(txn, gap.from, gap.to, { isBorrowed: true })) {
       if (budget.isSpent || this.length === this.#query.entriesMax) {
         this.#at = ownKey(entry[0]);
+        this.#gap = { from: this.#at, to: gap.to };
         break;
       }
       this.#add(this.#uncached, txn, entry, budget);

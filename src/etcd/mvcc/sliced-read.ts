@@ -57,6 +57,11 @@ export class SlicedRead<T> {
     return scan.isComplete ? undefined : { ...query, key: scan.next as Uint8Array, limit: 0 };
   }
 
+  /** The list that is being read. */
+  get scan(): RangeScan | undefined {
+    return this.#scan;
+  }
+
   /** What it has collected. */
   get bytes(): number {
     return this.#resultBytes + (this.#scan?.sizeBytes ?? 0);

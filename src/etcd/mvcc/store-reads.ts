@@ -10,6 +10,7 @@ import type { Sharing } from '../sharing/sharing.ts';
 import type { ReadAhead } from './read-ahead.ts';
 import type { ReadBounds, ReadState, ReadSteps } from './sliced-read.ts';
 import { SlicedRead } from './sliced-read.ts';
+import { ThreadList } from './thread-list.ts';
 
 type ReadsParts = {
   readonly backend: Backend;
@@ -19,6 +20,7 @@ type ReadsParts = {
   readonly counts: { ranges: number; txns: number };
   /** The latest state. Throws if the store cannot be read. */
   readonly state: () => ReadState;
+  readonly compactRevision: () => number;
 };
 
 /** A key of a lease takes its view, and copies of its name on the way to the client. */
@@ -178,18 +180,33 @@ export class StoreReads {
     job: Job,
     build: Build,
   ): Promise<void> {
-    const { ahead, sharing, bounds } = this.#parts;
+    const { ahead, sharing, bounds, compactRevision } = this.#parts;
+    const { threads } = sharing.scheduler;
+    const thread = threads && new ThreadList({ threads, pin, bounds, compactRevision });
     const steps = new StepSize(limits.slowListKeys);
-    while (!read.isComplete) {
-      build.set(read.bytes);
-      const room = build.room(bounds.bytesMax);
-      if (room !== undefined) await room;
-      const next = ahead.isWorth ? read.next : undefined;
-      const loaded = next && (await ahead.query(next, job, steps.count));
-      const keys = await sharing.scheduler.slice(job, () =>
-        read.read(pin, loaded?.keys ?? Infinity),
-      );
-      if (loaded !== undefined) steps.took(keys, loaded.ms);
+    try {
+      while (!read.isComplete) {
+        const gap = ahead.isWorth ? undefined : read.scan?.gap;
+        const isForThread = gap !== undefined && thread?.takes(gap) === true;
+        build.set(read.bytes);
+        const room = build.room(isForThread ? thread.sliceBytes : bounds.bytesMax);
+        if (room !== undefined) await room;
+        if (isForThread) {
+          build.set(read.bytes + thread.sliceBytes);
+          const part = await thread.read(gap);
+          job.throwIfEnded();
+          if (part !== undefined) sharing.scheduler.now(job, () => read.scan?.addPart(part));
+          continue;
+        }
+        const next = ahead.isWorth ? read.next : undefined;
+        const loaded = next && (await ahead.query(next, job, steps.count));
+        const keys = await sharing.scheduler.slice(job, () =>
+          read.read(pin, loaded?.keys ?? Infinity),
+        );
+        if (loaded !== undefined) steps.took(keys, loaded.ms);
+      }
+    } finally {
+      thread?.close();
     }
   }
 

@@ -144,6 +144,7 @@ export class MvccStore {
       ahead,
       counts,
       state,
+      compactRevision: () => this.#compactRevision,
       bounds: this.#readBounds,
     });
     this.#finishedRevision = marks.finished;

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { emptyBytes } from '../../base/bytes.ts';
 import { messageOf } from '../../base/error-text.ts';
 import type { Client } from '../calls/client.ts';
+import { limits } from '../config/limits.ts';
 import type { Answer, Consensus } from '../consensus/consensus.ts';
 import { Code, EtcdError, etcdMessage, loadingMessage, StatusError } from '../errors.ts';
 import type { Member } from '../membership/member.ts';
@@ -21,11 +22,14 @@ import {
   type HashRequest,
   type MoveLeaderRequest,
 } from '../proto/generated/etcdserverpb.ts';
+import type { Threads } from '../sharing/threads.ts';
 import type { ServiceCall } from './access.ts';
+import { checksumTask, ThreadChecksum } from './snapshot-checksum.ts';
 
 /** A database file about to be streamed: its size is known before the first byte. */
 export type SnapshotSource = {
   readonly sizeBytes: number;
+  /** A second pass gives the same bytes. */
   readonly chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
   /** Releases what the source pins; called exactly once. */
   close(): void;
@@ -56,6 +60,7 @@ export type MaintenanceServiceOptions = {
   ) => Promise<{ readonly hash: number; readonly revision: number }>;
   /** The whole state as a bbolt file, as of now. */
   readonly openSnapshot: (client: Client) => SnapshotSource | Promise<SnapshotSource>;
+  readonly threads?: Threads | undefined;
 };
 
 /** etcd's blob size. */
@@ -138,18 +143,21 @@ export class MaintenanceService {
   async *snapshot(client: Client): AsyncGenerator<SnapshotMessage, void, undefined> {
     const version = this.#options.storageVersion() ?? '';
     const source = await this.#options.openSnapshot(client);
+    const isLarge = source.sizeBytes >= limits.threads.snapshotBytesMin;
+    const seat = isLarge ? this.#options.threads?.seat(checksumTask) : undefined;
     try {
-      const hash = createHash('sha256');
+      const hash = seat === undefined ? createHash('sha256') : new ThreadChecksum(seat);
       let remainingBytes = source.sizeBytes;
       for await (const blob of inBlobs(source.chunks, SNAPSHOT_BLOB_BYTES)) {
-        hash.update(blob);
+        await hash.update(blob);
         remainingBytes -= blob.length;
         if (remainingBytes < 0) throw new Error('the snapshot is larger than its announced size');
         yield snapshotMessage(remainingBytes, blob, version);
       }
       if (remainingBytes !== 0) throw new Error('the snapshot is smaller than its announced size');
-      yield snapshotMessage(0, hash.digest(), version);
+      yield snapshotMessage(0, (await hash.digest()) ?? (await checksumOf(source)), version);
     } finally {
+      seat?.leave();
       source.close();
     }
   }
@@ -164,6 +172,13 @@ export class MaintenanceService {
     }
     return errors;
   }
+}
+
+/** Reads a snapshot again, after the thread that had its checksum has failed. */
+async function checksumOf({ chunks }: SnapshotSource): Promise<Uint8Array> {
+  const hash = createHash('sha256');
+  for await (const chunk of chunks) hash.update(chunk);
+  return hash.digest();
 }
 
 /** An encoded SnapshotResponse. The blob is its last field, so it is sent without a copy. */

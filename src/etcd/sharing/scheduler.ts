@@ -6,6 +6,7 @@ import type { Waiter } from './fair-queue.ts';
 import { FairQueue } from './fair-queue.ts';
 import type { Job } from './job.ts';
 import type { Metered } from './meter.ts';
+import type { Threads } from './threads.ts';
 
 export type SchedulerParts = Metered & Pick<Turns, 'atEndOfTurn'>;
 
@@ -19,13 +20,16 @@ type Slice = Waiter & { readonly run: () => void; readonly isPassed?: true };
  * so waits for one turn at most.
  */
 export class Scheduler {
+  /** Where heavy reads can run instead. Undefined on a machine without threads. */
+  readonly threads: Threads | undefined;
   readonly #parts: SchedulerParts;
   readonly #queue: FairQueue<Slice>;
   /** The time that `now` has taken in this turn. */
   #spentMs = 0;
   #isDue = false;
 
-  constructor(parts: SchedulerParts) {
+  constructor(parts: SchedulerParts, threads?: Threads) {
+    this.threads = threads;
     this.#parts = parts;
     this.#queue = new FairQueue('time', limits.sharing.waitingMax, parts);
   }

@@ -4,17 +4,24 @@ import { MemoryAccount } from './memory-account.ts';
 import type { Metered } from './meter.ts';
 import { unmetered } from './meter.ts';
 import { Scheduler } from './scheduler.ts';
+import { Threads, type ThreadsParts } from './threads.ts';
 
 /** What the clients of one member share: docs/adr/0022-sharing.md. */
 export type Sharing = Metered & { readonly scheduler: Scheduler; readonly memory: MemoryAccount };
 
-export function createSharing(parts: AccountParts): Sharing {
+type SharingParts = AccountParts & {
+  readonly threads?: Pick<ThreadsParts, 'source' | 'log'> | undefined;
+};
+
+export function createSharing(parts: SharingParts): Sharing {
   const { clock, meter } = parts;
-  return { clock, meter, scheduler: new Scheduler(parts), memory: new MemoryAccount(parts) };
+  const memory = new MemoryAccount(parts);
+  const threads = parts.threads && new Threads({ ...parts.threads, clock, memory });
+  return { clock, meter, scheduler: new Scheduler(parts, threads), memory };
 }
 
 /** For a part that runs outside a member, as in offline tools: nothing is timed or limited. */
-export function unshared(parts: Partial<AccountParts> = {}): Sharing {
+export function unshared(parts: Partial<SharingParts> = {}): Sharing {
   return createSharing({
     atEndOfTurn,
     clock: { monotonicMs: () => 0, every: () => () => {} },

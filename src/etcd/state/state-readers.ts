@@ -71,7 +71,10 @@ export class StateReaders {
         assertOpen();
       });
       const plan = await planBboltInTurns(source, nextTurn, isLate);
-      const chunks = inTurns(streamBbolt(source, plan, isLate), nextTurn, assertOpen);
+      const chunks = {
+        [Symbol.asyncIterator]: () =>
+          inTurns(streamBbolt(source, plan, isLate), nextTurn, assertOpen),
+      };
       return { position, storeV2, sizeBytes: plan.sizeBytes, chunks, close: () => close() };
     } catch (error) {
       close();

@@ -1,0 +1,47 @@
+/**
+ * Reads lmdb's file through lmdb's own mapping, without the binding. read(2) costs three times as
+ * much, and moves the pages into a container's working set, where member/mapped-pages.ts cannot
+ * reach them.
+ */
+import { readFileSync, readlinkSync } from 'node:fs';
+import { assert } from '../../base/assert.ts';
+import { withCLibrary } from '../../base/c-library.ts';
+
+export type Mapping = { readonly address: bigint; readonly bytes: number };
+
+/** Returns how many bytes it read. */
+export type Read = (target: Uint8Array, at: number, length: number, position: number) => number;
+
+/** The file's mapping, which lmdb keeps until it closes. Undefined without Linux's /proc. */
+export function mappingOf(fd: number): Mapping | undefined {
+  try {
+    const path = readlinkSync(`/proc/self/fd/${fd}`);
+    const lines = readFileSync('/proc/self/maps', 'utf8');
+    const all = [...lines.matchAll(/^(\w+)-(\w+) r--s 0+ [^/\n]*(\/.*)$/gm)];
+    const [line, another] = all.filter((one) => one[3] === path);
+    if (line === undefined || another !== undefined) return undefined;
+    const address = BigInt(`0x${line[1]}`);
+    return { address, bytes: Number(BigInt(`0x${line[2]}`) - address) };
+  } catch {
+    return undefined;
+  }
+}
+
+let copyMemory: ((target: Uint8Array, source: bigint, bytes: bigint) => unknown) | undefined;
+
+/** Undefined before Node.js 26. A read after the store has closed would crash the process. */
+export function mappedRead({ address, bytes }: Mapping): Read | undefined {
+  const copy = (copyMemory ??= withCLibrary(
+    ({ dlopen }) =>
+      dlopen(null, { memcpy: { arguments: ['buffer', 'uint64', 'uint64'], return: 'void' } })
+        .functions.memcpy,
+  ));
+  if (copy === undefined) return undefined;
+  return (target, at, length, position) => {
+    const count = Math.min(length, bytes - position);
+    if (!(position >= 0 && count > 0)) return 0;
+    assert(at >= 0 && at + count <= target.length, 'a read fits its buffer');
+    copy(at === 0 ? target : target.subarray(at), address + BigInt(position), BigInt(count));
+    return count;
+  };
+}

@@ -1,0 +1,128 @@
+import { FreeBuffers } from '../../base/free-buffers.ts';
+import {
+  borrowBuffer,
+  endsLoan,
+  lendUntil,
+  lentBufferBytes,
+  returnBuffer,
+} from '../../base/lent-buffers.ts';
+import { Budget } from '../../base/steps.ts';
+import type { FileCommit, PinnedRead } from '../backend/backend.ts';
+import { FileTxn } from '../backend/file-txn.ts';
+import { limits } from '../config/limits.ts';
+import type { Task } from '../sharing/thread-task.ts';
+import type { Seat, Threads } from '../sharing/threads.ts';
+import { KeyIndex } from './key-index.ts';
+import { RangeScan, type ScanPart, type ScanQuery } from './range-scan.ts';
+import type { ReadBounds } from './sliced-read.ts';
+
+type ListOrder = {
+  readonly commit: FileCommit;
+  readonly query: ScanQuery;
+  readonly keysMax: number;
+  readonly bytesMax: number;
+  /** Lent buffers to fill. */
+  readonly buffers: readonly ArrayBuffer[];
+};
+
+type ListReply = {
+  readonly part: ScanPart;
+  /** The chunks that end a loan. */
+  readonly lent: readonly Uint8Array[];
+  readonly unused: readonly ArrayBuffer[];
+};
+
+const memoryOf = (bytes: Uint8Array): ArrayBuffer => bytes.buffer as ArrayBuffer;
+
+/** Reads slices of lists from the store's file. All orders of a seat name the same commit. */
+export const listTask: Task<ListOrder, ListReply> = {
+  name: 'list',
+  begin: () => {
+    let txn: FileTxn | undefined;
+    let index: KeyIndex | undefined;
+    return {
+      slice: ({ commit, query, keysMax, bytesMax, buffers }) => {
+        txn ??= new FileTxn(commit);
+        index ??= new KeyIndex(txn);
+        const free = new FreeBuffers(lentBufferBytes, buffers.length);
+        for (const buffer of buffers) free.give(Buffer.from(buffer));
+        const budget = new Budget(keysMax, bytesMax);
+        txn.endsWhenLate(budget);
+        const point = { txn, index, budget, currentRevision: query.revision, compactRevision: -1 };
+        const part = new RangeScan(point, query, free).readPart();
+        const lent = part.chunks.filter(endsLoan);
+        const whole = part.chunks.filter((chunk) => chunk.length === chunk.buffer.byteLength);
+        const unused = Array.from({ length: free.count }, () => memoryOf(free.take()));
+        const moved = [...new Set([...lent, ...whole].map(memoryOf)), ...unused];
+        return { value: { part, lent, unused }, moved };
+      },
+      end: () => txn?.close(),
+    };
+  },
+};
+
+type ThreadListParts = {
+  readonly threads: Threads;
+  readonly pin: PinnedRead;
+  readonly bounds: ReadBounds;
+  /** The store's, and not the pin's. */
+  readonly compactRevision: () => number;
+};
+
+/**
+ * Has a thread read what one long read misses in the cache.
+ *
+ * A thread cannot see pending writes, so it reads a later commit than the pin. That has the same
+ * versions at every revision of the pin, except those that a compaction has passed meanwhile.
+ */
+export class ThreadList {
+  readonly #parts: ThreadListParts;
+  #slices = 0;
+  #seat: Seat<ListOrder, ListReply> | undefined;
+  #file: { readonly commit: FileCommit; readonly compactRevision: number } | undefined;
+
+  constructor(parts: ThreadListParts) {
+    this.#parts = parts;
+  }
+
+  /** The most that a slice adds, apart from the entry that crosses it. */
+  get sliceBytes(): number {
+    return this.#parts.bounds.bytesMax * limits.threads.sliceScale.bytes;
+  }
+
+  /** Whether the next slice of this query can go to a thread. If not, a later one may. */
+  takes({ revision }: ScanQuery): boolean {
+    if (++this.#slices >= limits.threads.listSlicesMin && this.#seat === undefined) this.#begin();
+    const file = this.#file;
+    return this.#seat?.isReady === true && file !== undefined && revision >= file.compactRevision;
+  }
+
+  /** Call it after `takes`. Resolves with undefined if the thread has gone. */
+  async read(query: ScanQuery): Promise<ScanPart | undefined> {
+    const { commit } = this.#file as { commit: FileCommit };
+    const keysMax = this.#parts.bounds.keysMax * limits.threads.sliceScale.keys;
+    const length = Math.ceil(this.sliceBytes / lentBufferBytes);
+    const buffers = Array.from({ length }, () => memoryOf(borrowBuffer()));
+    // Entries do not fill a buffer to its end.
+    const bytesMax = (this.sliceBytes * 31) / 32;
+    const reply = await this.#seat?.run({ commit, query, keysMax, bytesMax, buffers }, buffers);
+    if (reply === undefined) return undefined;
+    for (const buffer of reply.unused) returnBuffer(Buffer.from(buffer));
+    for (const chunk of reply.lent) lendUntil(chunk, Buffer.from(chunk.buffer));
+    return reply.part;
+  }
+
+  /** Call it before the pin closes, with no slice under way. */
+  close(): void {
+    this.#seat?.leave();
+  }
+
+  #begin(): void {
+    const { threads, pin, compactRevision } = this.#parts;
+    this.#seat = threads.seat(listTask);
+    if (this.#seat === undefined) return;
+    void pin.laterCommit?.().then((commit) => {
+      this.#file = commit && { commit, compactRevision: compactRevision() };
+    });
+  }
+}

@@ -1,0 +1,59 @@
+import { createHash } from 'node:crypto';
+import type { Task } from '../sharing/thread-task.ts';
+import type { Seat } from '../sharing/threads.ts';
+
+type Bytes = Uint8Array<ArrayBuffer>;
+
+/** Hashes each batch and gives it back. Without one, it returns the SHA-256 of them all. */
+export const checksumTask: Task<Bytes | undefined, Bytes> = {
+  name: 'checksum',
+  begin: () => {
+    const hash = createHash('sha256');
+    return {
+      slice: (batch) => {
+        if (batch === undefined) return { value: hash.digest(), moved: [] };
+        hash.update(batch);
+        return { value: batch, moved: [batch.buffer] };
+      },
+    };
+  },
+};
+
+const batchBytes = 512 * 1024;
+/** Enough to keep the thread busy while the event loop serves others. */
+const batchesMax = 8;
+
+/** A snapshot's SHA-256, computed on a thread while the event loop builds and sends the file. */
+export class ThreadChecksum {
+  readonly #seat: Seat<Bytes | undefined, Bytes>;
+  /** Oldest first. */
+  readonly #sent: Promise<Bytes | undefined>[] = [];
+  #batch = new Uint8Array(batchBytes);
+  #filled = 0;
+
+  constructor(seat: Seat<Bytes | undefined, Bytes>) {
+    this.#seat = seat;
+  }
+
+  /** Copies a blob, which must be no larger than a batch. */
+  async update(blob: Uint8Array): Promise<void> {
+    if (this.#filled + blob.length > batchBytes) {
+      this.#send();
+      const free = this.#sent.length < batchesMax ? undefined : await this.#sent.shift();
+      this.#batch = new Uint8Array(free?.buffer ?? new ArrayBuffer(batchBytes));
+    }
+    this.#batch.set(blob, this.#filled);
+    this.#filled += blob.length;
+  }
+
+  /** Undefined if the thread has gone. */
+  digest(): Promise<Uint8Array | undefined> {
+    this.#send();
+    return this.#seat.run(undefined);
+  }
+
+  #send(): void {
+    this.#sent.push(this.#seat.run(this.#batch.subarray(0, this.#filled), [this.#batch.buffer]));
+    this.#filled = 0;
+  }
+}
