@@ -146,6 +146,7 @@ async function openState(
     },
     sharing,
     waitsForDisk: () => waitsForDisk(),
+    rereadsHistory: config.gates.CompactHashCheck,
     compactionBatch: {
       recordsMax: config.compactionBatchLimit,
       rest: (signal, restedMs) =>

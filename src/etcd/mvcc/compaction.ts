@@ -6,6 +6,7 @@ import type { Backend, Entry, ReadTxn, WriteTxn } from '../backend/backend.ts';
 import { limits } from '../config/limits.ts';
 import { type DoomedRecord, DoomedRecords } from './doomed-records.ts';
 import { HashFeed } from './hash-feed.ts';
+import { findSpan, HashedSpans, type Span, spanRecordsMin } from './hashed-spans.ts';
 import { isTombstone, keyValueOf, readHistoryHeader } from './history-record.ts';
 import { IndexHead } from './index-record.ts';
 import type { KeyIndex } from './key-index.ts';
@@ -58,6 +59,8 @@ type CompactionContext = {
   readonly backend: Backend;
   readonly index: KeyIndex;
   readonly stepRecords: number;
+  /** Those of the compaction that ended at this one's `from`, or none. */
+  readonly spans: readonly Span[];
   readonly ahead: Pick<ReadAhead, 'history' | 'indexOf' | 'keysOf'>;
   /** Resolves when the next step may run. False means stop; a restart resumes the job. */
   readonly nextStep: (rests: boolean) => Promise<boolean>;
@@ -82,6 +85,7 @@ export type CompactionEnd = {
   readonly hash: number | undefined;
   /** The deleted versions whose keys the index no longer had. */
   readonly orphans: number;
+  readonly spans: readonly Span[];
 };
 
 /**
@@ -90,7 +94,8 @@ export type CompactionEnd = {
  *
  * A record up to `from` is compared with the index, so whatever an earlier compaction left goes
  * now. A later one dooms its predecessor, which is cheaper; `from` must be late enough that no
- * record after it has been deleted. A sweep has `from` equal to `to`.
+ * record after it has been deleted. A sweep has `from` equal to `to`. A span that the previous
+ * compaction has compared is skipped, unless a later record replaces one of its own.
  *
  * It alternates between finding such records and deleting them in revision order, so a tombstone
  * goes after the versions that it hides and every state in between is sound. The hash matches
@@ -119,10 +124,14 @@ class Compaction {
   readonly #context: CompactionContext;
   readonly #from: number;
   readonly #to: number;
-  readonly #feed: HashFeed | undefined;
+  readonly #wantsHash: boolean;
+  readonly #feed = new HashFeed();
+  readonly #kept = new HashedSpans(this.#feed);
   readonly #doomed = new DoomedRecords();
   #seenRevision: number;
   #credit = 0;
+  /** The share of the current step that short reads have left. */
+  #stepLeft = 0;
   #orphans = 0;
   /** Records deleted since the last sleep. */
   #batched = 0;
@@ -134,7 +143,7 @@ class Compaction {
     this.#context = context;
     this.#from = job.from;
     this.#to = job.to;
-    this.#feed = job.wantsHash ? new HashFeed() : undefined;
+    this.#wantsHash = job.wantsHash;
     this.#seenRevision = context.revision();
   }
 
@@ -142,35 +151,97 @@ class Compaction {
     const { backend } = this.#context;
     // Later writes go after the records to visit and deletions before them, so scans rarely merge.
     await backend.drain();
-    let next: Uint8Array | undefined = historyKey(0, 0);
-    while (next !== undefined) {
-      if (!(await this.#nextStep())) return undefined;
-      next = await this.#scan(next);
-      if (next !== undefined && !this.#doomed.isFull) continue;
-      if (!(await this.#deleteDoomed())) return undefined;
-    }
+    const isDone =
+      (await this.#scanOld()) &&
+      (await this.#scan(this.#from + 1, this.#to + 1, (batch) => this.#visit(batch))) &&
+      (await this.#deleteDoomed());
+    if (!isDone) return undefined;
     backend.write((txn) => {
       const mark = etcdRevisionKey(this.#to, 0, false);
       txn.put('meta', finishedCompactKey, mark);
       txn.put('local', sweptKey, mark);
     });
-    return { hash: this.#feed?.sum(), orphans: this.#orphans };
+    // A sweep keeps the tombstones at `to`, which the next compaction must find.
+    const spans = this.#from < this.#to ? this.#kept.spans : [];
+    return { hash: this.#wantsHash ? this.#feed.sum() : undefined, orphans: this.#orphans, spans };
   }
 
   #nextStep(): Promise<boolean> {
     const written = this.#context.revision() - this.#seenRevision;
     this.#seenRevision += written;
+    this.#stepLeft = 1;
     this.#credit = Math.min(Math.max(this.#credit, 0) + creditPerWrite * written, creditMax);
     return this.#context.nextStep(this.#credit < this.#context.stepRecords);
   }
 
-  /** Reads one step's records. Returns where the next step starts; undefined after the last. */
-  async #scan(start: Uint8Array): Promise<Uint8Array | undefined> {
-    const { backend, index, ahead, stepRecords } = this.#context;
-    const stepMax = Math.min(await ahead.history(start), stepRecords);
-    const end = historyKey(this.#to + 1, 0);
-    const { batch, next } = backend.read((txn) => takeStep(txn, start, end, stepMax));
-    this.#credit -= batch.length;
+  /** Visits the records up to `from`. Like the other passes, it returns false if it is stopped. */
+  async #scanOld(): Promise<boolean> {
+    const { spans, stepRecords } = this.#context;
+    const changed = await this.#findChangedSpans();
+    if (changed === undefined) return false;
+    let [start, records] = [0, 0];
+    const scanUpTo = async (end: number): Promise<boolean> => {
+      const isDone = await this.#scan(start, end, (batch) => this.#visit(batch), records);
+      this.#kept.close(end);
+      return isDone;
+    };
+    for (const [at, span] of spans.entries()) {
+      if (changed[at] === 1) {
+        records += span.records;
+        continue;
+      }
+      if (records > 0 && !(await scanUpTo((spans[at - 1] as Span).end))) return false;
+      if (this.#stepLeft <= 0 && !(await this.#nextStep())) return false;
+      this.#stepLeft -= 1 / (spanRecordsMin * stepRecords);
+      this.#kept.add(span);
+      [start, records] = [span.end, 0];
+    }
+    records = Number.POSITIVE_INFINITY;
+    return await scanUpTo(this.#from + 1);
+  }
+
+  /** Marks each span that loses a record with 1, or all if reading them is less work than this. */
+  async #findChangedSpans(): Promise<Uint8Array | undefined> {
+    const { spans } = this.#context;
+    const changed = new Uint8Array(spans.length + 1);
+    const records = spans.reduce((sum, span) => sum + span.records, 0);
+    if (this.#to - this.#from >= records) return changed.fill(1);
+    const isDone = await this.#scan(this.#from + 1, this.#to + 1, (batch) => {
+      for (const [key, record] of batch) {
+        const { previous } = readHistoryHeader(record, mainOf(key));
+        if (previous !== undefined) changed[findSpan(spans, previous.main)] = 1;
+      }
+    });
+    return isDone ? changed : undefined;
+  }
+
+  /** Reads the revisions from `start` until before `end`. `expected` bounds each prefetch. */
+  async #scan(
+    start: number,
+    end: number,
+    visit: (batch: readonly Entry[]) => Promise<void> | void,
+    expected = Number.POSITIVE_INFINITY,
+  ): Promise<boolean> {
+    const { backend, ahead, stepRecords } = this.#context;
+    const endKey = historyKey(end, 0);
+    let next: Uint8Array | undefined = start < end ? historyKey(start, 0) : undefined;
+    while (next !== undefined) {
+      if (this.#stepLeft <= 0 && !(await this.#nextStep())) return false;
+      const from: Uint8Array = next;
+      const stepMax = Math.min(await ahead.history(from, expected), stepRecords);
+      const step: Step = backend.read((txn) => takeStep(txn, from, endKey, stepMax));
+      next = step.next;
+      this.#credit -= step.batch.length;
+      this.#stepLeft -= next === undefined ? (spanRecordsMin + step.batch.length) / stepRecords : 1;
+      this.#stepLeft -= step.bytes / limits.compactionStepBytesMax;
+      await visit(step.batch);
+      if (this.#doomed.isFull && !(await this.#deleteDoomed())) return false;
+    }
+    return true;
+  }
+
+  async #visit(batch: readonly Entry[]): Promise<void> {
+    const { backend, index, ahead } = this.#context;
     await ahead.indexOf(batch.filter(([key]) => mainOf(key) <= this.#from));
     backend.read((txn) => {
       index.gathering(txn, () => {
@@ -181,7 +252,6 @@ class Compaction {
         }
       });
     });
-    return next;
   }
 
   #visitOld(txn: ReadTxn, main: number, sub: number, record: Uint8Array): void {
@@ -191,7 +261,7 @@ class Compaction {
     // A record with an empty key, which only a restore writes, is not indexed and stays.
     const newest = key.length === 0 ? { main, sub } : this.#newest(txn, key);
     if (newest?.main === main && newest.sub === sub && (!tombstone || main === this.#to)) {
-      if (!tombstone) this.#feed?.record(main, sub, false, keyValue);
+      if (!tombstone) this.#kept.record(main, sub, keyValue);
       return;
     }
     if (newest === undefined && !tombstone) {
@@ -210,7 +280,7 @@ class Compaction {
 
   #visitNew(main: number, sub: number, record: Uint8Array): void {
     const { previous, previousIsTombstone, tombstone } = readHistoryHeader(record, main);
-    this.#feed?.record(main, sub, tombstone, keyValueOf(record));
+    if (this.#wantsHash) this.#feed.record(main, sub, tombstone, keyValueOf(record));
     // An old predecessor, or a tombstone before `to`, was doomed when it was visited.
     if (previous !== undefined && previous.main > this.#from) {
       const isDoomed = previousIsTombstone && previous.main < this.#to;
@@ -243,6 +313,7 @@ class Compaction {
       timed?.meter.paused(timed.clock.monotonicMs() - beganMs);
       this.#batched += length;
       this.#credit -= length;
+      this.#stepLeft = 0;
     }
     return true;
   }
@@ -293,21 +364,18 @@ class Compaction {
 }
 
 /** `next`: where the following step starts; undefined after the last one. */
-function takeStep(
-  txn: ReadTxn,
-  from: Uint8Array,
-  to: Uint8Array,
-  limit: number,
-): { batch: readonly Entry[]; next: Uint8Array | undefined } {
+type Step = { batch: readonly Entry[]; bytes: number; next: Uint8Array | undefined };
+
+function takeStep(txn: ReadTxn, from: Uint8Array, to: Uint8Array, limit: number): Step {
   const batch: Entry[] = [];
   let bytes = 0;
   for (const entry of txn.range('history', from, to, { limit: limit + 1 })) {
     const isFull = batch.length === limit || bytes > limits.compactionStepBytesMax;
-    if (isFull) return { batch, next: entry[0] };
+    if (isFull) return { batch, bytes, next: entry[0] };
     batch.push(entry);
     bytes += entry[1].length;
   }
-  return { batch, next: undefined };
+  return { batch, bytes, next: undefined };
 }
 
 /** Reads the latest revision and those of the last scheduled and finished compactions. */

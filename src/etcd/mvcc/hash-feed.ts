@@ -4,6 +4,32 @@ import { etcdKeyBytes, writeEtcdRevisionKey } from './revision.ts';
 /** Large enough to amortize the native call over many records. */
 const bufferBytes = 64 * 1024;
 
+/** The CRC-32C of some bytes, as a signed number, which V8 stores in place. */
+export type HashPart = { readonly crc: number; readonly bytes: number };
+
+/** Multiplies polynomials modulo CRC-32C's. The highest bit stands for x⁰. */
+function multiply(a: number, b: number): number {
+  let product = 0;
+  for (let bits = a | 0, term = b | 0; bits !== 0; bits <<= 1) {
+    product ^= term & (bits >> 31);
+    term = (term >>> 1) ^ (0x82f63b78 & -(term & 1));
+  }
+  return product;
+}
+
+/** The factors that move a CRC past 1, 2, 4, … bytes. */
+const shifts: number[] = [];
+for (let shift = 1 << 23; shifts.length < 53; shift = multiply(shift, shift)) shifts.push(shift);
+
+/** The CRC of the bytes behind `crc`, followed by those of `next`. */
+export function joinHashes(crc: number, next: HashPart): number {
+  let moved = crc;
+  for (let bit = 0, rest = next.bytes; rest > 0; bit++, rest = Math.floor(rest / 2)) {
+    if ((rest & 1) === 1) moved = multiply(moved, shifts[bit] as number);
+  }
+  return moved ^ next.crc;
+}
+
 /**
  * etcd's HashKV over records in revision order: CRC-32C of the bucket's name and then of each
  * record's key and value as they stand in etcd's bbolt bucket.
@@ -12,15 +38,29 @@ export class HashFeed {
   readonly #buffer = Buffer.allocUnsafe(bufferBytes);
   #used = 0;
   #crc = 0;
+  #bytes = 0;
 
-  constructor() {
-    this.#add(Buffer.from('key'));
+  constructor(bucket = 'key') {
+    this.#add(Buffer.from(bucket));
   }
 
   record(main: number, sub: number, tombstone: boolean, keyValue: Uint8Array): void {
     if (this.#used + etcdKeyBytes + 1 > bufferBytes) this.#flush();
     this.#used += writeEtcdRevisionKey(this.#buffer, this.#used, main, sub, tombstone);
     this.#add(keyValue);
+  }
+
+  append(part: HashPart): void {
+    this.#crc = joinHashes(this.sum(), part) >>> 0;
+    this.#bytes += part.bytes;
+  }
+
+  /** Returns the hash so far, and goes on as if it had been fed nothing. */
+  take(): HashPart {
+    const part = { crc: this.sum() | 0, bytes: this.#bytes };
+    this.#crc = 0;
+    this.#bytes = 0;
+    return part;
   }
 
   sum(): number {
@@ -31,7 +71,7 @@ export class HashFeed {
   #add(bytes: Uint8Array): void {
     if (this.#used + bytes.length > bufferBytes) this.#flush();
     if (bytes.length > bufferBytes) {
-      this.#crc = crc32c(bytes, this.#crc);
+      this.#hash(bytes);
       return;
     }
     this.#buffer.set(bytes, this.#used);
@@ -39,7 +79,12 @@ export class HashFeed {
   }
 
   #flush(): void {
-    if (this.#used > 0) this.#crc = crc32c(this.#buffer.subarray(0, this.#used), this.#crc);
+    if (this.#used > 0) this.#hash(this.#buffer.subarray(0, this.#used));
     this.#used = 0;
+  }
+
+  #hash(bytes: Uint8Array): void {
+    this.#crc = crc32c(bytes, this.#crc);
+    this.#bytes += bytes.length;
   }
 }

@@ -100,10 +100,11 @@ export class ReadAhead {
   }
 
   /** Prefetches history records starting at `from`. Returns how many can then be read. */
-  async history(from: Uint8Array): Promise<number> {
+  async history(from: Uint8Array, countMax = Number.POSITIVE_INFINITY): Promise<number> {
     if (!this.isWorth) return Number.POSITIVE_INFINITY;
     const startMs = this.#nowMs();
-    const count = await this.#loadHistory(from, this.#scanRecords.count).catch(() => 0);
+    const limit = Math.min(this.#scanRecords.count, countMax);
+    const count = await this.#loadHistory(from, limit).catch(() => 0);
     this.#scanRecords.took(count, this.#nowMs() - startMs);
     return count || limits.slowReadKeysMax;
   }

@@ -24,6 +24,7 @@ import {
   scheduledCompactKey,
 } from './compaction.ts';
 import { type HashKvAnswer, type HashKvResult, hashKvOf } from './hash-kv.ts';
+import type { Span } from './hashed-spans.ts';
 import { KeyIndex } from './key-index.ts';
 import type { Write } from './reach.ts';
 import { Reach } from './reach.ts';
@@ -67,6 +68,8 @@ export type StoreOptions = {
   /** Paces compactions while clients write; without it they run at full speed. */
   readonly clock?: Clock;
   readonly compactionBatch?: CompactionBatch;
+  /** Each compaction reads all old records, so that its hash shows new damage to any of them. */
+  readonly rereadsHistory?: boolean;
   /** Defaults to the values in limits.ts. */
   readonly limits?: Limits;
   readonly listCache?: BlockCacheBounds;
@@ -107,6 +110,7 @@ export class MvccStore {
   readonly #openedCompactRevision: number;
   #finishedRevision: number;
   #compactions: Promise<void> = Promise.resolve();
+  #spans: readonly Span[] = [];
   #mayHoldOrphans: boolean;
   #resumed: Promise<void> | undefined;
   #pauses = 0;
@@ -481,6 +485,7 @@ export class MvccStore {
       backend: this.#backend,
       index: this.#index,
       stepRecords: (this.#options.limits ?? limits).compactionStepRecords,
+      spans: this.#spans,
       ahead: this.ahead,
       nextStep: (rests: boolean) => this.#nextStep(pace, rests),
       revision: () => this.#currentRevision,
@@ -491,7 +496,8 @@ export class MvccStore {
     };
     const end = await runCompaction(context, job);
     if (end === undefined) return;
-    const { hash, orphans } = end;
+    const { hash, orphans, spans } = end;
+    if (this.#options.rereadsHistory !== true) this.#spans = spans;
     this.#finishedRevision = job.to;
     if (this.#mayHoldOrphans) observer?.swept(orphans);
     this.#mayHoldOrphans = false;

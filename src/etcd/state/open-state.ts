@@ -35,6 +35,7 @@ export type StateSettings = Machine & {
   readonly leaseTtlSecondsMin: number;
   readonly leaseCheckpoints?: LeaseCheckpoints;
   readonly compactionBatch?: CompactionBatch;
+  readonly rereadsHistory?: boolean;
   readonly sharing?: Sharing;
   readonly waitsForDisk?: () => boolean;
   readonly quotaBytes: number | undefined;

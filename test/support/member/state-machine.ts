@@ -39,6 +39,7 @@ export type StateMachineOptions = {
   readonly answerBytesMax?: number;
   readonly leaseCheckpoints?: LeaseCheckpoints;
   readonly compactionBatch?: CompactionBatch;
+  readonly rereadsHistory?: boolean;
   readonly compactionMeter?: CompactionMeter;
   readonly sharing?: Sharing;
   readonly waitsForDisk?: () => boolean;
@@ -80,6 +81,7 @@ export class StateMachine {
     return loadState(backend, {
       ...stateOptions,
       sharing: this.#options.sharing,
+      rereadsHistory: this.#options.rereadsHistory === true,
       ...(listCache && { listCache }),
       ...(clock && { clock }),
       ...(readBounds && { readBounds }),
