@@ -2,7 +2,9 @@
  * A real kube-apiserver on three members, over mutual TLS: it starts on a full store, and then
  * updates objects at a fixed rate while clients watch them and it compacts the history.
  */
+import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
+import type { IncomingMessage } from 'node:http';
 import { createInterface } from 'node:readline';
 import { setTimeout } from 'node:timers/promises';
 import { utf8Bytes } from '../../../src/base/bytes.ts';
@@ -89,14 +91,24 @@ async function fill(target: Target, scale: Scale): Promise<void> {
   });
 }
 
-/** Returns a function that tells how many updates the watch has delivered. */
-async function watch(server: KubeApiserver, version: string): Promise<() => number> {
-  const response = await server.open('GET', `${path}?watch=1&resourceVersion=${version}`);
-  let updates = 0;
-  createInterface(response)
-    .on('line', (line) => (updates += line.startsWith('{"type":"MODIFIED"') ? 1 : 0))
-    // The watch ends with the server. An earlier end shows in the count.
-    .on('error', () => {});
+/**
+ * Returns a function that tells how many updates the watch has delivered. kube-apiserver ends a
+ * watch that falls behind, so it resumes as an informer does.
+ */
+async function watch(server: KubeApiserver, first: string): Promise<() => number> {
+  let [updates, version] = [0, first];
+  const open = () => server.open('GET', `${path}?watch=1&resourceVersion=${version}`);
+  const follow = async (opened: IncomingMessage): Promise<void> => {
+    for (let response = opened; ; response = await open()) {
+      for await (const line of createInterface(response)) {
+        if (!line.startsWith('{"type":"MODIFIED"')) return console.error(`a watch got ${line}`);
+        updates += 1;
+        version = /"resourceVersion":"(\d+)"/.exec(line)?.[1] ?? '';
+      }
+    }
+  };
+  // The watch ends with the server. An earlier end shows in the count.
+  follow(await open()).catch(() => {});
   return () => updates;
 }
 
@@ -147,7 +159,11 @@ async function run(target: Target, scale: Scale): Promise<Figures> {
   const latencies = await update(server, scale);
   const cpuMicros = ((target.cpuSeconds() - cpuAtUpdates) * 1e6) / latencies.count;
   const memory = target.memory();
-  await until('each watch has every update', () => watches.every((n) => n() === latencies.count));
+  const hasAll = (): boolean => {
+    for (const count of watches) assert.equal(count(), latencies.count);
+    return true;
+  };
+  await until('each watch has every update', hasAll, { limitMs: 15_000 });
   if ((await compactRevisionOf(target)) <= Number(metadata.resourceVersion))
     throw new Error('kube-apiserver has compacted none of the updates');
   const [p50Ms, p99Ms] = [latencies.percentile(0.5), latencies.percentile(0.99)];
