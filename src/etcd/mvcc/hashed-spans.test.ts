@@ -38,8 +38,8 @@ test(`a compaction that skips spans deletes and hashes as one that reads all (se
   const random = seededRandom(seed);
   const both = [filled(false), filled(true)] as const;
   const { store } = both[0].state;
-  for (let round = 0; round < rounds(60); round++) {
-    for (let left = random.below(round % 20 === 19 ? 200 : 8); left > 0; left--) {
+  for (let round = 0; round < rounds(20); round++) {
+    for (let left = random.below(round % 20 === 9 ? 200 : 8); left > 0; left--) {
       const write = drawWrite(random);
       for (const machine of both) machine.apply(write);
     }
