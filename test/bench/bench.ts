@@ -1,11 +1,12 @@
 /**
  * `make bench`: measures etcd-ts beside Go etcd in alternating pairs and checks the project's
- * goals. A run of three pairs or more rewrites the sections of docs/reference/benchmarks.md whose
- * rows it has all measured, and README's summary.
+ * goals. A whole run of three pairs or more writes each row to docs/reference/benchmarks.md as soon
+ * as it is measured, and updates README's summary and chart.
  *
  *   --quick                 one short pair of the scenarios that have a goal
  *   ONLY=name[,name…]       the scenarios whose names start this way, long ones too
  *   ONLY=bystander[-name]   instead, a modest client beside careless ones; a load lasts 5 s
+ *   PUBLISH=1               writes the rows of ONLY too
  *   AGAINST=path[,path…]    other checkouts as opponents instead of Go etcd
  *   PAIRS=3                 the pairs of all but the long scenarios
  *   SECONDS_EACH=2          the length of a load; kube-apiserver's lasts 15 times as long
@@ -17,13 +18,14 @@ import { resolve } from 'node:path';
 import { systemRandom } from '../../src/base/random.ts';
 import { MemoryGroup } from '../support/processes/memory-group.ts';
 import { missingPeers, repositoryRoot } from '../support/processes/peers.ts';
-import { measuredBy, writeMarkedSection } from '../support/text/marked-section.ts';
+import { measuredBy } from '../support/text/marked-section.ts';
 import { chosenLoads, compareBystanders } from './bystander/table.ts';
 import { type Contender, goEtcd, install } from './contender.ts';
 import { missingH2load } from './load/h2load.ts';
 import { missingKubeApiserver } from './load/kube-apiserver.ts';
 import { writeOverview } from './overview.ts';
 import { compare } from './pairs.ts';
+import { publishRows } from './published.ts';
 import { formatGoals, formatReport, type Row } from './report.ts';
 import { isHuge, type Scenario } from './scenario.ts';
 import { apiserverScenario } from './scenarios/apiserver.ts';
@@ -36,7 +38,7 @@ import { putScenarios } from './scenarios/put.ts';
 import { rangeScenarios } from './scenarios/range.ts';
 import { watchScenarios } from './scenarios/watch.ts';
 
-const general: readonly Scenario[] = [
+const all: readonly Scenario[] = [
   ...everydayScenarios,
   ...rangeScenarios,
   ...putScenarios,
@@ -45,10 +47,8 @@ const general: readonly Scenario[] = [
   ...maintenanceScenarios,
   ...growthScenarios,
   ...controlPlaneScenarios,
+  apiserverScenario,
 ];
-const all = [...general, apiserverScenario];
-/** The marked sections of the manual. */
-const sections = { bench: general, apiserver: [apiserverScenario] };
 
 const publishedPairsMin = 3;
 
@@ -83,33 +83,33 @@ function isChosen({ name, table, isLong, goals = [] }: Scenario): boolean {
   return isQuick ? goals.length > 0 : isHuge || !isLong;
 }
 
-async function rowsAgainst(theirs: Contender): Promise<readonly Row[]> {
-  const rows = await compare(chosen, { ours, theirs }, plan);
-  if (rows.some(({ failure }) => failure !== undefined)) process.exitCode = 1;
-  return rows;
-}
+const isPublished =
+  !isQuick &&
+  against.length === 0 &&
+  (process.env['PUBLISH'] === '1' || ['', 'bystander'].includes(only.join()));
 
-function publish(rows: readonly Row[]): void {
-  const settings = isQuick
-    ? 'one short pair; a million stands for 20,000'
-    : `${plan.pairs} pairs, ${plan.seconds} s a load, ${process.uptime().toFixed(0)} s in all`;
+function describeRun(settings: string): string {
   const choice = only.length > 0 ? ` ONLY=${only.join()}` : '';
   const command = `SEED=${plan.seed} make ${isQuick ? 'bench-quick' : 'bench'}${choice}`;
-  const by = measuredBy(command).replace(/\.$/, `, ${settings}.`);
-  const textOf = (some: readonly Row[]): string => `${by}\n\n${formatReport(some)}\n`;
-  // The goals are the project's own, so they are printed and not published.
-  console.log(`\n${textOf(rows)}\n${formatGoals(rows)}\n`);
-  const measured = rows.filter(({ pairs }) => !isQuick && pairs.length >= publishedPairsMin);
-  let isPublished = false;
-  for (const [name, scenarios] of Object.entries(sections)) {
-    const own = measured.filter(({ scenario }) => scenarios.includes(scenario));
-    if (own.length < scenarios.filter(({ isLong }) => !isLong).length) continue;
-    writeMarkedSection('docs/reference/benchmarks.md', name, textOf(own));
-    isPublished = true;
-  }
-  if (isPublished) writeOverview();
-  else
-    console.log(`Only a whole section with ${publishedPairsMin} pairs of each row is published.`);
+  return measuredBy(command).replace(/\.$/, `, ${settings}.`);
+}
+
+const run = describeRun(
+  isQuick
+    ? 'one short pair; a million stands for 20,000'
+    : `${plan.pairs} pairs, ${plan.seconds} s a load`,
+);
+
+function publish(row: Row): void {
+  if (!isPublished || row.pairs.length < publishedPairsMin) return;
+  publishRows(row.scenario === apiserverScenario ? 'apiserver' : 'bench', formatReport([row]), run);
+  writeOverview();
+}
+
+async function rowsAgainst(theirs: Contender): Promise<readonly Row[]> {
+  const rows = await compare(chosen, { ours, theirs }, plan, publish);
+  if (rows.some(({ failure }) => failure !== undefined)) process.exitCode = 1;
+  return rows;
 }
 
 const careless = chosenLoads(only);
@@ -118,7 +118,8 @@ if (careless.length > 0) {
   if (lack !== false) refuse(lack);
   const [path] = against;
   const theirs = path === undefined ? goEtcd : install(path, resolve(path));
-  const scale = { ...plan, seconds: numberOf('SECONDS_EACH', 5) };
+  const seconds = numberOf('SECONDS_EACH', 5);
+  const scale = { ...plan, seconds, isPublished, run: describeRun(`${seconds} s a load`) };
   await compareBystanders(careless, install('etcd-ts', repositoryRoot), theirs, scale);
   process.exit();
 }
@@ -135,7 +136,11 @@ if (noApiserver !== false && !isQuick && only.length === 0)
 if (!MemoryGroup.isPossible())
   console.log('The working set is left out: control groups need root.');
 const ours = install('etcd-ts', repositoryRoot);
-if (against.length === 0) publish(await rowsAgainst(goEtcd));
+if (against.length === 0) {
+  const rows = await rowsAgainst(goEtcd);
+  // The goals are the project's own, so they are printed and not published.
+  console.log(`\n${run}\n\n${formatReport(rows)}\n\n${formatGoals(rows)}\n`);
+}
 for (const theirs of against.map((path) => install(path, resolve(path)))) {
   console.log(`\nThis checkout / ${theirs.name}\n\n${formatReport(await rowsAgainst(theirs))}\n`);
 }

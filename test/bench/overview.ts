@@ -3,10 +3,11 @@
  * docs/reference/benchmarks.md. `make bench` runs this after measuring;
  * `node test/bench/overview.ts` uses the existing figures.
  */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { repositoryRoot } from '../support/processes/peers.ts';
 import { writeMarkedSection } from '../support/text/marked-section.ts';
+import { parseRows, readPublished } from './published.ts';
 import { columns } from './report.ts';
 import { tables } from './scenario.ts';
 
@@ -29,26 +30,14 @@ const further: Readonly<Record<string, readonly string[]>> = {
 
 /** The first figure of every row, and the `further` ones. */
 export function overviewRows(report: string): OverviewRow[] {
-  return report.split('\n\n').flatMap((text) => {
-    const [head = [], , ...rows] = text
-      .trim()
-      .split('\n')
-      .map((line) =>
-        line
-          .split('|')
-          .slice(1, -1)
-          .map((cell) => cell.trim()),
-      );
-    const [table = ''] = head;
+  return parseRows(report).flatMap(([[table, title] = ['', ''], ...cells]) => {
     if (!Object.values<string>(tables).includes(table)) return [];
-    return rows.flatMap((texts) =>
-      head
-        .flatMap((unit, at) => {
-          const figure = parseCell(texts[at] ?? '');
-          return figure ? { table, title: texts[0] ?? '', unit, figure } : [];
-        })
-        .filter(({ unit }, at) => at === 0 || further[table]?.includes(unit)),
-    );
+    return cells
+      .flatMap(([unit, text]) => {
+        const figure = parseCell(text);
+        return figure ? { table, title, unit, figure } : [];
+      })
+      .filter(({ unit }, at) => at === 0 || further[table]?.includes(unit));
   });
 }
 
@@ -157,8 +146,7 @@ ${lines.join('\n')}
 }
 
 export function writeOverview(): void {
-  const report = readFileSync(join(repositoryRoot, 'docs/reference/benchmarks.md'), 'utf8');
-  const rows = overviewRows(report);
+  const rows = overviewRows(readPublished());
   writeFileSync(join(repositoryRoot, 'docs/images/throughput.svg'), drawOverview(rows));
   writeMarkedSection('README.md', 'bench', formatOverview(rows));
 }

@@ -16,6 +16,7 @@ export async function compare(
   scenarios: readonly Scenario[],
   { ours, theirs }: Readonly<Record<Side, Contender>>,
   plan: Plan,
+  onRow?: (row: Row) => void,
 ): Promise<readonly Row[]> {
   const rows: Row[] = [];
   const runners = [new Runner('ours', ours), new Runner('theirs', theirs)];
@@ -26,6 +27,7 @@ export async function compare(
       stopGoClient();
       console.log(formatRow(row), `${((performance.now() - startMs) / 1000).toFixed(0)} s`);
       rows.push(row);
+      onRow?.(row);
     }
     for (const runner of runners) await runner.close();
   }

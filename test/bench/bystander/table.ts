@@ -6,9 +6,8 @@ import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { EtcdClient } from '../../support/etcd-client.ts';
-import { measuredBy, writeMarkedSection } from '../../support/text/marked-section.ts';
 import type { Contender } from '../contender.ts';
-import { goEtcd } from '../contender.ts';
+import { publishRows } from '../published.ts';
 import { formatTable } from '../report.ts';
 import { Target } from '../target.ts';
 import type { Endured } from './bystander.ts';
@@ -16,11 +15,24 @@ import { endure } from './bystander.ts';
 import type { Tally } from './careless.ts';
 import { type Load, loads, password } from './loads.ts';
 
-type Plan = { readonly seed: number; readonly seconds: number };
+type Plan = {
+  readonly seed: number;
+  readonly seconds: number;
+  readonly isPublished: boolean;
+  /** The command, the day and the machine. */
+  readonly run: string;
+};
 type Outcome = Endured &
   Tally & { readonly ended: number; readonly elections: number; readonly turnMs: number };
 
 const goals = { turnMs: 50, p99Ms: 100 };
+const head = [
+  'beside about',
+  'harm',
+  'longest turn, CPU ms',
+  'p99 ms',
+  "the load's calls served (failed)",
+];
 const probe = pathToFileURL(join(import.meta.dirname, 'turn-probe.ts')).href;
 
 function nextMessage<T>(child: ChildProcess): Promise<T> {
@@ -130,7 +142,7 @@ export function chosenLoads(only: readonly string[]): readonly Load[] {
   return loads.filter(({ name }) => only.some((start) => `bystander-${name}`.startsWith(start)));
 }
 
-/** A run of all loads against Go etcd rewrites the table of docs/reference/benchmarks.md. */
+/** The goals are the project's own, so they are printed and not published. */
 export async function compareBystanders(
   chosen: readonly Load[],
   ours: Contender,
@@ -140,21 +152,12 @@ export async function compareBystanders(
   const rows: string[][] = [];
   for (const load of chosen) {
     const outcome = await measure(load, ours, plan);
-    rows.push(rowOf(load, outcome, await measure(load, theirs, plan)));
-    console.log(rows.at(-1)?.join(' | '), outcome.lastError);
+    const row = rowOf(load, outcome, await measure(load, theirs, plan));
+    rows.push(row);
+    console.log(row.join(' | '), outcome.lastError);
+    if (plan.isPublished) publishRows('bystander', formatTable(head, [row.slice(0, -1)]), plan.run);
     if (harmOf(outcome) !== 'none') process.exitCode = 1;
   }
-  const head = [
-    'beside about',
-    'harm',
-    'longest turn, CPU ms',
-    'p99 ms',
-    "the load's calls served (failed)",
-    'goals',
-  ];
-  const by = measuredBy(`SEED=${plan.seed} make bench ONLY=bystander`);
-  const text = `${by}\n\n${formatTable(head, rows)}\n`;
-  console.log(`\nThis checkout / ${theirs.name}: ${text}`);
-  const isWhole = chosen.length === loads.length && theirs === goEtcd;
-  if (isWhole) writeMarkedSection('docs/reference/benchmarks.md', 'bystander', text);
+  const table = formatTable([...head, 'goals'], rows);
+  console.log(`\nThis checkout / ${theirs.name}: ${plan.run}\n\n${table}\n`);
 }

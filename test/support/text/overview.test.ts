@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { drawOverview, formatOverview, overviewRows } from '../../bench/overview.ts';
+import { mergeRows } from '../../bench/published.ts';
 import { formatReport } from '../../bench/report.ts';
 import type { Figures, Scenario } from '../../bench/scenario.ts';
 import { repositoryRoot } from '../processes/peers.ts';
@@ -35,4 +36,14 @@ test('README lists what Go etcd does better, with idle memory; the chart has no 
     'Go etcd is ahead in everyday row, idle memory (three members: 20 MiB, ours 80), and p99 under\nkube-apiserver.\n',
   );
   assert.deepEqual(drawOverview(rows).match(/\w+ row/g), ['everyday row']);
+});
+
+test('a run replaces only its own rows, and a run without rows is no longer listed', () => {
+  const table = (rows: string): string => `| load | ms |\n| --- | --- |\n${rows}`;
+  const head = '| load | ms | run |\n| --- | --- | --- |';
+  const first = mergeRows('', table('| get | 5 |\n| put | 6 |'), 'old');
+  const mixed = mergeRows(first, table('| get | 7 |'), 'new');
+  assert.equal(mixed, `1. old\n2. new\n\n${head}\n| get | 7 | 2 |\n| put | 6 | 1 |\n`);
+  const whole = mergeRows(mixed, table('| put | 8 |'), 'new');
+  assert.equal(whole, `1. new\n\n${head}\n| get | 7 | 1 |\n| put | 8 | 1 |\n`);
 });
