@@ -12,6 +12,28 @@ export interface Cursor {
   readonly spareBytes?: number;
   /** Copies the value's bytes from `start` up to `end` into `target` at `at`. */
   copyValue(target: Uint8Array, at: number, start: number, end: number): void;
+  /**
+   * Moves past the next entries for as long as `take` accepts them where they lie, which costs half
+   * as much as `next`. It may stop anywhere, and does so ahead of the key `before`. The cursor then
+   * has no entry until `next`.
+   */
+  skim?(take: TakeEntry, before?: Uint8Array): void;
+  /** Like `skim`, for as long as `batch` has room. */
+  fill?(batch: Batch): void;
+}
+
+export type TakeEntry = (
+  bytes: Buffer,
+  keyStart: number,
+  valueStart: number,
+  end: number,
+) => boolean;
+
+/** Collects entries, each value directly after its key. A cursor over sizes only writes no `data`. */
+export interface Batch {
+  readonly data: Buffer;
+  /** Returns where in `data` the entry goes, or −1 if it does not fit. */
+  reserve(keyBytes: number, valueBytes: number): number;
 }
 
 type Entry = readonly [key: Uint8Array, value: Uint8Array];

@@ -1,9 +1,15 @@
 import { emptyBytes } from '../../base/bytes.ts';
-import { type Cursor, IterableCursor } from '../../base/cursor.ts';
+import { type Batch, type Cursor, copyBytes, IterableCursor } from '../../base/cursor.ts';
 import { authRecords } from '../auth/auth-record.ts';
 import { type Bucket, cursorsOf, type Entry, type ReadTxn } from '../backend/backend.ts';
 import { isTombstone, keyValueOf, keyValueOffset } from '../mvcc/history-record.ts';
-import { etcdRevisionKey, mainOf, subOf, writeEtcdRevisionKey } from '../mvcc/revision.ts';
+import {
+  etcdKeyBytes,
+  etcdRevisionKey,
+  mainOf,
+  subOf,
+  writeEtcdRevisionKey,
+} from '../mvcc/revision.ts';
 
 /** etcd's buckets to be written as a bbolt file. */
 export type BucketExport = {
@@ -77,6 +83,9 @@ class KeyBucketCursor implements Cursor {
   valueBytes = 0;
   spareBytes = 0;
   readonly #sizesOnly: boolean;
+  /** The last key's revision. */
+  #main = -1;
+  #sub = 0;
 
   constructor(history: Cursor, sizesOnly: boolean) {
     this.#sizesOnly = sizesOnly;
@@ -95,10 +104,7 @@ class KeyBucketCursor implements Cursor {
     history.copyValue(this.#head, 0, 0, this.#head.length);
     const tombstone = isTombstone(this.#head);
     this.key = tombstone ? this.#tombstoneKey : this.#putKey;
-    if (!this.#sizesOnly) {
-      const { key } = history;
-      writeEtcdRevisionKey(this.key, 0, mainOf(key), subOf(key), tombstone);
-    }
+    if (!this.#sizesOnly) this.#writeKey(history.key, 0, tombstone, this.key, 0);
     this.valueBytes = history.valueBytes - keyValueOffset(this.#head, 0);
     if (this.valueBytes < 0) throw new Error('a history record is shorter than its header');
     this.spareBytes = isEstimated ? history.valueBytes - this.valueBytes - Number(tombstone) : 0;
@@ -108,6 +114,30 @@ class KeyBucketCursor implements Cursor {
   copyValue(target: Uint8Array, at: number, start: number, end: number): void {
     const offset = keyValueOffset(this.#head, 0);
     this.#history.copyValue(target, at, offset + start, offset + end);
+  }
+
+  fill(batch: Batch): void {
+    this.#history.skim?.((bytes, key, record, end) => {
+      const start = record + keyValueOffset(bytes, record);
+      if (end - record > measuredBytesMax || !(start < end)) return false;
+      const tombstone = isTombstone(bytes, record);
+      const keyBytes = tombstone ? etcdKeyBytes + 1 : etcdKeyBytes;
+      const at = batch.reserve(keyBytes, end - start);
+      if (at < 0 || this.#sizesOnly) return at >= 0;
+      this.#writeKey(bytes, key, tombstone, batch.data, at);
+      copyBytes(bytes, start, end, batch.data, at + keyBytes);
+      return true;
+    });
+  }
+
+  /** The file's writer does not see the keys of `fill`, so their order is checked here. */
+  #writeKey(bytes: Uint8Array, key: number, tombstone: boolean, target: Buffer, at: number): void {
+    const main = mainOf(bytes, key);
+    const sub = subOf(bytes, key);
+    if ((main - this.#main || sub - this.#sub) <= 0) throw new Error('the history is out of order');
+    this.#main = main;
+    this.#sub = sub;
+    writeEtcdRevisionKey(target, at, main, sub, tombstone);
   }
 }
 

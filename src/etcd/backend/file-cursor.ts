@@ -1,6 +1,6 @@
 import { readSync } from 'node:fs';
 import { utf8Text } from '../../base/bytes.ts';
-import { type Cursor, copyBytes } from '../../base/cursor.ts';
+import { type Cursor, copyBytes, type TakeEntry } from '../../base/cursor.ts';
 import { ScratchBuffer } from '../../base/scratch-buffer.ts';
 import type { Bucket, OpenCursor } from './backend.ts';
 import type { Read } from './file-mapping.ts';
@@ -146,6 +146,22 @@ export class FileCursor implements Cursor {
     } else {
       const value = valueStartAt(page, this.#node);
       copyBytes(page, value + start, value + end, target, at);
+    }
+  }
+
+  skim(take: TakeEntry, before?: Uint8Array): void {
+    while (this.#nextNode(0) >= 0) {
+      const leaf = this.#path[0] as Level;
+      const { page, count } = leaf;
+      leaf.next -= 1;
+      if (before !== undefined && compareKeyAt(page, count - 1, before) >= 0) return;
+      for (; leaf.next < count; leaf.next++) {
+        const node = nodeAt(page, leaf.next);
+        if (nodeFlagsAt(page, node) === nodeFlag.bigData) return;
+        const value = valueStartAt(page, node);
+        if (!take(page, node + nodeHeadBytes, value, value + valueLengthAt(page, node))) return;
+        this.#entriesLeft -= 1;
+      }
     }
   }
 

@@ -1,5 +1,5 @@
 import { compareBytes, emptyBytes } from '../../base/bytes.ts';
-import { type Cursor, copyBytes } from '../../base/cursor.ts';
+import { type Cursor, copyBytes, type TakeEntry } from '../../base/cursor.ts';
 import type { Bucket, Entry, RangeOptions, ReadTxn } from './backend.ts';
 import type { PendingWrites } from './pending-writes.ts';
 
@@ -105,6 +105,11 @@ export class MergedCursor implements Cursor {
   copyValue(target: Uint8Array, at: number, start: number, end: number): void {
     if (this.#pendingValue === undefined) this.#stored.copyValue(target, at, start, end);
     else copyBytes(this.#pendingValue, start, end, target, at);
+  }
+
+  skim(take: TakeEntry, before?: Uint8Array): void {
+    if (this.#storedEntry !== 'consumed' || before !== undefined) return;
+    this.#stored.skim?.(take, this.#pending.key);
   }
 
   /** Negative when the next stored entry comes before the pending key. */

@@ -79,8 +79,8 @@ export function readHistoryHeader(record: Uint8Array, main: number): HistoryHead
   };
 }
 
-export function isTombstone(record: Uint8Array): boolean {
-  return ((record[1] as number) & flag.tombstone) !== 0;
+export function isTombstone(bytes: Uint8Array, start = 0): boolean {
+  return ((bytes[start + 1] as number) & flag.tombstone) !== 0;
 }
 
 /** A view of the KeyValue. */

@@ -33,12 +33,12 @@ export function historyKey(main: number, sub: number): Buffer {
   return key;
 }
 
-export function mainOf(key: Uint8Array): number {
-  return uint32At(key, 0) * TWO_32 + uint32At(key, 4);
+export function mainOf(key: Uint8Array, start = 0): number {
+  return uint32At(key, start) * TWO_32 + uint32At(key, start + 4);
 }
 
-export function subOf(key: Uint8Array): number {
-  return uint32At(key, 8);
+export function subOf(key: Uint8Array, start = 0): number {
+  return uint32At(key, start + 8);
 }
 
 /** The revision as etcd's `key` bucket and its compaction marks write it. */

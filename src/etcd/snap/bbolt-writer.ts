@@ -1,6 +1,6 @@
 import { assert } from '../../base/assert.ts';
 import { compareBytes, utf8Bytes, writeU64 } from '../../base/bytes.ts';
-import { type Cursor, copyBytes, IterableCursor } from '../../base/cursor.ts';
+import { type Batch, type Cursor, copyBytes, IterableCursor } from '../../base/cursor.ts';
 import { limits } from '../config/limits.ts';
 import {
   BUCKET_ELEMENT,
@@ -130,13 +130,13 @@ function roomFor({ key, valueBytes, spareBytes = 0 }: Cursor): number {
 }
 
 /** The leaf page being filled. Its data is staged, because it follows the last element. */
-class Leaf {
+class Leaf implements Batch {
   count = 0;
   bytes = PAGE_HEADER_BYTES;
   readonly #flags: number;
   readonly #keyBytes: number[] = [];
   readonly #valueBytes: number[] = [];
-  readonly #data = Buffer.alloc(PAGE_BYTES);
+  readonly data = Buffer.alloc(PAGE_BYTES);
   #used = 0;
   /** An entry larger than a page is not staged: write the leaf before its cursor moves. */
   #oversized: Cursor | undefined;
@@ -146,7 +146,7 @@ class Leaf {
   }
 
   get firstKey(): Uint8Array {
-    return this.#oversized?.key ?? this.#data.subarray(0, this.#keyBytes[0] ?? 0);
+    return this.#oversized?.key ?? this.data.subarray(0, this.#keyBytes[0] ?? 0);
   }
 
   add(entry: Cursor, needsValue: boolean): void {
@@ -159,9 +159,20 @@ class Leaf {
       this.#oversized = entry;
       return;
     }
-    if (needsValue || this.count === 1) this.#data.set(key, this.#used);
-    if (needsValue) entry.copyValue(this.#data, this.#used + key.length, 0, valueBytes);
+    if (needsValue || this.count === 1) this.data.set(key, this.#used);
+    if (needsValue) entry.copyValue(this.data, this.#used + key.length, 0, valueBytes);
     this.#used += key.length + valueBytes;
+  }
+
+  reserve(keyBytes: number, valueBytes: number): number {
+    const bytes = keyBytes + valueBytes;
+    if (this.bytes + ELEMENT_BYTES + bytes > PAGE_BYTES) return -1;
+    this.#keyBytes[this.count] = keyBytes;
+    this.#valueBytes[this.count] = valueBytes;
+    this.count += 1;
+    this.bytes += ELEMENT_BYTES + bytes;
+    this.#used += bytes;
+    return this.#used - bytes;
   }
 
   write(page: Buffer, id: number, overflow: number): void {
@@ -169,7 +180,7 @@ class Leaf {
     writePageHeader(page, { id, flags: PageFlag.leaf, count, overflow });
     let at = PAGE_HEADER_BYTES + ELEMENT_BYTES * count;
     if (this.#oversized === undefined) {
-      copyBytes(this.#data, 0, this.#used, page, at);
+      copyBytes(this.data, 0, this.#used, page, at);
     } else {
       const { key, valueBytes } = this.#oversized;
       page.set(key, at);
@@ -215,7 +226,12 @@ class TreePacker {
   fillLeaf(entry: Cursor): number {
     const placed = this.#leaves.length;
     let count = 0;
-    for (; this.#leaves.length === placed && entry.next(); count += 1) this.add(entry);
+    for (; this.#leaves.length === placed && entry.next(); count += 1) {
+      this.add(entry);
+      const before = this.#leaf.count;
+      entry.fill?.(this.#leaf);
+      count += this.#leaf.count - before;
+    }
     return count;
   }
 
