@@ -10,6 +10,7 @@ import { freePort, freePorts } from '../../support/network/ports.ts';
 import { repositoryRoot } from '../../support/processes/peers.ts';
 import { RunningCommand } from '../../support/processes/running-command.ts';
 import { command, copyOfTree, nodeFolder, pack, pathWith, projectWith } from './installed.ts';
+import { listsOnThread } from './read-threads.ts';
 
 /** Every Node.js that is maintained, as `engines` says. */
 const lines = [22, 24, 26] as const;
@@ -21,7 +22,7 @@ before(async () => {
 
 const program = (folder: string): string => join(folder, 'node_modules/.bin/etcd-ts');
 
-/** Starts a member, writes and reads a key through its JSON gateway, and stops it. */
+/** Starts a member, writes and reads a key through its JSON gateway, lists many, and stops it. */
 async function serves(folder: string, env: Readonly<Record<string, string>>): Promise<void> {
   const [clients, peers] = [await freePort(), await freePort()];
   const url = `http://127.0.0.1:${clients}`;
@@ -41,6 +42,7 @@ async function serves(folder: string, env: Readonly<Record<string, string>>): Pr
   };
   await ask('put', { key: 'YQ==', value: 'Yg==' });
   assert.partialDeepStrictEqual(await ask('range', { key: 'YQ==' }), { kvs: [{ value: 'Yg==' }] });
+  await listsOnThread(url);
   assert.equal(await member.stop(), 0);
   // Its log is JSON; Node's warnings would not be.
   const foreign = member.output.split('\n').filter((line) => line !== '' && !line.startsWith('{'));
