@@ -187,6 +187,8 @@ export type MemberView =
       readonly kind: 'unreachable';
       readonly memberName: string;
       readonly reason: string;
+      /** Whether its port is closed. Unlike a timeout, a slow operator cannot be the cause. */
+      readonly isRefused?: boolean;
       /** The peer URLs that the member's peer port reports; undefined if that is silent too. */
       readonly peerUrls?: readonly string[] | undefined;
       /** The public data of a member that wants a login and has no leader to grant one. */

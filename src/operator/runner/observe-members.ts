@@ -17,7 +17,6 @@ type AskedMember = {
 };
 
 const lateReason = 'does not answer in time';
-const refusedReason = 'refuses connections';
 
 /** Queries all members in parallel. Unreachable and foreign servers are results, not errors. */
 export function observeMembers(members: readonly AskedMember[]): Promise<readonly MemberView[]> {
@@ -26,7 +25,7 @@ export function observeMembers(members: readonly AskedMember[]): Promise<readonl
 
 /** Whether a timeout may have shaped this view. */
 export function isInDoubt(view: MemberView): boolean {
-  if (view.kind !== 'reported') return view.kind === 'unreachable' && view.reason !== refusedReason;
+  if (view.kind !== 'reported') return view.kind === 'unreachable' && !view.isRefused;
   return !view.report.isLearner && view.report.memberList?.isConfirmed !== true;
 }
 
@@ -55,7 +54,7 @@ async function viewOf({
     const leaderless = mayLackLogin ? await maybeLeaderless(probes) : undefined;
     const view = { ...unreachable(memberName, error), ...(leaderless && { leaderless }) };
     // A starting member opens its client port only after it has heard from a leader.
-    const isThere = asksForUser(error) || messageOf(error).includes('ECONNREFUSED');
+    const isThere = asksForUser(error) || view.isRefused;
     if (!isThere || probesUrl !== undefined) return view;
     return { ...view, peerUrls: await knownPeerUrls(client.endpoint) };
   }
@@ -84,7 +83,17 @@ function unreachable(
   memberName: string,
   error: unknown,
 ): Extract<MemberView, { kind: 'unreachable' }> {
-  return { kind: 'unreachable', memberName, reason: steadyReason(error) };
+  return {
+    kind: 'unreachable',
+    memberName,
+    reason: steadyReason(error),
+    isRefused: isRefused(error),
+  };
+}
+
+/** gRPC passes the system's error code on only within its text. */
+function isRefused(error: unknown): boolean {
+  return messageOf(error).includes('ECONNREFUSED');
 }
 
 /** gRPC's texts have times and durations, which would rewrite the status in every pass. */
@@ -93,7 +102,7 @@ export function steadyReason(error: unknown): string {
   const { code } = error as { readonly code?: unknown };
   if (code === grpcStatus.DEADLINE_EXCEEDED) return lateReason;
   if (code !== grpcStatus.UNAVAILABLE) return text;
-  if (text.includes('ECONNREFUSED')) return refusedReason;
+  if (isRefused(error)) return 'refuses connections';
   const cause = text
     .replace(/^14 UNAVAILABLE: (No connection established\.?( Last error: (Error: )?)?)?/, '')
     .replace(/\.? ?Resolution note:.*| \(\d{4}-\d\d-\d\dT[^)]*\)/gs, '');

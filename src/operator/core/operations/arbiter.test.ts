@@ -81,6 +81,17 @@ test('voters get a new template beside a learner without a node, and not beside 
   assert.match(beside({ ...unplaced, ...waiting('CrashLoopBackOff') }), /^wait: learner main-3/);
 });
 
+test('a cluster is told to start over only if all its members have lost their data', () => {
+  const adviceFor = (last: MemberOptions) => {
+    const passes = new Passes({}, three);
+    passes.after(0);
+    passes.after(1, { 'main-0': lost, 'main-1': lost, 'main-2': last });
+    return stall(passes.after(601)) ?? '';
+  };
+  assert.match(adviceFor(lost), /has usable data\. Recreate the cluster, or restore a backup/);
+  assert.match(adviceFor({ instance: false }), /Let the members reach each other/);
+});
+
 test('at its deadline a wait stalls the cluster with the cause and a command, and one event', () => {
   const passes = new Passes({ size: 5 }, { ...three, 'main-3': unplaced });
   passes.after(0);

@@ -39,9 +39,12 @@ export function remedyOf(
       'If no recovery is offered, status.takeover.whatNext says how to restore a backup',
     );
   if (remedies.length > 0) return remedies.join('. ');
-  return state.hasFormed && !hasQuorum(state)
-    ? `Let the members reach each other, or restore a backup with spec.restore: ${edit}`
-    : `The operator keeps trying, and its events say what fails. To change the request: ${edit}`;
+  if (!state.hasFormed || hasQuorum(state))
+    return `The operator keeps trying, and its events say what fails. To change the request: ${edit}`;
+  const first = state.members.every(({ loss }) => loss)
+    ? 'No member that the operator runs has usable data. Recreate the cluster'
+    : 'Let the members reach each other';
+  return `${first}, or restore a backup with spec.restore: ${edit}`;
 }
 
 function memberRemedy(input: PlanInput, member: MemberState, edit: string): string | undefined {
