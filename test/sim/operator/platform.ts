@@ -179,6 +179,7 @@ function observe(world: World): PlatformObserved {
       }),
     ),
     foreignObjects: [],
+    isCopyHeldBack: world.strains.has('busy', 'fleet'),
     backups: {
       backups: world.backups,
       schedules: world.cluster.spec.updateStrategy ? schedules : [],

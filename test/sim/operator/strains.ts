@@ -3,23 +3,28 @@ import type { V1Container } from '@kubernetes/client-node';
 import type { Instance, Volume } from './objects.ts';
 import type { World } from './world.ts';
 
+/**
+ * An `unseen` member is cut off from the operator, and an `isolated` one from its peers. In a `busy`
+ * fleet, other clusters have reached the operator's limit on copies.
+ */
+type Strain = 'unseen' | 'isolated' | 'slow' | 'busy';
+
 export class Strains {
   /** The memory that a member needs to start. A pod without a limit gets too small a default. */
   neededMi = 0;
   readonly #world: World;
-  /** When each ends: `unseen NAME`, `isolated ID` or `slow ID`. */
+  /** When each ends: `unseen NAME`, `isolated ID`, `slow ID` or `busy fleet`. */
   readonly #ends = new Map<string, number>();
 
   constructor(world: World) {
     this.#world = world;
   }
 
-  /** `unseen`: it is cut off from the operator. `isolated`: from its peers. */
-  begin(kind: 'unseen' | 'isolated' | 'slow', member: string | bigint, forMs: number): void {
+  begin(kind: Strain, member: string | bigint, forMs: number): void {
     this.#ends.set(`${kind} ${member}`, this.#world.clock.wallMs() + forMs);
   }
 
-  has(kind: 'unseen' | 'isolated' | 'slow', member: string | bigint): boolean {
+  has(kind: Strain, member: string | bigint): boolean {
     return this.#ends.size > 0 && this.#ends.has(`${kind} ${member}`);
   }
 

@@ -29,6 +29,7 @@ export const troubles: Readonly<Record<string, Trouble>> = {
   'a member is unseen': ({ strains }, { name }, ms) => strains.begin('unseen', name, ms),
   'a member is isolated': ({ strains }, { id }, ms) => strains.begin('isolated', id, ms),
   'a member lags': ({ strains }, { id }, ms) => strains.begin('slow', id, ms),
+  'other clusters copy': ({ strains }, _, ms) => strains.begin('busy', 'fleet', ms),
   'a pod ends': (world, { name }) => mayRestart(world) && world.kill(name),
   'a disk is full': (world, { id, name }) => {
     const volume = world.volumeOf(id);
