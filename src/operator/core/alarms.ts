@@ -21,13 +21,15 @@ export function alarmsOf(state: ClusterState): readonly RaisedAlarm[] {
   const add = (memberName: string, memberId: bigint, alarm: string): void => {
     found.set(`${memberName} ${alarm}`, { memberName, memberId, alarm });
   };
-  const nameOf = (id: bigint): string =>
-    state.members.find(({ listed, report }) => (report?.memberId ?? listed?.id) === id)?.name ??
-    id.toString(16);
+  const nameOf = (id: bigint): string => {
+    // Where no hash has a majority, etcd's corruption check raises its alarm for the ID 0.
+    if (id === 0n) return '(unknown)';
+    const member = state.members.find((one) => (one.report?.memberId ?? one.listed?.id) === id);
+    return member?.name ?? id.toString(16);
+  };
   for (const { name, report } of state.members) {
     for (const alarm of report?.alarms ?? []) add(name, report?.memberId ?? 0n, alarm);
-    for (const { id, alarm } of alarmsIn(report?.errors ?? []))
-      if (id !== 0n) add(nameOf(id), id, alarm);
+    for (const { id, alarm } of alarmsIn(report?.errors ?? [])) add(nameOf(id), id, alarm);
   }
   return [...found.values()];
 }

@@ -181,6 +181,12 @@ for (const [alarm, expected] of [
   });
 }
 
+test('a CORRUPT alarm that names no member also makes the cluster unavailable', () => {
+  const report = { errors: ['alarm:CORRUPT '] };
+  const status = statusFor(three, { ...healthy3, 'main-0': { report } });
+  assert.equal(condition(status, 'Available'), 'False AlarmCorrupt');
+});
+
 test('one member down is degraded and available', () => {
   const status = statusFor(three, { ...healthy3, 'main-2': { report: false } });
   assert.equal(condition(status, 'Available'), 'True ClusterAvailable');
