@@ -93,6 +93,7 @@ export class OldWorld extends World {
   }
 
   override runs(id: bigint): boolean {
+    if (this.strains.has('isolated', id)) return false;
     return super.runs(id) || [...this.#processes.values()].some(({ memberId }) => memberId === id);
   }
 
@@ -102,12 +103,17 @@ export class OldWorld extends World {
 
   hashOf(name: string, id: bigint): number {
     this.#hashed.add(id);
-    return Number(name === this.differing);
+    return Number(name === this.differing || id === this.store.corrupt);
   }
 
   /** An old pod stays with its volume. */
   nodeOf(name: string): Node | undefined {
     return this.nodes.all.get(this.#homes.get(name) ?? this.instances.get(name)?.nodeName ?? '');
+  }
+
+  override kill(name: string): void {
+    if (this.#disks.has(name)) this.old.delete('Pod', name);
+    else super.kill(name);
   }
 
   override emptyVolume(name: string): void {
@@ -222,10 +228,14 @@ export class OldWorld extends World {
 
   judgeRemoval({ name, id }: Listed): void {
     const pod = this.old.get<V1Pod>('Pod', name);
+    // A person has abandoned it.
+    if (this.old.get(claimKind, `data-${name}`)?.metadata?.labels?.['etcd-ts.dev/retained'])
+      return void this.#failed.add(name);
     if (pod && !pod.spec?.schedulingGates && !this.#failed.has(name) && !this.nodeOf(name)?.off)
       this.accuse(`removes ${name} before its pod has stopped`);
     const isShort = this.voters().filter((one) => one.id !== id).length < this.options.replicas;
-    if (isShort && this.runs(id) && this.voters().some((one) => one.id === id))
+    const isSound = this.runs(id) && id !== this.store.corrupt;
+    if (isShort && isSound && this.voters().some((one) => one.id === id))
       this.accuse(`leaves too few voters without ${name}`);
   }
 
@@ -363,7 +373,8 @@ export class OldWorld extends World {
       state: runs || node?.off ? { running: {} } : { waiting: { reason } },
       ...(crashes && { restartCount: restartCount + 1, lastState }),
     };
-    const conditions = [{ type: 'Ready', status: runs && this.hasQuorum ? 'True' : 'False' }];
+    const isReady = runs && this.hasQuorum && this.runs(this.#listed(hostname)?.id ?? 0n);
+    const conditions = [{ type: 'Ready', status: isReady ? 'True' : 'False' }];
     this.old.patch('Pod', name, {
       status: { podIP: nodeName && hostname, conditions, containerStatuses: [container] },
     });

@@ -98,7 +98,7 @@ const faults = {
   'claims are refused': ({ admission }) => (admission.quota.claims = 0),
 } satisfies Record<string, Incident>;
 
-const events: Readonly<Record<string, Incident>> = { ...requests, ...faults };
+export const events: Readonly<Record<string, Incident>> = { ...requests, ...faults };
 
 type Story = {
   /** Without it, the story is the bootstrap. */
@@ -177,8 +177,9 @@ export async function runPair(pair: Pair) {
   return { points: [...points], hasMet, happened: [...world.events, ...person.typed], world };
 }
 
+export const unborn = { id: 0n, name: 'main-0', peerUrl: '', isLearner: false, hasServed: false };
+
 /** The victim varies with the case: the operation's own member, its successor, or a bystander. */
 function victimOf({ members }: World, name: string): Listed {
-  const unborn = { id: 0n, name: 'main-0', peerUrl: '', isLearner: false, hasServed: false };
   return members[name.length % members.length] ?? unborn;
 }

@@ -50,7 +50,7 @@ export class StoreModel {
     const store = this.corrupt === memberId ? 'alone' : 'as-the-others';
     return {
       ...sizes,
-      alarms,
+      alarms: store === 'alone' ? [...alarms, 'CORRUPT'] : alarms,
       store,
       errors: [...errors, `memberID:${this.corrupt} alarm:CORRUPT`],
     };

@@ -13,7 +13,7 @@ const side = ({ members }: OldWorld, prefix: string) =>
     .filter(({ name }) => name.startsWith(prefix))
     .sort((a, b) => a.name.localeCompare(b.name));
 
-const victims = {
+export const victims = {
   'the first old member': (world) => side(world, 'old-')[0],
   'the last old member': (world) => side(world, 'old-').at(-1),
   'a new member': (world) => side(world, 'main-').at(-1),

@@ -1,11 +1,12 @@
-/** A takeover there and back meets every lasting fault, and an upgrade, at each of its phases. */
+/** A takeover there and back meets every request and fault at each of its phases. */
 
 import { seededRandom } from '../../../src/base/random.ts';
 import type { EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
 import { OldWorld } from './old-world.ts';
-import { nameOfPair, type Pair } from './pairs.ts';
-import { upgradeEvent, upgradeOperator } from './released-status.ts';
-import { losses } from './takeover-faults.ts';
+import type { Operator } from './operator.ts';
+import { events, nameOfPair, type Pair, unborn } from './pairs.ts';
+import { upgradeEvent } from './released-status.ts';
+import { losses, victims } from './takeover-faults.ts';
 import { Story } from './takeover-run.ts';
 
 export const takeoverStories = {
@@ -14,11 +15,26 @@ export const takeoverStories = {
   'takeover of one': { kind: 'hookJob', replicas: 1 },
 } as const;
 
+/** `losses` has these for old and new members. */
+const lasting = ['a volume is lost', 'a node dies', 'the quorum is lost'];
+const onOld = ' (old)';
+const ordinary = [
+  ...Object.keys(events).filter((name) => !lasting.includes(name)),
+  ...[
+    'replace',
+    'a member is unseen',
+    'a member is isolated',
+    'a member lags',
+    'a pod ends',
+    'a store differs',
+  ].map((name) => name + onOld),
+];
+
 export async function takeoverPairsOf(story: string): Promise<readonly Pair[]> {
   const { points } = await runTakeoverPair({ story });
-  return points.flatMap((point) =>
-    [...Object.keys(losses), upgradeEvent].map((event) => ({ story, point, event })),
-  );
+  // The other stories differ only in what a lost member does to them.
+  const all = [...Object.keys(losses), ...(story === 'takeover' ? ordinary : [upgradeEvent])];
+  return points.flatMap((point) => all.map((event) => ({ story, point, event })));
 }
 
 export async function runTakeoverPair(pair: Pair) {
@@ -35,11 +51,22 @@ export async function runTakeoverPair(pair: Pair) {
     // The first new voter changes which ways out there are.
     const isMixed = new Set(world.voters().map(({ name }) => name.slice(0, 3))).size > 1;
     const point = `${takeover?.phase} ${operation?.phase ?? 'at rest'}${isMixed ? ' mixed' : ''}`;
-    if (point === pair.point && !points.has(point)) {
-      if (pair.event === upgradeEvent) upgradeOperator(world, operator);
-      hasMet = pair.event === upgradeEvent || story.lose(pair.event ?? '');
-    }
+    if (point === pair.point && !points.has(point))
+      hasMet = happen(pair.event ?? '', story, world, operator);
     points.add(point);
   });
   return { points: [...points], hasMet, statuses, happened: [...story.happened], world };
+}
+
+/** Returns false if it cannot happen now. */
+function happen(event: string, story: Story, world: OldWorld, operator: Operator): boolean {
+  if (event in losses) return story.lose(event);
+  const victim = event.endsWith(onOld)
+    ? victims['the first old member'](world)
+    : (victims['a new member'](world) ?? unborn);
+  if (!victim || events[event.replace(onOld, '')]?.(world, victim, operator) === false)
+    return false;
+  // An upgrade must need no person.
+  if (event !== upgradeEvent) story.meet(event);
+  return true;
 }

@@ -116,10 +116,16 @@ export class Story {
     const world = this.#world;
     const isOurs = world.voters().some(({ name }) => name.startsWith('main-'));
     if ((!isOurs && this.happened.has('giveBack')) || !losses[what]?.(world)) return false;
-    this.#note(what);
-    this.#person = new TakeoverPerson(world);
-    this.#isOut = true;
+    this.meet(what);
     return true;
+  }
+
+  /** From now on a person answers `Stalled`. The quorum may be lost only by what has just happened. */
+  meet(what: string): void {
+    this.#note(what);
+    this.#person = new TakeoverPerson(this.#world);
+    this.#isOut = true;
+    this.#isAsleep = this.#world.cluster.spec.hibernate === true;
   }
 
   get isRough(): boolean {
@@ -184,6 +190,7 @@ export class Story {
   judge(): void {
     // An old pod may be restarting.
     this.#world.nodes.calm();
+    this.#world.strains.calm();
     for (let ticks = 0; ticks < 40; ticks += 1) this.#world.tick();
     const { old, members, installation, options, aliases, statefulSet, cluster, auth, wipes } =
       this.#world;
@@ -269,7 +276,7 @@ export class Story {
       workloads.size === 0 ||
       this.#isFinishing ||
       this.#phase === 'Finished' ||
-      this.happened.has('lost status')
+      this.happened.has('the status is lost')
     )
       return;
     const anchor = old.get('ConfigMap', 'main-takeover')?.metadata;
@@ -290,10 +297,15 @@ export class Story {
   /** The user meets the takeover with other features. */
   #meddle(): void {
     const world = this.#world;
-    const kind = pick(world.random, ['lost status', 'update', 'bad update', 'hibernate'] as const);
+    const kind = pick(world.random, [
+      'the status is lost',
+      'update',
+      'bad update',
+      'hibernate',
+    ] as const);
     if (world.workloads.size === 0 || (kind.endsWith('update') && world.cluster.spec.size < 3))
       return;
-    if (kind === 'lost status') {
+    if (kind === 'the status is lost') {
       if (world.cluster.status?.update || this.happened.has('bad update')) return;
       world.cluster = { ...world.cluster, status: undefined };
     } else if (kind === 'hibernate') {
@@ -333,7 +345,6 @@ export class Story {
       return this.#note('power loss');
     }
     this.#note(name.startsWith('old-') ? 'old pod restarts' : 'new pod restarts');
-    world.old.delete('Pod', name);
     if (fault === 4 && name.startsWith('main-')) world.loseVolume(name);
     else world.kill(name);
   }

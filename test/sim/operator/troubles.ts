@@ -23,8 +23,8 @@ function mayRestart(world: World): boolean {
 }
 
 export const troubles: Readonly<Record<string, Trouble>> = {
-  'the operator is cut off': ({ strains, instances }, _, ms) => {
-    for (const name of instances.keys()) strains.begin('unseen', name, ms);
+  'the operator is cut off': ({ strains, processes }, _, ms) => {
+    for (const name of processes.keys()) strains.begin('unseen', name, ms);
   },
   'a member is unseen': ({ strains }, { name }, ms) => strains.begin('unseen', name, ms),
   'a member is isolated': ({ strains }, { id }, ms) => strains.begin('isolated', id, ms),
@@ -45,7 +45,7 @@ export const troubles: Readonly<Record<string, Trouble>> = {
   'a volume is lost': (world, victim) =>
     victim.name !== '' && canLose(world, victim) && world.loseVolume(victim.name),
   'a store differs': (world, { id, isLearner }) => {
-    if (isLearner || world.voters().length < 3 || !world.allVotersRun()) return false;
+    if (isLearner || id === 0n || world.voters().length < 3 || !world.allVotersRun()) return false;
     world.store.corrupt ??= id;
     return true;
   },

@@ -1,7 +1,7 @@
 /** What a person can do about an operation that has missed its deadline. */
 
 import { isDown } from '../liveness.ts';
-import { endsAsRemoved } from '../member-health.ts';
+import { endsAsRemoved, lacksSpace } from '../member-health.ts';
 import type { Liveness, MemberState } from '../state.ts';
 import { hasQuorum } from '../state.ts';
 import type { PlanInput } from '../step.ts';
@@ -52,15 +52,18 @@ function memberRemedy(input: PlanInput, member: MemberState, edit: string): stri
   const { state, cause } = member.liveness;
   if (cluster.status?.fencedMembers?.includes(member.name))
     return `remove it from spec.fencedMembers: ${edit}`;
-  if (member.old && state !== 'Lost') {
+  // An operator that is cut off knows nothing against any member.
+  if (member.old && state !== 'Lost' && !(cause === 'Network' && input.state.isUnseen)) {
     // Without a quorum, one that answers is a survivor.
     if (member.report && !hasQuorum(input.state)) return undefined;
     const repair = cause === 'Network' ? 'let the operator reach it' : 'repair its pod';
-    return `${repair}, or abandon the member and keep its volume: ${settings.advice.retainVolume(cluster, member.old.volumeName)}`;
+    return `${repair}, or abandon the member: ${settings.advice.retainVolume(cluster, member.old.volumeName)}`;
   }
   if (cause === 'Network') return 'let the operator reach its client port';
   if (state === 'Lost' || member.identity === undefined) return undefined;
   if (member.instance && endsAsRemoved(member.instance, input.nowMs)) return undefined;
+  if (cause === 'Volume' && member.instance && lacksSpace(member.instance))
+    return `raise spec.storageSpec.volumeSizeRequest: ${edit}`;
   const correction = cause && corrections[cause];
   if (correction !== undefined) return `${correction}: ${edit}`;
   if (member.report?.isLoading)

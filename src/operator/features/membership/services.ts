@@ -1,7 +1,7 @@
 import type { KubernetesObject, V1Service } from '@kubernetes/client-node';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { planObjects } from '../../core/apply-objects.ts';
-import { ownMembers, voters } from '../../core/state.ts';
+import { managedMembers, voters } from '../../core/state.ts';
 import { chore, type PlanInput, proceed } from '../../core/step.ts';
 import { childMetadata, clusterSelector } from '../../resources/labels.ts';
 import { clientServiceName, peerServiceName, ports } from '../../resources/names.ts';
@@ -25,7 +25,7 @@ export const ensureDisruptionBudget = chore({ needs: [], goesFirst: true }, (inp
     return proceed;
   }
   // A healthy learner is about to vote, and the budget must be ready for that.
-  const isGrowing = ownMembers(state).some((one) => one.isLearner && one.health.isHealthy);
+  const isGrowing = managedMembers(state).some((one) => one.isLearner && one.health.isHealthy);
   // All founders vote, also if the size was lowered meanwhile.
   const { length } = state.hasFormed ? voters(state) : input.observed.workloads;
   const count = Math.max(input.cluster.spec.size, length + Number(isGrowing));

@@ -48,8 +48,10 @@ function lastingCrashOf(
   // A pod that is about to be restarted, as for a larger volume, says nothing about the next one.
   if (!old && (!workload || awaitsRestart(instance, workload))) return undefined;
   const others = voters(state).filter((one) => one !== member);
-  const isAlone =
-    others.length > 1 && others.every((one) => one.health.isHealthy && (old ?? one.isUpdated));
+  // The old members of a takeover say nothing about our template.
+  const alike = others.filter((one) => !one.old);
+  const isProven = old ?? (alike.length > 0 && alike.every((one) => one.isUpdated));
+  const isAlone = isProven && others.length > 1 && healthyCount(others) === others.length;
   return isAlone && endsAgainAndAgain(instance, nowMs)
     ? `it keeps crashing (${whyEnded(instance)})`
     : undefined;

@@ -52,6 +52,19 @@ for (const [point, event, ends] of [
   });
 }
 
+for (const [claim, event, unwanted] of [
+  ['an operator that is cut off gives up no old member', 'the operator is cut off', /abandon/],
+  ['a member with a full disk is replaced beside old ones', 'a disk is full', /is overdue/],
+  ['the disruption budget counts a returning old member', 'a node is drained', /QuorumLost/],
+] as const) {
+  test(claim, async () => {
+    const point = 'GivingBack Joining mixed';
+    const { hasMet, statuses } = await runTakeoverPair({ story: 'takeover', point, event });
+    assert.ok(hasMet);
+    assert.doesNotMatch(JSON.stringify(statuses), unwanted);
+  });
+}
+
 test('a takeover without faults is never Degraded, and its status names who comes and goes', async () => {
   const { statuses } = await runTakeoverPair({ story: 'takeover' });
   assert.deepEqual(
