@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { lastLine, type Outcome } from './reporter.ts';
 
 export type Job = {
-  /** The file's path, or the command's words. */
+  /** The file's or folder's path, or the command's words. */
   readonly name: string;
   readonly program: string;
   readonly args: readonly string[];
@@ -33,18 +33,27 @@ export type Surroundings = {
 
 /** A job that is ended may save its diagnosis and take its Kubernetes down first. */
 const graceMs = 90_000;
+export const compiledFolder = join(import.meta.dirname, '../../.cache/compiled');
 const reporter = join(import.meta.dirname, 'reporter.ts');
+/**
+ * Stripping and compiling its imports costs a test file about a second, so tests share that code.
+ * NODE_COMPILE_CACHE would also reach the programs under test.
+ */
+const compileCache = `--import=data:text/javascript,${encodeURIComponent(
+  `process.getBuiltinModule('module').enableCompileCache(${JSON.stringify(compiledFolder)})`,
+)}`;
 /** The trap lets the shell outlive a SIGTERM to the group, so that it waits for the job's end. */
 const timed = 'trap : TERM; "$@"; code=$?; times >"$0"; exit $code';
 
 export async function runJob(job: Job, around: Surroundings): Promise<JobResult> {
   const stem = join(around.logs, job.name.replaceAll(/[^\w.-]+/g, '-'));
   const [logPath, reportPath, timesPath] = [`${stem}.log`, `${stem}.jsonl`, `${stem}.times`];
-  const reporting = [
+  const nodeFlags = [
+    compileCache,
     ...['--test-reporter=spec', '--test-reporter-destination=stdout'],
     ...[`--test-reporter=${reporter}`, `--test-reporter-destination=${reportPath}`],
   ];
-  const words = [timesPath, job.program, ...(job.isNodeTest ? reporting : []), ...job.args];
+  const words = [timesPath, job.program, ...(job.isNodeTest ? nodeFlags : []), ...job.args];
   const startMs = performance.now();
   const ended = await runGroup(['-c', timed, ...words], logPath, around);
   const wallSeconds = (performance.now() - startMs) / 1_000;

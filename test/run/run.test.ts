@@ -110,6 +110,41 @@ test('a file fails if it has no test, cannot be loaded, or exits before its end'
   assert.equal(why('fails.mjs'), 'outer\nbecause inner');
 });
 
+test('files that share a process keep their own hooks and verdicts', async (t) => {
+  const sources = {
+    'hooks.mjs': `globalThis.calls = ''; ${passing}
+      test.beforeEach(() => (calls += 'each ')); test.after(() => (calls += 'after'));`,
+    'empty.mjs': '',
+    'broken.mjs': "throw new Error('no such module');",
+    'awaits.mjs': `await new Promise(setImmediate); ${passing}`,
+    'fails.mjs': "const seen = calls; test('claims', () => { throw new Error(seen); });",
+    'hook-fails.mjs': `${passing} test.after(() => { throw new Error('left over'); });`,
+    'skips.mjs': skipping,
+  };
+  const result = await run(t, sources, { processOf: () => 'all' }).done;
+  assert.deepEqual(
+    judge(result, lenient).map(({ file, kind, why }) => [file, kind, why.slice(0, 20)]),
+    [
+      ['hooks.mjs', 'passed', ''],
+      ['empty.mjs', 'failed', 'the file has no test'],
+      ['broken.mjs', 'failed', 'no such module'],
+      ['awaits.mjs', 'passed', ''],
+      ['fails.mjs', 'failed', 'each after'],
+      ['hook-fails.mjs', 'passed', ''],
+      ['hook-fails.mjs', 'failed', 'left over'],
+      ['skips.mjs', 'skipped', 'needs etcd'],
+    ],
+  );
+});
+
+test('a shared process fails if one file ends it, or throws after its tests', async (t) => {
+  for (const body of ['process.exit(0)', 'void setImmediate(() => { throw new Error(); })']) {
+    const sources = { 'a.mjs': `test('a', () => ${body});`, 'b.mjs': passing };
+    const result = await run(t, sources, { processOf: () => 'all' }).done;
+    assert.match(counts(judge(result, lenient)), / 1 failed/, body);
+  }
+});
+
 test('a command is one test, and its processor time is recorded', async (t) => {
   const busy = `${process.execPath} -e 'while (process.cpuUsage().user < 200000);'`;
   const { root, done } = run(t, {}, { commands: [busy, 'echo refused; exit 2'] });

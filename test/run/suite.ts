@@ -2,6 +2,7 @@
 import { globSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Job, type JobResult, runJob, type Surroundings } from './job.ts';
+import { together } from './reporter.ts';
 import type { Tool } from './tools.ts';
 import type { SuiteResult } from './verdict.ts';
 
@@ -9,6 +10,8 @@ export type Suite = {
   readonly name: string;
   /** Patterns of test files, which begin in this order: name the longest first. `!` leaves out. */
   readonly files?: readonly string[];
+  /** Names a file's process. Files with the same name share one; by default each has its own. */
+  readonly processOf?: (file: string) => string;
   /** Shell commands, each one test. */
   readonly commands?: readonly string[];
   /** A script that runs node with the arguments given to it, in surroundings that it makes. */
@@ -69,6 +72,7 @@ export async function runSuite(
 
 function jobsOf(suite: Suite, root: string): readonly Job[] {
   const program = suite.through ?? process.execPath;
+  const processes = Map.groupBy(filesOf(suite, root), suite.processOf ?? ((file) => file));
   return [
     ...(suite.commands ?? []).map((name) => ({
       name,
@@ -76,6 +80,11 @@ function jobsOf(suite: Suite, root: string): readonly Job[] {
       args: ['-c', name],
       isNodeTest: false,
     })),
-    ...filesOf(suite, root).map((name) => ({ name, program, args: [name], isNodeTest: true })),
+    ...[...processes].map(([name, files]) => ({
+      name,
+      program,
+      args: files[0] === name ? files : [together, ...files],
+      isNodeTest: true,
+    })),
   ];
 }

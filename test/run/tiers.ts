@@ -1,8 +1,9 @@
 /** Every suite of tests, by its tier. docs/internals/testing.md says what each one shows. */
 import { existsSync, globSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { repositoryRoot } from '../support/processes/peers.ts';
+import { compiledFolder } from './job.ts';
 import type { Suite } from './suite.ts';
 import { hasProgram, type Tool } from './tools.ts';
 import type { AllowedSkip } from './verdict.ts';
@@ -11,8 +12,8 @@ import type { AllowedSkip } from './verdict.ts';
 const atOnce = Math.min(8, availableParallelism() + 1);
 /** For tests that put members under load. */
 const halfAsMany = Math.ceil(atOnce / 2);
-/** Most unit tests spend longer compiling their imports than testing, so they share that code. */
-const compiled = { NODE_COMPILE_CACHE: join(repositoryRoot, '.cache/compiled') };
+/** The threads and processes of unit tests run the sources, so they share the compiled code too. */
+const compiled = { NODE_COMPILE_CACHE: compiledFolder };
 const withPeers: readonly Tool[] = ['bundle', 'peers'];
 
 const mainPath = [
@@ -55,10 +56,12 @@ export const testSuites: readonly Suite[] = [
     files: [
       '{test/sim,src/operator}/few-seeds.test.ts',
       'test/sim/{first-term,long-entry}.test.ts',
+      'src/operator/{features/*,kubernetes}/*.test.ts',
       'src/etcd/{bootstrap,backend,wal,member}/*.test.ts',
       '{src,tools,test/support,test/run}/**/*.test.ts',
       ...not([...Object.values(besideCode), ...seeds]),
     ],
+    processOf: moduleOf,
     env: compiled,
     atOnce,
   },
@@ -298,6 +301,19 @@ function e2e(name: string, stories: readonly string[], ...more: readonly Tool[])
     tools: ['kubernetes', 'buildah', 'image', ...more],
     missing: missingKubernetes,
   };
+}
+
+/**
+ * Most unit tests take less time than loading their imports, so a module's files share a process.
+ * A file runs alone if it changes or measures its process, itself or through a helper.
+ */
+function moduleOf(file: string): string {
+  const source = readFileSync(join(repositoryRoot, file), 'utf8');
+  const isAlone = [
+    /process\.(env|chdir|memoryUsage)|node:(v8|module)/,
+    /\/(http-proxy|scripted-cloud|lent-buffers)\.ts/,
+  ].some((sign) => sign.test(source));
+  return isAlone ? file : dirname(file).split('/').slice(0, 3).join('/');
 }
 
 function not(patterns: readonly string[]): readonly string[] {

@@ -27,13 +27,14 @@ export type Rules = {
 
 export type Finding = Outcome & { readonly suite: string; readonly file: string };
 
-const dearestCount = 10;
+const slowestCount = 10;
 /** Often only the end of a run's output is kept, so all causes together stay short. */
 const causeLinesMax = 150;
 
 export function judge(suite: SuiteResult, rules: Rules): readonly Finding[] {
-  const findings = suite.jobs.flatMap(({ name: file, outcomes }) =>
+  const findings = suite.jobs.flatMap(({ name, outcomes }) =>
     outcomes.map((outcome): Finding => {
+      const { file = name } = outcome;
       const finding = { ...outcome, suite: suite.name, file };
       if (outcome.kind !== 'skipped' || !rules.isStrict) return finding;
       const isAllowed = rules.allowedSkips.some(
@@ -66,7 +67,7 @@ export function closingLines(
   const failed = [...new Set(of('failed').map(({ suite }) => suite))];
   const times = suites.map((suite) => `, ${suite.name} ${suite.wallSeconds.toFixed(0)}`);
   return [
-    ...dearest(suites.flatMap(({ jobs }) => jobs)),
+    ...slowest(suites.flatMap(({ jobs }) => jobs)),
     ...section('skipped', of('skipped')),
     ...section('failed', of('failed')),
     `seconds: all ${wallSeconds.toFixed(0)}${times.join('')}`,
@@ -75,14 +76,14 @@ export function closingLines(
   ];
 }
 
-function dearest(jobs: readonly JobResult[]): readonly string[] {
+function slowest(jobs: readonly JobResult[]): readonly string[] {
   const cost = (job: JobResult): number => Math.max(job.processorSeconds, job.wallSeconds);
   const column = (seconds: number): string => seconds.toFixed(1).padStart(9);
   const rows = jobs
     .toSorted((a, b) => cost(b) - cost(a))
-    .slice(0, dearestCount)
+    .slice(0, slowestCount)
     .map((job) => `${column(job.processorSeconds)}${column(job.wallSeconds)}  ${job.name}`);
-  return ['=== the dearest, in seconds', 'processor     wall', ...rows];
+  return ['=== the slowest, in seconds', 'processor     wall', ...rows];
 }
 
 /** Tests of one file with the same cause are told once. */
