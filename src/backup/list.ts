@@ -34,6 +34,10 @@ async function runList(call: Call): Promise<void> {
       ...histories.flatMap((one) => historyLines(all, one)),
       ...strays.map((file) => `DAMAGED: ${strayText(file)}`),
     ];
+    // Silence would hide a misspelled prefix. JSON shows an empty array.
+    if (lines.length === 0 && call.session.form !== 'json') {
+      call.session.output.complaint(`no backups in ${store.location}; subfolders are not searched`);
+    }
     if (call.flags.isOn('histories')) {
       const value = histories.map((one) => historyJson(all, one));
       call.session.show({ simple: () => lines, table: () => lines.join('\n'), json: { value } });

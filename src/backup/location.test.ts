@@ -91,6 +91,10 @@ test('a near miss is refused with its cause, and never becomes a folder', async 
     ['azblob://a.blob.core.windows.net/c', /names a server/],
     ['azblob://ccc/x?sv=1&sig=secret', /^(?!.*secret).*takes no SAS token/],
     ['https://a.blob.core.windows.net/c/x?sig=s', /write --azure-account=a azblob:\/\/c\/x$/],
+    ['http://h:1/devstoreaccount1/c/x', /endpoint=http:\/\/h:1\/devstoreaccount1 azblob:\/\/c\/x$/],
+    ['http://h:10000', /account=ACCOUNT .*:10000\/ACCOUNT azblob:\/\/CONTAINER\/PREFIX\/$/],
+    ['http://h:4443/b/x', /write --gcs-endpoint=http:\/\/h:4443 gs:\/\/b\/x$/],
+    ['http://h:1/storage/v1/b/b/o/x', /write --gcs-endpoint=http:\/\/h:1 gs:\/\/b\/x$/],
     ['git+ssh://b', /not git\+ssh:\/\//],
     ['file://backups/main', /not a local path/],
     ['file:///backups#1', /not a local path/],
@@ -108,8 +112,14 @@ test("a cloud's flag is obeyed or refused", async () => {
     await assertRefused(callOf(home, { [name]: 'false' }), new RegExp(`^--${name} .* a folder$`));
     if (type === 'text') await assertRefused(callOf('s3://b', { [name]: '' }), /is empty$/);
   }
-  await assertRefused(callOf('gs://bbb', { 's3-region': 'eu' }), /for s3:.* the place is gs:/);
-  await assertRefused(callOf('s3://b', { 'azure-account': 'a' }), /for azblob:.* the place is s3:/);
+  await assertRefused(
+    callOf('gs://bbb', { 's3-region': 'eu' }),
+    /for s3:.* the destination is gs:/,
+  );
+  await assertRefused(
+    callOf('s3://b', { 'azure-account': 'a' }),
+    /for azblob:.* the destination is s3:/,
+  );
   await assertRefused(callOf(home, { 'gcs-endpoint': 'e' }), /for gs:.* a folder$/);
   await assertRefused(callOf('s3://b', { 's3-endpoint': 'minio:9000' }), /with https:\/\//);
   await assertRefused(callOf('s3://b', { 's3-sse': 'kms' }), /not one of AES256, aws:kms/);

@@ -1,6 +1,12 @@
 /** Says what the errors of Azure Blob Storage mean. */
 import type { RestError } from '@azure/storage-blob';
-import { isTemporary, LoginFailure, type Refusal, refusalText } from './requests.ts';
+import {
+  endpointRemedy,
+  isTemporary,
+  LoginFailure,
+  type Refusal,
+  refusalText,
+} from './requests.ts';
 
 const role = 'the identity needs the role Storage Blob Data Contributor; a SAS token needs rwdl';
 const immutable =
@@ -36,7 +42,9 @@ function refusalOf(error: unknown): Refusal | undefined {
 
 export function explain(error: unknown): string | undefined {
   const refusal = refusalOf(error);
-  return refusal && refusalText('Azure', refusal, remedies[refusal.code]);
+  if (refusal === undefined) return undefined;
+  const { status, code } = refusal;
+  return refusalText('Azure', refusal, remedies[code] ?? endpointRemedy(status, code));
 }
 
 export function hasCode(error: unknown, ...codes: readonly string[]): boolean {

@@ -51,6 +51,11 @@ test('a listing goes on after an empty page and a busy server', async () => {
   assert.deepEqual(markers, [undefined, 'm1', 'm2', 'm2']);
 });
 
+test("another server's 404 points at the endpoint", async () => {
+  using other = await ScriptedCloud.start(() => ({ status: 404, body: '404 page not found' }));
+  await assert.rejects((await open(other)).list(), /answers 404 .*the endpoint/);
+});
+
 test('a refusal is one line with its cause and remedy, and is not sent again', async () => {
   const cases = [
     [404, 'ContainerNotFound', /create the container/],

@@ -40,7 +40,7 @@ export async function storeAt(
 ): Promise<Store> {
   const prefix = `/${key}`.replace(/\/*$/, '/').slice(1);
   const location = `${cloud.scheme}://${bucket}/${prefix}`;
-  refuseOtherFlags(flags, `the place is ${location}`, cloud);
+  refuseOtherFlags(flags, `the destination is ${location}`, cloud);
   return new ObjectStore(location, await cloud.open({ bucket, prefix }, flags, environment));
 }
 
@@ -72,7 +72,22 @@ function meantBy({ hostname, origin, pathname }: URL): string {
   const google = /^(?:(.+)\.)?storage\.(?:googleapis|cloud\.google)\.com$/.exec(hostname);
   if (google !== null) return inHost('gs', google);
   const [, account, suffix] = /^(\w+)\.blob\.(core\..+)$/.exec(hostname) ?? [];
-  if (account === undefined) return `--s3-endpoint=${origin} s3:/${path}`;
+  if (account === undefined) return atOtherServer(origin, path);
   const endpoint = suffix === 'core.windows.net' ? '' : ` --azure-endpoint=${origin}`;
   return `--azure-account=${account}${endpoint} azblob:/${path.replace('BUCKET', 'CONTAINER')}`;
+}
+
+/** An emulator is known by its usual port or path. Any other server probably speaks S3. */
+function atOtherServer(origin: string, path: string): string {
+  const [, account = '', rest] = /^\/([^/]*)\/*(.*)$/.exec(path) ?? [];
+  if (origin.endsWith(':10000') || account === 'devstoreaccount1') {
+    const [name, container] = account === 'BUCKET' ? ['ACCOUNT', ''] : [account, rest];
+    const flags = `--azure-account=${name} --azure-endpoint=${origin}/${name}`;
+    return `${flags} azblob://${container || 'CONTAINER/PREFIX/'}`;
+  }
+  const inApi = /^\/storage\/v1\/b(\/[^/]+)(?:\/o\b)?/;
+  if (origin.endsWith(':4443') || inApi.test(path)) {
+    return `--gcs-endpoint=${origin} gs:/${path.replace(inApi, '$1')}`;
+  }
+  return `--s3-endpoint=${origin} s3:/${path}`;
 }

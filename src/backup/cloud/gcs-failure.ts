@@ -1,5 +1,11 @@
 /** Says what the errors of Google Cloud Storage mean. */
-import { isTemporary, LoginFailure, type Refusal, refusalText } from './requests.ts';
+import {
+  endpointRemedy,
+  isTemporary,
+  LoginFailure,
+  type Refusal,
+  refusalText,
+} from './requests.ts';
 
 type Answered = Error & {
   readonly response?: { readonly status: number; readonly data?: unknown };
@@ -19,8 +25,8 @@ const remedies: Readonly<Record<string, string>> = {
   '403 retentionPolicyNotMet':
     'backups replace and delete their marker files, so a bucket with a retention policy needs ' +
     'Object Versioning',
-  // A missing object is no error, so this is about the bucket.
-  '404': 'check that the bucket exists',
+  // A missing object is no error, so this is about the bucket or the server.
+  '404': 'check that the bucket exists, and the endpoint if you set one',
 };
 
 function refusalOf(error: unknown): Refusal | undefined {
@@ -46,7 +52,7 @@ export function explain(error: unknown): string | undefined {
   if (refusal === undefined) return undefined;
   const { status, code } = refusal;
   const remedy = remedies[`${status} ${code || 'forbidden'}`] ?? remedies[status];
-  return refusalText('Cloud Storage', refusal, remedy);
+  return refusalText('Cloud Storage', refusal, remedy ?? endpointRemedy(status, code));
 }
 
 export function statusOf(error: unknown): number | undefined {

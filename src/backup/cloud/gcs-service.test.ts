@@ -111,6 +111,11 @@ test('an upload that makes no progress fails and is cancelled', async () => {
   assert.equal(gcs.asked.at(-1)?.method, 'DELETE');
 });
 
+test("another server's 404 points at the endpoint", async () => {
+  using other = await ScriptedCloud.start(() => ({ status: 404, body: '404 page not found' }));
+  await assert.rejects((await open(other)).list(), /answers 404 .*the endpoint/);
+});
+
 test('a refusal is one line with its cause and remedy, and is not sent again', async () => {
   const cases = [
     ['forbidden', /roles\/storage\.objectUser/],

@@ -70,6 +70,12 @@ function until<T>(stop: AbortSignal | undefined, call: () => Promise<T>): Promis
   });
 }
 
+/** A storage service gives an error code with these statuses. Other servers do not. */
+export function endpointRemedy(status: number, code: string): string | undefined {
+  if (code !== '' || ![400, 404, 405].includes(status)) return undefined;
+  return 'the endpoint may be another kind of server: check its host, port and path';
+}
+
 export function refusalText(server: string, refusal: Refusal, remedy: string | undefined): string {
   const said = [refusal.status, refusal.code, oneLine(refusal.message), remedy && `(${remedy})`];
   return `${server} answers ${said.filter(Boolean).join(' ')}`;

@@ -1,14 +1,21 @@
 /** Says what S3's errors mean. */
 import { S3ServiceException } from '@aws-sdk/client-s3';
+import { endpointRemedy } from './requests.ts';
 
 export function explain(error: unknown): string | undefined {
-  if (!(error instanceof S3ServiceException)) return undefined;
   const status = statusOf(error);
+  const remedy = endpointRemedy(status, '');
+  // The SDK fails to parse another server's page.
+  if (!(error instanceof S3ServiceException)) {
+    return remedy && `the S3 server answers ${status} (${remedy})`;
+  }
   // An answer without a body has no code, and the SDK makes one up.
   const said = [error.name, error.message].filter((one) => !/^(Unknown(Error)?|\d*)$/.test(one));
   const region = error.$response?.headers['x-amz-bucket-region'];
   const isElsewhere = region !== undefined && [301, 400].includes(status);
   const hint = isElsewhere ? [`(the bucket is in ${region}: --s3-region=${region})`] : [];
+  const hasNoCode = said.every((one) => one === 'NotFound');
+  if (remedy !== undefined && hasNoCode && !isElsewhere) hint.push(`(${remedy})`);
   return `the S3 server answers ${[status, ...said, ...hint].join(' ')}`;
 }
 

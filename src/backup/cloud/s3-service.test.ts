@@ -355,6 +355,13 @@ describe('a store on S3', { concurrency: 4 }, () => {
     await assert.rejects(store.create('f', 'a'), /404 NoSuchBucket/);
   });
 
+  test("another server's 404 points at the endpoint", async (t) => {
+    for (const body of ['', '404 page not found', '<html><hr>Not Found</html>']) {
+      const { store } = await start(t, () => ({ status: 404, body }));
+      await assert.rejects(store.list(), /answers 404 .*\(the endpoint may be/, body);
+    }
+  });
+
   test("an answer from the wrong region names the bucket's", async (t) => {
     const headers = { 'x-amz-bucket-region': 'eu-west-1' };
     const { store } = await start(t, () => ({ ...refusal(301, 'PermanentRedirect'), headers }));

@@ -103,7 +103,11 @@ test('a server with a private CA is trusted only when that CA is given', {
     backupCommand(world, [...list, `--s3-cacert=${authority.file}`], once),
     backupCommand(world, list, { ...once, AWS_CA_BUNDLE: authority.file }),
   ];
-  for (const command of trusting) assert.deepEqual(await ended(command), { code: 0, output: '' });
+  for (const command of trusting) {
+    const { code, output } = await ended(command);
+    assert.equal(code, 0, output);
+    assert.match(output, /^no backups in s3:\/\/backups\/main\/;.*\n?$/);
+  }
 });
 
 /** Matches the request for the second part of an upload. */

@@ -24,6 +24,9 @@ test('a restored backup has what was there at the save, and nothing later', asyn
     place,
     ...patience,
   );
+  const misspelled = await world.try('etcd-ts', 'backup', 'list', `${world.folder}/bakcups/`);
+  assert.deepEqual([misspelled.code, misspelled.stdout], [0, '']);
+  assert.match(misspelled.stderr, /^no backups in .*bakcups/);
   await client.put('later', '2');
   await source.kill('SIGKILL');
   const restored = await world.member('etcd-ts', 'restored', { like: source });
