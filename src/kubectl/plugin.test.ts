@@ -115,7 +115,7 @@ test('a request that cannot be met names the cause and writes nothing', async ()
     ['restore -y', /give one of --backup/],
     ['restore -y --backup good --latest', /give one of --backup/],
     ['restore -y --backup=', /no EtcdBackup "", only good/],
-    ['restore -y --latest', /has no EtcdBackupSchedule/],
+    ['restore -y --latest', /has no EtcdBackupSchedule.* with --backup NAME/],
     ['backup --to /tmp', /--to must be pvc/],
     ['backup --to azblob://backups', /needs --azure-account/],
     ['backup --to gs://backups --s3-secret keys', /--s3-secret needs --to s3:/],
@@ -474,19 +474,25 @@ test('status --watch shows each change of the operation and its queue once, and 
   const { metadata } = (await api.get(resources.etcdCluster, main)) ?? {};
   const change = () =>
     put('etcdCluster', 'main', { status: { ...healthy, operation, queuedOperations } }, metadata);
-  const steps = [() => {}, () => {}, refuse(503), change, change, refuse(403)];
+  const finish = () => put('etcdCluster', 'main', { status: healthy }, metadata);
+  const steps = [() => {}, () => {}, refuse(503), change, change, finish, refuse(403)];
   const get = api.get.bind(api);
   api.get = (resource, name) => {
     if (resource === resources.etcdCluster) steps.shift()?.();
     return get(resource, name);
   };
-  const [first = '', second = '', third] = (await plugin('status main -w')).split('\n--- ');
+  const [first = '', second = '', third = '', fourth] = (await plugin('status main -w')).split(
+    '\n--- ',
+  );
   assert.doesNotMatch(first, /Operations/);
   assert.match(
     second,
     /now +Replace +Requested +main-1 +main-3 +Joining +\S+ \(in .*\n +queued +Move/,
   );
-  assert.equal(third, undefined);
+  assert.match(first, /Certificates/);
+  assert.doesNotMatch(second, /Certificates/);
+  assert.match(third, /: Healthy.*\n\nOperations\n {2}none\n/);
+  assert.equal(fourth, undefined);
 });
 
 test('status names only a pod that exists', async () => {

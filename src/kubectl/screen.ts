@@ -43,6 +43,25 @@ export function screenOf(overview: Overview, nowMs: number): readonly string[] {
   ];
 }
 
+/** The headline, and the sections of a screen that differ from those of the one before. */
+export function changesOf(before: readonly string[], now: readonly string[]): readonly string[] {
+  const [old, fresh] = [sectionsOf(before), sectionsOf(now)];
+  const changed = [...new Set([...fresh.keys(), ...old.keys()])].flatMap((title) => {
+    const lines = fresh.get(title) ?? section(title, ['none']);
+    return lines.join('\n') === old.get(title)?.join('\n') ? [] : lines;
+  });
+  return [...now.slice(0, 1), ...changed];
+}
+
+/** The lines below the headline, by their section's title. The facts at the top have none. */
+function sectionsOf([, ...lines]: readonly string[]): ReadonlyMap<string, readonly string[]> {
+  let title = '';
+  return Map.groupBy(lines, (line, at) => {
+    if (line === '') title = lines[at + 1] ?? '';
+    return title;
+  });
+}
+
 function memberLines({ members }: Overview): readonly string[] {
   if (members.length === 0) return [];
   const isRecorded = (one: (typeof members)[number]) => !one.isLive && one.lag !== undefined;

@@ -76,13 +76,17 @@ async function sourceOf(call: Call, cluster: Cluster) {
   const toTime = flags.isGiven('to-time') ? flags.text('to-time') : undefined;
   const toRevision = flags.isGiven('to-revision') ? flags.number('to-revision') : undefined;
   const point = given({ toTime, toRevision, latest: flags.isOn('latest') || undefined });
+  const last = cluster.status.backup?.lastSuccessful;
+  const hint = last ? `; the newest backup is ${last.name} of ${last.time}` : '';
   if (Object.keys(point).length + Number(flags.isGiven('backup')) !== 1) {
-    const last = cluster.status.backup?.lastSuccessful;
-    const hint = last ? `; the newest backup is ${last.name} of ${last.time}` : '';
     throw new Error(`give one of --backup, --to-time, --to-revision and --latest${hint}`);
   }
   if (!flags.isGiven('backup')) {
     const schedules = await declaredFor(call, cluster, resources.etcdBackupSchedule);
+    if (schedules.length === 0) {
+      const cause = `${cluster.name} has no EtcdBackupSchedule, and so no continuous backup`;
+      throw new Error(`${cause}: restore an EtcdBackup with --backup NAME${hint}`);
+    }
     const { destination, encryption } = templateOf(call, cluster, schedules);
     const text = toTime ?? (toRevision ? `revision ${toRevision}` : 'the last stored change');
     return { source: { destination, ...point }, text, isEncrypted: encryption !== undefined };

@@ -5,7 +5,7 @@ import { resources } from '../../operator/kubernetes-client/resources.ts';
 import { type Cluster, clusterOf, findCluster, type Stored } from '../cluster.ts';
 import { type Call, type Command, say } from '../command.ts';
 import { overviewOf } from '../overview.ts';
-import { screenOf } from '../screen.ts';
+import { changesOf, screenOf } from '../screen.ts';
 import { outlast, POLL_MS } from '../wait.ts';
 
 export const status: Command = {
@@ -14,27 +14,35 @@ export const status: Command = {
   about: 'Shows members, certificates, backups, work in progress and what to do',
   flags: [
     { name: 'output', short: 'o', type: 'text', about: 'json or yaml' },
-    { name: 'watch', short: 'w', type: 'bool', about: 'Show it again after each change' },
+    { name: 'watch', short: 'w', type: 'bool', about: 'Keep printing what changes' },
   ],
   async run(call) {
     const form = call.flags.text('output');
     if (!['', 'json', 'yaml'].includes(form)) throw new Error('--output must be json or yaml');
     const cluster = await findCluster(call);
-    await show(call, cluster, form);
-    if (call.flags.isOn('watch')) await watch(call, cluster, form);
+    const screen = await show(call, cluster, form, []);
+    if (call.flags.isOn('watch')) await watch(call, cluster, form, screen);
   },
 };
 
-async function show(call: Call, cluster: Cluster, form: string): Promise<void> {
+type Screen = readonly string[];
+
+/** Returns the whole screen. As text, it prints only what differs from `before`. */
+async function show(call: Call, cluster: Cluster, form: string, before: Screen): Promise<Screen> {
   const overview = await overviewOf(call, cluster, call.flags.isOn('watch'));
-  if (form === '') return say(call, ...screenOf(overview, call.clock.wallMs()));
+  if (form === '') {
+    const screen = screenOf(overview, call.clock.wallMs());
+    say(call, ...changesOf(before, screen));
+    return screen;
+  }
   const text = form === 'json' ? JSON.stringify(overview, null, 2) : stringify(overview).trimEnd();
   call.output.lines([printableJson(text)]);
+  return [];
 }
 
 /** Ends with the cluster. Between two changes it reads only the EtcdCluster. */
-async function watch(call: Call, first: Cluster, form: string): Promise<void> {
-  for (let last = newsOf(first); ; ) {
+async function watch(call: Call, first: Cluster, form: string, shown: Screen): Promise<void> {
+  for (let last = newsOf(first), screen = shown; ; ) {
     await call.clock.after(POLL_MS);
     try {
       const stored = await call.api.get<Stored>(resources.etcdCluster, first.metadata);
@@ -44,7 +52,7 @@ async function watch(call: Call, first: Cluster, form: string): Promise<void> {
       if (newsOf(now) === last) continue;
       last = newsOf(now);
       if (form !== 'json') say(call, '', `--- # ${isoSeconds(call.clock.wallMs())}`);
-      await show(call, now, form);
+      screen = await show(call, now, form, screen);
     } catch (error) {
       const { kind, text } = outlast(error);
       if (kind === 'failed') throw error;
