@@ -230,6 +230,14 @@ test(`lists from threads equal the model amid writes and maintenance (SEED=${see
 test(`a list on a thread (SEED=${seed})`, async (t) => {
   const world = await World.open(t);
 
+  await t.test('is a very long one, or runs beside another', async () => {
+    const { slices } = world.threads.totals;
+    await world.checkList({ limit: 400 });
+    assert.equal(world.threads.totals.slices, slices);
+    await Promise.all([world.checkList({ limit: 400 }), world.checkList({ limit: 400 })]);
+    assert.ok(world.threads.totals.slices > slices);
+  });
+
   await t.test('keeps its revision through compactions and a defragmentation', async () => {
     const [slice, list] = [world.holdSlice(), world.checkList()];
     const { send } = await slice;

@@ -10,6 +10,7 @@ import { type Cursor, IterableCursor } from '../../base/cursor.ts';
 import { silentLog } from '../../base/log.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
 import { nodeDisk } from '../io/node-disk.ts';
+import { historyKey } from '../mvcc/revision.ts';
 import { type Backend, cursorsOf, type ReadTxn } from './backend.ts';
 import { FileTxn } from './file-txn.ts';
 import { LmdbBackend } from './lmdb-backend.ts';
@@ -44,11 +45,16 @@ function drawKey(random: Random): Buffer {
   return Buffer.from(`${number}`.padEnd(number, '.'));
 }
 
+/** The revisions lie on both sides of 2^32. */
+function drawRevision(random: Random): Buffer {
+  return historyKey(2 ** 32 - 150 + 3 * random.below(100), random.below(3));
+}
+
 /** Long keys make the tree deep; long values need overflow pages. */
-function change(backend: Backend, random: Random): void {
+function change(backend: Backend, random: Random, draw = drawKey): void {
   backend.write((txn) => {
     for (let i = 0; i < 60; i++) {
-      const key = drawKey(random);
+      const key = draw(random);
       const bytes = random.below(random.below(4) === 0 ? 10_000 : 100);
       if (random.below(4) === 0) txn.delete('history', key);
       else txn.put('history', key, Buffer.alloc(bytes, `${random.below(1e9)}`));
@@ -88,16 +94,17 @@ for (const isMapped of [true, false]) {
     const { backend } = await openStore(t);
     for (let round = 0; round < 12; round++) {
       // Without a pin, lmdb reuses the pages that the last round has kept.
-      for (let i = 0; i < 2; i++) await backend.checkpoint().then(() => change(backend, random));
+      for (let i = 0; i < 2; i++)
+        await backend.checkpoint().then(() => change(backend, random, drawRevision));
       const pin = backend.pin();
       const commit = await pin.laterCommit?.();
       assert.ok(commit);
       assert.equal(commit.mapping !== undefined, process.platform === 'linux');
-      change(backend, random);
+      change(backend, random, drawRevision);
       await backend.checkpoint();
       const file = new FileTxn(isMapped ? commit : { ...commit, mapping: undefined });
       for (let i = 0; i < 20; i++) {
-        const [from, to] = [drawKey(random), i === 0 ? undefined : drawKey(random)];
+        const [from, to] = [drawRevision(random), i === 0 ? undefined : drawRevision(random)];
         const read = (txn: ReadTxn): Buffer =>
           Buffer.concat([
             txn.get('history', from) ?? from,

@@ -1,6 +1,5 @@
 import { readSync } from 'node:fs';
 import { assert, broken } from '../../base/assert.ts';
-import { uint32At } from '../../base/bytes.ts';
 import { systemClock } from '../../base/clock.ts';
 import { ScratchBuffer } from '../../base/scratch-buffer.ts';
 import { Budget } from '../../base/steps.ts';
@@ -8,16 +7,14 @@ import { limits } from '../config/limits.ts';
 import type { Bucket, Entry, FileCommit, PinnedRead, RangeOptions } from './backend.ts';
 import { FileCursor, FileTables } from './file-cursor.ts';
 import { mappedRead } from './file-mapping.ts';
+import { HistoryPage } from './history-page.ts';
 import {
   childAt,
-  compareKeyAt,
-  keyCountOf,
-  lastNotAbove,
   nodeAt,
   nodeFlag,
   nodeFlagsAt,
-  nodeHeadBytes,
   overflowStartAt,
+  type TreeRoot,
   valueLengthAt,
   valueStartAt,
 } from './lmdb-page.ts';
@@ -25,14 +22,7 @@ import { pageBytes } from './prepare-file.ts';
 import { ValuePlace } from './value-place.ts';
 
 /** A checked page. It equals the file's for as long as the pin of its `reader` is open. */
-type Kept = {
-  readonly page: Buffer;
-  number: number;
-  reader: FileTxn | undefined;
-  /** The `rankAt` of its second key, and the mean step to each next one. */
-  rank: number;
-  step: number;
-};
+type Kept = { readonly page: HistoryPage; number: number; reader: FileTxn | undefined };
 
 /** The pages of this thread's lookups, 4 MiB. The one that was read first goes first. */
 const keptMax = 1_024;
@@ -46,18 +36,19 @@ const scratchPlace = new ValuePlace();
 let scratchFound = Buffer.alloc(0);
 
 /**
- * Reads one commit of lmdb's file without the binding, so any thread can. Close it before opening
- * one for a commit that came after the end of its pin: they share the pages that they keep.
+ * Reads what a list needs from one commit of lmdb's file, without the binding, so any thread can.
+ * The instances of a thread share their kept pages: once a pin has closed, close its instance
+ * before reading any commit that was made since.
  */
 export class FileTxn implements PinnedRead {
   readonly #fd: number;
   readonly #tables: FileTables;
+  readonly #history: TreeRoot;
   #isOpen = true;
   #budget = new Budget();
   #lateMs = Number.POSITIVE_INFINITY;
   #reads = 0;
   /** Where the last lookup ended. Keys that were written together are often listed together. */
-  #bucket: Bucket | undefined;
   #leaf: Kept | undefined;
   #leafNumber = 0;
   #element = 0;
@@ -71,6 +62,7 @@ export class FileTxn implements PinnedRead {
       if (isLate) this.#budget.renew(0, 0);
       return mapped?.(target, at, length, position) ?? readSync(fd, target, at, length, position);
     });
+    this.#history = this.#tables.rootOf('history');
   }
 
   /** Begins a slice, and spends its budget if a slow disk draws it out. */
@@ -84,8 +76,9 @@ export class FileTxn implements PinnedRead {
   }
 
   find(bucket: Bucket, key: Uint8Array, place: ValuePlace): boolean {
-    if (!this.#stepTo(bucket, key) && !this.#descendTo(bucket, key)) return false;
-    const { page } = this.#leaf as Kept;
+    assert(bucket === 'history', 'a list looks up only versions');
+    if (!this.#stepTo(key) && !this.#descendTo(key)) return false;
+    const page = (this.#leaf as Kept).page.bytes;
     const node = nodeAt(page, this.#element);
     const length = valueLengthAt(page, node);
     if (nodeFlagsAt(page, node) !== nodeFlag.bigData) {
@@ -123,27 +116,23 @@ export class FileTxn implements PinnedRead {
     this.#isOpen = false;
   }
 
-  #stepTo(bucket: Bucket, key: Uint8Array): boolean {
+  #stepTo(key: Uint8Array): boolean {
     const leaf = this.#leaf;
-    if (bucket !== this.#bucket || leaf?.reader !== this) return false;
-    if (leaf.number !== this.#leafNumber || ++this.#element >= keyCountOf(leaf.page)) return false;
-    return compareKeyAt(leaf.page, this.#element, key) === 0;
+    if (leaf?.reader !== this || leaf.number !== this.#leafNumber) return false;
+    return leaf.page.has(++this.#element, key);
   }
 
-  #descendTo(bucket: Bucket, key: Uint8Array): boolean {
-    const root = this.#tables.rootOf(bucket);
-    let number = root.page;
+  #descendTo(key: Uint8Array): boolean {
+    let number = this.#history.page;
     if (number === undefined) return false;
-    for (let height = root.depth - 1; height > 0; height--) {
-      const branch = this.#keep(number, height);
-      number = childAt(branch.page, nodeAt(branch.page, search(branch, key)));
+    for (let height = this.#history.depth - 1; height > 0; height--) {
+      const { page } = this.#keep(number, height);
+      number = childAt(page.bytes, nodeAt(page.bytes, page.lastNotAbove(key)));
     }
-    const leaf = this.#keep(number, 0);
-    this.#bucket = bucket;
-    this.#leaf = leaf;
+    this.#leaf = this.#keep(number, 0);
     this.#leafNumber = number;
-    this.#element = search(leaf, key);
-    return this.#element >= 0 && compareKeyAt(leaf.page, this.#element, key) === 0;
+    this.#element = this.#leaf.page.lastNotAbove(key);
+    return this.#leaf.page.has(this.#element, key);
   }
 
   #keep(number: number, height: number): Kept {
@@ -151,41 +140,17 @@ export class FileTxn implements PinnedRead {
     const { reader } = one;
     if (reader === undefined || !reader.#isOpen || reader.#fd !== this.#fd) {
       one.reader = undefined;
-      this.#tables.readAll(one.page, 0, pageBytes, number * pageBytes);
-      this.#tables.check(one.page, number, height);
-      measure(one);
+      this.#tables.readAll(one.page.bytes, 0, pageBytes, number * pageBytes);
+      this.#tables.check(one.page.bytes, number, height);
+      one.page.loaded();
     }
     one.reader = this;
     return one;
   }
 }
 
-/** The low half of a history key's revision. For other keys it only makes a poor guess. */
-function rankAt(bytes: Uint8Array, keyStart: number): number {
-  return uint32At(bytes, keyStart + 4) | 0;
-}
-
-function measure(one: Kept): void {
-  const { page } = one;
-  const last = keyCountOf(page) - 1;
-  one.rank = rankAt(page, nodeAt(page, Math.min(1, last)) + nodeHeadBytes);
-  one.step = (rankAt(page, nodeAt(page, last) + nodeHeadBytes) - one.rank) / (last - 1);
-}
-
-/** Revisions are spread about evenly, so a guess saves most of a search's cache misses. */
-function search({ page, rank, step }: Kept, key: Uint8Array): number {
-  const guess = step >= 1 ? Math.max(0, 1 + (rankAt(key, 0) - rank) / step) : -1;
-  return lastNotAbove(page, key, guess | 0);
-}
-
 function makeRoomFor(number: number): Kept {
-  const one = (kept[nextKept] ??= {
-    page: Buffer.alloc(pageBytes),
-    number,
-    reader: undefined,
-    rank: 0,
-    step: 0,
-  });
+  const one = (kept[nextKept] ??= { page: new HistoryPage(), number, reader: undefined });
   nextKept = (nextKept + 1) % keptMax;
   keptByNumber.delete(one.number);
   keptByNumber.set(number, one);

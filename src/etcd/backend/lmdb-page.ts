@@ -127,18 +127,13 @@ export function compareKeyAt(page: Buffer, element: number, key: Uint8Array): nu
   return comparePlaced(page, node + nodeHeadBytes, u16(page, node + 6), key, 0, key.length);
 }
 
-/**
- * The last element with a key ≤ `key`, or −1. The first element of a branch has no key. The search
- * tries `guess` and its neighbours first.
- */
-export function lastNotAbove(page: Buffer, key: Uint8Array, guess = -1): number {
+/** The last element with a key ≤ `key`, or −1. The first element of a branch has no key. */
+export function lastNotAbove(page: Buffer, key: Uint8Array): number {
   let low = isLeaf(page) ? 0 : 1;
   let high = keyCountOf(page) - 1;
-  for (let guesses = guess < 0 ? 0 : 3; low <= high; guesses--) {
-    const middle = guesses > 0 ? Math.max(low, Math.min(guess, high)) : (low + high) >> 1;
-    const order = compareKeyAt(page, middle, key);
-    if (order === 0) return middle;
-    if (order < 0) low = middle + 1;
+  while (low <= high) {
+    const middle = (low + high) >> 1;
+    if (compareKeyAt(page, middle, key) <= 0) low = middle + 1;
     else high = middle - 1;
   }
   return high;

@@ -93,7 +93,7 @@ export const limits = Object.freeze({
     sliceScale: Object.freeze({ keys: 16, bytes: 2 }),
     sliceMs: 20,
     /** Shorter lists past the cache, and smaller snapshots, are not worth a thread. */
-    listSlicesMin: 2,
+    listSlicesMin: Object.freeze({ besideOthers: 2, alone: 64 }),
     snapshotBytesMin: 32 * 1024 * 1024,
     checkMs: 1_000,
     /** An idle thread ends before the process returns its free memory, which takes five seconds. */

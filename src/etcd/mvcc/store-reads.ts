@@ -182,7 +182,9 @@ export class StoreReads {
   ): Promise<void> {
     const { ahead, sharing, bounds, compactRevision } = this.#parts;
     const { threads } = sharing.scheduler;
-    const thread = threads && new ThreadList({ threads, pin, bounds, compactRevision });
+    const isAlone = (): boolean =>
+      this.#pinned.size <= 1 && sharing.memory.unsentBytes < bounds.bytesMax;
+    const thread = threads && new ThreadList({ threads, pin, bounds, compactRevision, isAlone });
     const steps = new StepSize(limits.slowListKeys);
     try {
       while (!read.isComplete) {

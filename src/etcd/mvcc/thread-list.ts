@@ -67,6 +67,8 @@ type ThreadListParts = {
   readonly bounds: ReadBounds;
   /** The store's, and not the pin's. */
   readonly compactRevision: () => number;
+  /** False while other long responses are read or sent. */
+  readonly isAlone: () => boolean;
 };
 
 /**
@@ -92,7 +94,10 @@ export class ThreadList {
 
   /** Whether the next slice of this query can go to a thread. If not, a later one may. */
   takes({ revision }: ScanQuery): boolean {
-    if (++this.#slices >= limits.threads.listSlicesMin && this.#seat === undefined) this.#begin();
+    // A thread is no faster than an event loop that has nothing else to do.
+    const { alone, besideOthers } = limits.threads.listSlicesMin;
+    const slicesMin = this.#parts.isAlone() ? alone : besideOthers;
+    if (++this.#slices >= slicesMin && this.#seat === undefined) this.#begin();
     const file = this.#file;
     return this.#seat?.isReady === true && file !== undefined && revision >= file.compactRevision;
   }

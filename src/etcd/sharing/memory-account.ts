@@ -89,6 +89,10 @@ export class MemoryAccount {
     return this.#heldBytes;
   }
 
+  get unsentBytes(): number {
+    return this.#unsentBytes;
+  }
+
   get isFull(): boolean {
     return this.#heldBytes >= this.capacityBytes;
   }

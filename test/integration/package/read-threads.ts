@@ -21,7 +21,8 @@ export async function listsOnThread(url: string): Promise<void> {
       await Promise.all(some.map((value, i) => client.put(`list/${1_000 + at + i}`, value)));
     }
     const listed = await until('a thread has read or failed', async () => {
-      const { kvs } = await client.range({ key: utf8Bytes('list/'), rangeEnd: utf8Bytes('list0') });
+      const all = { key: utf8Bytes('list/'), rangeEnd: utf8Bytes('list0') };
+      const [{ kvs }] = await Promise.all([client.range(all), client.range(all)]);
       const hasRun = (await total('slices')) + (await total('failures')) > 0;
       return (hasRun || availableParallelism() === 1) && kvs.map(({ value }) => utf8Text(value));
     });
