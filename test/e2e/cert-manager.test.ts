@@ -51,7 +51,8 @@ test('certificates that sign themselves secure a cluster', { skip }, async () =>
   await kubectl('apply', '--server-side', '-f', crds);
   const kinds = ['certificates', 'certificaterequests', 'issuers', 'clusterissuers'];
   const names = kinds.map((kind) => `crd/${kind}.cert-manager.io`);
-  await kubectl('wait', '--for=condition=Established', ...names);
+  // kubectl wait fails at once on a CRD that has no conditions yet.
+  await until('the CRDs', () => kubectl('wait', '--for=condition=Established', ...names));
   manager = spawn(program, [], { stdio: 'ignore' });
   await applyManifest(issuer('ClusterIssuer', 'selfsigned', { selfSigned: {} }));
   await secured(byItself);

@@ -140,7 +140,8 @@ async function patch(name: string, spec: object): Promise<void> {
 /** Resolves once the API server enforces the CRD, which is shortly after it is stored. */
 async function applyCrd(crd: object): Promise<void> {
   await kubectl('apply', '--server-side', '--force-conflicts', '-f', fileOf('crd.json', crd));
-  await kubectl('wait', '--for=condition=Established', crdName);
+  // kubectl wait fails at once on a CRD that has no conditions yet.
+  await until('the CRD', () => kubectl('wait', '--for=condition=Established', crdName));
   const hasRules = JSON.stringify(crd).includes('x-kubernetes-validations');
   await until('the new rules', async () => {
     const refusal = await apply(owned('--name=x'), 'probe', '--dry-run=server').then(

@@ -4,8 +4,8 @@ import type { Instance, Volume } from './objects.ts';
 import type { World } from './world.ts';
 
 /**
- * An `unseen` member is cut off from the operator, and an `isolated` one from its peers. In a `busy`
- * fleet, other clusters have reached the operator's limit on copies.
+ * An `unseen` member is cut off from the operator, and an `isolated` one from its peers. In a
+ * `busy` fleet, other clusters have reached the operator's limit on copies.
  */
 type Strain = 'unseen' | 'isolated' | 'slow' | 'busy';
 

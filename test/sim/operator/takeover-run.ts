@@ -120,7 +120,7 @@ export class Story {
     return true;
   }
 
-  /** From now on a person answers `Stalled`. The quorum may be lost only by what has just happened. */
+  /** From now on a person answers `Stalled`. Only this event may cost the quorum. */
   meet(what: string): void {
     this.#note(what);
     this.#person = new TakeoverPerson(this.#world);
