@@ -77,13 +77,15 @@ function mayEndOutage(input: PlanInput): boolean {
 
 /** What a pending update waits for. Begun beside an absent member, it would outlast its window. */
 export function startWait(input: PlanInput): string | undefined {
-  const { state } = input;
+  const { cluster, state } = input;
   // While the template in force cannot start, a lost voter's successor may need the update.
   const isNeeded = state.members.some(needsTemplate);
   const absent = voters(state).find(
     (one) => !one.health.isHealthy && !needsTemplate(one) && !(isNeeded && one.loss),
   );
-  const isServing = !input.cluster.spec.hibernate && meets(input, 'quorum');
+  // So may a successor that a hibernation waits for.
+  const staysUp = isNeeded && conditionIn(cluster.status, 'Hibernated')?.reason === 'Waiting';
+  const isServing = (staysUp || !cluster.spec.hibernate) && meets(input, 'quorum');
   if (mayEndOutage(input))
     return 'a backup, which needs a quorum: keep the old image, or remove spec.updateStrategy.backup';
   return windowWait(input) ?? (isServing ? absent?.name : 'a quorum');

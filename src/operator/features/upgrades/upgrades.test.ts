@@ -442,6 +442,19 @@ test('an update waits for a lost voter, unless no successor could start without 
   assert.deepEqual([phaseWith({}), phaseWith({ 'main-3': refused })], ['Pending', 'Canary']);
 });
 
+test('an update begins before a hibernation only if that waits for a successor that needs it', () => {
+  const workload = { ...on(good).workload, refusal: 'policy' };
+  const phaseWith = (state: 'bound' | 'deleting') => {
+    const passes = changed({ ...next, maintenance, hibernate: true });
+    passes.after(0, {
+      'main-2': { ...on(good), volume: { state } },
+      'main-3': { workload, instance: false, report: false, listed: { isLearner: true } },
+    });
+    return passes.after(3_600).status.update?.phase;
+  };
+  assert.deepEqual([phaseWith('bound'), phaseWith('deleting')], ['Pending', 'Canary']);
+});
+
 test('a restart needs no window, and does not bring the waiting update along', () => {
   const passes = changed({ ...next, maintenance });
   passes.annotations = { 'etcd-ts.dev/restarted-at': 'now' };
