@@ -76,6 +76,16 @@ test('a lost quorum waits for a person, and the status has the command to type',
   }
 });
 
+test('a learner is restarted as the survivor only with the log that was confirmed', () => {
+  const learner = { ...isolated, listed: { isLearner: true }, report: { memberList: undefined } };
+  const members = { 'main-0': lost, 'main-1': learner, 'main-2': isolated };
+  const annotations = { [recoverAnnotation]: wordOf(pass(members)) };
+  const given = { before: pass(members, { annotations }), annotations };
+  const alone = { 'main-0': stopped, 'main-1': learner, 'main-2': stopped };
+  assert.equal(doing(pass(alone, given)), 'ensure-member main-1');
+  assert.match(doing(pass(alone, { ...given, lastIndex: 699 })), /^wait: /);
+});
+
 test('a confirmed recovery stops the others, keeps their volumes and restarts the survivor', () => {
   const five = { ...two, 'main-3': lost, 'main-4': isolated };
   const first = pass(five);

@@ -33,7 +33,7 @@ export function recoveryOf(input: PlanInput): Recovery | undefined {
   if (quorum === undefined) {
     const isUnderWay = before?.phase === 'Recovering' && isWanted(input, state, before);
     if (!isUnderWay || !hasSurvivor(state, before)) return undefined;
-    return { loss: before, isCertain: false };
+    return { loss: before, isCertain: isUnchangedLearner(state, before) };
   }
   const confirmation = confirmationOf(input, quorum);
   const since = isoSeconds(nowMs);
@@ -85,4 +85,11 @@ function isWanted(
 
 function hasSurvivor({ members }: ClusterState, { survivor }: QuorumLossStatus): boolean {
   return members.some(({ name, loss }) => name === survivor && !loss);
+}
+
+/** A learner gives no member list, so once the others have stopped only its log shows the loss. */
+function isUnchangedLearner({ members }: ClusterState, loss: QuorumLossStatus): boolean {
+  const { report, logEnd } = members.find(({ name }) => name === loss.survivor) ?? {};
+  if (report?.isLearner !== true || report.leader !== 0n) return false;
+  return (logEnd?.index ?? report.raftIndex) === loss.raftIndex;
 }
