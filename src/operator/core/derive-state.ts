@@ -21,9 +21,9 @@ import {
   type ObservedWorkload,
   reportsIn,
 } from './observed.ts';
-import { formedId, openRestore } from './open-restore.ts';
+import { firstData, formedId, openRestore } from './open-restore.ts';
 import type { ClusterState, MemberState } from './state.ts';
-import { isServing, quorumOf, recordedVoters } from './state.ts';
+import { isInMemory, isServing, quorumOf, recordedVoters } from './state.ts';
 import type { StepInput } from './step.ts';
 import { isUpdated, templateHash, wantedTemplate } from './template/template.ts';
 import { tlsStateOf } from './template/tls-stages.ts';
@@ -130,6 +130,10 @@ function hasFormedBefore({ cluster, observed }: StepInput): boolean {
   if (workloads.some(({ bootstrap }) => bootstrap.initialClusterState === 'existing')) return true;
   // A restore forms a new cluster even if volumes of removed members remain.
   if (openRestore(cluster) !== undefined) return false;
+  // Founders start with one entry each, and only a leader commits more. It may have gone unseen.
+  const founders = workloads[0]?.bootstrap.initialCluster.length ?? Infinity;
+  const wasLed = reportsIn(observed).some(({ raftIndex }) => raftIndex > founders);
+  if (wasLed && !isInMemory(cluster) && firstData(cluster) === undefined) return true;
   // A bootstrap says NotFormed before it makes a claim. Claims without that have outlived a status.
   const isForming =
     cluster.status && (conditionIn(cluster.status, 'Degraded')?.status ?? 'Unknown') === 'Unknown';

@@ -33,8 +33,8 @@ export type MemberIdentity = MemberAddress & {
  */
 export type ClusterState = {
   /**
-   * Whether a quorum has ever existed, as shown by a leader, the recorded cluster id, a joining
-   * member or an adopted volume. From then on no member starts with state `new`.
+   * Whether a quorum has ever existed, as shown by a leader or its entries, the recorded cluster
+   * id, a joining member or an adopted volume. From then on no member starts with state `new`.
    */
   readonly hasFormed: boolean;
   /** The conflicting ids if members and status disagree on the cluster id. */

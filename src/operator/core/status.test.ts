@@ -222,8 +222,20 @@ test('an election is not a lost quorum unless it lasts or too few members answer
   assert.equal(tooFew.phase, 'QuorumLost');
 });
 
+/** Three founders without a leader. Their logs begin with three committed entries. */
+function foundersAt(raftIndex: number): EtcdClusterStatus {
+  const founder = { instance: { isReady: false }, report: { raftIndex } };
+  const members = { 'main-0': founder, 'main-1': founder, 'main-2': founder };
+  return statusFor(clusterOf({ size: 3 }), members, { leader: 0n, isConfirmed: false });
+}
+
+test('a cluster has formed if a leader that the operator never saw has committed an entry', () => {
+  const { phase, clusterID } = foundersAt(4);
+  assert.deepEqual([phase, clusterID], ['QuorumLost', 'c1']);
+});
+
 test('a cluster that has never had a leader is being created, whatever id its members compute', () => {
-  const status = statusFor(clusterOf({ size: 3 }), healthy3, { leader: 0n, isConfirmed: false });
+  const status = foundersAt(3);
   assert.equal(status.phase, 'Creating');
   assert.equal(status.clusterID, '');
 });
@@ -335,8 +347,7 @@ function statusAfter(
 }
 
 const plannedStarts = {
-  'the first start': () =>
-    statusFor(clusterOf({ size: 3 }), unready, { isConfirmed: false, leader: 0n }),
+  'the first start': () => foundersAt(3),
   'the last restart of a rolling change': () =>
     statusFor(three, healthy3, {}, { then: 'act', reason: 'RollingOut', actions: [] }),
   'a promotion': () =>

@@ -508,6 +508,8 @@ export class World {
       this.accuse('committed entries are lost');
       return;
     }
+    // A log begins with an entry for each founder.
+    this.committed ||= this.members.length;
     this.term += 1;
     this.leader = able[this.random.below(able.length)]?.id ?? 0n;
   }
