@@ -254,6 +254,10 @@ test(`a list on a thread (SEED=${seed})`, async (t) => {
     await Promise.all([world.checkList(), world.churn()]);
     assert.equal(world.threads.totals.slices, slices);
   });
+});
+
+test(`an interrupted list on a thread (SEED=${seed})`, async (t) => {
+  const world = await World.open(t);
 
   await t.test('ends after its slice when the caller leaves', async () => {
     const job = firmJob('a list');
@@ -290,6 +294,19 @@ test(`a list on a thread (SEED=${seed})`, async (t) => {
     await (await world.holdSlice()).port.stop();
     await list;
     await world.checkList();
+    world.assertAtRest(1);
+  });
+
+  await t.test("holds up the store's stop until its thread has exited", async () => {
+    const slice = world.holdSlice();
+    const list = assert.rejects(world.checkList(), new EtcdError('Stopped'));
+    const { port } = await slice;
+    const stop = port.stop.bind(port);
+    const events: string[] = [];
+    port.stop = () => stop().then(() => events.push('exited'));
+    world.threads.stop();
+    await Promise.all([list, world.state.current.store.stop().then(() => events.push('stopped'))]);
+    assert.deepEqual(events, ['exited', 'stopped']);
     world.assertAtRest(1);
   });
 });

@@ -226,6 +226,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
         if (this.#failure !== undefined) return undefined;
         const meta = newestMeta(readMetaPages(fd()));
         const { size: bytes } = fstatSync(fd());
+        // The binding keeps an outgrown mapping until it closes, and an open file never shrinks.
         const whole = (this.#mapping ??= mappingOf(fd()));
         const mapping = whole && bytes <= whole.bytes ? { ...whole, bytes } : undefined;
         return { fd: fd(), meta, mapping };

@@ -195,6 +195,7 @@ export class StoreReads {
         if (room !== undefined) await room;
         if (isForThread) {
           build.set(read.bytes + thread.sliceBytes);
+          // Nothing may cut this wait short: the pin, and so the store, must outlast the slice.
           const part = await thread.read(gap);
           job.throwIfEnded();
           if (part !== undefined) sharing.scheduler.now(job, () => read.scan?.addPart(part));

@@ -51,10 +51,16 @@ export const listTask: Task<ListOrder, ListReply> = {
         const point = { txn, index, budget, currentRevision: query.revision, compactRevision: -1 };
         const part = new RangeScan(point, query, free).readPart();
         const lent = part.chunks.filter(endsLoan);
-        const whole = part.chunks.filter((chunk) => chunk.length === chunk.buffer.byteLength);
+        const loans = new Set(lent.map(memoryOf));
+        // A short chunk may lie in Node's pool, which cannot move and would be copied whole.
+        const chunks = part.chunks.map((chunk) =>
+          loans.has(memoryOf(chunk)) || chunk.length === chunk.buffer.byteLength
+            ? chunk
+            : new Uint8Array(chunk),
+        );
         const unused = Array.from({ length: free.count }, () => memoryOf(free.take()));
-        const moved = [...new Set([...lent, ...whole].map(memoryOf)), ...unused];
-        return { value: { part, lent, unused }, moved };
+        const moved = [...new Set(chunks.map(memoryOf)), ...unused];
+        return { value: { part: { ...part, chunks }, lent, unused }, moved };
       },
       end: () => txn?.close(),
     };

@@ -89,6 +89,7 @@ export class Threads {
     };
   }
 
+  /** A slice under way returns when its thread has exited, and the store waits for that. */
   stop(): void {
     this.#startsFromMs = Number.POSITIVE_INFINITY;
     for (const thread of this.#threads) this.#end(thread);
