@@ -17,7 +17,13 @@ export function receiveAppend(core: Core, m: Message): void {
   }
   if (log.maybeAppend(m.index, m.logTerm, m.entries)) {
     const index = m.index + m.entries.length;
-    log.commitTo(Math.min(m.commit, index));
+    const commit = Math.min(m.commit, index);
+    const isOnlyCommit =
+      m.index === index && index === core.acceptedIndex && commit > log.committed;
+    log.commitTo(commit);
+    // The answer would repeat the last one. If that was lost, the leader asks again at a heartbeat.
+    if (isOnlyCommit) return;
+    core.acceptedIndex = index;
     core.emitAfterAppend({ type: MessageType.MsgAppResp, to: m.from, index });
     return;
   }

@@ -34,6 +34,10 @@ export class Core {
   term = 0;
   /** The candidate this member voted for in this term, or 0n. */
   vote = 0n;
+  /** The term that is on disk. */
+  stableTerm = 0;
+  /** The end of the last append that this member has accepted from its leader. */
+  acceptedIndex = 0;
   /** The leader, or 0n if it is unknown or was forgotten. */
   lead = 0n;
   role: Role = 'follower';
@@ -57,8 +61,6 @@ export class Core {
   transferee = 0n;
   /** No conf change may be proposed until this index is applied. */
   pendingConfIndex = 0;
-  /** The term that is on disk. */
-  stableTerm = 0;
   /** Bytes proposed in this leadership and not yet applied. */
   uncommittedBytes = 0;
   /** Followers are told at once of a commit up to here, see `tellsCommitAtOnce`. */
@@ -147,6 +149,7 @@ export class Core {
       this.vote = 0n;
     }
     this.lead = 0n;
+    this.acceptedIndex = 0;
     this.electionElapsed = 0;
     this.heartbeatElapsed = 0;
     this.electionTimeout =

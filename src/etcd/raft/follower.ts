@@ -80,7 +80,7 @@ function hearLeader(core: Core, lead: bigint): void {
 
 /**
  * A member's proposal shows its peers that it has run, so its own disk must show that first, by a
- * term above the founding one. After a crash it would otherwise look like a member that lost its log.
+ * term above the founding one. After a crash it would otherwise seem to have lost its log.
  */
 function mayPropose({ stableTerm, term }: Core): boolean {
   return stableTerm > 1 || stableTerm === term;
