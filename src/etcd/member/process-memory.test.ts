@@ -101,6 +101,15 @@ test('a grown heap is collected, at most once in five seconds, and then left alo
   assert.deepEqual(callsWithin(60), [], 'a large heap is left to V8');
 });
 
+test('growth that stays in use costs two collections, however large it is', () => {
+  const { now, memory, clock, callsWithin } = fakeProcess();
+  collectAfterGrowth(memory, clock);
+  now.buffers += 100;
+  assert.deepEqual(callsWithin(120), ['beside', 'beside']);
+  now.buffers += 7;
+  assert.deepEqual(callsWithin(120), ['beside']);
+});
+
 test('checks run once a second while the member is idle', () => {
   const { now, memory, clock, callsWithin } = fakeProcess();
   const stop = slowWhenIdle(memory, clock).every(100, () => memory.trim());

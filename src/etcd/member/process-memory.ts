@@ -131,17 +131,20 @@ export function collectAfterGrowth(memory: ProcessMemory, clock: Clock): void {
   const { checkMs, restMs, growthBytes, heapBytesMax } = OLD_GARBAGE;
   let floorBytes = memory.oldBytes() + memory.bufferBytes();
   let restsUntilMs = 0;
+  let inARow = 0;
   clock.every(checkMs, () => {
     const oldBytes = memory.oldBytes();
     const bytes = oldBytes + memory.bufferBytes();
     floorBytes = Math.min(floorBytes, bytes);
     if (clock.monotonicMs() < restsUntilMs) return;
-    if (bytes - floorBytes < growthBytes || oldBytes > heapBytesMax) return;
+    inARow = bytes - floorBytes < growthBytes || oldBytes > heapBytesMax ? 0 : inARow + 1;
+    if (inARow === 0) return;
     restsUntilMs = Infinity;
     memory.collectBeside(() => {
       restsUntilMs = clock.monotonicMs() + restMs;
       // A collection keeps what was made while it ran, so a much larger result gets another one.
-      floorBytes += growthBytes;
+      // What survives that too is in use, such as a cache that has filled.
+      floorBytes += inARow % 2 === 1 ? growthBytes : Infinity;
       // V8 frees buffers on another thread.
       void clock.after(checkMs / 4).then(() => memory.trim());
     });
