@@ -2,6 +2,7 @@ import type { Readable } from 'node:stream';
 import type { FastifyInstance } from 'fastify';
 import { sizeOf } from '../../../base/bytes.ts';
 import type { Clock } from '../../../base/clock.ts';
+import { yieldToLoop } from '../../../base/end-of-turn.ts';
 import type { Log } from '../../../base/log.ts';
 import type { Client } from '../../calls/client.ts';
 import { limits } from '../../config/limits.ts';
@@ -106,7 +107,8 @@ async function answerUnary(
       const json = messageToJson(method.response, method.decodeResponse(joinParts(parts)));
       exchange.send(200, json, { 'grpc-metadata-content-type': 'application/grpc' });
     };
-    if (bytes <= limits.jsonUnqueuedBytes) return send();
+    // A turn's answers leave together, after its reads, which wakes their clients less often.
+    if (bytes <= limits.jsonUnqueuedBytes) return await yieldToLoop().then(send);
     const writer = writerFor(options, method, call, exchange.response);
     if (bytes <= limits.jsonAnswerBytesAtOnce) return await writer.whole(bytes, send);
     response = exchange.takeOver();
