@@ -30,7 +30,8 @@ export class KubeApiserver implements AsyncDisposable {
   readonly #folder: string;
   readonly #port: number;
   readonly #token = randomUUID();
-  readonly #agent = new Agent({ keepAlive: true });
+  /** Without a bound, each request of a backlog would add a TLS handshake to it. */
+  readonly #agent = new Agent({ keepAlive: true, maxSockets: 20 });
   readonly #process: RunningCommand;
   #ca: Buffer | undefined;
 

@@ -1,6 +1,6 @@
 /**
  * A real kube-apiserver on three members, over mutual TLS: it starts on a full store, and then
- * updates objects at a fixed rate while clients watch them and it compacts the history.
+ * updates objects at a fixed rate while clients watch them and the history is compacted.
  */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
@@ -11,8 +11,8 @@ import { utf8Bytes } from '../../../src/base/bytes.ts';
 import { type Random, seededRandom } from '../../../src/base/random.ts';
 import { bytesFieldSize, writeFieldHead } from '../../../src/etcd/proto/fields.ts';
 import {
-  decodeHashKVResponse,
-  encodeHashKVRequest,
+  decodeCompactionResponse,
+  encodeCompactionRequest,
   encodeTxnRequest,
 } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
 import { until } from '../../support/until.ts';
@@ -62,12 +62,12 @@ function storedConfigMap(name: string, text: string): Uint8Array {
   return Buffer.concat([utf8Bytes('k8s\0'), unknown]);
 }
 
-function start(target: Target, scale: Scale): Promise<KubeApiserver> {
+function start(target: Target): Promise<KubeApiserver> {
   const { urls, ca, cert, key } = target.mutualTls;
   return KubeApiserver.start(target.folder, [
     `--etcd-servers=${urls.join(',')}`,
     ...[`--etcd-cafile=${ca}`, `--etcd-certfile=${cert}`, `--etcd-keyfile=${key}`],
-    `--etcd-compaction-interval=${(loads * scale.seconds) / compactions}s`,
+    '--etcd-compaction-interval=0',
   ]);
 }
 
@@ -75,7 +75,7 @@ function start(target: Target, scale: Scale): Promise<KubeApiserver> {
 async function fill(target: Target, scale: Scale): Promise<void> {
   {
     // The first start creates the cluster's own objects.
-    await using server = await start(target, scale);
+    await using server = await start(target);
     await server.answers('/readyz');
   }
   const random = seededRandom(scale.seed);
@@ -136,14 +136,25 @@ async function update(server: KubeApiserver, scale: Scale): Promise<Latencies> {
   return latencies;
 }
 
-async function compactRevisionOf({ client }: Target): Promise<number> {
-  const method = '/etcdserverpb.Maintenance/HashKV';
-  return (await client.call(method, encodeHashKVRequest({}), decodeHashKVResponse)).compactRevision;
+/**
+ * Compacts as kube-apiserver does, to the revision of one interval ago. At such a short interval its
+ * own compactions would make the lists of a slow start begin again and again.
+ */
+async function compact({ client }: Target, scale: Scale, first: number): Promise<void> {
+  const intervalMs = (loads * scale.seconds * 1000) / compactions;
+  const startMs = performance.now();
+  for (let done = 0, revision = first; done < compactions; done += 1) {
+    await setTimeout(Math.max(0, startMs + (done + 0.5) * intervalMs - performance.now()));
+    const request = encodeCompactionRequest({ revision, physical: true });
+    const mark = await client.put('compact_rev_key', String(revision));
+    revision = mark.header?.revision ?? 0;
+    await client.call('/etcdserverpb.KV/Compact', request, decodeCompactionResponse);
+  }
 }
 
 async function run(target: Target, scale: Scale): Promise<Figures> {
   const cpuAtStart = target.cpuSeconds();
-  await using server = await start(target, scale);
+  await using server = await start(target);
   await server.answers('/readyz');
   // A list with a selector is refused until the watch cache has all objects.
   await server.answers(`${path}?resourceVersion=0&labelSelector=none`);
@@ -156,7 +167,10 @@ async function run(target: Target, scale: Scale): Promise<Figures> {
     Array.from({ length: watchCount }, () => watch(server, metadata.resourceVersion)),
   );
   const cpuAtUpdates = target.cpuSeconds();
-  const latencies = await update(server, scale);
+  const [latencies] = await Promise.all([
+    update(server, scale),
+    compact(target, scale, Number(metadata.resourceVersion)),
+  ]);
   const cpuMicros = ((target.cpuSeconds() - cpuAtUpdates) * 1e6) / latencies.count;
   const memory = target.memory();
   const hasAll = (): boolean => {
@@ -164,8 +178,6 @@ async function run(target: Target, scale: Scale): Promise<Figures> {
     return true;
   };
   await until('each watch has every update', hasAll, { limitMs: 15_000 });
-  if ((await compactRevisionOf(target)) <= Number(metadata.resourceVersion))
-    throw new Error('kube-apiserver has compacted none of the updates');
   const [p50Ms, p99Ms] = [latencies.percentile(0.5), latencies.percentile(0.99)];
   return { seconds, cpuSeconds, p50Ms, p99Ms, cpuMicros, ...memory };
 }
