@@ -105,7 +105,7 @@ h2spec: $(installed) ## our HTTP/2 against h2spec's conformance suites
 
 ##@ Benchmarks
 
-bench: $(installed) peers h2load ## throughput and latency beside Go etcd; rewrites docs/reference/benchmarks.md, README's table and picture (ONLY=put prints)
+bench: $(installed) peers h2load ## throughput and latency beside Go etcd; rewrites docs/reference/benchmarks.md, README's summary and picture (ONLY=put prints)
 	npm run bench
 
 bench-quick: $(installed) peers h2load ## the same in a minute, printed only (ONLY=range,put)

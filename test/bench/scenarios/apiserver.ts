@@ -137,8 +137,8 @@ async function update(server: KubeApiserver, scale: Scale): Promise<Latencies> {
 }
 
 /**
- * Compacts as kube-apiserver does, to the revision of one interval ago. At such a short interval its
- * own compactions would make the lists of a slow start begin again and again.
+ * Compacts as kube-apiserver does, to the revision of one interval ago. At such a short interval
+ * its own compactions would make the lists of a slow start begin again and again.
  */
 async function compact({ client }: Target, scale: Scale, first: number): Promise<void> {
   const intervalMs = (loads * scale.seconds * 1000) / compactions;
