@@ -39,7 +39,7 @@ describe('whole members under one seed', { concurrency: 2 }, () => {
     ['complete-compaction', 21, /brings back|exports of .* differ|has not finished its compaction/],
     ['early-acknowledgement', 28, /gets snapshot after snapshot|has not caught up/],
     ['whole-entries', 5, /read of .* and the log gives|keys off/],
-    ['suspicion-timeout', 253, /a needless election/],
+    ['suspicion-timeout', 2, /a needless election/],
     ['best-candidate', 7, /no write within|split the vote/],
   ] as const) {
     test(`the simulation finds the fault that comes back without ${repair}`, async () => {
