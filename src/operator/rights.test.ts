@@ -167,6 +167,7 @@ async function rightsUsed(t: TestContext): Promise<Rights> {
         volumeId: 'x',
       },
       'start-instance': { kind: 'start-instance', memberName, ...instance },
+      'settle-instance': { kind: 'settle-instance', memberName, ...instance },
       'mark-unready': { kind: 'mark-unready', memberName, ...instance },
       'retain-volume': { kind: 'retain-volume', ...of },
       'set-volume-aside': { kind: 'set-volume-aside', ...of, clusterId: 'c1' },

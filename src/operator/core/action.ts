@@ -60,6 +60,8 @@ export type PlatformAction =
   | ({ readonly kind: 'record-volume'; readonly volumeId: string } & WorkloadNamed)
   /** Lets a gated instance run: removes the pod's scheduling gate. */
   | ({ readonly kind: 'start-instance' } & InstanceNamed)
+  /** Keeps an instance from founding or restoring a cluster, unless it has begun to. */
+  | ({ readonly kind: 'settle-instance' } & InstanceNamed)
   /** Takes a silent instance out of the client Service until its kubelet says otherwise. */
   | ({ readonly kind: 'mark-unready' } & InstanceNamed)
   | SaveBackup
@@ -177,6 +179,7 @@ const descriptions: Readonly<Record<Described, string>> = {
   'delete-member': 'stopping',
   'record-volume': 'recording the volume of',
   'start-instance': 'starting',
+  'settle-instance': 'preparing the restart of',
   'mark-unready': 'taking out of the Service',
   'save-backup': 'starting the backup before the update',
   'try-restore': 'starting the trial restore',

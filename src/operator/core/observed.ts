@@ -171,6 +171,8 @@ export type ObservedInstance = {
   readonly restored?: RestoredStatus | undefined;
   /** Whether a restart on an empty disk would found a cluster, even if the workload has settled. */
   readonly isFounder: boolean;
+  /** Whether it was a founder, and has been told to join instead. */
+  readonly isSettled?: boolean;
   /** Waits for `start-instance` (a pod with our scheduling gate). */
   readonly isGated: boolean;
   readonly isBeingDeleted: boolean;

@@ -93,6 +93,8 @@ export class KubernetesActions {
           { namespace, name: action.instanceName },
           action.instanceUid,
         );
+      case 'settle-instance':
+        return await this.#settlePod({ namespace, name: action.instanceName }, action.instanceUid);
       case 'start-instance':
         return await this.#startInstance(
           { namespace, name: action.instanceName },
@@ -238,7 +240,12 @@ export class KubernetesActions {
     const pod = this.#cache.known(resources.pod, podNamed)?.metadata;
     const key = annotationKeys.initialClusterState;
     if (pod?.uid === undefined || pod.annotations?.[key] !== 'new') return;
-    await this.#patch(resources.pod, podNamed, pod.uid, { annotations: { [key]: 'existing' } });
+    await this.#settlePod(podNamed, pod.uid);
+  }
+
+  #settlePod(name: ObjectName, uid: string): Promise<void> {
+    const annotations = { [annotationKeys.initialClusterState]: 'existing' };
+    return this.#patch(resources.pod, name, uid, { annotations });
   }
 
   /** Sets the pod's Ready condition to False, as the node controller does much later. */

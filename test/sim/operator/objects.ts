@@ -88,6 +88,8 @@ export type Instance = {
   hash: string;
   revision: string;
   gated: boolean;
+  /** A founder's annotation, which its containers read when they start. */
+  clusterState?: 'new' | 'existing';
   ticksToRun: number;
   /** Kubelet's probe notices a promotion only after these ticks. */
   ticksToReady?: number;

@@ -41,6 +41,10 @@ export function execute(world: World, action: PlatformAction, stored: Kubernetes
       instance.gated = false;
       return;
     }
+    case 'settle-instance':
+      if (world.instances.get(action.memberName)?.uid === action.instanceUid)
+        settlePod(world, action.memberName);
+      return;
     case 'mark-unready': {
       // A kubelet that runs corrects the mark at once.
       const { uid, stale } = world.instances.get(action.memberName) ?? {};
@@ -53,6 +57,11 @@ export function execute(world: World, action: PlatformAction, stored: Kubernetes
     case 'end-trial':
       if (!world.trials.execute(action)) conflict();
   }
+}
+
+function settlePod({ instances }: World, name: string): void {
+  const instance = instances.get(name);
+  if (instance?.clusterState === 'new') instance.clusterState = 'existing';
 }
 
 function conflict(): never {
@@ -136,7 +145,7 @@ function changeWorkload(
       return;
     case 'settle-member':
       workload.bootstrap = { ...workload.bootstrap, initialClusterState: 'existing' };
-      return;
+      return settlePod(world, name);
     case 'record-volume':
       if (workload.volumeId !== '' && workload.volumeId !== action.volumeId)
         world.accuse(`re-binds ${name}`);

@@ -85,7 +85,7 @@ export class WorldPlatform implements Platform {
       // Watches lag by a tick. The operator's own writes do not, and a missing pod is looked up.
       const instances = now.instances.map((one) => {
         const old = before.instances.find(({ uid }) => uid === one.uid);
-        return old ? { ...old, isGated: one.isGated } : one;
+        return old?.isFounder === one.isFounder ? { ...old, isGated: one.isGated } : one;
       });
       return { ...now, instances, nodes: before.nodes };
     });
@@ -254,7 +254,8 @@ function observedInstance(world: World, memberName: string, one: Instance): Obse
     lastOutput: one.lastOutput,
     lastEnd: '',
     restored: one.restored ? { clusterID: world.clusterId.toString(16) } : undefined,
-    isFounder: false,
+    isFounder: one.clusterState === 'new',
+    isSettled: one.clusterState === 'existing',
     isGated: one.gated,
     isBeingDeleted: one.stopping > 0,
     endsByMs: one.endsByMs,

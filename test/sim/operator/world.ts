@@ -306,6 +306,7 @@ export class World {
           hash: workload.templateHash,
           revision: workload.revision,
           gated: isMemory,
+          ...(workload.bootstrap.initialClusterState === 'new' && { clusterState: 'new' }),
           ticksToRun: 1 + this.random.below(3),
           stopping: 0,
           pod: workload.pod,
@@ -385,7 +386,14 @@ export class World {
     const volume = this.volumes.get(name);
     const workload = this.workloads.get(name);
     if (volume === undefined || workload === undefined) return;
-    const restore = workload.bootstrap.initialClusterState === 'new' ? instance.restore : undefined;
+    const isNew = workload.bootstrap.initialClusterState === 'new';
+    if (isNew && instance.clusterState === 'existing' && volume.memberId === 0n) {
+      const isAlone =
+        instance.restore !== undefined || !this.members.some(({ id }) => this.runs(id));
+      instance.lastOutput = isAlone ? 'cannot fetch cluster info from peer urls' : '';
+      if (isAlone) return;
+    }
+    const restore = isNew ? instance.restore : undefined;
     // The init container keeps failing on a bad backup, unless the data is already there.
     if (restore && restore.name !== 'good' && restore.name !== 'first' && volume.memberId === 0n)
       return void Object.assign(instance, { lastOutput: 'there is no such backup' });

@@ -1,4 +1,5 @@
 import { type Action, event, stopAll, workloadNamed } from '../../core/action.ts';
+import { isStuck } from '../../core/member-health.ts';
 import { requester } from '../../core/operations/request.ts';
 import { quorumOf } from '../../core/state.ts';
 import { act, chore, proceed, waitFor } from '../../core/step.ts';
@@ -52,7 +53,10 @@ export const restartBootstrap = requester(
     const [first] = observed.workloads;
     if (first === undefined) return proceed;
     const founders = first.bootstrap.initialCluster.length;
-    const lost = state.members.filter(({ loss }) => loss).length;
+    // A pod that was settled for a new template cannot found, even if that template is withdrawn.
+    const { length: lost } = state.members.filter(
+      ({ loss, instance }) => loss ?? (instance?.isSettled && isStuck(instance)),
+    );
     if (founders - lost >= quorumOf(founders)) return proceed;
     const why = `${lost} of ${founders} initial members lost their in-memory data before the cluster had formed`;
     return act('Bootstrapping', [
