@@ -112,9 +112,13 @@ function nextRestart(
   subject: Subject,
   due: readonly MemberState[],
 ): readonly OperationRequest[] {
-  const member = firstBy(due, ({ isLeader, isLearner, health }) =>
-    isLeader ? -1 : Number(isLearner || !health.isHealthy),
-  );
+  // A recorded restart whose write timed out may still arrive, so no other member takes its turn.
+  const { operation } = input.cluster.status ?? {};
+  const begun = operation?.phase === 'Starting' ? operation.member : undefined;
+  const member = firstBy(due, ({ name, isLeader, isLearner, health }) => {
+    if (isLeader) return -1;
+    return name === begun ? 2 : Number(isLearner || !health.isHealthy);
+  });
   if (member === undefined) return [];
   const outcome = gated(input, { kind: 'restart', member }, 'RollingOut', restartOf(input, member));
   const phase = outcome.then === 'act' ? 'Starting' : 'Waiting';

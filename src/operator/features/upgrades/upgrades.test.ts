@@ -455,6 +455,13 @@ test('an update begins before a hibernation only if that waits for a successor t
   assert.deepEqual([phaseWith('bound'), phaseWith('deleting')], ['Pending', 'Canary']);
 });
 
+test('a restart that has not taken effect is repeated before any other', () => {
+  const passes = changed(next);
+  const silent = { ...on(good), report: false } as const;
+  assert.equal(doing(passes.after(0, { 'main-1': silent })), 'ensure-member main-1');
+  assert.equal(doing(passes.after(1, { 'main-1': on(good) })), 'ensure-member main-1');
+});
+
 test('a restart needs no window, and does not bring the waiting update along', () => {
   const passes = changed({ ...next, maintenance });
   passes.annotations = { 'etcd-ts.dev/restarted-at': 'now' };
