@@ -39,6 +39,8 @@ const seeds = [
   'src/etcd/backend/{lmdb-backend,replaceable-backend}.test.ts',
   'src/etcd/{apply/applier-model,mvcc/block-cache}.test.ts',
   'src/etcd/db/{surgery,damage,fill-state}.test.ts',
+  'src/{etcd/bootstrap/conversion,operator/kubernetes/resting}.test.ts',
+  'test/sim/{first-term,long-entry}.test.ts',
 ];
 const canaries = 'test/against-etcd/differential/canaries.test.ts';
 const longIntegration = {
@@ -55,7 +57,6 @@ export const testSuites: readonly Suite[] = [
     name: 'unit',
     files: [
       '{test/sim,src/operator}/few-seeds.test.ts',
-      'test/sim/{first-term,long-entry}.test.ts',
       'src/operator/{features/*,kubernetes}/*.test.ts',
       'src/etcd/{bootstrap,backend,wal,member}/*.test.ts',
       '{src,tools,test/support,test/run}/**/*.test.ts',

@@ -316,11 +316,13 @@ class MemoryFile {
     this.bytes = this.#durable.slice();
   }
 
+  /** Keeps spare room, all zeros, so that a growing file is not copied at every sync. */
   #resizeDurable(): void {
-    if (this.#durable.length === this.size) return;
-    const durable = new Uint8Array(this.size);
-    durable.set(this.#durable.subarray(0, this.size));
-    this.#durable = durable;
+    const kept = this.#durable.fill(0, this.size);
+    const fits = this.size <= kept.buffer.byteLength;
+    const memory = fits ? kept.buffer : new ArrayBuffer(this.bytes.length);
+    this.#durable = new Uint8Array(memory, 0, this.size);
+    if (!fits) this.#durable.set(kept);
   }
 
   crash(random: Random | undefined): void {
