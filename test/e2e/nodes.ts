@@ -2,7 +2,8 @@
  * What a test can do to the machines under Kubernetes. run.sh names the script that does it:
  * lab/node.sh for the lab, kind-node.sh for kind.
  */
-import type { V1Node, V1NodeList, V1Pod } from '@kubernetes/client-node';
+import type { V1Node, V1NodeList, V1Pod, V1PodList } from '@kubernetes/client-node';
+import { quantityValue } from '../../src/operator/api/quantity.ts';
 import { command, kubectl } from './kubernetes.ts';
 
 const words = (text = ''): readonly string[] => text.split(' ').filter((word) => word !== '');
@@ -24,6 +25,20 @@ export async function missingWorkers(count = 4): Promise<string | false> {
     ({ metadata }) => metadata?.labels?.[zoneLabel] ?? [],
   );
   return new Set(zones).size < 3 && `needs workers in three zones: label them with ${zoneLabel}`;
+}
+
+/** For a step's `skip`. On kind's only node, the pods of kube-system request nearly one core. */
+export async function missingCpu(cores: number): Promise<string | false> {
+  const system = await kubectl('get', 'pods', '-n', 'kube-system', '-o=json');
+  const { items } = JSON.parse(system) as V1PodList;
+  let free = 0;
+  for (const { metadata, status } of await workerNodes()) {
+    free += quantityValue(status?.allocatable?.['cpu'] ?? '0') ?? 0;
+    const pods = items.filter(({ spec }) => spec?.nodeName === metadata?.name);
+    for (const { resources } of pods.flatMap(({ spec }) => spec?.containers ?? []))
+      free -= quantityValue(resources?.requests?.['cpu'] ?? '0') ?? 0;
+  }
+  return free < cores && `needs ${cores} cores for its pods' requests: add a worker, K8S_NODES=1`;
 }
 
 export async function workers(): Promise<readonly ClusterNode[]> {

@@ -17,6 +17,7 @@ import {
   makeNamespace,
   until,
 } from './kubernetes.ts';
+import { missingCpu } from './nodes.ts';
 import { installMonitoringKinds } from './prometheus.ts';
 import { filesIn, missingS3Program, s3Bucket, s3Endpoint, s3Keys, startS3 } from './s3-pod.ts';
 import { story } from './story.ts';
@@ -27,6 +28,8 @@ const { namespace } = cluster;
 const s3 = { bucket: s3Bucket, endpoint: s3Endpoint };
 const connection = 'main-app-connection';
 const step = story();
+/** Two operators request 200m each, and three members 250m. */
+const skip = missingS3Program || (await missingCpu(1.15));
 
 step('a bare manifest gets the default requests, which yield to a LimitRange', async () => {
   await installOperator();
@@ -82,7 +85,7 @@ step(
     const overview = JSON.parse(shown) as { productionGaps: unknown; schedules: unknown[] };
     assert.deepEqual([overview.productionGaps, overview.schedules.length], [[], 1]);
   },
-  missingS3Program,
+  skip,
 );
 
 step(
@@ -107,7 +110,7 @@ step(
     assert.deepEqual(values, ['saved', 'saved', 'saved']);
     await kubectl('delete', 'namespace', namespace, '--wait=false');
   },
-  missingS3Program,
+  skip,
 );
 
 function make(kind: string, name: string, rest: object): Promise<void> {

@@ -106,6 +106,8 @@ function upgrade(namespace: string, ...values: readonly string[]): Promise<strin
     'helm',
     ...['upgrade', '--install', release, 'charts/etcd-operator', '--namespace', namespace],
     ...['--wait', '--timeout', '100s'],
+    // Four operators and six members must fit beside kind's own pods on two cores.
+    ...['--set', 'defaultMemberRequests.cpu=25m'],
     ...[...named, ...values].flatMap((value) => ['--set', value]),
   );
 }

@@ -3,7 +3,7 @@
  * first release's chart refuses a CRD that is there, so this needs a Kubernetes without one.
  */
 import assert from 'node:assert/strict';
-import { existsSync, mkdirSync, rmSync, symlinkSync } from 'node:fs';
+import { appendFileSync, existsSync, mkdirSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { after } from 'node:test';
 import type { V1SecretList } from '@kubernetes/client-node';
@@ -174,6 +174,8 @@ async function buildRelease(commit: string): Promise<{ image: string; tree: stri
     mkdirSync(join(tree, '.cache'), { recursive: true });
     await command('sh', '-c', 'git archive "$0" | tar -x -C "$1"', commit, tree);
     symlinkSync(join(repositoryRoot, 'node_modules'), join(tree, 'node_modules'));
+    // The Dockerfile of 0.1.0 copies this file, which its .dockerignore excludes.
+    appendFileSync(join(tree, '.dockerignore'), '\n!tools/bundle.ts\n');
     await command('test/e2e/build-image.sh', tree, name, archive);
   }
   await command('sh', '-c', `${loadArchive} "$0"`, archive);
