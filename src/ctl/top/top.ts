@@ -46,8 +46,8 @@ const command: Command = {
   about: 'Shows who uses a cluster, and what fills it',
   details: `Shows requests by client, user and key prefix, the most written keys, the costliest
 ranges, watchers and leases by client, and space by prefix. It never shows values, and needs the
-root role where users are on. Each member counts its own requests, and only while top runs: name
-all in --endpoints, or give --cluster. A report exits with 1 if a member is missing from it.`,
+root role if authentication is enabled. Each member counts its own requests, and only while top
+runs: name all in --endpoints, or give --cluster. A report exits with 1 if it lacks a member.`,
   flags: [...globalFlags, ...ownFlags],
   run: runTopCommand,
 };
