@@ -88,7 +88,7 @@ export const limits = Object.freeze({
     seatsMax: 4,
     /** A thread's heap, code and kept pages, and the share of the account that all may take. */
     bytes: 24 * 1024 * 1024,
-    accountShare: 1 / 8,
+    accountShare: 1 / 12,
     /** A thread's slice in multiples of `readSlice`, and the time after which it ends anyway. */
     sliceScale: Object.freeze({ keys: 16, bytes: 2 }),
     sliceMs: 20,

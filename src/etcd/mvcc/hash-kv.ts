@@ -60,8 +60,8 @@ async function hashPass(
   const step = (start: Uint8Array, stepMax: number): Uint8Array | undefined => {
     let seen = 0;
     let bytes = 0;
-    for (const [key, record] of pin.range('history', start, end)) {
-      if (seen === stepMax || bytes > bytesPerStep) return key;
+    for (const [key, record] of pin.range('history', start, end, { isBorrowed: true })) {
+      if (seen === stepMax || bytes > bytesPerStep) return new Uint8Array(key);
       seen += 1;
       bytes += record.length;
       const main = mainOf(key);

@@ -34,9 +34,9 @@ test('the number of threads follows the cores and the memory limit', () => {
     [1.5, undefined, 0],
     [2, undefined, 1],
     [64, undefined, 3],
-    [64, 384, 0],
-    [64, 512, 1],
-    [64, 1_024, 2],
+    [64, 655, 0],
+    [64, 656, 1],
+    [64, 1_232, 2],
   ] as const;
   for (const [cores, memoryMib, count] of rows) {
     const { threads, memory } = machine(cores, memoryMib);
