@@ -250,7 +250,7 @@ class KeysCheck {
       if (!isTombstoneRecord(record)) continue;
       deleted += 1;
       if (this.#reads.get('graves', key) !== undefined) continue;
-      this.#damage('index', key, 'graves', 'it is deleted, and the graves do not have it');
+      this.#damage('index', key, 'graves', 'it is deleted, but not listed as a tombstone');
     }
     if (tombstones > deleted)
       this.#damage('graves', emptyBytes, 'graves', 'more than deleted keys');
