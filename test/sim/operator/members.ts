@@ -88,7 +88,7 @@ export class WorldMembers implements Members {
 
   /** A stream needs a token when it opens, and keeps its last report when it breaks. */
   streams(): readonly ObservedStream[] {
-    const { instances, workloads, clock, leader, term, ledMs } = this.#world;
+    const { instances, workloads, clock, leader, term } = this.#world;
     const nowMs = clock.wallMs();
     for (const [memberName, known] of this.#streams) {
       const isRefused =
@@ -120,12 +120,24 @@ export class WorldMembers implements Members {
         },
         ...{ lastTerm: volume.term, lastIndex, receivedMs: nowMs },
         dataFormat: formatOf(instance),
-        millisSinceLeaderHeard: isLed ? (this.#world.hasQuorum ? 0 : nowMs - ledMs) : 60_000,
+        millisSinceLeaderHeard: isLed ? this.#leaderSilenceMs(memberId) : 60_000,
       };
       const state = { kind: 'connected', sinceMs: 0 } as const;
       this.#streams.set(memberName, { memberName, instanceUid, state, last });
     }
     return [...this.#streams.values()];
+  }
+
+  /** A leader that is cut off from the operator reaches only a bare quorum in time. */
+  #leaderSilenceMs(memberId: bigint): number {
+    const world = this.#world;
+    if (!world.hasQuorum) return world.clock.wallMs() - world.ledMs;
+    const voters = world.voters();
+    const leader = voters.find(({ id }) => id === world.leader);
+    if (leader === undefined || !world.strains.has('unseen', leader.name)) return 0;
+    const followers = voters.filter((one) => one !== leader && world.runs(one.id));
+    const late = followers.slice(Math.floor(voters.length / 2));
+    return late.some(({ id }) => id === memberId) ? 900 : 0;
   }
 
   readonly clientOf = (name: string): MemberCalls | undefined => {
