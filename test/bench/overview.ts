@@ -62,7 +62,8 @@ const subjects: readonly (readonly [RegExp, string])[] = [
 ];
 
 function subjectOf({ table, title, unit, figure: { ours, theirs } }: OverviewRow): string {
-  if (unit === columns.anonMib) return `idle memory (three members: ${theirs} MiB, ours ${ours})`;
+  if (unit === columns.anonMib)
+    return `idle memory (three members together: ${theirs} MiB, ours ${ours})`;
   if (table !== tables.kubernetes) return subjects.find(([is]) => is.test(title))?.[1] ?? title;
   if (unit === columns.seconds) return "kube-apiserver's start";
   return `${unit === columns.p99Ms ? 'p99' : 'CPU'} under kube-apiserver`;

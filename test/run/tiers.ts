@@ -49,7 +49,7 @@ const longIntegration = {
   leases: 'test/integration/lease-checkpoint.test.ts',
 };
 const dockerfile = 'test/integration/image/dockerfile.test.ts';
-const longFaults = ['test/faults/failing-disk-go-etcd.test.ts'];
+const longFaults = ['test/faults/{large-store,failing-disk-go-etcd}.test.ts'];
 
 /** `make test`: these need only Node.js and npm. */
 export const testSuites: readonly Suite[] = [
@@ -261,7 +261,8 @@ export const longSuites: readonly Suite[] = [
   e2e('e2e-kubectl', ['kubectl']),
   e2e('e2e-cert-manager', ['cert-manager'], 'cert-manager'),
   e2e('e2e-monitoring', ['monitoring'], 'prometheus'),
-  e2e('e2e-backup', ['backup', 'restore', 'production'], 'peers', 's3'),
+  e2e('e2e-backup', ['backup', 'restore'], 'peers', 's3'),
+  { ...e2e('e2e-production', ['production'], 'peers', 's3'), env: { K8S_NODES: '1' } },
   e2e('e2e-losses', ['losses', 'losses-by-hand']),
   e2e('e2e-tenant', ['tenant']),
   e2e('e2e-way-back', ['way-back']),
