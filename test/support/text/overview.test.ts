@@ -33,7 +33,8 @@ test('README lists what Go etcd does better, with idle memory; the chart has no 
   );
   assert.equal(
     formatOverview(rows),
-    'Go etcd is ahead in everyday row, idle memory (three members: 20 MiB, ours 80), and p99 under\nkube-apiserver.\n',
+    'Go etcd is ahead in everyday row, idle memory (three members together: 20 MiB, ours 80), ' +
+      'and p99\nunder kube-apiserver.\n',
   );
   assert.deepEqual(drawOverview(rows).match(/\w+ row/g), ['everyday row']);
 });
