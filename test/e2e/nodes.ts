@@ -38,7 +38,7 @@ export async function missingCpu(cores: number): Promise<string | false> {
     for (const { resources } of pods.flatMap(({ spec }) => spec?.containers ?? []))
       free -= quantityValue(resources?.requests?.['cpu'] ?? '0') ?? 0;
   }
-  return free < cores && `needs ${cores} cores for its pods' requests: add a worker, K8S_NODES=1`;
+  return free < cores && `needs ${cores} cores for its pods' requests: add workers, K8S_NODES=3`;
 }
 
 export async function workers(): Promise<readonly ClusterNode[]> {
