@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, type TestContext } from 'node:test';
@@ -13,6 +13,7 @@ import { parseAllDocuments } from 'yaml';
 import { utf8Bytes, utf8Text } from '../../src/base/bytes.ts';
 import { readEtcdBackup } from '../../src/operator/api/backup/etcd-backup.ts';
 import { matching, resources } from '../../src/operator/kubernetes-client/resources.ts';
+import { missingKubeApiserver } from '../bench/load/kube-apiserver.ts';
 import { hasStaticBusybox } from '../run/tools.ts';
 import { repositoryRoot } from '../support/processes/peers.ts';
 import { Tenant, type Versions } from './control-plane/tenant.ts';
@@ -38,11 +39,9 @@ const image = 'localhost/kube-apiserver:e2e';
 const folder = mkdtempSync(join(tmpdir(), 'e2e-control-plane-'));
 const tenant = new Tenant();
 const step = story(tenant);
-const labPrograms = await command('bash', '-c', '. test/e2e/lab/env.sh && printf %s "$BIN"');
-const hasApiServer = existsSync(join(labPrograms, 'kube-apiserver'));
 const skip =
   missingLoader ||
-  (!hasApiServer && 'needs kube-apiserver: test/e2e/lab/build.sh kube (needs Go)') ||
+  missingKubeApiserver() ||
   (!hasStaticBusybox() && 'needs a statically linked busybox: the package busybox-static') ||
   (await missingWorkers(3));
 /** A restore raises the revision by this much. */
