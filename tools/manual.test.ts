@@ -79,11 +79,12 @@ test('the index lists every page', () => {
   );
   assert.deepEqual(
     pages.filter((page) => !index.includes(`](${page})`)),
-    ['README.md'],
+    // The last two only point to pages that have moved.
+    ['README.md', 'operations.md', 'security.md'],
   );
 });
 
-test('the addresses in released alerts and messages still lead to their answers', () => {
+test('the addresses in released alerts, messages and charts still lead to their answers', () => {
   const alerts = `EtcdQuorumLost EtcdQuorumAtRisk EtcdMemberDown EtcdNoLeader
     EtcdFrequentElections EtcdMetricsMissing EtcdSlowDisk EtcdQuotaFilling
     EtcdQuotaAlmostFull EtcdQuotaExceeded EtcdMembersDiffer
@@ -99,4 +100,6 @@ test('the addresses in released alerts and messages still lead to their answers'
   // For damaged data, 0.1.0 names the first page and later releases the second.
   assert.match(read('docs/operations.md'), /\]\(damaged-data\.md\)/);
   assert.match(read('docs/damaged-data.md'), /^# Damaged data$/m);
+  // The charts of 0.2.0 to 0.4.0 name this page, and the last one a heading of it.
+  assert.ok(anchorsOf(read('docs/security.md')).includes('the-operators-own-account'));
 });

@@ -1,4 +1,4 @@
-/** Updates of docs/upgrades.md in a cluster of `up` with TLS and users. */
+/** Updates of docs/guides/upgrades.md in a cluster of `up` with TLS and users. */
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';

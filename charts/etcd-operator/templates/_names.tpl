@@ -100,7 +100,7 @@ The same for one CRD, given (list . PLURAL). CRDs newer than EtcdCluster may hav
 
 {{/*
 What the operator may do where its clusters are: what it uses, and no more. It reads Secrets by name
-only, but the right to create workloads allows mounting any: docs/security.md.
+only, but the right to create workloads allows mounting any: docs/guides/security.md.
 */}}
 {{- define "etcd-operator.rules" -}}
 - apiGroups: [etcd-ts.dev]

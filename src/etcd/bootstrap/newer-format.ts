@@ -1,7 +1,7 @@
 /**
  * A release whose data an earlier one cannot open writes its format to `member/format` before it
  * changes anything else. No format up to today's has that file. The operator relies on this check
- * where it cannot know whether a newer image has run (docs/upgrades.md).
+ * where it cannot know whether a newer image has run (docs/guides/upgrades.md).
  */
 import { join } from 'node:path';
 import { utf8Text } from '../../base/bytes.ts';

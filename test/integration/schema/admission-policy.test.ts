@@ -1,4 +1,4 @@
-/** Applies the policy of docs/security.md, as it is printed there, to a real API server. */
+/** Applies the policy of docs/guides/security.md, as it is printed there, to a real API server. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,7 +12,7 @@ import { repositoryRoot } from '../../support/processes/peers.ts';
 import { until } from '../../support/until.ts';
 
 const read = (path: string) => readFileSync(join(repositoryRoot, path), 'utf8');
-const policy = /^apiVersion: admissionreg.*?(?=^```)/ms.exec(read('docs/security.md'))?.[0];
+const policy = /^apiVersion: admissionreg.*?(?=^```)/ms.exec(read('docs/guides/security.md'))?.[0];
 
 /** What the page says that the policy refuses, wherever it stands. */
 const forbidden = new Set([

@@ -1,4 +1,4 @@
-/** Good and bad updates, and the promises of docs/upgrades.md, judged from the world alone. */
+/** Good and bad updates, and the promises of docs/guides/upgrades.md, judged from the world alone. */
 import assert from 'node:assert/strict';
 import type { V1Container } from '@kubernetes/client-node';
 import { readEtcdBackup } from '../../../src/operator/api/backup/etcd-backup.ts';
