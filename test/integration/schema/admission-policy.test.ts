@@ -1,4 +1,4 @@
-/** Applies the policy of docs/guides/security.md, as it is printed there, to a real API server. */
+/** Applies examples/admission-policy.yaml, as it stands, to a real API server. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,9 +12,8 @@ import { repositoryRoot } from '../../support/processes/peers.ts';
 import { until } from '../../support/until.ts';
 
 const read = (path: string) => readFileSync(join(repositoryRoot, path), 'utf8');
-const policy = /^apiVersion: admissionreg.*?(?=^```)/ms.exec(read('docs/guides/security.md'))?.[0];
 
-/** What the page says that the policy refuses, wherever it stands. */
+/** What docs/guides/security.md says that the policy refuses, wherever it stands. */
 const forbidden = new Set([
   ...['image', 'imageRegistry', 'imagePullSecrets', 'sidecars', 'serviceAccountName', 'env'],
   ...['volumes', 'volumeMounts', 'securityContext', 'metadata', 'podMetadata', 'annotations'],
@@ -44,7 +43,7 @@ before(async () => {
     'an older object',
     async () => (await create('EtcdCluster', { image: 'a' }, 'older')).code === 201,
   );
-  server.shell(`kubectl create -f - <<'END'\n${policy}END`);
+  server.shell(`kubectl apply -f - <<'END'\n${read('examples/admission-policy.yaml')}END`);
   await until(
     'the policy',
     async () => (await refusedIn('EtcdCluster', { image: 'a' })).length > 0,
