@@ -23,7 +23,7 @@ jobs:
       - id: list
         shell: bash
         run: |
-          suites=$(.ci/run ${TIER:+"$TIER"} --list | grep -vxE 'lab|apiserver' | jq -Rnc '[inputs]')
+          suites=$(.ci/run ${TIER:+"$TIER"} --list | grep -v '^ ' | grep -vxE 'lab|apiserver' | jq -Rnc '[inputs]')
           echo "suites=$suites" >>"$GITHUB_OUTPUT"
 
   suite:

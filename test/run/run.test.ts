@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { repositoryRoot } from '../support/processes/peers.ts';
 import { until } from '../support/until.ts';
+import { describeSuite, longDescriptions, shortDescriptions } from './descriptions.ts';
 import { wrongSetting } from './settings.ts';
 import { filesOf, runSuite, type Suite } from './suite.ts';
 import { allowedSkips, ciSuites, longSuites, testSuites } from './tiers.ts';
@@ -39,6 +40,21 @@ test('every test file belongs to a tier', () => {
     [],
   );
   for (const { file } of allowedSkips) assert.ok(run.has(file), file);
+});
+
+test('the list describes exactly the suites, and only their names start a line', () => {
+  for (const [suites, descriptions] of [
+    [[...testSuites, ...ciSuites], shortDescriptions],
+    [longSuites, longDescriptions],
+  ] as const) {
+    const names = suites.map(({ name }) => name);
+    const lines = suites.flatMap((suite) => describeSuite(suite, descriptions).split('\n'));
+    assert.deepEqual(
+      lines.filter((line) => !line.startsWith(' ')),
+      names,
+    );
+    for (const name of Object.keys(descriptions)) assert.ok(names.includes(name), name);
+  }
 });
 
 test('`make test` needs no tool but the bundle', () => {

@@ -3,6 +3,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join, matchesGlob } from 'node:path';
 import { parseArgs } from 'node:util';
 import { repositoryRoot } from '../support/processes/peers.ts';
+import { describeSuite, longDescriptions, shortDescriptions } from './descriptions.ts';
 import { type JobResult, lastLines } from './job.ts';
 import { givenSettings, wrongSetting } from './settings.ts';
 import { runSuite, type Suite } from './suite.ts';
@@ -21,11 +22,11 @@ const toldAfterSeconds = 5;
 
 const usage = `usage: .ci/run [SUITE…]          all suites of continuous integration, or these
        .ci/run --long [SUITE…]   all suites of the long tier, or these
-       .ci/run [--long] --list   their names
+       .ci/run [--long] --list   their names, what each shows, and its settings
        .ci/run --release --help  the release check
 
 A name may be a pattern, such as 'e2e-*'. "test" stands for the suites of "make test", and "ci" for
-the others. docs/internals/testing.md says what each suite shows.`;
+the others. docs/internals/testing.md has the methods, and how to repeat a failure.`;
 
 const { values: flags, positionals: names } = commandLine();
 /** TEST_RESULTS names a file for the results, which a later run counts with `--after FILE`. */
@@ -36,9 +37,10 @@ const groups = new Map([
   ['ci', ciSuites],
 ]);
 const tier = flags.long ? longSuites : [...testSuites, ...ciSuites];
+const descriptions = flags.long ? longDescriptions : shortDescriptions;
 const chosen = names.length === 0 ? tier : [...new Set(names.flatMap(suitesNamed))];
 if (flags.help) console.log(usage);
-else if (flags.list) for (const { name } of chosen) console.log(name);
+else if (flags.list) for (const suite of chosen) console.log(describeSuite(suite, descriptions));
 else process.exitCode = (await run(chosen)) ? 0 : 1;
 
 function commandLine() {

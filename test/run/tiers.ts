@@ -1,4 +1,4 @@
-/** Every suite of tests, by its tier. docs/internals/testing.md says what each one shows. */
+/** Every suite of tests, by its tier. descriptions.ts says what each one shows. */
 import { existsSync, globSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -145,7 +145,7 @@ export const ciSuites: readonly Suite[] = [
   e2e('e2e', ['main-path']),
 ];
 
-/** `.ci/run --long`: each of these ends within 30 minutes on two cores. */
+/** `.ci/run --long`: each of these should end within 30 minutes on two cores. */
 export const longSuites: readonly Suite[] = [
   {
     name: 'rounds',
