@@ -18,7 +18,8 @@ function setUp(options: { snapshotCount?: number; failAt?: string } = {}) {
   };
   const raft = {
     firstIndex: 1,
-    replicatedIndex: undefined as number | undefined,
+    role: 'leader' as 'leader' | 'follower',
+    replicatedIndex: 0,
     receiver: { match: 0, recentActive: true },
     progressOf: () => raft.receiver as ProgressStatus,
     hardState: () => ({ term: 1, vote: 0n, commit: state.index }),
@@ -179,15 +180,17 @@ test('the log is retained during and shortly after a snapshot transfer', () => {
   assert.deepEqual(done, ['cut 45001']);
 });
 
-for (const { name, replicatedIndex, firstIndex } of [
-  { name: 'a leader drops what every member has', replicatedIndex: 90, firstIndex: 90 },
-  { name: 'a leader keeps what a lagging member needs', replicatedIndex: 40, firstIndex: 41 },
-  { name: 'a leader keeps at most 64 MiB for a dead member', replicatedIndex: 0, firstIndex: 26 },
-  { name: 'a follower keeps 24 MiB', replicatedIndex: undefined, firstIndex: 66 },
-]) {
-  test(name, () => {
+for (const [role, claim, replicatedIndex, firstIndex] of [
+  ['leader', 'drops what every member has', 90, 90],
+  ['leader', 'keeps what a lagging member needs', 40, 41],
+  ['leader', 'keeps at most 64 MiB for a dead member', 0, 26],
+  ['follower', 'drops what every member has', 90, 90],
+  ['follower', 'keeps what a lagging member needs', 80, 81],
+  ['follower', 'keeps at most 24 MiB', 0, 66],
+] as const) {
+  test(`a ${role} ${claim}`, () => {
     const { applied, raft } = setUp();
-    raft.replicatedIndex = replicatedIndex;
+    Object.assign(raft, { role, replicatedIndex });
     for (let index = 1; index <= 90; index += 1) applied(index, 1);
     assert.equal(raft.firstIndex, firstIndex);
   });
@@ -249,7 +252,7 @@ test('a few large entries get a marker, so that a restart does not load them all
 });
 
 test('a stop leaves a marker only behind a long log that every member has', async () => {
-  const stepsOfStop = async (replicatedIndex: number | undefined, mib: number, failAt = '') => {
+  const stepsOfStop = async (replicatedIndex: number, mib: number, failAt = '') => {
     const { applied, done, raft, policy } = setUp({ failAt });
     applied(7, mib);
     raft.replicatedIndex = replicatedIndex;
@@ -258,7 +261,7 @@ test('a stop leaves a marker only behind a long log that every member has', asyn
   };
   assert.deepEqual(await stepsOfStop(7, 5), ['checkpoint 7', 'marker 7']);
   assert.deepEqual(await stepsOfStop(6, 5), [], 'a member lags');
-  assert.deepEqual(await stepsOfStop(undefined, 5), [], 'a follower cannot know');
+  assert.deepEqual(await stepsOfStop(0, 5), [], 'the leader has not told this follower');
   assert.deepEqual(await stepsOfStop(7, 1), [], 'a new member can still join by the log');
   assert.deepEqual(await stepsOfStop(7, 5, 'checkpoint 7'), ['checkpoint 7']);
 });

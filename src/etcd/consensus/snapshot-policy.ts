@@ -14,7 +14,7 @@ type PolicyOptions = {
   readonly state: Pick<LiveState, 'position' | 'checkpoint' | 'growthSinceCheckpointBytes'>;
   readonly raft: Pick<
     Raft,
-    'firstIndex' | 'replicatedIndex' | 'compactLog' | 'hardState' | 'progressOf'
+    'role' | 'firstIndex' | 'replicatedIndex' | 'compactLog' | 'hardState' | 'progressOf'
   >;
   readonly wal: Pick<Wal, 'append' | 'commitIndex' | 'saveSnapshot' | 'releaseBefore'>;
   readonly config: Pick<Config, 'snapshotCount' | 'snapshotCatchUpEntries'>;
@@ -33,11 +33,11 @@ const CHECKPOINT_STEP_MS = 1_000;
  */
 const TIMED_COUNT_MIN = 10_000;
 /**
- * Log that a leader keeps although every member has it, so that early joiners need no snapshot.
+ * Log that is kept although every member has it, so that early joiners need no snapshot.
  * Once the first entry is gone they need one anyway, and replicated entries are dropped at once.
  */
 const REPLICATED_BYTES_MAX = 4 * 1024 * 1024;
-/** Log that a follower keeps, for the members that lag behind it if it is elected. */
+/** The most log that a follower keeps, for the members that lag behind it if it is elected. */
 const FOLLOWER_BYTES_MAX = 24 * 1024 * 1024;
 /**
  * A checkpoint writes a marker once this much was applied, however few entries that is: a restart
@@ -96,7 +96,7 @@ export class SnapshotPolicy {
     await this.#running;
     const { raft, state, log } = this.#options;
     const position = state.position();
-    const isUnneeded = (raft.replicatedIndex ?? 0) >= position.index;
+    const isUnneeded = raft.replicatedIndex >= position.index;
     const isLong =
       this.#bytesSinceMarker >= REPLICATED_BYTES_MAX ||
       (raft.firstIndex > 1 && position.index - this.#snapshotted >= LAST_MARKER_ENTRIES_MIN);
@@ -219,12 +219,10 @@ export class SnapshotPolicy {
   #cutByBytes(held: boolean): number {
     const log = this.#logBytes;
     if (held) return log.cutFor(this.#heldBytesMax);
-    const { replicatedIndex, firstIndex } = this.#options.raft;
-    const unneeded =
-      replicatedIndex === undefined
-        ? log.cutFor(FOLLOWER_BYTES_MAX)
-        : log.cutFor(firstIndex === 1 ? REPLICATED_BYTES_MAX : 0, replicatedIndex);
-    return Math.max(unneeded, log.cutFor(this.#logBytesMax));
+    const { replicatedIndex, firstIndex, role } = this.#options.raft;
+    const unneeded = log.cutFor(firstIndex === 1 ? REPLICATED_BYTES_MAX : 0, replicatedIndex);
+    const bytesMax = Math.min(this.#logBytesMax, role === 'leader' ? Infinity : FOLLOWER_BYTES_MAX);
+    return Math.max(unneeded, log.cutFor(bytesMax));
   }
 
   #compactLog(toIndex: number): void {

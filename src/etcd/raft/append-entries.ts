@@ -43,6 +43,7 @@ export function receiveAppend(core: Core, m: Message): void {
 /** The context is echoed byte for byte: its meaning belongs to the leader. */
 export function receiveHeartbeat(core: Core, m: Message): void {
   core.log.commitTo(m.commit);
+  core.heardReplicatedIndex = m.index;
   core.emit({ type: MessageType.MsgHeartbeatResp, to: m.from, context: m.context });
 }
 

@@ -56,6 +56,8 @@ export class Core {
   suspicion: Suspicion | undefined;
   /** Sent in the otherwise unused `rejectHint` of heartbeats; see `Raft.askForSuspicionTimeout`. */
   suspicionTimeoutMs = 0;
+  /** The `replicatedIndex` of the leader's last heartbeat; 0 if it does not send one. */
+  heardReplicatedIndex = 0;
 
   /** The target of the current leadership transfer, or 0n. */
   transferee = 0n;
@@ -150,6 +152,7 @@ export class Core {
     }
     this.lead = 0n;
     this.acceptedIndex = 0;
+    this.heardReplicatedIndex = 0;
     this.electionElapsed = 0;
     this.heartbeatElapsed = 0;
     this.electionTimeout =

@@ -24,7 +24,7 @@ import { buildMessage } from './message.ts';
 import { releaseBytes } from './proposals.ts';
 import type { AppendWork, Ready, StepResult } from './ready.ts';
 import { ReadyBuilder } from './ready-builder.ts';
-import { broadcastAppends } from './replication.ts';
+import { broadcastAppends, replicatedIndexOf } from './replication.ts';
 import { snapshotInstalled } from './restore.ts';
 import { becomeFollower } from './roles.ts';
 import { type ProgressStatus, progressStatus, type RaftStatus, raftStatus } from './status.ts';
@@ -267,13 +267,10 @@ export class Raft {
     return this.#core.log.lastTerm;
   }
 
-  /** The highest index that every member, learners included, has. Only a leader knows it. */
-  get replicatedIndex(): number | undefined {
-    const { role, log, tracker } = this.#core;
-    if (role !== 'leader') return undefined;
-    let index = log.lastIndex;
-    for (const { match } of tracker.progress.values()) index = Math.min(index, match);
-    return index;
+  /** The highest index that every member has, as the leader knows or has told; otherwise 0. */
+  get replicatedIndex(): number {
+    const core = this.#core;
+    return core.role === 'leader' ? replicatedIndexOf(core) : core.heardReplicatedIndex;
   }
 
   /** The leader's view of a member's progress. */

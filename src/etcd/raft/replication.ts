@@ -74,12 +74,21 @@ export function flushAppends(core: Core): void {
   core.sharedEntries = noEntries;
 }
 
+/** The highest index that every member, learners included, is known to this leader to have. */
+export function replicatedIndexOf({ log, tracker }: Core): number {
+  let index = log.lastIndex;
+  for (const { match } of tracker.progress.values()) index = Math.min(index, match);
+  return index;
+}
+
 /**
  * The commit index is capped by what the follower is known to have: it must not commit an entry of
- * its own that the leader has not compared yet.
+ * its own that the leader has not compared yet. `index`, which etcd neither sets nor reads here,
+ * tells followers which entries no member can need from them.
  */
 export function broadcastHeartbeats(core: Core): void {
   const context = core.readOnly.heartbeatContext();
+  const index = replicatedIndexOf(core);
   for (const [id, progress] of core.tracker.progress) {
     if (id === core.id) continue;
     const commit = Math.min(progress.match, core.log.committed);
@@ -87,6 +96,7 @@ export function broadcastHeartbeats(core: Core): void {
       type: MessageType.MsgHeartbeat,
       to: id,
       commit,
+      index,
       rejectHint: core.suspicionTimeoutMs,
       ...(context === undefined ? {} : { context }),
     });

@@ -26,7 +26,8 @@ export function describeEntry(entry: Entry): string {
 export function describeMessage(m: Message): string {
   const parts = [`${idText(m.from)}->${idText(m.to)} ${messageName(m.type)}`];
   if (m.term !== 0) parts.push(`term=${m.term}`);
-  if (m.logTerm !== 0 || m.index !== 0) parts.push(`log=${m.logTerm}/${m.index}`);
+  if (m.type === MessageType.MsgHeartbeat) parts.push(`replicated=${m.index}`);
+  else if (m.logTerm !== 0 || m.index !== 0) parts.push(`log=${m.logTerm}/${m.index}`);
   if (m.commit !== 0) parts.push(`commit=${m.commit}`);
   if (m.reject) parts.push(`rejected hint=${m.rejectHint}`);
   if (m.context.length > 0) parts.push(`context=${describeContext(m.context)}`);
