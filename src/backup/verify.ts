@@ -1,6 +1,6 @@
 import { Failure } from '../ctl/failure.ts';
 import type { Command } from '../ctl/session/command.ts';
-import { hashKvOfBuckets, keysAt } from '../etcd/db/bucket-figures.ts';
+import { hashAndCount } from '../etcd/db/bucket-figures.ts';
 import { DbRefusal, ExitCode } from '../etcd/db/command.ts';
 import { withLaterHistory } from '../etcd/db/later-history.ts';
 import type { BboltSource } from '../etcd/snap/bbolt-writer.ts';
@@ -160,11 +160,8 @@ export async function verifyBackup(work: Work, backup: Backup, extras: Extras): 
 function compare(source: BboltSource, note: Note): void {
   const { revision } = note;
   if (note.hasNoFigures) return;
-  const { hash } = hashKvOfBuckets(source, revision);
-  const keys = keysAt(source, revision);
-  // A revision bump leaves a record with an empty key, which a member does not count.
-  keys.note(new Uint8Array(0), { main: revision, sub: 0 }, true);
-  const found = { hash, keys: keys.liveCount };
+  const { figures, keys } = hashAndCount(source, revision);
+  const found = { hash: figures.hash, keys };
   const names = { hash: 'hash is', keys: 'keys are' } as const;
   for (const what of ['hash', 'keys'] as const) {
     if (found[what] === note[what]) continue;

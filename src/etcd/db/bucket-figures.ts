@@ -7,6 +7,7 @@ import { type EtcdRevision, parseEtcdRevisionKey } from '../mvcc/revision.ts';
 import type { BboltSource } from '../snap/bbolt-writer.ts';
 import { DbRefusal } from './command.ts';
 import { KeyTable } from './key-table.ts';
+import { NewestRecords } from './newest-records.ts';
 
 /** The figures of `etcdutl snapshot status`, except for the size. */
 export type BucketFigures = {
@@ -53,28 +54,55 @@ export type HashKvFigures = {
  * has progressed. If no key is live, all records count.
  */
 export function hashKvOfBuckets(source: BboltSource, wanted: number): HashKvFigures {
+  // Without a compaction every record counts, so no first pass is needed.
+  const isCompacted = compactRevisionOf(source) >= 0;
+  return (isCompacted ? hashAndCount(source, wanted) : hashPass(source, wanted)).figures;
+}
+
+/** `hashKvOfBuckets`, with the number of keys that a member counts at that revision. */
+export function hashAndCount(
+  source: BboltSource,
+  wanted: number,
+): { readonly figures: HashKvFigures; readonly keys: number } {
+  const newest = new NewestRecords();
+  for (const [key, value] of entriesOf(source, 'key')) {
+    const record = recordOf(key, value);
+    if (wanted > 0 && record.main > wanted) break;
+    newest.note(record.key, record);
+  }
+  const { figures, keys, isAnyLive } = hashPass(source, wanted, newest);
+  return { figures: isAnyLive ? figures : hashPass(source, wanted).figures, keys };
+}
+
+/** Without `newest`, every record counts as live. */
+function hashPass(source: BboltSource, wanted: number, newest?: NewestRecords) {
   const compactRevision = compactRevisionOf(source);
   if (wanted > 0 && wanted < compactRevision) {
     throw new DbRefusal(bareMessage('Compacted'));
   }
-  // Without a compaction every record counts, so no first pass is needed.
-  const keys = compactRevision < 0 ? undefined : keysAt(source, wanted);
-  const isAlive = (record: Record): boolean =>
-    keys === undefined ||
-    keys.liveCount === 0 ||
-    (!record.tombstone && keys.isNewest(record.key, record));
   const feed = new HashFeed();
   let current = Math.max(1, compactRevision);
+  let keys = 0;
+  let isAnyLive = false;
   for (const [key, value] of entriesOf(source, 'key')) {
     const record = recordOf(key, value);
     const { main, sub, tombstone } = record;
     current = Math.max(current, main);
     if (wanted > 0 && main > wanted) break;
+    const isLive = newest === undefined || (!tombstone && newest.isNewest(record.key, record));
+    isAnyLive ||= isLive;
+    // A revision bump leaves a record with an empty key, which a member does not count.
+    if (isLive && record.key.length > 0) keys += 1;
     if (main === compactRevision && tombstone) continue;
-    if (main > compactRevision || isAlive(record)) feed.record(main, sub, tombstone, value);
+    if (main > compactRevision || isLive) feed.record(main, sub, tombstone, value);
   }
   if (wanted > current) throw new DbRefusal(bareMessage('FutureRev'));
-  return { hash: feed.sum(), hashRevision: wanted === 0 ? current : wanted, compactRevision };
+  const figures = {
+    hash: feed.sum(),
+    hashRevision: wanted === 0 ? current : wanted,
+    compactRevision,
+  };
+  return { figures, keys, isAnyLive };
 }
 
 /** The compacted revision after the next start, which resumes an unfinished compaction. */
@@ -85,16 +113,6 @@ function compactRevisionOf(source: BboltSource): number {
     newest = Math.max(newest, parsedRevision('meta', key, value).main);
   }
   return newest;
-}
-
-export function keysAt(source: BboltSource, revision: number): KeyTable {
-  const keys = new KeyTable();
-  for (const [key, value] of entriesOf(source, 'key')) {
-    const record = recordOf(key, value);
-    if (revision > 0 && record.main > revision) break;
-    keys.note(record.key, record, record.tombstone);
-  }
-  return keys;
 }
 
 function sortedBuckets(source: BboltSource): BboltSource['buckets'] {

@@ -24,5 +24,5 @@ test('the key table agrees with a Map', (t) => {
     assert.ok(!table.isNewest(utf8Bytes(key), { main: newest.main - 2 ** 32, sub: newest.sub }));
     assert.ok(!table.isNewest(utf8Bytes(key), { main: newest.main, sub: newest.sub + 1 }));
   }
-  assert.ok(!table.isNewest(utf8Bytes('unknown'), { main: 1, sub: 0 }));
+  assert.equal(table.isNewest(utf8Bytes('unknown'), { main: 1, sub: 0 }), undefined);
 });

@@ -45,10 +45,10 @@ export class KeyTable {
     fields[at + Field.deleted] = isDeleted ? 1 : 0;
   }
 
-  /** Whether this record of the key is the last one that was noted. */
-  isNewest(key: Uint8Array, { main, sub }: Revision): boolean {
+  /** Whether this record of the key is the last one that was noted; undefined if none was. */
+  isNewest(key: Uint8Array, { main, sub }: Revision): boolean | undefined {
     const known = this.#slots[this.#slotOf(key, crc32c(key))] as number;
-    if (known === 0) return false;
+    if (known === 0) return undefined;
     const at = stride * (known - 1);
     const fields = this.#fields;
     const high = fields[at + Field.high] as number;

@@ -1,0 +1,38 @@
+import { hashBytes } from '../../base/bytes.ts';
+import { KeyFilter } from '../backend/key-filter.ts';
+import type { Revision } from '../mvcc/revision.ts';
+import { KeyTable } from './key-table.ts';
+
+/** An odd size, so that all bits of a hash choose its word. Each further filter is twice as large. */
+const firstFilterKeys = 2 * 65_537;
+
+/**
+ * Finds each key's newest record in a history. Most keys of a large store have one record, so only
+ * those that may have come before go into a table. The others take a few bytes each.
+ */
+export class NewestRecords {
+  readonly #repeated = new KeyTable();
+  readonly #seen: KeyFilter[] = [];
+  /** How many more keys the last filter takes. */
+  #room = 0;
+
+  /** Must be called in revision order. */
+  note(key: Uint8Array, revision: Revision): void {
+    const hash = hashBytes(key);
+    if (this.#seen.some((filter) => filter.mayHave(hash))) {
+      this.#repeated.note(key, revision, false);
+      return;
+    }
+    if (this.#room === 0) {
+      this.#room = firstFilterKeys * 2 ** this.#seen.length;
+      this.#seen.push(new KeyFilter(this.#room));
+    }
+    (this.#seen.at(-1) as KeyFilter).add(hash);
+    this.#room -= 1;
+  }
+
+  /** The record must have been noted. */
+  isNewest(key: Uint8Array, revision: Revision): boolean {
+    return this.#repeated.isNewest(key, revision) ?? true;
+  }
+}
