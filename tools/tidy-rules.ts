@@ -38,7 +38,7 @@ const outer = rules('src', '', {
   'base/x509': ['base/decode-text.ts', 'node:crypto node:net'],
   'base/net': ['base', 'node:*'],
   'base/net/grpc-client.ts': ['base', 'node:* @grpc/grpc-js'],
-  'base/c-library.ts base/container-limits.ts base/progress-output.ts': ['base', 'node:*'],
+  'base/c-library.ts base/read-if-there.ts base/progress-output.ts': ['base', 'node:*'],
   'base/node-http.ts base/process-identity.ts base/typed-program.ts': ['', 'node:*'],
   'version.ts command-choice.ts embedded/api.ts etcd/errors.ts etcd/config/limits.ts': [''],
   'old-node.ts': [''],

@@ -112,6 +112,24 @@ test('the launcher gives the heap half of the smallest enclosing memory limit', 
   assert.equal(of({ ...v1, [v1File]: `${2048 * MIB}\n` }), large);
 });
 
+test('the launcher and the member find the same memory limit, wherever it stands', (t) => {
+  const groups = ['', '/db.slice', '/db.slice/etcd.service'];
+  const paths = groups.flatMap((group) =>
+    ['max', 'high'].map((name) => `sys/fs/cgroup${group}/memory.${name}`),
+  );
+  for (const [at, lowest] of paths.entries()) {
+    const system: Record<string, string> = {
+      ...Object.fromEntries(paths.map((path) => [path, 'max\n'])),
+      'proc/self/cgroup': '0::/db.slice/etcd.service\n',
+      [paths.at(at - 1) as string]: `${512 * MIB}\n`,
+      [lowest]: `${256 * MIB}\n`,
+    };
+    const { memoryBytes } = readContainerLimits((path) => system[path.slice(1)]);
+    assert.equal(memoryBytes, 256 * MIB, lowest);
+    assert.match(launched(t, system), /^--max-old-space-size=128 /, lowest);
+  }
+});
+
 test('without a limit the launcher leaves the old generation alone, and NODE_OPTIONS wins', (t) => {
   const unlimited = '--max-semi-space-size=8 --v8-pool-size=1 src/cli.ts server a b 67108864';
   assert.equal(launched(t, {}), unlimited);

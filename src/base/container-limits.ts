@@ -1,4 +1,4 @@
-import { memoryLimit } from './memory-share.ts';
+import { readIfThere } from './read-if-there.ts';
 
 /** The container's resource limits; undefined means unlimited. */
 export type ContainerLimits = {
@@ -20,38 +20,47 @@ const V1_UNLIMITED = 2 ** 62;
  */
 const THREADS = { fewest: 3, most: 4 };
 
-/**
- * Reads the limits of cgroup v2, else of v1. `read` returns a file's content or undefined; paths
- * are the ones that a container sees.
- */
-export function readContainerLimits(read: (path: string) => string | undefined): ContainerLimits {
-  const memory = positive(
-    read('/sys/fs/cgroup/memory.max') ?? read('/sys/fs/cgroup/memory/memory.limit_in_bytes'),
-  );
-  return {
-    memoryBytes: memory !== undefined && memory < V1_UNLIMITED ? memory : undefined,
-    cpus: readCpuLimit(read),
-  };
+type Read = (path: string) => string | undefined;
+
+let own: ContainerLimits | undefined;
+
+/** This process's limits. They are read once, so all parts agree even after a resize. */
+export function ownLimits(): ContainerLimits {
+  own ??= readContainerLimits(readIfThere);
+  return own;
 }
 
-/** The lowest limit of the process's group and its ancestors, such as a systemd unit and its slice. */
-function readCpuLimit(read: (path: string) => string | undefined): number | undefined {
-  const groups = read('/proc/self/cgroup') ?? '';
-  const own = /^\d+:[^:]*\bcpu\b[^:]*:(.*)/m.exec(groups) ?? /^0::(.*)/m.exec(groups);
-  const names = (own?.[1] ?? '').split('/');
-  const found = names.flatMap((_, at) => {
-    const group = names.slice(0, at + 1).join('/');
+/**
+ * The lowest limits of the process's control group and its ancestors, such as a systemd unit and
+ * its slice, in cgroup v2 or v1. bin/etcd-ts finds the memory limit by the same rule. `read`
+ * returns a file's content or undefined.
+ */
+export function readContainerLimits(read: Read): ContainerLimits {
+  const memory = groupsOf('memory', read).flatMap((group) => [
+    positive(read(`/sys/fs/cgroup${group}/memory.max`)),
+    positive(read(`/sys/fs/cgroup${group}/memory.high`)),
+    positive(read(`/sys/fs/cgroup/memory${group}/memory.limit_in_bytes`)),
+  ]);
+  const cpus = groupsOf('cpu', read).map((group) => {
     const [quota, period] =
       read(`/sys/fs/cgroup${group}/cpu.max`)?.split(' ') ??
       ['quota', 'period'].map((name) => read(`/sys/fs/cgroup/cpu${group}/cpu.cfs_${name}_us`));
-    return ratio(positive(quota), positive(period)) ?? [];
+    return ratio(positive(quota), positive(period));
   });
-  return found.length === 0 ? undefined : Math.min(...found);
+  return { memoryBytes: lowest(memory), cpus: lowest(cpus) };
 }
 
-/** A systemd unit's limit is on its own control group, which is not the root that a container sees. */
-export function withOwnMemoryLimit(limits: ContainerLimits): ContainerLimits {
-  return { ...limits, memoryBytes: limits.memoryBytes ?? memoryLimit() };
+/** The paths from the root down. A container sees its own group as the root, and no other. */
+function groupsOf(controller: 'cpu' | 'memory', read: Read): readonly string[] {
+  const groups = read('/proc/self/cgroup') ?? '';
+  const inV1 = new RegExp(`^\\d+:[^:]*\\b${controller}\\b[^:]*:(.*)`, 'm').exec(groups);
+  const names = ((inV1 ?? /^0::(.*)/m.exec(groups))?.[1] ?? '').split('/');
+  return names.map((_, at) => names.slice(0, at + 1).join('/'));
+}
+
+function lowest(limits: readonly (number | undefined)[]): number | undefined {
+  const limit = Math.min(...limits.map((value) => value ?? V1_UNLIMITED));
+  return limit < V1_UNLIMITED ? limit : undefined;
 }
 
 export type ContainerFit = {

@@ -1,13 +1,15 @@
-/** The container's memory limit. Without one, Node.js reports 0 or a huge number. */
-export function memoryLimit(bytes = process.constrainedMemory()): number | undefined {
-  return bytes > 0 && Number.isSafeInteger(bytes) ? bytes : undefined;
+import { ownLimits } from './container-limits.ts';
+
+/** The memory limit that the process had at its start, as its heap's size is fixed then too. */
+export function memoryLimit(): number | undefined {
+  return ownLimits().memoryBytes;
 }
 
 /** Scales a byte limit down in a small container: `bytesMax`, or `fraction` of its memory. */
 export function memoryShare(
   bytesMax: number,
   fraction: number,
-  memoryBytes = process.constrainedMemory(),
+  memoryBytes = memoryLimit() ?? 0,
 ): number {
   return memoryBytes > 0 ? Math.min(bytesMax, Math.floor(memoryBytes * fraction)) : bytesMax;
 }

@@ -1,20 +1,15 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { systemClock } from '../base/clock.ts';
-import {
-  applyContainerFit,
-  fitToContainer,
-  readContainerLimits,
-  withOwnMemoryLimit,
-} from '../base/container-limits.ts';
+import { applyContainerFit, fitToContainer, ownLimits } from '../base/container-limits.ts';
 import { decodeText } from '../base/decode-text.ts';
 import { consoleLog, jsonLog, type Log } from '../base/log.ts';
+import { readIfThere } from '../base/read-if-there.ts';
 import { etcdTsVersion, servedEtcdVersion, versionText } from '../version.ts';
 import { StartRefusal } from './bootstrap/data-dir-kind.ts';
 import type { Config } from './config/config.ts';
 import { machineHost } from './config/default-host.ts';
 import { parseServerCommand } from './config/server-command.ts';
 import { flagUsage } from './config/usage.ts';
-import { readIfThere } from './io/read-if-there.ts';
 import { openLogOutputs } from './logging/log-outputs.ts';
 import { notifyReady } from './logging/notify-ready.ts';
 import { systemEnvironment } from './member/environment.ts';
@@ -26,6 +21,7 @@ import {
   collectYoungBuffers,
   NodeMemory,
   releaseWhenIdle,
+  sizeYoungGeneration,
   slowWhenIdle,
   trimAfterGrowth,
   tuneCollector,
@@ -41,7 +37,7 @@ const FAILED_STOP_MS = 5_000;
 
 /** `etcd-ts server`: flags, signals and exit codes; nothing else. Returns the exit code. */
 export async function runServer(argv: readonly string[]): Promise<number> {
-  const fit = fitToContainer(withOwnMemoryLimit(readContainerLimits(readIfThere)));
+  const fit = fitToContainer(ownLimits());
   applyContainerFit(fit, process.env);
   const read = (path: string): string => decodeText(readFileSync(path));
   const { env, rootPassword } = adaptBitnamiEnvironment(argv, process.env, {
@@ -93,7 +89,7 @@ async function serve(config: Config, log: Log, rootPassword?: RootPassword): Pro
   inlineGlobals();
   const memory = new NodeMemory();
   releaseWhenIdle(memory, systemClock);
-  collectUnderPressure(memory, systemClock, process.constrainedMemory());
+  collectUnderPressure(memory, systemClock, ownLimits().memoryBytes);
   const signal = nextSignal(log);
   const starting = RunningMember.start(config, log, systemEnvironment, rootPassword).then(
     (member) => ({ kind: 'started' as const, member }),
@@ -114,6 +110,7 @@ async function serve(config: Config, log: Log, rootPassword?: RootPassword): Pro
   tuneCollector();
   const intervals = slowWhenIdle(memory, systemClock);
   collectYoungBuffers(memory, intervals);
+  sizeYoungGeneration(memory, intervals);
   collectAfterGrowth(memory, systemClock);
   trimAfterGrowth(memory, systemClock);
   boundMappedStore(new ProcessMappings(), intervals);

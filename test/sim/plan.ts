@@ -116,6 +116,7 @@ function drawLimits(world: World, snapshotHoldMs: number, isLoadShort: boolean):
     ...small('watchFanOutMax', 1),
     ...small('pendingBacklogBytesMax', 2_000),
     ...small('readCacheBytesMax', 3_000),
+    readCacheLookupsMin: 10,
     ...small('checkpointGrowthBytesMax', 4_000),
     ...small('compactionStepRecords', 5),
     ...small('defragmentKeysPerTurn', 2),

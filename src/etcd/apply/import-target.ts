@@ -36,10 +36,10 @@ const recordScratch = new Uint8Array(32 * 1024);
 export class TxnTarget implements ImportTarget {
   readonly txn: WriteTxn;
   readonly #index: KeyIndex;
-  readonly #seen: SeenKeys | undefined;
+  readonly #seen: SeenKeys;
 
   /** `seen` must have seen every key of the store. */
-  constructor(txn: WriteTxn, index: KeyIndex, seen: SeenKeys | undefined) {
+  constructor(txn: WriteTxn, index: KeyIndex, seen: SeenKeys) {
     this.txn = txn;
     this.#index = index;
     this.#seen = seen;
@@ -47,7 +47,7 @@ export class TxnTarget implements ImportTarget {
 
   readIndex(bytes: Uint8Array, start: number, end: number, into: IndexUpdate): void {
     const key = viewOf(bytes, start, end);
-    into.read(this.#seen?.add(key) === true ? undefined : this.#index.get(this.txn, key));
+    into.read(this.#seen.add(key) ? undefined : this.#index.get(this.txn, key));
   }
 
   putIndex(
@@ -92,7 +92,7 @@ export class BulkTarget implements ImportTarget {
     if (end - start > shortKeyBytesMax)
       into.read(this.#index.get(this.txn, viewOf(key, start, end)));
     else if (this.txn.index.find(key, start, end, record)) into.read(record.bytes, record.start);
-    else into.read(undefined);
+    else into.read(this.txn.spilled('index', key, start, end));
   }
 
   putIndex(

@@ -27,7 +27,7 @@ export function placedEntries(source: BucketImport, bucket: string): PlacedCurso
 }
 
 /** The size of one import transaction. */
-export type ImportStep = { readonly records: number; readonly bytes: number };
+type ImportStep = { readonly records: number; readonly bytes: number };
 
 /**
  * Fills an empty backend from etcd's buckets and makes it durable. This takes many transactions and
@@ -38,7 +38,16 @@ export async function importBuckets(
   source: BucketImport,
   yieldToLoop: () => Promise<void>,
 ): Promise<void> {
-  await new Importer(backend, source).finish(backend, limits.importStep, yieldToLoop);
+  const importer = new Importer(backend, source);
+  const seen = new SeenKeys();
+  while (!importer.isDone) {
+    backend.write((txn) =>
+      importer.step(new TxnTarget(txn, importer.index, seen), limits.importStep),
+    );
+    // Pages are reused only across checkpoints, and each step writes the same ones again.
+    await backend.checkpoint();
+    await yieldToLoop();
+  }
 }
 
 /** Reads etcd's buckets step by step into a store that was empty. */
@@ -84,21 +93,6 @@ export class Importer {
       }
       this.#put(target, name, entry);
       bytes += entry.end - entry.keyStart;
-    }
-  }
-
-  /** Imports the rest in transactions of this size, and makes it durable. */
-  async finish(
-    backend: Backend,
-    size: ImportStep,
-    yieldToLoop: () => Promise<void>,
-  ): Promise<void> {
-    const seen = this.#main < 0 ? new SeenKeys() : undefined;
-    while (!this.isDone) {
-      backend.write((txn) => this.step(new TxnTarget(txn, this.index, seen), size));
-      // Pages are reused only across checkpoints, and each step writes the same ones again.
-      await backend.checkpoint();
-      await yieldToLoop();
     }
   }
 

@@ -149,16 +149,31 @@ export interface LongWrite {
   fail(error: Error): void;
 }
 
+/** Loading ends with the entry that reaches a bound. `bytesMax` counts the file's pages. */
+export type RangeToLoad = {
+  readonly from: Uint8Array;
+  readonly to: Uint8Array | undefined;
+  readonly entriesMax: number;
+  readonly bytesMax: number;
+};
+
+/** `next` is where the rest of the range begins; undefined if there is none. */
+export type LoadedRange = {
+  readonly entries: number;
+  readonly bytes: number;
+  readonly next: Uint8Array | undefined;
+};
+
 export interface Backend {
   /** The latest committed state. `fn` is synchronous. */
   read<T>(fn: (txn: ReadTxn) => T): T;
-  /** Prefetches these keys off the event loop, so that reading them does not block. Only a hint. */
-  load(bucket: Bucket, keys: readonly Uint8Array[]): Promise<void>;
   /**
-   * Pages in the next `count` committed keys, without their values, and returns the key after them.
-   * Blocks on the disk.
+   * Prefetches these keys and their values, so that reading them does not block. It is only a hint,
+   * and may reject when the store changes or closes meanwhile.
    */
-  walk(bucket: Bucket, from: Uint8Array, count: number): Uint8Array | undefined;
+  load(bucket: Bucket, keys: readonly Uint8Array[]): Promise<void>;
+  /** Like `load`, for the first committed entries of a range. */
+  loadRange(bucket: Bucket, range: RangeToLoad): Promise<LoadedRange>;
   /** Must not be used while a `write` callback runs. */
   pin(): PinnedRead;
   /**

@@ -17,16 +17,20 @@ import {
 } from './lmdb-page.ts';
 import { ChunkPool, hashKey, PendingWrites } from './pending-writes.ts';
 import { checkpointName, dataName, metaBytes, pageBytes } from './prepare-file.ts';
+import { type AddEntry, SortedRuns } from './sorted-runs.ts';
 import { NewPages, TreeBuilder } from './tree-builder.ts';
 
 const writeBytesMin = 4 * 1024 * 1024;
+/** Entries between two pauses. They are at most a few kilobytes each, and usually a hundredth. */
+const stepEntries = 4_096;
+const heldBuckets = buckets.filter((bucket) => bucket !== 'history');
 /** History records never change. The others grow, and would split every leaf that is full. */
 const leafFill = { history: 1, others: 7 / 8 };
 
 /**
  * Fills a new, closed store by writing its pages directly: each page once, in file order, while the
  * next ones are being laid out. `history` goes straight to the file. `index` and the other buckets
- * stay in memory until `finish`, so the caller must watch `heldBytes`. A crash leaves a useless
+ * stay in memory, so the caller must watch `heldBytes` and `spill` them. A crash leaves a useless
  * store.
  */
 export class BulkLoad implements PointTxn {
@@ -39,7 +43,8 @@ export class BulkLoad implements PointTxn {
   readonly #head: Buffer;
   readonly #meta: Meta;
   readonly #pages: NewPages;
-  readonly #held = new PendingWrites(new ChunkPool(0));
+  #held = new PendingWrites(new ChunkPool(0));
+  #runs: SortedRuns | undefined;
   #writing = Promise.resolve();
 
   static async open(disk: Disk, dir: string, indexBytesMax: number): Promise<BulkLoad> {
@@ -66,7 +71,12 @@ export class BulkLoad implements PointTxn {
   /** This, `put` and `delete` are for the other buckets. */
   get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
     const id = this.#held.find(bucket, key, hashKey(bucket, key));
-    return id < 0 ? undefined : this.#held.valueOf(id);
+    return id < 0 ? this.spilled(bucket, key, 0, key.length) : this.#held.valueOf(id);
+  }
+
+  /** The value that the key between `start` and `end` had at the last `spill`. */
+  spilled(bucket: Bucket, bytes: Uint8Array, start: number, end: number): Uint8Array | undefined {
+    return this.#runs?.get(bucket, bytes, start, end);
   }
 
   put(bucket: Bucket, key: Uint8Array, value: Uint8Array): void {
@@ -86,11 +96,22 @@ export class BulkLoad implements PointTxn {
     this.#writing.catch(() => {}); // The next flush or `finish` reports it.
   }
 
-  /** Leaves a durable store with a checkpoint. */
-  async finish(): Promise<void> {
+  /** Moves the entries in memory to a temporary file beside the store. */
+  async spill(): Promise<void> {
+    const runs = (this.#runs ??= await SortedRuns.open(this.#dir));
+    for (const bucket of heldBuckets) {
+      const ids = this.#idsOf(bucket);
+      await runs.add(bucket, ids.length, (add) => this.#addHeld(bucket, ids, add));
+    }
+    this.index.clear();
+    this.#held = new PendingWrites(new ChunkPool(0));
+  }
+
+  /** Leaves a durable store with a checkpoint. `pause` is called between steps, and may throw. */
+  async finish(pause: () => Promise<void>): Promise<void> {
+    if (this.#runs !== undefined) await this.spill();
     this.#setRoot('history', this.history.finish());
-    this.#setRoot('index', await this.#buildIndex());
-    for (const bucket of buckets) this.#setRoot(bucket, await this.#buildHeld(bucket));
+    for (const bucket of heldBuckets) this.#setRoot(bucket, await this.#build(bucket, pause));
     await this.flush(1);
     await this.#writing;
     writeLastPage(this.#head, this.#meta.slot, this.#pages.nextPage - 1);
@@ -103,33 +124,36 @@ export class BulkLoad implements PointTxn {
   async close(): Promise<void> {
     this.#held.release();
     await Promise.allSettled([this.#writing]);
+    await this.#runs?.close();
     await this.#file.close();
   }
 
-  async #buildIndex(): Promise<TreeRoot> {
-    const tree = new TreeBuilder(this.#pages, leafFill.others);
-    const ids = this.index.inOrder();
-    for (let next = 0; next < ids.length; await this.flush())
-      next = this.#addIndex(tree, ids, next);
-    return tree.finish();
+  #idsOf(bucket: Bucket): readonly number[] {
+    return bucket === 'index' ? this.index.inOrder() : this.#held.inOrder(bucket);
   }
 
-  /** Adds entries until a write is due, and returns the next one's position. */
-  #addIndex(tree: TreeBuilder, ids: readonly number[], from: number): number {
-    let next = from;
-    while (next < ids.length && this.#pages.filledBytes < writeBytesMin) {
-      this.index.addTo(tree, ids[next++] as number);
+  *#addHeld(bucket: Bucket, ids: readonly number[], add: AddEntry): Iterable<void> {
+    const held = bucket === 'index' ? this.index : this.#held;
+    for (let at = 0; at < ids.length; ) {
+      const { key, keyStart, keyLength, value, valueStart, valueLength } = held.changeOf(
+        ids[at++] as number,
+      );
+      add(key, keyStart, keyLength, value, valueStart, valueStart + valueLength);
+      if (at % stepEntries === 0) yield;
     }
-    return next;
   }
 
-  async #buildHeld(bucket: Bucket): Promise<TreeRoot> {
+  async #build(bucket: Bucket, pause: () => Promise<void>): Promise<TreeRoot> {
     const tree = new TreeBuilder(this.#pages, leafFill.others);
-    for (const id of this.#held.inOrder(bucket)) {
-      const { key, keyStart, keyLength, value, valueStart, valueLength } = this.#held.changeOf(id);
-      if (value !== undefined)
-        tree.add(key, keyStart, keyLength, value, valueStart, valueStart + valueLength);
-      if (this.#pages.filledBytes >= writeBytesMin) await this.flush();
+    const add: AddEntry = (key, keyStart, keyBytes, value, valueStart, valueEnd) => {
+      if (value !== undefined) tree.add(key, keyStart, keyBytes, value, valueStart, valueEnd);
+    };
+    const steps =
+      this.#runs?.merge(bucket, add, stepEntries) ??
+      this.#addHeld(bucket, this.#idsOf(bucket), add);
+    for (const _ of steps) {
+      await this.flush();
+      await pause();
     }
     return tree.finish();
   }

@@ -7,6 +7,7 @@ import type { Read } from './file-mapping.ts';
 import {
   childAt,
   compareKeyAt,
+  countBelow,
   isLeaf,
   keyCountOf,
   lastNotAbove,
@@ -49,7 +50,7 @@ export class FileTables {
   readonly #transaction: number;
   readonly #roots = new Map<string, TreeRoot>();
 
-  constructor({ transaction, tables }: Meta, read: Read) {
+  constructor({ transaction, tables }: Pick<Meta, 'transaction' | 'tables'>, read: Read) {
     this.readSome = read;
     this.#transaction = transaction;
     for (const table = new FileCursor(this, tables); table.next(); ) {
@@ -210,11 +211,6 @@ export class FileCursor implements Cursor {
     }
     this.#ahead.copy(page, 0, (number - this.#aheadStart) * pageBytes);
   }
-}
-
-function countBelow(leaf: Buffer, key: Uint8Array): number {
-  const last = lastNotAbove(leaf, key);
-  return last >= 0 && compareKeyAt(leaf, last, key) === 0 ? last : last + 1;
 }
 
 function damaged(reason: string): Error {

@@ -2,7 +2,6 @@ import { assert } from '../../base/assert.ts';
 import { hashBytes } from '../../base/bytes.ts';
 import { comparePlaced, copyBytes } from '../../base/cursor.ts';
 import { type NumberedKeys, sortByKey } from './key-sort.ts';
-import type { TreeBuilder } from './tree-builder.ts';
 import type { ValuePlace } from './value-place.ts';
 
 /*
@@ -19,26 +18,31 @@ const unitBytes = 8;
 const idMask = 0xff_ffff;
 const tagMask = 0x7f00_0000;
 const moved = 0xffff;
+const slotsMin = 2_048;
+
+type Place = Record<'keyStart' | 'keyLength' | 'valueStart' | 'valueLength', number> &
+  Record<'key' | 'value', Buffer>;
 
 /** Short values by key. A key is looked up with `find`, and then `set` gives it a value. */
 export class HeldIndex implements NumberedKeys {
   readonly #bytes: Buffer;
   readonly #fields: DataView;
   /** At most half full. An empty slot is 0, so no entry starts there. */
-  #slots = new Int32Array(2048);
+  #slots = new Int32Array(slotsMin);
   #used = unitBytes;
   #count = 0;
   /** What the last `find` found. */
   #slot = 0;
   #hash = 0;
-  readonly #place: { readonly key: Buffer; keyStart: number; keyLength: number };
+  readonly #place: Place;
 
   /** The memory is reserved at once, but taken from the system only as it fills. */
   constructor(bytesMax: number) {
     assert(bytesMax <= idMask * unitBytes, 'every entry of a held index has an id');
     this.#bytes = Buffer.allocUnsafeSlow(bytesMax);
     this.#fields = new DataView(this.#bytes.buffer);
-    this.#place = { key: this.#bytes, keyStart: 0, keyLength: 0 };
+    const [key, value] = [this.#bytes, this.#bytes];
+    this.#place = { key, keyStart: 0, keyLength: 0, value, valueStart: 0, valueLength: 0 };
   }
 
   /** Includes the 24 bytes a key that sorting will take. */
@@ -95,17 +99,20 @@ export class HeldIndex implements NumberedKeys {
     return ids;
   }
 
-  addTo(tree: TreeBuilder, id: number): void {
-    const { key, keyStart, keyLength } = this.changeOf(id);
-    const start = keyStart + keyLength;
-    const end = start + this.#u16(id * unitBytes + Field.valueLength);
-    tree.add(key, keyStart, keyLength, key, start, end);
+  /** The result is reused by the next call. */
+  changeOf(id: number): Readonly<Place> {
+    const place = this.#place;
+    place.keyStart = id * unitBytes + Field.key;
+    place.keyLength = this.#u16(id * unitBytes + Field.keyLength);
+    place.valueStart = place.keyStart + place.keyLength;
+    place.valueLength = this.#u16(id * unitBytes + Field.valueLength);
+    return place;
   }
 
-  changeOf(id: number): ReturnType<NumberedKeys['changeOf']> {
-    this.#place.keyStart = id * unitBytes + Field.key;
-    this.#place.keyLength = this.#u16(id * unitBytes + Field.keyLength);
-    return this.#place;
+  clear(): void {
+    this.#slots = new Int32Array(slotsMin);
+    this.#used = unitBytes;
+    this.#count = 0;
   }
 
   compareEntries(a: number, b: number): number {

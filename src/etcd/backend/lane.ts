@@ -1,5 +1,5 @@
 import type { ChunkPool, PendingWrites } from './pending-writes.ts';
-import { Layer, ReadCache } from './read-cache.ts';
+import { Layer, ReadCache, type ReadCacheOptions } from './read-cache.ts';
 
 /** What a read consults before the store, for the buckets of one lane. */
 export type LaneView = {
@@ -19,11 +19,11 @@ export class Lane implements LaneView {
   readonly #commitBytes: number;
   #hasMerged = false;
 
-  constructor(pool: ChunkPool, commitBytes: number, cacheBytes: number) {
+  constructor(pool: ChunkPool, commitBytes: number, cache: ReadCacheOptions) {
     this.#pool = pool;
     this.#commitBytes = commitBytes;
     this.layers = [new Layer(pool)];
-    this.cache = new ReadCache(pool, cacheBytes);
+    this.cache = new ReadCache(pool, cache);
   }
 
   get active(): PendingWrites {

@@ -15,8 +15,10 @@ import {
   type Changes,
   type CommittingBackend,
   type FileCommit,
+  type LoadedRange,
   type OpenCursor,
   type PinnedRead,
+  type RangeToLoad,
   type ReadTxn,
   type WriteTxn,
 } from './backend.ts';
@@ -25,8 +27,9 @@ import { fileCursors } from './file-cursor.ts';
 import { FileGaps } from './file-gaps.ts';
 import { type Mapping, mappingOf } from './file-mapping.ts';
 import { CommitInstructions, type WritingThread } from './lmdb-commit.ts';
-import { newestMeta } from './lmdb-page.ts';
+import { type Meta, newestMeta } from './lmdb-page.ts';
 import { type Db, type Dbs, LmdbTxn, type Pin } from './lmdb-txn.ts';
+import { cachedStoreBytesMax } from './page-cache.ts';
 import { bucketNumber } from './pending-writes.ts';
 import {
   checkpointName,
@@ -39,6 +42,7 @@ import {
 } from './prepare-file.ts';
 import type { FileBackend } from './replaceable-backend.ts';
 import { ScanAhead, scanStepBytes } from './scan-ahead.ts';
+import { StorePrefetch } from './store-prefetch.ts';
 
 /** Address space only: the file is mapped sparsely, and the binding grows the map when needed. */
 const mapSizeBytes = 2 ** 37;
@@ -113,6 +117,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
   #knownSizeBytes: number | undefined;
   /** Cached as well: every request asks for it while the file is as large as the quota. */
   #knownInUseBytes: number | undefined;
+  #knownMeta: Meta | undefined;
   #committing: Promise<void> | undefined;
   /** A checkpoint that waits for the running commit to end; the next commit waits for it. */
   #pinning: Promise<void> | undefined;
@@ -125,8 +130,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
   #flushing: Promise<void> | undefined;
   #unflushedChanges = 0;
   #failure: Error | undefined;
-  /** The tail of the prefetch queue. Prefetches run one at a time to leave threads for the WAL. */
-  #loading: Promise<void> = Promise.resolve();
+  #prefetch: StorePrefetch | undefined;
   #isClosing = false;
   #mapping: Mapping | undefined;
 
@@ -179,31 +183,37 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
   }
 
   async load(bucket: Bucket, keys: readonly Uint8Array[]): Promise<void> {
-    if (keys.length === 0) return;
-    await this.#prefetch((loaded) => this.#dbs[bucket].prefetch(keys, loaded));
+    if (keys.length > 0) await this.#prefetcher().table(this.#lastMeta(), bucket).keys(keys);
   }
 
-  #prefetch(start: (loaded: () => void) => void): Promise<void> {
-    this.#loading = this.#loading.then(async () => {
-      if (!this.#isClosing) await new Promise<void>(start);
-    });
-    return this.#loading;
+  async loadRange(bucket: Bucket, range: RangeToLoad): Promise<LoadedRange> {
+    return await this.#prefetcher().table(this.#lastMeta(), bucket).range(range);
   }
 
-  /** The bytes are dropped, and so is an error: the scan's own read reports it. */
+  /** It is made on first use, which a store in memory may never have. */
+  #prefetcher(): StorePrefetch {
+    if (this.#isClosing) throw new Error('the store is closed');
+    this.#prefetch ??= new StorePrefetch(this.#fd, () => this.sizeBytes());
+    return this.#prefetch;
+  }
+
+  /** For prefetches only: a running commit may be writing it. */
+  #lastMeta(): Meta {
+    this.#knownMeta ??= newestMeta(readMetaPages(this.#fd));
+    return this.#knownMeta;
+  }
+
+  #forgetLastCommit(): void {
+    this.#knownSizeBytes = undefined;
+    this.#knownInUseBytes = undefined;
+    this.#knownMeta = undefined;
+  }
+
   #scanAhead(): ScanAhead {
-    let dropped: Buffer | undefined;
-    return new ScanAhead((position) =>
-      this.#prefetch((loaded) => {
-        dropped ??= Buffer.allocUnsafeSlow(scanStepBytes);
-        fs.read(this.#fd, dropped, 0, scanStepBytes, position, () => loaded());
-      }),
-    );
-  }
-
-  walk(bucket: Bucket, from: Uint8Array, count: number): Uint8Array | undefined {
-    const [next] = this.#dbs[bucket].getKeys({ start: from, offset: count, limit: 1 });
-    return next;
+    return new ScanAhead(async (position) => {
+      const run = { page: Math.floor(position / pageBytes), count: scanStepBytes / pageBytes };
+      if (!this.#isClosing) await this.#prefetcher().load([run]);
+    });
   }
 
   pin(): PinnedRead {
@@ -251,8 +261,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     } catch (error) {
       throw this.#writeFailure(error);
     } finally {
-      this.#knownSizeBytes = undefined;
-      this.#knownInUseBytes = undefined;
+      this.#forgetLastCommit();
     }
   }
 
@@ -308,8 +317,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
       if (status !== 0) nativeAddon.lmdbError(status);
       // The binding's cached read transaction may predate this commit.
       (this.#root as unknown as Internals).resetReadTxn();
-      this.#knownSizeBytes = undefined;
-      this.#knownInUseBytes = undefined;
+      this.#forgetLastCommit();
       meter?.committed((meter.clock.monotonicMs() - startMs) / 1_000);
       // The new pages are still in the processor's cache, and the next checkpoint need not wait.
       if (!this.#gaps.isFarBehind(this.#pageCount())) this.#gaps.fillRest(this.#pageCount());
@@ -383,8 +391,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
       );
     }
     await disk.makeDir(dir);
-    const root = this.#root as unknown as Internals;
-    await root.backup(`${dir}/${dataName}`, true);
+    await this.#copyFile(`${dir}/${dataName}`);
     await chmod(`${dir}/${dataName}`, fileMode);
     const copy = await disk.open(`${dir}/${dataName}`, 'write');
     const metaPages = new Uint8Array(metaBytes);
@@ -397,6 +404,18 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     await writeCheckpoint(disk, dir, checkpointName, { isWhole: isSynced, metaPages });
   }
 
+  /** lmdb reads through its mapping, which in a large store means one page at a time. */
+  async #copyFile(path: string): Promise<void> {
+    const copying = (this.#root as unknown as Internals).backup(path, true);
+    if (this.sizeBytes() <= cachedStoreBytesMax()) return await copying;
+    const ended = new AbortController();
+    const lead = async (): Promise<void> =>
+      await this.#prefetcher().leadCopy(this.#lastMeta(), path, ended.signal);
+    // The copy does without its prefetch if that fails.
+    lead().catch(() => {});
+    await copying.finally(() => ended.abort());
+  }
+
   async close(): Promise<void> {
     if (this.#failure === undefined) await this.checkpoint();
     await this.#release();
@@ -404,7 +423,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
 
   async #release(): Promise<void> {
     this.#isClosing = true;
-    await Promise.allSettled([this.#loading, this.#flushing]);
+    await Promise.allSettled([this.#prefetch?.close(), this.#flushing]);
     this.#checkpointPin.done();
     await this.#root.close();
     closeSync(this.#fd);

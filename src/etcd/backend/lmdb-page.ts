@@ -139,6 +139,12 @@ export function lastNotAbove(page: Buffer, key: Uint8Array): number {
   return high;
 }
 
+/** The number of a leaf's keys that sort before `key`. */
+export function countBelow(leaf: Buffer, key: Uint8Array): number {
+  const last = lastNotAbove(leaf, key);
+  return last >= 0 && compareKeyAt(leaf, last, key) === 0 ? last : last + 1;
+}
+
 /** The binding ends a table's name with a zero byte. */
 export function tableNameAt(page: Buffer, node: number): string {
   return keyAt(page, node).toString('latin1').replace(/\0$/, '');

@@ -12,8 +12,6 @@ export type Db = {
   getRange(options: object): Iterable<{ readonly key: Uint8Array; readonly value: Uint8Array }>;
   getKeys(options: object): Iterable<Uint8Array>;
   getKeysCount(options: object): number;
-  /** Reads the keys on a worker thread. */
-  prefetch(keys: readonly Uint8Array[], done: () => void): void;
   ensureReadTxn(): void;
   readonly db: { stat(): { readonly entryCount: number } };
   putSync(key: Uint8Array, value: Uint8Array, options?: object): void;

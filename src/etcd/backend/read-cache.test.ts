@@ -1,14 +1,17 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { testSeed } from '../../../test/support/seed.ts';
 import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import { seededRandom } from '../../base/random.ts';
 import { ChunkPool, hashKey } from './pending-writes.ts';
-import { Layer, ReadCache } from './read-cache.ts';
+import { demandPeriodMs, Layer, ReadCache } from './read-cache.ts';
 
 const bytesMax = 20_000;
 
 /** Returns undefined on a cache miss. */
+const options = { bytesMax, lookupsMin: 100, clock: new ManualClock() };
+
 function found(cache: ReadCache, key: Uint8Array): string | undefined {
   const hash = hashKey('index', key);
   for (const { writes } of cache.consult()) {
@@ -29,7 +32,7 @@ void test('the cache returns only the last committed value and stays within its 
   console.log(`read cache seed ${seed}`);
   const random = seededRandom(seed);
   const pool = new ChunkPool(8);
-  const cache = new ReadCache(pool, bytesMax);
+  const cache = new ReadCache(pool, options);
   const store = new Map<string, string>();
   let hits = 0;
   for (let step = 0; step < 20_000; step++) {
@@ -63,14 +66,14 @@ void test('the cache returns only the last committed value and stays within its 
 });
 
 void test('a large value is not cached', () => {
-  const cache = new ReadCache(new ChunkPool(1), 16 * 1024 * 1024);
+  const cache = new ReadCache(new ChunkPool(1), { ...options, bytesMax: 16 * 1024 * 1024 });
   cache.fill('index', utf8Bytes('large'), new Uint8Array(100_000));
   assert.equal(found(cache, utf8Bytes('large')), undefined);
 });
 
 void test('a commit far larger than the cache is not kept, and leaves no outdated value', () => {
   const pool = new ChunkPool(1);
-  const cache = new ReadCache(pool, bytesMax);
+  const cache = new ReadCache(pool, options);
   cache.fill('index', utf8Bytes('k'), utf8Bytes('old'));
   const layer = new Layer(pool);
   layer.writes.set('index', utf8Bytes('k'), new Uint8Array(4 * bytesMax));
@@ -82,7 +85,7 @@ void test('a commit far larger than the cache is not kept, and leaves no outdate
 
 void test('a cache that is not read stays empty, and never returns a replaced value', () => {
   const pool = new ChunkPool(8);
-  const cache = new ReadCache(pool, bytesMax);
+  const cache = new ReadCache(pool, options);
   const key = utf8Bytes('key');
   const commit = (value: string): void => {
     const layer = new Layer(pool);
@@ -97,4 +100,19 @@ void test('a cache that is not read stays empty, and never returns a replaced va
   assert.equal(found(cache, key), undefined);
   commit('wanted');
   assert.equal(found(cache, key), 'wanted');
+});
+
+void test('the cache holds memory only while lookups are frequent', () => {
+  const clock = new ManualClock();
+  const cache = new ReadCache(new ChunkPool(1), { ...options, clock });
+  const bytesAfterPeriod = (lookups: number): number => {
+    for (let i = 0; i < lookups; i++) {
+      const key = utf8Bytes(`${clock.monotonicMs()}`);
+      clock.advance(demandPeriodMs / lookups);
+      if (found(cache, key) === undefined) cache.fill('index', key, key);
+    }
+    return bytesOf(cache);
+  };
+  const isHeld = [200, 200, 50, 50, 200].map((lookups) => bytesAfterPeriod(lookups) > 0);
+  assert.deepEqual(isHeld, [true, true, false, false, true]);
 });

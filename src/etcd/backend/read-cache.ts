@@ -1,3 +1,4 @@
+import type { Clock } from '../../base/clock.ts';
 import type { Bucket } from './backend.ts';
 import { type ChunkPool, PendingWrites } from './pending-writes.ts';
 
@@ -33,6 +34,15 @@ const oversizeMax = 3;
 /** Larger values would evict too many others. */
 const valueBytesMax = 64 * 1024;
 
+export type ReadCacheOptions = {
+  readonly bytesMax: number;
+  /** With fewer lookups in a period, the cache stays empty. */
+  readonly lookupsMin: number;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+};
+
+export const demandPeriodMs = 5_000;
+
 /**
  * Caches recently committed or read keys in layers, newest first. The newest layer that has a key
  * holds its current value: reads add only keys that no layer has, and commits go in front. Eviction
@@ -44,10 +54,19 @@ export class ReadCache {
   readonly #bytesMax: number;
   /** Whether the first layer is writable. Layers adopted from commits are frozen. */
   #isOpen = false;
+  readonly #lookupsMin: number;
+  readonly #clock: Pick<Clock, 'monotonicMs'>;
   /** Bytes committed since the last lookup. */
   #unreadBytes = 0;
+  /** The lookups of the current period, and whether the period before had enough of them. */
+  #lookups = 0;
+  #periodStartMs: number;
+  #wasInDemand = true;
 
-  constructor(pool: ChunkPool, bytesMax: number) {
+  constructor(pool: ChunkPool, { bytesMax, lookupsMin, clock }: ReadCacheOptions) {
+    this.#lookupsMin = lookupsMin;
+    this.#clock = clock;
+    this.#periodStartMs = clock.monotonicMs();
     this.#pool = pool;
     this.#bytesMax = bytesMax;
   }
@@ -55,23 +74,25 @@ export class ReadCache {
   /** Returns the layers for a lookup, which shows that the cache is of use. */
   consult(): readonly Layer[] {
     this.#unreadBytes = 0;
+    this.#lookups += 1;
     return this.layers;
   }
 
   /** Adds a value read from the store. The key must be neither cached nor pending. */
   fill(bucket: Bucket, key: Uint8Array, value: Uint8Array): void {
-    if (value.length <= valueBytesMax) this.#open().set(bucket, key, value);
+    if (!this.#isInDemand()) this.#empty();
+    else if (value.length <= valueBytesMax) this.#open().set(bucket, key, value);
   }
 
   /** Must be called for every commit, in order. */
   committed(layer: Layer): void {
     const { writes } = layer;
     // A load that only writes would fill the cache for nothing.
-    const isUnused = this.#unreadBytes > this.#bytesMax;
+    const isUnused = this.#unreadBytes > this.#bytesMax || !this.#isInDemand();
     this.#unreadBytes += writes.bytes;
     if (isUnused || writes.bytes > oversizeMax * this.#bytesMax) {
       // Every cached value may be outdated by this commit.
-      for (const dropped of this.layers.splice(0)) dropped.release();
+      this.#empty();
       return;
     }
     if (writes.bytes >= this.#bytesMax / layersTarget) {
@@ -82,6 +103,21 @@ export class ReadCache {
       return;
     }
     for (let id = 0; id < writes.count; id++) this.#open().copyEntry(writes, id);
+  }
+
+  #isInDemand(): boolean {
+    const nowMs = this.#clock.monotonicMs();
+    const periods = (nowMs - this.#periodStartMs) / demandPeriodMs;
+    if (periods >= 1) {
+      this.#wasInDemand = this.#lookups >= periods * this.#lookupsMin;
+      this.#lookups = 0;
+      this.#periodStartMs = nowMs;
+    }
+    return this.#wasInDemand || this.#lookups >= this.#lookupsMin;
+  }
+
+  #empty(): void {
+    for (const dropped of this.layers.splice(0)) dropped.release();
   }
 
   #open(): PendingWrites {

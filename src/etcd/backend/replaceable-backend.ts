@@ -2,11 +2,13 @@ import { assert } from '../../base/assert.ts';
 import type { Log } from '../../base/log.ts';
 import { type Limits, limits as usualLimits } from '../config/limits.ts';
 import type { Disk } from '../io/disk.ts';
-import type { LongWrite } from './backend.ts';
 import {
   type Backend,
   type Bucket,
+  type LoadedRange,
+  type LongWrite,
   type PinnedRead,
+  type RangeToLoad,
   type ReadTxn,
   type WriteTxn,
 } from './backend.ts';
@@ -77,8 +79,8 @@ export class ReplaceableBackend implements Backend {
     return this.#live.backend.load(bucket, keys);
   }
 
-  walk(bucket: Bucket, from: Uint8Array, count: number): Uint8Array | undefined {
-    return this.#live.backend.walk(bucket, from, count);
+  loadRange(bucket: Bucket, range: RangeToLoad): Promise<LoadedRange> {
+    return this.#live.backend.loadRange(bucket, range);
   }
 
   /** The number of open pins, for metrics. */

@@ -6,8 +6,10 @@ import { EtcdError } from '../errors.ts';
 import type {
   Bucket,
   CommittingBackend,
+  LoadedRange,
   LongWrite,
   PinnedRead,
+  RangeToLoad,
   ReadTxn,
   WriteTxn,
 } from './backend.ts';
@@ -85,9 +87,11 @@ export class WriteBehindBackend implements FileBackend {
     this.#backlogBytes = memoryShare(limits.pendingBacklogBytesMax, 1 / 32, memoryBytes);
     const pool = new ChunkPool(this.#backlogBytes / 4 / chunkBytes);
     const cacheBytes = memoryShare(limits.readCacheBytesMax, 1 / 32, memoryBytes);
+    const lookupsMin = limits.readCacheLookupsMin;
+    const cacheOf = (share: number) => ({ bytesMax: share * cacheBytes, lookupsMin, clock });
     // A key's record in the history is several times as large as the one in the index.
-    this.#history = new Lane(pool, historyBytes, (2 * cacheBytes) / 3);
-    this.#keys = new Lane(pool, memoryShare(keysBytes, 1 / 64, memoryBytes), cacheBytes / 3);
+    this.#history = new Lane(pool, historyBytes, cacheOf(2 / 3));
+    this.#keys = new Lane(pool, memoryShare(keysBytes, 1 / 64, memoryBytes), cacheOf(1 / 3));
     this.#pool = pool;
     this.#below = below;
     this.#clock = clock;
@@ -103,8 +107,8 @@ export class WriteBehindBackend implements FileBackend {
     if (absent.length > 0) await this.#below.load(bucket, absent);
   }
 
-  walk(bucket: Bucket, from: Uint8Array, count: number): Uint8Array | undefined {
-    return this.#below.walk(bucket, from, count);
+  loadRange(bucket: Bucket, range: RangeToLoad): Promise<LoadedRange> {
+    return this.#below.loadRange(bucket, range);
   }
 
   pin(): PinnedRead {

@@ -3,7 +3,7 @@ import { type Flag, flagsOf } from './flag.ts';
 const features = flagsOf('Features');
 
 /**
- * Flags that etcd and older releases lack, and that the operator sets whatever the image. Each is
+ * Flags that etcd and older releases lack, and that a pod may set whatever its image. Each is
  * therefore also a variable with the prefix `ETCDTS_`, which those programs do not read.
  */
 export const availabilityFlags: readonly Flag[] = [
@@ -24,5 +24,11 @@ export const availabilityFlags: readonly Flag[] = [
     'duration',
     '0s',
     'Time after which /readyz fails if no quorum answers. 0: the timeout of requests.',
+  ),
+  features(
+    'read-threads',
+    'bool',
+    'true',
+    'Read long lists and checksum snapshots on spare cores. false: do that on the event loop.',
   ),
 ];

@@ -58,6 +58,7 @@ export type Config = {
   readonly initialElectionTickAdvance: boolean;
   readonly preVote: boolean;
   readonly failsOverFast: boolean;
+  readonly hasReadThreads: boolean;
   /** How long a member that is told to stop keeps serving; 0 as in etcd. */
   readonly shutdownDelayMs: number;
   /** How long /readyz waits for a quorum; 0 leaves that to the read's own timeout. */
@@ -398,6 +399,7 @@ function readAvailability(settings: Settings) {
     initialElectionTickAdvance: settings.flag('initial-election-tick-advance'),
     preVote: settings.flag('pre-vote'),
     failsOverFast: settings.flag('fast-failover'),
+    hasReadThreads: settings.flag('read-threads'),
     shutdownDelayMs: settings.number('shutdown-delay'),
     readyzTimeoutMs: settings.number('readyz-timeout'),
   };

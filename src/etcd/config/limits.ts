@@ -181,6 +181,8 @@ export const limits = Object.freeze({
   pendingWriteMs: 2_000,
   /** Cache of recently committed or read records, served without going to lmdb. */
   readCacheBytesMax: 9 * 1024 * 1024,
+  /** A hit saves microseconds, so fewer lookups in five seconds are not worth that memory. */
+  readCacheLookupsMin: 2_500,
   /**
    * Read views pinned at once by snapshots, hashes and long lists. lmdb's reader table has a fixed
    * size, so a request for one more fails with "too many requests".
@@ -197,7 +199,23 @@ export const limits = Object.freeze({
    * limit matters for values of around a megabyte.
    */
   readSlice: Object.freeze({ keysMax: 1_000, bytesMax: 1024 * 1024 }),
-  /** Keys prefetched and read at a time while pages have to be read from disk. */
+  /**
+   * Reads that a prefetch has under way. A write of the log may queue behind them, so there are
+   * only as many as the disk serves in `quickMs`.
+   */
+  diskReadBatch: Object.freeze({ min: 4, max: 256, quickMs: 10 }),
+  /** Keys of gets that are prefetched together. */
+  slowGetKeysMax: 128,
+  /** Entries and bytes prefetched for one slice of a count, and for one step over the history. */
+  slowCountStep: Object.freeze({ entriesMax: 16_384, bytesMax: 4 * 1024 * 1024 }),
+  slowHistoryStep: Object.freeze({ entriesMax: 512, bytesMax: 2 * 1024 * 1024 }),
+  /** How far a prefetch stays ahead of a defragmentation's copy, and how often it looks. */
+  copyPrefetch: Object.freeze({
+    aheadBytesMax: 32 * 1024 * 1024,
+    stepBytes: 4 * 1024 * 1024,
+    checkMs: 5,
+  }),
+  /** Keys that a read begins with while pages have to be read from disk. */
   slowReadKeysMax: 16,
   /** A long list takes more at a time while the disk delivers them quickly. */
   slowListKeys: Object.freeze({ min: 16, max: 512, quickMs: 20 }),
@@ -358,13 +376,9 @@ export const limits = Object.freeze({
   snapFilesKeptDefault: 5,
   /** Chunk size for reading, hashing and streaming a database image (etcd sends 32 KiB). */
   bboltChunkBytes: 256 * 1024,
-  /**
-   * One transaction of an import that has outgrown its bulk load: in a member a turn of the event
-   * loop, in an offline tool more.
-   */
+  /** One transaction of an import that is no bulk load, such as a salvage. */
   importStep: Object.freeze({ records: 2_000, bytes: 4 * 1024 * 1024 }),
-  importStepAlone: Object.freeze({ records: 20_000, bytes: 16 * 1024 * 1024 }),
-  /** The index that an import builds in memory: about a million keys of 40 bytes. */
+  /** The part of an index that a bulk load sorts in memory: about a million keys of 40 bytes. */
   bulkLoadBytesMax: 96 * 1024 * 1024,
   /** A bulk load checks its memory, and hands pages to the disk, after this much. */
   bulkLoadStep: Object.freeze({ records: 500, bytes: 1024 * 1024 }),

@@ -86,6 +86,7 @@ test("the defaults match etcd's", () => {
     downgradeCheckMs: 5_000,
     holdsClusterVersion: false,
     failsOverFast: false,
+    hasReadThreads: true,
     shutdownDelayMs: 0,
     readyzTimeoutMs: 0,
     corruptCheckMs: 0,

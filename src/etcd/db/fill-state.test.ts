@@ -88,6 +88,21 @@ test('a store is the same wherever the bulk load runs out of memory', async () =
   assertSoundTrees(await assertLikeImported(sourceOf({ key: puts(1_200, 10) }), 1));
 });
 
+test('keys that are updated, leased and deleted across many spills end as in an import', async () => {
+  const random = seededRandom(seed);
+  const versions = new Map<string, number>();
+  const records = Array.from({ length: 6_000 }, (_, i): Entry => {
+    const name = `k${random.below(1_500)}`.padEnd(random.below(200) === 0 ? 2_500 : 1, '.');
+    const [key, version] = [utf8Bytes(name), (versions.get(name) ?? 0) + 1];
+    const isDeleted = version > 1 && random.below(4) === 0;
+    versions.set(name, isDeleted ? 0 : version);
+    const lease = BigInt(random.below(3));
+    const fields = isDeleted ? { key } : { key, value: key, createRevision: 2, version, lease };
+    return [etcdRevisionKey(i + 2, 0, isDeleted), encodeKeyValue(fields)];
+  });
+  assertSoundTrees(await assertLikeImported(sourceOf({ key: records }), 1));
+});
+
 test('pages are not overwritten while a slow disk still reads them', async () => {
   const source = sourceOf({ key: puts(60, 300_000) });
   const disk = beforeWrites(async () => {
@@ -135,7 +150,7 @@ test('lmdb finds, changes and deletes the entries of loaded trees of any shape',
       load.index.find(key, 0, key.length, new ValuePlace());
       load.index.set(key, 0, key.length, value);
     }
-    await load.finish();
+    await load.finish(yieldToLoop);
     await load.close();
     assertSoundTrees(dir);
     const backend = await openState(dir);

@@ -5,7 +5,7 @@ import { memoryShare } from '../../base/memory-share.ts';
 import { type Applied, writeApplied } from '../apply/applied-index.ts';
 import { BulkTarget } from '../apply/import-target.ts';
 import { loadState } from '../apply/state.ts';
-import { type BucketImport, Importer, type ImportStep } from '../apply/state-import.ts';
+import { type BucketImport, Importer } from '../apply/state-import.ts';
 import { SimpleTokens } from '../auth/simple-token.ts';
 import type { WriteTxn } from '../backend/backend.ts';
 import { BulkLoad } from '../backend/bulk-load.ts';
@@ -30,28 +30,14 @@ export type FillOptions = {
   readonly log: Log;
   /** Defaults to the value in limits.ts, or less in a small container. */
   readonly heldBytesMax?: number;
-  /** The size of lmdb's transactions; by default that of a tool that keeps no client waiting. */
-  readonly step?: ImportStep;
   readonly isSynced?: boolean;
   /** Ends the work with its reason. */
   readonly signal?: AbortSignal | undefined;
 };
 
-/**
- * Builds a durable store from etcd's buckets, then runs `change`. It begins with a bulk load. If
- * the keys outgrow that load's memory, lmdb takes the rest, which is synced only once, when the
- * store is reopened: a partial store is useless anyway.
- */
+/** Builds a durable store from etcd's buckets with a bulk load, then runs `change`. */
 export async function fillState<T>(
-  {
-    path,
-    disk,
-    log,
-    signal,
-    isSynced = true,
-    step = limits.importStepAlone,
-    heldBytesMax = bulkLoadBytesMax(),
-  }: FillOptions,
+  { path, disk, log, signal, isSynced = true, heldBytesMax = bulkLoadBytesMax() }: FillOptions,
   source: BucketImport,
   change: (backend: LmdbBackend) => Promise<T> | T,
 ): Promise<T> {
@@ -66,14 +52,6 @@ export async function fillState<T>(
   };
   const load = await BulkLoad.open(disk, path, heldBytesMax + stepBytesMax);
   await loadInBulk(importer, load, heldBytesMax, pause);
-  if (!importer.isDone) {
-    const filling = await LmdbBackend.open(unsynced);
-    try {
-      await importer.finish(filling, step, pause);
-    } finally {
-      await filling.close();
-    }
-  }
   const backend = await LmdbBackend.open({ ...options, disk, isSynced });
   try {
     const result = await change(backend);
@@ -92,12 +70,13 @@ async function loadInBulk(
 ): Promise<void> {
   const target = new BulkTarget(load, importer.index);
   try {
-    while (!importer.isDone && load.heldBytes < heldBytesMax) {
+    while (!importer.isDone) {
+      if (load.heldBytes >= heldBytesMax) await load.spill();
       importer.step(target, limits.bulkLoadStep);
       await load.flush();
       await pause();
     }
-    await load.finish();
+    await load.finish(pause);
   } finally {
     await load.close();
   }

@@ -1,4 +1,4 @@
-import { readContainerLimits } from '../../base/container-limits.ts';
+import { ownLimits } from '../../base/container-limits.ts';
 import type { Log } from '../../base/log.ts';
 import { plainRandom, type Random, systemRandom } from '../../base/random.ts';
 import { checkAuditOutput } from '../audit/audit-output.ts';
@@ -10,7 +10,6 @@ import { checkForceWord, isToBeForced } from '../bootstrap/force-once.ts';
 import { noteLearnersMax } from '../bootstrap/learner-limit.ts';
 import type { Config } from '../config/config.ts';
 import type { DiskLock } from '../io/disk.ts';
-import { readIfThere } from '../io/read-if-there.ts';
 import { HttpPeerTransport, type HttpPeerTransportOptions } from '../peer/http-transport.ts';
 import type { PeerTransport } from '../peer/transport.ts';
 import type { ThreadSource } from '../sharing/threads.ts';
@@ -64,7 +63,7 @@ export const systemEnvironment: Environment = {
   random: plainRandom,
   secretRandom: systemRandom,
   get cpus() {
-    return readContainerLimits(readIfThere).cpus ?? Number.POSITIVE_INFINITY;
+    return ownLimits().cpus ?? Number.POSITIVE_INFINITY;
   },
   threads: workerThreads(() => systemEnvironment.cpus),
   claim,

@@ -5,8 +5,8 @@
  */
 import { statSync } from 'node:fs';
 import { withCLibrary } from '../../base/c-library.ts';
+import { readIfThere } from '../../base/read-if-there.ts';
 import { dataName } from '../backend/prepare-file.ts';
-import { readIfThere } from '../io/read-if-there.ts';
 import type { Intervals } from './process-memory.ts';
 
 const MIB = 1024 * 1024;

@@ -66,7 +66,7 @@ export async function openMember(
   const meter = new StateMeter(metrics, clock);
   const auth = await openAuth(config.auth, environment, log.child('auth'));
   const contention = new Contention(clock, log.child('sharing'));
-  const sharing = openSharing(environment, contention, log);
+  const sharing = openSharing(config, environment, contention, log);
   metrics.beforeScrape(() => sampleSharing(metrics, contention, sharing));
   const state = await openState({ config, dir, auth, log, environment }, disk, meter, sharing);
   const origin = await openOrigin({
@@ -102,14 +102,21 @@ export async function openMember(
   return { config, log, environment, contention, ...opened };
 }
 
-function openSharing({ clock, turns, threads }: Environment, meter: Contention, log: Log): Sharing {
+function openSharing(
+  config: Config,
+  environment: Environment,
+  meter: Contention,
+  log: Log,
+): Sharing {
+  const { clock, turns } = environment;
+  const threads = config.hasReadThreads ? environment.threads : undefined;
   return createSharing({
     clock,
     atEndOfTurn: turns.atEndOfTurn,
     meter,
     threads: threads && { source: threads, log: log.child('sharing') },
     capacityBytes: capacityUnder(memoryLimit()),
-    responseMemoryGuard: responseMemoryGuard(new NodeMemory(), process.constrainedMemory(), log),
+    responseMemoryGuard: responseMemoryGuard(new NodeMemory(), memoryLimit(), log),
   });
 }
 

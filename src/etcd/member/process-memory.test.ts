@@ -8,6 +8,7 @@ import {
   NodeMemory,
   type ProcessMemory,
   releaseWhenIdle,
+  sizeYoungGeneration,
   slowWhenIdle,
   trimAfterGrowth,
 } from './process-memory.ts';
@@ -15,12 +16,15 @@ import {
 const MIB = 1024 * 1024;
 
 function fakeProcess() {
-  const now = { anonymous: 200, heap: 20, buffers: 10, activeMs: 0 };
+  const now = { anonymous: 200, heap: 20, buffers: 10, young: 2, allocated: 0, activeMs: 0 };
   const calls: string[] = [];
   const memory: ProcessMemory = {
     anonymousBytes: () => now.anonymous * MIB,
     heapBytes: () => now.heap * MIB,
     oldBytes: () => now.heap * MIB,
+    youngBytes: () => now.young * MIB,
+    allocatedBytes: () => now.allocated * MIB,
+    letYoungGrow: (mayGrow) => void calls.push(mayGrow ? 'grow' : 'hold'),
     bufferBytes: () => now.buffers * MIB,
     activeMs: () => now.activeMs,
     collect: (mode) => void calls.push(mode),
@@ -52,6 +56,19 @@ test('memory is released once after a load, and never during it', () => {
   assert.deepEqual(callsWithin(60), []);
   now.anonymous += 20;
   assert.deepEqual(callsWithin(60), ['shrink', 'trim']);
+});
+
+test('the young generation grows only under load, and is shrunk once after it', () => {
+  const { now, memory, clock, callsWithin } = fakeProcess();
+  let mibPerSecond = 5;
+  clock.every(10, () => (now.allocated += mibPerSecond / 100));
+  sizeYoungGeneration(memory, clock);
+  assert.deepEqual(callsWithin(120), ['hold']);
+  mibPerSecond = 100;
+  assert.deepEqual(callsWithin(120), ['grow']);
+  [mibPerSecond, now.young] = [5, 16];
+  assert.deepEqual(callsWithin(25), ['hold']);
+  assert.deepEqual(callsWithin(600), ['shrink']);
 });
 
 test('growing buffers are collected young, and watched closely only while they grow', () => {
@@ -147,11 +164,11 @@ test('growing buffers force one collection, only in a small container that is ha
     [256, 200, ['plain', 'trim']],
     [256, 100, []],
     [512, 500, []],
-    [0, 500, []],
+    [undefined, 500, []],
   ] as const) {
     const { now, memory, clock, callsWithin } = fakeProcess();
     now.anonymous = anonymous;
-    collectUnderPressure(memory, clock, limit * MIB);
+    collectUnderPressure(memory, clock, limit && limit * MIB);
     assert.deepEqual(callsWithin(1), []);
     now.buffers += 50;
     assert.deepEqual(callsWithin(1), expected);

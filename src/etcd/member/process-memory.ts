@@ -7,7 +7,7 @@ import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'n
 import { measureMemory, runInNewContext } from 'node:vm';
 import { withCLibrary, withoutWarnings } from '../../base/c-library.ts';
 import type { Clock } from '../../base/clock.ts';
-import { readIfThere } from '../io/read-if-there.ts';
+import { readIfThere } from '../../base/read-if-there.ts';
 
 const MIB = 1024 * 1024;
 /** A member is idle after this many seconds in which its event loop worked less than `IDLE_MS`. */
@@ -30,12 +30,28 @@ const BUFFER_BYTES_PER_HEAP_BYTE = 2;
 /** Buffers are checked often only while they grow. */
 const YOUNG_CHECK_MS = { growing: 4, quiet: 100 };
 
+/**
+ * From `busyBytesPerMs` of new objects on, a small young generation would be collected too often.
+ * Two checks in a row must find that rate, which one scrape of the metrics reaches too. A young
+ * generation above `smallBytes` is shrunk after `calmMs` without such a load.
+ */
+const YOUNG_SIZE = { checkMs: 250, busyBytesPerMs: 48_000, calmMs: 30_000, smallBytes: 6 * MIB };
+
+/** Other versions may not know some of V8's flags, and would complain on standard error. */
+const hasKnownFlags = process.version.startsWith('v26.');
+
 export interface ProcessMemory {
   /** Resident memory that no file backs, which the kernel cannot reclaim. */
   anonymousBytes(): number;
   heapBytes(): number;
   /** The heap without its young generation. */
   oldBytes(): number;
+  /** The young generation's pages, used or not. */
+  youngBytes(): number;
+  /** The sum of all objects that were ever allocated. */
+  allocatedBytes(): number;
+  /** Whether V8 may enlarge the young generation. */
+  letYoungGrow(mayGrow: boolean): void;
   /** Buffers outside the heap, dead ones included. */
   bufferBytes(): number;
   /** The total time that the event loop has worked. */
@@ -49,11 +65,6 @@ export interface ProcessMemory {
 }
 
 export type Intervals = Pick<Clock, 'every' | 'monotonicMs'>;
-
-/** `limitBytes` is 0 or huge if there is no limit. */
-function isSmall(limitBytes: number): boolean {
-  return limitBytes > 0 && limitBytes < SMALL_CONTAINER_BYTES;
-}
 
 /** A clock whose short intervals last a second while the member is idle, so that it can sleep. */
 export function slowWhenIdle(memory: Pick<ProcessMemory, 'activeMs'>, clock: Clock): Intervals {
@@ -187,15 +198,43 @@ export function collectYoungBuffers(memory: ProcessMemory, clock: Intervals): vo
 }
 
 /**
+ * Lets the young generation follow the load. V8 enlarges it under any load that lasts, and shrinks
+ * it only in an idle process, so a member at an ordinary rate would hold 16 MiB for nothing.
+ */
+export function sizeYoungGeneration(memory: ProcessMemory, clock: Intervals): void {
+  const { checkMs, busyBytesPerMs, calmMs, smallBytes } = YOUNG_SIZE;
+  let last = {
+    bytes: memory.allocatedBytes(),
+    ms: clock.monotonicMs(),
+    isFast: false,
+    isBusy: false,
+  };
+  let shrinksAtMs = last.ms + calmMs;
+  memory.letYoungGrow(false);
+  clock.every(checkMs, () => {
+    const [bytes, ms] = [memory.allocatedBytes(), clock.monotonicMs()];
+    const isFast = !(bytes - last.bytes <= busyBytesPerMs * Math.max(ms - last.ms, checkMs));
+    const isBusy = isFast && last.isFast;
+    if (isBusy !== last.isBusy) memory.letYoungGrow(isBusy);
+    last = { bytes, ms, isFast, isBusy };
+    if (isBusy) shrinksAtMs = ms + calmMs;
+    if (ms < shrinksAtMs) return;
+    shrinksAtMs = Number.POSITIVE_INFINITY;
+    if (memory.youngBytes() <= smallBytes) return;
+    if (memory.heapBytes() <= COLLECTED_HEAP_BYTES_MAX) memory.collect('shrink');
+  });
+}
+
+/**
  * In a small container that is more than half full, collects whenever buffers have grown by a
  * sixteenth of the limit.
  */
 export function collectUnderPressure(
   memory: ProcessMemory,
   clock: Clock,
-  limitBytes: number,
+  limitBytes: number | undefined,
 ): void {
-  if (!isSmall(limitBytes)) return;
+  if (limitBytes === undefined || limitBytes >= SMALL_CONTAINER_BYTES) return;
   let floorBytes = Infinity;
   clock.every(PRESSURE_CHECK_MS, () => {
     const bytes = memory.bufferBytes();
@@ -215,8 +254,7 @@ export function collectUnderPressure(
 export function tuneCollector(): void {
   setFlagsFromString('--no-allocation-site-pretenuring');
   setFlagsFromString('--heap-growing-percent=50');
-  // Other versions may not know the following flags, and would complain on standard error.
-  if (!process.version.startsWith('v26.')) return;
+  if (!hasKnownFlags) return;
   // Gives buffers room to grow in proportion to their size.
   setFlagsFromString('--external-memory-accounted-in-global-limit');
   // Returns the heap's empty pages to the system after a second instead of eight.
@@ -242,6 +280,20 @@ export class NodeMemory implements ProcessMemory {
   oldBytes(): number {
     const spaces = getHeapSpaceStatistics().filter((space) => !space.space_name.startsWith('new'));
     return spaces.reduce((sum, space) => sum + space.space_used_size, 0);
+  }
+
+  youngBytes(): number {
+    const young = getHeapSpaceStatistics().find((space) => space.space_name === 'new_space');
+    return young?.physical_space_size ?? 0;
+  }
+
+  /** Older versions do not count, and so never seem calm. */
+  allocatedBytes(): number {
+    return hasKnownFlags ? getHeapStatistics().total_allocated_bytes : Number.NaN;
+  }
+
+  letYoungGrow(mayGrow: boolean): void {
+    if (hasKnownFlags) setFlagsFromString(`--semi-space-growth-factor=${mayGrow ? 2 : 1}`);
   }
 
   bufferBytes(): number {

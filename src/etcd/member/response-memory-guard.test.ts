@@ -1,15 +1,16 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { silentLog } from '../../base/log.ts';
+import { NodeMemory } from './process-memory.ts';
 import { responseMemoryGuard } from './response-memory-guard.ts';
 
 const MIB = 1024 * 1024;
 
-function guardWith(liveMib: number, garbageMib: number, limitBytes = 256 * MIB) {
+function guardWith(liveMib: number, garbageMib: number) {
   let usedMib = liveMib + garbageMib;
   const collect = (): void => void (usedMib = liveMib);
   const memory = { anonymousBytes: () => usedMib * MIB, collect, trim: () => {} };
-  return responseMemoryGuard(memory, limitBytes, silentLog);
+  return responseMemoryGuard(memory, 256 * MIB, silentLog);
 }
 
 test('a response is refused only if a collection does not make room for it', () => {
@@ -21,5 +22,5 @@ test('a response is refused only if a collection does not make room for it', () 
 test('small responses are never refused, and none is without a limit', () => {
   const guard = guardWith(255, 0) ?? assert.fail();
   for (let i = 0; i < 10; i++) guard(1.6 * MIB, 1.6 * MIB);
-  for (const none of [0, 2 ** 63]) assert.equal(guardWith(255, 0, none), undefined);
+  assert.equal(responseMemoryGuard(new NodeMemory(), undefined, silentLog), undefined);
 });

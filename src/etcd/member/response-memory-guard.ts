@@ -1,5 +1,4 @@
 import type { Log } from '../../base/log.ts';
-import { memoryLimit } from '../../base/memory-share.ts';
 import { NoRoomError } from '../errors.ts';
 import type { ResponseMemoryGuard } from '../sharing/memory-account.ts';
 import type { ProcessMemory } from './process-memory.ts';
@@ -13,14 +12,14 @@ const RESERVE_BYTES_MAX = 128 * MIB;
 /**
  * Refuses a response before it gets the member killed at its memory limit. The measure is the
  * process's memory, so it covers all responses that are being built or wait for slow clients.
- * Undefined without a limit, when `limitBytes` is 0 or huge.
+ * Undefined without a limit.
  */
 export function responseMemoryGuard(
   memory: Pick<ProcessMemory, 'anonymousBytes' | 'collect' | 'trim'>,
-  limitBytes: number,
+  limitBytes: number | undefined,
   log: Log,
 ): ResponseMemoryGuard | undefined {
-  if (memoryLimit(limitBytes) === undefined) return undefined;
+  if (limitBytes === undefined) return undefined;
   const usableBytes = limitBytes - Math.min(limitBytes / 8, RESERVE_BYTES_MAX);
   let unmeasuredBytes = 0;
   return (answerBytes, addedBytes, neededBytes = 0) => {

@@ -61,7 +61,7 @@ type CompactionContext = {
   readonly stepRecords: number;
   /** Those of the compaction that ended at this one's `from`, or none. */
   readonly spans: readonly Span[];
-  readonly ahead: Pick<ReadAhead, 'history' | 'indexOf' | 'keysOf'>;
+  readonly ahead: Pick<ReadAhead, 'history' | 'indexOf' | 'doomed'>;
   /** Resolves when the next step may run. False means stop; a restart resumes the job. */
   readonly nextStep: (rests: boolean) => Promise<boolean>;
   /** The store's current revision. */
@@ -181,7 +181,7 @@ class Compaction {
     if (changed === undefined) return false;
     let [start, records] = [0, 0];
     const scanUpTo = async (end: number): Promise<boolean> => {
-      const isDone = await this.#scan(start, end, (batch) => this.#visit(batch), records);
+      const isDone = await this.#scan(start, end, (batch) => this.#visit(batch));
       this.#kept.close(end);
       return isDone;
     };
@@ -196,7 +196,6 @@ class Compaction {
       this.#kept.add(span);
       [start, records] = [span.end, 0];
     }
-    records = Number.POSITIVE_INFINITY;
     return await scanUpTo(this.#from + 1);
   }
 
@@ -215,12 +214,11 @@ class Compaction {
     return isDone ? changed : undefined;
   }
 
-  /** Reads the revisions from `start` until before `end`. `expected` bounds each prefetch. */
+  /** Reads the revisions from `start` until before `end`. */
   async #scan(
     start: number,
     end: number,
     visit: (batch: readonly Entry[]) => Promise<void> | void,
-    expected = Number.POSITIVE_INFINITY,
   ): Promise<boolean> {
     const { backend, ahead, stepRecords } = this.#context;
     const endKey = historyKey(end, 0);
@@ -228,7 +226,7 @@ class Compaction {
     while (next !== undefined) {
       if (this.#stepLeft <= 0 && !(await this.#nextStep())) return false;
       const from: Uint8Array = next;
-      const stepMax = Math.min(await ahead.history(from, expected), stepRecords);
+      const stepMax = Math.min(await ahead.history(from, endKey), stepRecords);
       const step: Step = backend.read((txn) => takeStep(txn, from, endKey, stepMax));
       next = step.next;
       this.#credit -= step.batch.length;
@@ -303,7 +301,7 @@ class Compaction {
       if (!(await this.#nextStep())) return false;
       const length = Math.min(stepRecords, batchMax - this.#batched, this.#doomed.size);
       const records = Array.from({ length }, () => doomed.next().value as DoomedRecord);
-      await this.#context.ahead.keysOf(records.filter((record) => record.isTombstone));
+      await this.#context.ahead.doomed(records);
       const beganMs = timed?.clock.monotonicMs() ?? 0;
       backend.write((txn) => {
         index.gathering(txn, () => {

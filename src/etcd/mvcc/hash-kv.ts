@@ -56,6 +56,7 @@ async function hashPass(
   const aliveAt = onlyAlive ? revision : compactRevision;
   const end = historyKey(Math.max(revision + 1, 0), 0);
   let anyAlive = false;
+  let prefetched = 0;
   /** Returns where the next step starts; undefined after the last. */
   const step = (start: Uint8Array, stepMax: number): Uint8Array | undefined => {
     let seen = 0;
@@ -63,6 +64,7 @@ async function hashPass(
     for (const [key, record] of pin.range('history', start, end, { isBorrowed: true })) {
       if (seen === stepMax || bytes > bytesPerStep) return new Uint8Array(key);
       seen += 1;
+      prefetched -= 1;
       bytes += record.length;
       const main = mainOf(key);
       const sub = subOf(key);
@@ -82,7 +84,9 @@ async function hashPass(
   let from: Uint8Array | undefined = historyKey(0, 0);
   while (from !== undefined) {
     const start: Uint8Array = from;
-    const stepMax = Math.min(recordsPerStep, await ahead.records(start));
+    const isUsedUp = prefetched <= 0 || prefetched === Number.POSITIVE_INFINITY;
+    if (isUsedUp) prefetched = await ahead.records(start, end);
+    const stepMax = Math.min(recordsPerStep, prefetched);
     from = index.gathering(pin, () => step(start, stepMax));
     await yieldToLoop();
   }

@@ -126,12 +126,14 @@ function* countStored(point: ReadPoint, range: KeyRange, revision: number): Step
 }
 
 /** lmdb counts this many keys in the time that reading one takes. */
-const countedPerKey = 64;
+export const countedPerKey = 64;
 /** A stride takes its whole time even if the range ends sooner, so strides begin short and double. */
 const firstStride = 1_024;
 
 function* countLive(point: ReadPoint, { from, to }: KeyRange): Steps<number> {
-  const { index, budget } = point;
+  const { index, budget, cold } = point;
+  // The rest of this slice's budget stands for other pages than those of the count.
+  if (cold?.isPrefetched === true) budget.keys = Math.min(budget.keys, 1);
   for (let [at, live, wanted] = [from, 0, firstStride]; ; wanted *= 2) {
     const allowed = Math.ceil(Math.max(budget.keys, 1)) * countedPerKey;
     const stride = Number.isFinite(allowed) ? Math.min(wanted, allowed) : allowed;
@@ -140,7 +142,9 @@ function* countLive(point: ReadPoint, { from, to }: KeyRange): Steps<number> {
     const isSpent = budget.spend((next === undefined ? count : stride) / countedPerKey);
     if (next === undefined) return live;
     at = next;
-    if (isSpent) yield;
+    if (!isSpent) continue;
+    if (cold !== undefined) cold.uncounted = { from: at, to };
+    yield;
   }
 }
 

@@ -114,7 +114,7 @@ export class RangeScan {
       } else {
         const to = block !== undefined && isBefore(block.from, range.to) ? block.from : range.to;
         const gap = { from: this.#at, to };
-        if (cache !== undefined && cache.roomBytes <= 0)
+        if (cache !== undefined && (cache.roomBytes <= 0 || this.#isColdPage))
           cache.missed(this.#passGap(point, gap, budget));
         else gaps.push(this.#readGap(point, gap, budget));
       }
@@ -123,6 +123,16 @@ export class RangeScan {
     cache?.makeRoom();
     if (this.isComplete) this.#uncached.finish();
     return this.isComplete;
+  }
+
+  /**
+   * A page of a list from the disk is not cached. Its blocks could displace the count of the list's
+   * remainder, and the next page would then read that part of the index again.
+   */
+  get #isColdPage(): boolean {
+    return (
+      this.#point.cold?.isPrefetched === true && this.#query.entriesMax < Number.MAX_SAFE_INTEGER
+    );
   }
 
   #use(point: ReadPoint, block: ListBlock, budget: Budget): void {

@@ -4,14 +4,13 @@ import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { requestEntry, StateMachine } from '../../../test/support/member/state-machine.ts';
 import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
 import { emptyBytes, utf8Bytes, utf8Text } from '../../base/bytes.ts';
-import type { Bucket, ReadTxn } from '../backend/backend.ts';
+import type { Bucket, LoadedRange, PinnedRead, RangeToLoad, ReadTxn } from '../backend/backend.ts';
+import { countSomeOf } from '../backend/backend.ts';
 import type { InternalRaftRequestInit } from '../proto/generated/etcdserverpb.ts';
 import type { Change } from './change.ts';
-import { KeyIndex } from './key-index.ts';
-import { ReadAhead } from './read-ahead.ts';
 import type { RangeQuery } from './read-point.ts';
 import type { RangeResult } from './read-view.ts';
-import { historyKey, mainOf } from './revision.ts';
+import { mainOf } from './revision.ts';
 
 const b = utf8Bytes;
 
@@ -20,20 +19,30 @@ class SlowBackend extends MemoryBackend {
   isSlow = false;
   readonly loaded = new Set<string>();
   readonly missed: string[] = [];
-  walked = 0;
+  /** The index entries that were counted without a prefetch. */
+  countedCold = 0;
 
   override async load(bucket?: Bucket, keys: readonly Uint8Array[] = []): Promise<void> {
     await Promise.resolve();
     for (const key of keys) this.loaded.add(nameOf(bucket, key));
   }
 
-  override walk(bucket: Bucket, from: Uint8Array, count: number): Uint8Array | undefined {
-    this.walked += 1;
-    return super.walk(bucket, from, count);
+  override async loadRange(bucket: Bucket, range: RangeToLoad): Promise<LoadedRange> {
+    const loaded = await super.loadRange(bucket, range);
+    const limit = loaded.entries;
+    for (const [key] of this.latest.range(bucket, range.from, range.to, { limit })) {
+      this.loaded.add(nameOf(bucket, key));
+    }
+    return loaded;
   }
 
   override read<T>(fn: (txn: ReadTxn) => T): T {
     return super.read((txn) => fn(this.#watched(txn)));
+  }
+
+  override pin(): PinnedRead {
+    const pin = super.pin();
+    return { ...this.#watched(pin), close: () => pin.close() };
   }
 
   #watched(txn: ReadTxn): ReadTxn {
@@ -48,6 +57,13 @@ class SlowBackend extends MemoryBackend {
       find: (bucket, key, place) => place.owned(get(bucket, key)),
       range: txn.range.bind(txn),
       count: txn.count.bind(txn),
+      countSome: (bucket, from, to, about) => {
+        const counted = countSomeOf(txn, bucket, from, to, about);
+        for (const [key] of txn.range(bucket, from, counted.next ?? to)) {
+          if (!this.loaded.has(nameOf(bucket, key))) this.countedCold += 1;
+        }
+        return counted;
+      },
     };
   }
 }
@@ -75,10 +91,10 @@ const point: RangeQuery = {
   maxCreateRevision: 0,
 };
 
-function filled(): { machine: StateMachine; backend: SlowBackend } {
+function filled(keys = 100): { machine: StateMachine; backend: SlowBackend } {
   const backend = new SlowBackend();
   const machine = new StateMachine(backend, { waitsForDisk: () => backend.isSlow });
-  for (let i = 0; i < 100; i += 1) {
+  for (let i = 0; i < keys; i += 1) {
     const key = b(`k${String(i).padStart(2, '0')}`);
     machine.apply({ put: { key, value: b(`v${i}`) } });
   }
@@ -104,15 +120,25 @@ test('a disk-bound store prefetches keys and lists', async () => {
   assert.deepEqual(backend.missed, []);
 });
 
-test('the index is paged in over many turns before keys are counted', async () => {
-  const { machine, backend } = filled();
-  const { store } = machine.state;
-  const list = { ...point, rangeEnd: b('l') };
-  assert.equal((await store.rangeInSlices({ ...list, countOnly: true })).count, 93);
-  const turns = backend.walked;
-  assert.ok(turns > 2);
-  assert.equal((await store.rangeInSlices({ ...list, limit: 1 })).count, 93);
-  assert.ok(backend.walked > turns);
+test('the index is prefetched before keys are counted', async () => {
+  for (const query of [{ countOnly: true }, { limit: 1 }, { limit: 100 }]) {
+    const { machine, backend } = filled(1_000);
+    const list = { ...point, key: b('k'), rangeEnd: b('l'), ...query };
+    assert.equal((await machine.state.store.rangeInSlices(list)).count, 1_000);
+    assert.equal(backend.countedCold, 0);
+  }
+});
+
+test('the pages of a list do not each prefetch the index of all that follows', async () => {
+  const { machine, backend } = filled(1_500);
+  const keys = backend.read((txn) => [...txn.range('index', emptyBytes, undefined)]);
+  for (let at = 0; at < 1_000; at += 100) {
+    const page = { ...point, key: keys[at]?.[0] ?? emptyBytes, rangeEnd: b('l'), limit: 100 };
+    assert.equal((await machine.state.store.rangeInSlices(page)).count, keys.length - at);
+    // Only the first page counts the keys up to the last one.
+    assert.equal(backend.loaded.has('index k999'), at === 0, `at ${at}`);
+    backend.loaded.clear();
+  }
 });
 
 test('hashes, compactions and watchers have the history loaded before they read it', async () => {
@@ -124,30 +150,12 @@ test('hashes, compactions and watchers have the history loaded before they read 
     return ['history 2', 'history 90', 'index k80'].map((name) => backend.loaded.has(name));
   };
   assert.deepEqual(await loads(() => store.hashKv(0)), [true, true, true]);
-  assert.deepEqual(await loads(() => store.changesAhead(2)), [true, false, false]);
+  assert.deepEqual(await loads(() => store.changesAhead(2)), [true, true, false]);
   const compact = (revision: number) =>
     machine.apply({ compaction: { revision } }).compaction?.done;
   assert.deepEqual(await loads(() => compact(95)), [true, true, false]);
   // The second hash has to ask the index which of the older records still count.
   assert.deepEqual(await loads(() => compact(96)), [true, true, true]);
-});
-
-test('a scan prefetches more while the disk is fast, and less when it is slow', async () => {
-  const { backend } = filled();
-  const clock = new ManualClock();
-  const options = { clock, yieldToLoop: async () => {}, waitsForDisk: () => true };
-  const ahead = new ReadAhead(
-    backend,
-    backend.read((txn) => new KeyIndex(txn)),
-    options,
-  );
-  const sizes: number[] = [];
-  for (const ms of [0, 0, 100, 100, 0]) {
-    const loading = ahead.records(historyKey(0, 0));
-    clock.advance(ms);
-    sizes.push(await loading);
-  }
-  assert.deepEqual(sizes, [16, 32, 64, 16, 16]);
 });
 
 test('a list prefetches more while the disk is fast, and no values for keys only', async () => {

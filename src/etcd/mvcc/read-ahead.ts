@@ -1,23 +1,22 @@
-import { emptyBytes, isBefore } from '../../base/bytes.ts';
+import { emptyBytes } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
-import { StepSize } from '../../base/step-size.ts';
 import type { Backend, Entry } from '../backend/backend.ts';
 import { attachedKeys, leaseIdBytes } from '../backend/lease-keys.ts';
 import { limits } from '../config/limits.ts';
+import type { DoomedRecord } from './doomed-records.ts';
 import { keyValueOf, readHistoryHeader } from './history-record.ts';
 import { IndexHead } from './index-record.ts';
 import type { KeyIndex } from './key-index.ts';
 import { keyOf } from './key-value.ts';
 import { shortKeyBytesMax } from './long-keys.ts';
-import type { RangeQuery } from './read-point.ts';
-import { type KeyRange, keyRange } from './read-point.ts';
+import { countedPerKey } from './range-count.ts';
+import { type KeyRange, keyRange, type RangeQuery } from './read-point.ts';
 import { formOf } from './read-view.ts';
-import { historyKey, mainOf, type Revision, subOf } from './revision.ts';
+import { historyKey, mainOf } from './revision.ts';
 
 export type ReadAheadOptions = {
   readonly waitsForDisk?: () => boolean;
   readonly clock?: Clock;
-  readonly yieldToLoop: () => Promise<void>;
 };
 
 /** A client's range request, or its unread remainder. */
@@ -27,10 +26,6 @@ type Asked = Pick<RangeQuery, 'key' | 'rangeEnd'> & Partial<RangeQuery>;
 type Waiter = { readonly key: Uint8Array; readonly loaded: () => void };
 
 const scratchHead = new IndexHead();
-/** A step faster than this was served from memory. */
-const quickMs = 2;
-/** At the smallest prefetch a compaction would fall behind the writes, however fast the disk. */
-const scanSteps = { min: limits.slowReadKeysMax, max: 512, quickMs: 40 };
 
 /**
  * Prefetches data from disk while the event loop does other work. It is only a hint: if the data
@@ -43,9 +38,6 @@ export class ReadAhead {
   readonly #waiters: Waiter[] = [];
   #wantsPrevious = false;
   #isLoading = false;
-  /** In the part of the history that was prefetched last. */
-  #changesPerRevision = 1;
-  readonly #scanRecords = new StepSize(scanSteps);
 
   constructor(backend: Backend, index: KeyIndex, options: ReadAheadOptions) {
     this.#backend = backend;
@@ -66,27 +58,29 @@ export class ReadAhead {
     });
   }
 
-  /**
-   * Prefetches a range's first keys and values, and the index pages needed to count the rest.
-   * Returns how many keys can then be read, and how long it took.
-   */
+  /** Prefetches a range's first keys and values. Returns how many can be read, and the time taken. */
   async query(
     query: Asked,
-    reader?: { readonly hasLeft: boolean },
     keysMax: number = limits.slowReadKeysMax,
   ): Promise<{ readonly keys: number; readonly ms: number }> {
-    const { key, rangeEnd, limit = 0, revision = 0, countOnly = false } = query;
+    const { key, rangeEnd, revision = 0, countOnly = false } = query;
     const startMs = this.#nowMs();
     const range = keyRange(key, rangeEnd);
-    let keys = 0;
-    if (range !== undefined && !countOnly) {
-      // An earlier version of a key is found through the history, even without its value.
-      const needsHistory = formOf(query) === 'full' || revision > 0;
-      keys = await this.#range(range, keysMax, needsHistory).catch(() => 0);
-    }
-    if (range !== undefined && rangeEnd.length > 0 && (countOnly || limit > 0))
-      await hint(this.#walk(range, () => reader?.hasLeft !== true));
+    // An earlier version of a key is found through the history, even without its value.
+    const needsHistory = !countOnly && (formOf(query) === 'full' || revision > 0);
+    const keys = range ? await this.#range(range, keysMax, needsHistory).catch(() => 0) : 0;
     return { keys: Math.max(keys, limits.slowReadKeysMax), ms: this.#nowMs() - startMs };
+  }
+
+  /** Prefetches the index for the next slice of a count. Returns that slice's budget of keys. */
+  async count({ from, to }: KeyRange): Promise<number> {
+    const load = async (): Promise<number> => {
+      const step = limits.slowCountStep;
+      const { entries, next } = await this.#backend.loadRange('index', { ...step, from, to });
+      await this.#backend.loadRange('graves', { ...step, from, to: next ?? to });
+      return entries;
+    };
+    return Math.floor((await load().catch(() => 0)) / countedPerKey) + 1;
   }
 
   /** Prefetches keys, the keys of leases, the values of `valued`, and the start of each range. */
@@ -99,19 +93,22 @@ export class ReadAhead {
     return hint(this.#all(keys, valued, ranges, leases));
   }
 
-  /** Prefetches history records starting at `from`. Returns how many can then be read. */
-  async history(from: Uint8Array, countMax = Number.POSITIVE_INFINITY): Promise<number> {
+  /**
+   * Prefetches a step of a scan over the history, and returns how many records can then be read.
+   * The disk works on the following step while the caller reads this one.
+   */
+  async history(from: Uint8Array, to: Uint8Array): Promise<number> {
     if (!this.isWorth) return Number.POSITIVE_INFINITY;
-    const startMs = this.#nowMs();
-    const limit = Math.min(this.#scanRecords.count, countMax);
-    const count = await this.#loadHistory(from, limit).catch(() => 0);
-    this.#scanRecords.took(count, this.#nowMs() - startMs);
-    return count || limits.slowReadKeysMax;
+    const step = { ...limits.slowHistoryStep, to };
+    const loaded = await this.#backend.loadRange('history', { ...step, from }).catch(() => {});
+    if (loaded?.next !== undefined)
+      void hint(this.#backend.loadRange('history', { ...step, from: loaded.next }));
+    return Math.max(loaded?.entries ?? 0, limits.slowReadKeysMax);
   }
 
   /** `history`, with the index records of the keys. */
-  async records(from: Uint8Array): Promise<number> {
-    const count = await this.history(from);
+  async records(from: Uint8Array, to: Uint8Array): Promise<number> {
+    const count = await this.history(from, to);
     const load = async (): Promise<void> => await this.indexOf(this.#read(from, count));
     if (Number.isFinite(count)) await hint(load());
     return count;
@@ -123,29 +120,34 @@ export class ReadAhead {
     await hint(this.#loadIndex(records.map(([, record]) => keyOf(keyValueOf(record)))));
   }
 
-  /** Prefetches these history records, and the index records of their keys. */
-  async keysOf(revisions: readonly Revision[]): Promise<void> {
-    if (revisions.length === 0 || !this.isWorth) return;
+  /** Prefetches what deleting these records touches: their pages, and a tombstone's index record. */
+  async doomed(records: readonly DoomedRecord[]): Promise<void> {
+    if (!this.isWorth) return;
+    const keyFor = ({ main, sub }: DoomedRecord): Uint8Array => historyKey(main, sub);
     const load = async (): Promise<void> => {
-      const keys = revisions.map(({ main, sub }) => historyKey(main, sub));
-      await this.#backend.load('history', keys);
-      const records = this.#backend.read((txn) =>
+      await this.#backend.load('history', records.map(keyFor));
+      const keys = records.filter((record) => record.isTombstone).map(keyFor);
+      const tombstones = this.#backend.read((txn) =>
         keys.map((key): Entry => [key, txn.get('history', key) ?? emptyBytes]),
       );
-      await this.indexOf(records);
+      await this.indexOf(tombstones);
     };
     await hint(load());
   }
 
-  /** Prefetches history for watchers, including previous values once any watcher has used them. */
+  /**
+   * Prefetches history for watchers, including previous values once any watcher has used them.
+   * Returns how many changes can then be read.
+   */
   async changes(from: Uint8Array): Promise<number> {
-    const replaced = async (): Promise<void> => {
-      const count = await this.#loadHistory(from, limits.slowReadKeysMax);
-      if (!this.#wantsPrevious) return;
-      await this.#backend.load('history', this.#read(from, count).flatMap(previousOf));
+    const load = async (): Promise<number> => {
+      const range = { ...limits.slowHistoryStep, from, to: undefined };
+      const { entries } = await this.#backend.loadRange('history', range);
+      if (this.#wantsPrevious)
+        await this.#backend.load('history', this.#read(from, entries).flatMap(previousOf));
+      return entries;
     };
-    await hint(replaced());
-    return limits.slowReadKeysMax;
+    return Math.max(await load().catch(() => 0), limits.slowReadKeysMax);
   }
 
   /** Enables prefetching of previous values. */
@@ -155,33 +157,6 @@ export class ReadAhead {
 
   #nowMs(): number {
     return this.#options.clock?.monotonicMs() ?? 0;
-  }
-
-  /**
-   * Only known keys can be prefetched. Guessed ones bring in the leaves, which name the real keys;
-   * a second round brings in the large values that the guess has missed. Returns their number.
-   */
-  async #loadHistory(from: Uint8Array, limit: number): Promise<number> {
-    const first = mainOf(from);
-    const mains = Math.ceil(limit / this.#changesPerRevision);
-    const guessed = Array.from({ length: mains }, (_, i) => historyKey(first + i, 0));
-    await this.#backend.load('history', [from, ...guessed]);
-    const keys = this.#backend.read((txn) => {
-      const found: Uint8Array[] = [];
-      const startMs = this.#nowMs();
-      const options = { limit, keysOnly: true };
-      for (const [key] of txn.range('history', from, undefined, options)) {
-        found.push(key);
-        // A leaf that the guess has missed blocks the event loop.
-        if (found.length >= limits.slowReadKeysMax && this.#nowMs() - startMs > quickMs) break;
-      }
-      return found;
-    });
-    const revisions = mainOf(keys.at(-1) ?? from) - first + 1;
-    this.#changesPerRevision = Math.max(1, keys.length / revisions);
-    const missed = keys.filter((key) => subOf(key) > 0 || mainOf(key) >= first + mains);
-    await this.#backend.load('history', missed);
-    return keys.length;
   }
 
   #read(from: Uint8Array, limit: number): readonly Entry[] {
@@ -197,37 +172,18 @@ export class ReadAhead {
     });
   }
 
-  /**
-   * Pages in a range of the index, so that its keys can be counted. This runs on the event loop, in
-   * steps small enough to block on only a few pages.
-   */
-  async #walk({ from, to }: KeyRange, isWanted: () => boolean): Promise<void> {
-    const { yieldToLoop } = this.#options;
-    for (const bucket of ['index', 'graves'] as const) {
-      let at: Uint8Array | undefined = from;
-      let count: number = limits.slowReadKeysMax;
-      while (at !== undefined && isBefore(at, to) && isWanted()) {
-        const startMs = this.#nowMs();
-        at = this.#backend.walk(bucket, at, count);
-        const isQuick = this.#nowMs() - startMs < quickMs;
-        count = isQuick ? Math.min(2 * count, limits.readSlice.keysMax) : limits.slowReadKeysMax;
-        await yieldToLoop();
-      }
-    }
-  }
-
   /** Returns the number of keys that it has covered, deleted ones included. */
   async #range({ from, to }: KeyRange, keysMax: number, needsHistory: boolean): Promise<number> {
-    await this.#loadIndex([from]);
+    // The count of a list's remainder begins in the slice that ends the list.
+    const range = { ...limits.slowCountStep, from, to, entriesMax: keysMax + countedPerKey + 1 };
+    await this.#backend.loadRange('index', range);
+    if (from.length > shortKeyBytesMax) await this.#loadIndex([from]);
     const versions: Uint8Array[] = [];
     let keys = 0;
     this.#backend.read((txn) => {
-      const startMs = this.#nowMs();
       for (const entry of this.#index.range(txn, from, to, { isBorrowed: true })) {
         if (needsHistory) versions.push(...versionOf(entry[1]));
         if (++keys >= keysMax) break;
-        // Further leaves of the index block the event loop.
-        if (keys % limits.slowReadKeysMax === 0 && this.#nowMs() - startMs > quickMs) break;
       }
     });
     await this.#backend.load('history', versions);
@@ -261,7 +217,7 @@ export class ReadAhead {
   async #loadWaiters(): Promise<void> {
     this.#isLoading = true;
     while (this.#waiters.length > 0) {
-      const some = this.#waiters.splice(0, limits.slowReadKeysMax);
+      const some = this.#waiters.splice(0, limits.slowGetKeysMax);
       const keys = some.map(({ key }) => key);
       await hint(this.#keys([], keys));
       for (const { loaded } of some) loaded();
@@ -279,7 +235,7 @@ export class ReadAhead {
 }
 
 /** Ignores errors; if the store was closed, the actual read reports it. */
-async function hint(work: Promise<void>): Promise<void> {
+async function hint(work: Promise<unknown>): Promise<void> {
   await work.catch(() => {});
 }
 

@@ -30,6 +30,14 @@ export type ListUse = {
   fill: Fill | undefined;
 };
 
+/** What a read in slices and its prefetches tell each other. */
+export type ColdRead = {
+  /** Whether the slice's budget is the number of keys that were prefetched for it. */
+  isPrefetched: boolean;
+  /** Set by a slice that ends within a count. */
+  uncounted: KeyRange | undefined;
+};
+
 /** The state that a read sees. */
 export type ReadPoint = {
   /** Each slice may have another, of the same state. */
@@ -42,6 +50,7 @@ export type ReadPoint = {
   /** Absent in a write transaction, whose changes the cache has not seen. */
   readonly lists?: ListUse | undefined;
   readonly memoryGuard?: ResponseMemoryGuard | undefined;
+  readonly cold?: ColdRead;
 };
 
 /** Half-open; `to` undefined: to the end. */

@@ -5,7 +5,7 @@ import type { ReadTxn } from '../backend/backend.ts';
 import { limits } from '../config/limits.ts';
 import { answerTooLarge } from '../errors.ts';
 import { type RangeScan } from './range-scan.ts';
-import type { RangeQuery, ReadPoint } from './read-point.ts';
+import type { ColdRead, KeyRange, RangeQuery, ReadPoint } from './read-point.ts';
 import { isPointRead, type RangeResult, readKey, readRange } from './read-view.ts';
 
 /**
@@ -37,6 +37,7 @@ export class SlicedRead<T> {
   readonly #state: ReadState;
   readonly #bounds: ReadBounds;
   readonly #steps: ReadSteps<T>;
+  readonly #cold: ColdRead = { isPrefetched: false, uncounted: undefined };
   #begun: { readonly point: ReadPoint & { txn: ReadTxn }; readonly work: Steps<T> } | undefined;
   /** Many small ranges can add up to a large response. */
   #resultBytes = 0;
@@ -50,11 +51,16 @@ export class SlicedRead<T> {
     this.#steps = steps;
   }
 
-  /** What the next slice reads, if any. The rest of a list has no limit: its index is paged in. */
+  /** The range whose keys the next slice reads, if any. */
   get next(): RangeQuery | undefined {
     const [query, scan] = [this.#query, this.#scan];
     if (query === undefined || scan === undefined) return query;
-    return scan.isComplete ? undefined : { ...query, key: scan.next as Uint8Array, limit: 0 };
+    return scan.isComplete ? undefined : { ...query, key: scan.next as Uint8Array };
+  }
+
+  /** The range that the next slice goes on counting, if any. */
+  get uncounted(): KeyRange | undefined {
+    return this.#cold.uncounted;
   }
 
   /** The list that is being read. */
@@ -94,10 +100,22 @@ export class SlicedRead<T> {
    */
   read(txn: ReadTxn, loadedKeys: number): number {
     const keysMax = Math.min(this.#bounds.keysMax, loadedKeys);
+    const cold = this.#cold;
+    cold.isPrefetched = Number.isFinite(loadedKeys);
+    cold.uncounted = undefined;
     if (this.#begun === undefined) {
       const { index, currentRevision, compactRevision, lists, memoryGuard } = this.#state;
       const budget = new Budget();
-      const first = { txn, budget, index, currentRevision, compactRevision, lists, memoryGuard };
+      const first = {
+        txn,
+        budget,
+        index,
+        currentRevision,
+        compactRevision,
+        lists,
+        memoryGuard,
+        cold,
+      };
       this.#begun = { point: first, work: this.#work(first) };
     }
     const { point, work } = this.#begun;

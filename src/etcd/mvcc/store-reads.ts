@@ -139,8 +139,7 @@ export class StoreReads {
   ): Promise<T> {
     const { ahead, sharing } = this.#parts;
     const first = ahead.isWorth ? steps().next() : undefined;
-    if (first?.done === false && typeof first.value !== 'number')
-      await ahead.query(first.value, job);
+    if (first?.done === false && typeof first.value !== 'number') await ahead.query(first.value);
     return await sharing.scheduler.slice(job, slice);
   }
 
@@ -240,16 +239,31 @@ export class StoreReads {
           if (part !== undefined) sharing.scheduler.now(job, () => read.scan?.addPart(part));
           continue;
         }
-        const next = ahead.isWorth ? read.next : undefined;
-        const loaded = next && (await ahead.query(next, job, steps.count));
-        const keys = await sharing.scheduler.slice(job, () =>
-          read.read(pin, loaded?.keys ?? (read.ranges === 0 ? this.#firstKeys : Infinity)),
-        );
-        if (loaded !== undefined) steps.took(keys, loaded.ms);
+        if (ahead.isWorth) await this.#prefetchedSlice(read, pin, job, steps);
+        else await sharing.scheduler.slice(job, () => read.read(pin, Number.POSITIVE_INFINITY));
       }
       return new Outgrown(read.bytes);
     } finally {
       thread?.close();
+    }
+  }
+
+  async #prefetchedSlice(
+    read: SlicedRead<unknown>,
+    pin: PinnedRead,
+    job: Job,
+    steps: StepSize,
+  ): Promise<void> {
+    const { ahead, sharing } = this.#parts;
+    const slice = (keys: number) => sharing.scheduler.slice(job, () => read.read(pin, keys));
+    const { uncounted, next } = read;
+    if (uncounted !== undefined) {
+      await slice(await ahead.count(uncounted));
+    } else if (next !== undefined) {
+      const loaded = await ahead.query(next, steps.count);
+      steps.took(await slice(loaded.keys), loaded.ms);
+    } else {
+      await slice(read.ranges === 0 ? this.#firstKeys : Number.POSITIVE_INFINITY);
     }
   }
 

@@ -285,7 +285,7 @@ test('the estimate also covers a store whose keys outgrow the bulk load', async 
   await nodeDisk.makeDir(dir.snap);
   const file = openBbolt(dir.receivedDatabase(await transfer(leader, dir)));
   const heldBytesMax = 500_000;
-  const options = { path: dir.state, disk: nodeDisk, log: silentLog, step: limits.importStep };
+  const options = { path: dir.state, disk: nodeDisk, log: silentLog };
   const bytes = await fillState({ ...options, heldBytesMax }, file, (store) => store.sizeBytes());
   const estimate = await estimateStoreBytes(file, -1, async () => {}, heldBytesMax);
   file.close();

@@ -46,7 +46,7 @@ export const systemMachine: Machine = {
   stores: {
     open: (options) => LmdbBackend.open(options),
     fill: ({ dir, ...options }, source, change) =>
-      fillState({ ...options, path: dir, step: limits.importStep }, source, change),
+      fillState({ ...options, path: dir }, source, change),
     openBbolt,
     freeBytes: async (dir) => {
       const { bavail, bsize } = await statfs(dir);

@@ -1,9 +1,12 @@
 import type { Clock } from '../../base/clock.ts';
+import { readIfThere } from '../../base/read-if-there.ts';
+import { cachedStoreBytesMax } from '../backend/page-cache.ts';
+import { loaderReadCount } from '../backend/page-loader.ts';
 import { rewrittenBytes } from '../backend/prepare-file.ts';
 import { limits } from '../config/limits.ts';
-import { readIfThere } from '../io/read-if-there.ts';
 
 type PageFacts = {
+  /** Major page faults, and the reads by which a prefetch has avoided them. */
   readonly faultCount: () => number;
   /** The total time that the event loop had work but was waiting, for the disk or a lock. */
   readonly blockedMs: () => number;
@@ -14,9 +17,9 @@ type PageFacts = {
 export function processPageFacts(storeBytes: () => number): PageFacts {
   return {
     storeBytes,
-    faultCount: () => process.resourceUsage().majorPageFault,
+    faultCount: () => process.resourceUsage().majorPageFault + loaderReadCount(),
     blockedMs,
-    freeMemoryBytes: () => process.availableMemory(),
+    freeMemoryBytes: () => Math.min(process.availableMemory(), cachedStoreBytesMax()),
   };
 }
 

@@ -22,17 +22,11 @@ const leafFill = 7 / 8;
 const branchFactor = 1.02;
 /** What a key takes in a bulk load's memory, beside its own bytes. */
 const heldBytesPerKey = 64;
-/**
- * Keys that no longer fit there are inserted, which splits leaves, and pages are reused only a few
- * transactions after they were copied.
- */
-const insertedFill = 0.6;
-const copiedPagesMax = 4 * limits.importStep.records;
 
 /**
- * Reads all of a database, which throws if it is damaged, and estimates the size of a store made
- * from it. The database's own size says little: the store has an index, and gives a value of more
- * than half a page whole pages. `pause` is called after each step.
+ * Reads all of a database, which throws if it is damaged, and estimates the room that building a
+ * store from it takes. The database's own size says little: the store has an index, and gives a
+ * value of more than half a page whole pages. `pause` is called after each step.
  */
 export async function estimateStoreBytes(
   source: BucketImport,
@@ -42,6 +36,8 @@ export async function estimateStoreBytes(
 ): Promise<number> {
   const history = new Pages();
   const others = new Pages();
+  /** A load that outgrows its memory may write a key's index record out for each version. */
+  const spilled = new Pages();
   const found = new KeyValuePlaces();
   let stepBytes = 0;
   let heldBytes = 0;
@@ -53,6 +49,8 @@ export async function estimateStoreBytes(
         found.read(bytes, valueStart, end);
         const keyBytes = found.keyEnd - found.keyStart;
         const { main } = parseEtcdRevisionKey(bytes, keyStart, valueStart);
+        spilled.add(keyBytes, indexRecordBytes);
+        if (found.lease !== 0n) spilled.add(leaseIdBytes + keyBytes, 1);
         // A key is counted at its first version that the database has.
         if (found.version === 1 || main <= compactRevision) {
           others.add(keyBytes, indexRecordBytes);
@@ -61,6 +59,7 @@ export async function estimateStoreBytes(
         }
       } else {
         others.add(valueStart - keyStart, end - valueStart);
+        spilled.add(valueStart - keyStart, end - valueStart);
       }
       stepBytes += end - keyStart;
       if (stepBytes < limits.bulkLoadStep.bytes) continue;
@@ -68,10 +67,9 @@ export async function estimateStoreBytes(
       await pause();
     }
   }
-  const isBulk = heldBytes < heldBytesMax;
-  const otherPages = others.count / (isBulk ? leafFill : insertedFill);
-  const copiedPages = isBulk ? 0 : Math.min(copiedPagesMax, 3 * otherPages);
-  return Math.ceil((history.count + otherPages + copiedPages) * branchFactor) * pageBytes;
+  const spilledPages = heldBytes < heldBytesMax ? 0 : spilled.count;
+  const pages = history.count + others.count / leafFill + spilledPages;
+  return Math.ceil(pages * branchFactor) * pageBytes;
 }
 
 /** Counts the pages that lmdb needs for entries added in order. */

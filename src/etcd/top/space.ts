@@ -1,6 +1,7 @@
 import type { Clock } from '../../base/clock.ts';
 import { Pace } from '../../base/pace.ts';
 import { keptKey, nameBytesMax } from '../calls/names.ts';
+import { limits } from '../config/limits.ts';
 import { Code, EtcdError, LoadingError, StatusError } from '../errors.ts';
 import type { MvccStore } from '../mvcc/store.ts';
 import type { SpaceReport, SpaceRequest, SpaceResponseInit } from '../proto/generated/etcdtspb.ts';
@@ -105,7 +106,7 @@ export class Space {
     while (!census.isComplete) {
       await pace.rest();
       if (clock.monotonicMs() - question.askedMs > watchedMs) return;
-      if (store().ahead.isWorth) await store().ahead.query(census);
+      if (store().ahead.isWorth) await store().ahead.query(census, limits.slowGetKeysMax);
       this.#step(census);
     }
     const endMs = clock.monotonicMs();

@@ -82,6 +82,7 @@ const oursAlone = [
   'fast-failover',
   'shutdown-delay',
   'readyz-timeout',
+  'read-threads',
   'force-new-cluster-once',
 ];
 

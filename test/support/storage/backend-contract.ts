@@ -85,14 +85,18 @@ export function backendContract(name: string, open: () => Promise<Backend>): voi
     assert.deepEqual(found, entries);
   });
 
-  claim('a walk over keys ends at the one behind them', async (backend) => {
+  claim('a prefetch of a range tells how far it got', async (backend) => {
     seed(backend);
     await backend.load('meta', [b('a'), b('none')]);
     await backend.drain();
-    const next = ['', 'b', 'bb', 'd', 'x'].map((from) => backend.walk('meta', b(from), 2));
+    const load = async (from: string, to?: string): Promise<string> => {
+      const range = { from: b(from), to: to === undefined ? to : b(to) };
+      const loaded = await backend.loadRange('meta', { ...range, entriesMax: 2, bytesMax: 1e6 });
+      return `${loaded.entries} ${loaded.next && utf8Text(loaded.next)}`;
+    };
     assert.deepEqual(
-      next.map((key) => key && utf8Text(key)),
-      ['c', 'd', undefined, undefined, undefined],
+      await Promise.all([load(''), load('b'), load('bb'), load('d'), load('x'), load('a', 'b')]),
+      ['2 c', '2 d', '2 undefined', '1 undefined', '0 undefined', '1 undefined'],
     );
   });
 

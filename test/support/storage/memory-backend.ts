@@ -8,8 +8,10 @@ import {
   type CommittingBackend,
   type Counted,
   type Entry,
+  type LoadedRange,
   type PinnedRead,
   type RangeOptions,
+  type RangeToLoad,
   type ReadTxn,
   type WriteTxn,
 } from '../../../src/etcd/backend/backend.ts';
@@ -47,9 +49,12 @@ export class MemoryBackend implements CommittingBackend {
 
   async load(): Promise<void> {}
 
-  walk(bucket: Bucket, from: Uint8Array, count: number): Uint8Array | undefined {
+  async loadRange(bucket: Bucket, { from, to, entriesMax }: RangeToLoad): Promise<LoadedRange> {
     const table = this.#tables[bucket];
-    return table[position(table, from) + count]?.[0];
+    const first = position(table, from);
+    const left = Math.max(0, (to === undefined ? table.length : position(table, to)) - first);
+    const next = left > entriesMax ? table[first + entriesMax]?.[0] : undefined;
+    return { entries: Math.min(left, entriesMax), bytes: 0, next };
   }
 
   get latest(): ReadTxn {

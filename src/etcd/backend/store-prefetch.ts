@@ -1,0 +1,90 @@
+import { readSync, statSync } from 'node:fs';
+import { systemClock } from '../../base/clock.ts';
+import { memoryShare } from '../../base/memory-share.ts';
+import { limits } from '../config/limits.ts';
+import { type Bucket, buckets } from './backend.ts';
+import { FileTables } from './file-cursor.ts';
+import type { Meta } from './lmdb-page.ts';
+import { cachedStoreBytesMax, KernelPageCache } from './page-cache.ts';
+import { PageLoader, type PageRun } from './page-loader.ts';
+import { pageBytes } from './prepare-file.ts';
+import { type PrefetchedFile, TreePrefetch } from './tree-prefetch.ts';
+
+/**
+ * Chooses what is read ahead in one lmdb file (docs/adr/0017-reads-ahead.md). While the store fits
+ * into memory, each read also brings in its neighbours. In a larger one they would push out pages
+ * that are in use, so only the pages that the tree names are read.
+ */
+export class StorePrefetch implements PrefetchedFile {
+  readonly #fd: number;
+  readonly #sizeBytes: () => number;
+  readonly #cache: KernelPageCache;
+  readonly #loader: PageLoader;
+  #tables: { readonly transaction: number; readonly all: FileTables } | undefined;
+  #isRandom = false;
+  #isClosed = false;
+
+  constructor(fd: number, sizeBytes: () => number) {
+    this.#fd = fd;
+    this.#sizeBytes = sizeBytes;
+    this.#cache = new KernelPageCache(fd);
+    this.#loader = new PageLoader(this.#cache, systemClock);
+  }
+
+  /** The table as of the commit that `meta` describes. */
+  table(meta: Meta, bucket: Bucket): TreePrefetch {
+    this.#checkOpen();
+    if (this.#tables?.transaction !== meta.transaction) {
+      const all = new FileTables(meta, (...where) => readSync(this.#fd, ...where));
+      this.#tables = { transaction: meta.transaction, all };
+    }
+    return new TreePrefetch(this, this.#tables.all.rootOf(bucket));
+  }
+
+  /** The first load in a store that has outgrown memory also limits page faults to their page. */
+  async load(runs: readonly PageRun[]): Promise<void> {
+    this.#checkOpen();
+    const sizeBytes = this.#sizeBytes();
+    const fits = sizeBytes <= cachedStoreBytesMax();
+    if (!fits && !this.#isRandom) {
+      this.#cache.adviseRandomAccess();
+      this.#isRandom = true;
+    }
+    const inFile = runs.filter(({ page, count }) => (page + count) * pageBytes <= sizeBytes);
+    await this.#loader.load(inFile, fits);
+  }
+
+  read(target: Buffer, page: number): void {
+    this.#checkOpen();
+    readSync(this.#fd, target, 0, pageBytes, page * pageBytes);
+  }
+
+  /**
+   * Stays ahead of lmdb while it copies the commit of `meta` to `path`. lmdb writes the tables by
+   * name and each in key order, so the copy's size tells how far it has read.
+   */
+  async leadCopy(meta: Meta, path: string, hasEnded: AbortSignal): Promise<void> {
+    const { aheadBytesMax, stepBytes, checkMs } = limits.copyPrefetch;
+    const aheadBytes = memoryShare(aheadBytesMax, 1 / 32);
+    const copiedBytes = (): number => statSync(path, { throwIfNoEntry: false })?.size ?? 0;
+    const tables = buckets.toSorted().map((bucket) => this.table(meta, bucket));
+    let loadedBytes = 0;
+    for (const table of tables) {
+      for await (const bytes of table.all(stepBytes)) {
+        loadedBytes += bytes;
+        hasEnded.throwIfAborted();
+        while (loadedBytes > copiedBytes() + aheadBytes) await systemClock.after(checkMs, hasEnded);
+      }
+    }
+  }
+
+  /** Resolves when the file is no longer used. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await this.#loader.close();
+  }
+
+  #checkOpen(): void {
+    if (this.#isClosed) throw new Error('the store is closed');
+  }
+}
