@@ -10,7 +10,7 @@
  *   AGAINST=path[,path…]    other checkouts as opponents instead of Go etcd
  *   AGAINST=none            with ONLY=bystander, no opponent
  *   PAIRS=3                 the pairs of all but the long scenarios
- *   SECONDS_EACH=2          the length of a load; kube-apiserver's lasts 15 times as long
+ *   SECONDS_EACH=2          the length of a load; `apiserver` and `steady` last 15 times as long
  *   SEED=n                  the sizes and counts of an earlier run
  *   BENCH_HUGE=1            adds the long scenarios, ten million keys and 20 GB of history
  */
@@ -37,6 +37,7 @@ import { leaseScenarios } from './scenarios/lease.ts';
 import { maintenanceScenarios } from './scenarios/maintenance.ts';
 import { putScenarios } from './scenarios/put.ts';
 import { rangeScenarios } from './scenarios/range.ts';
+import { steadyScenario } from './scenarios/steady.ts';
 import { watchScenarios } from './scenarios/watch.ts';
 
 const all: readonly Scenario[] = [
@@ -48,6 +49,7 @@ const all: readonly Scenario[] = [
   ...maintenanceScenarios,
   ...growthScenarios,
   ...controlPlaneScenarios,
+  steadyScenario,
   apiserverScenario,
 ];
 

@@ -24,6 +24,7 @@ type OverviewRow = {
 
 /** The columns that count besides a row's first, by table. */
 const further: Readonly<Record<string, readonly string[]>> = {
+  [tables.steady]: [columns.p99Ms],
   [tables.kubernetes]: [columns.cpuSeconds, columns.p99Ms, columns.cpuMicros],
 };
 
@@ -70,6 +71,8 @@ function subjectOf(
   if (unit === columns.anonMib && table !== tables.rest) return memoryUnderLoad(rows);
   if (unit === columns.anonMib)
     return `idle memory (three members together: ${theirs} MiB, ours ${ours})`;
+  if (table === tables.steady)
+    return `${unit === columns.p99Ms ? 'p99' : 'CPU'} at an ordinary rate`;
   if (table !== tables.kubernetes) return subjects.find(([is]) => is.test(title))?.[1] ?? title;
   if (unit === columns.seconds) return "kube-apiserver's start";
   return `${unit === columns.p99Ms ? 'p99' : 'CPU'} under kube-apiserver`;

@@ -59,6 +59,7 @@ export type ServerSpec = {
 export const tables = {
   everyday: 'Everyday loads',
   writing: 'Beside a writer',
+  steady: 'At an ordinary rate',
   rest: 'At rest',
   starts: 'Starts',
   ceiling: "The server's ceiling",

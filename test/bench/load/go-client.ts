@@ -31,6 +31,8 @@ export type Order = {
   readonly putsPerSecond?: number;
   /** No step but the first begins after this time. */
   readonly seconds: number;
+  /** The load fails after this time, but no earlier than two minutes after `seconds`. */
+  readonly limitSeconds?: number;
   readonly seed: number;
 };
 

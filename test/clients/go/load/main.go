@@ -25,7 +25,7 @@ type order struct {
 	Objects, Workers       int
 	PutsPerSecond          int
 	Bytes, Batch           span
-	Seconds                float64
+	Seconds, LimitSeconds  float64
 	Seed                   int64
 }
 
@@ -74,7 +74,7 @@ func main() {
 }
 
 func run(o order) (result, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), duration(o.Seconds)+2*time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), duration(max(o.LimitSeconds, o.Seconds+120)))
 	defer cancel()
 	defer gateway.CloseIdleConnections()
 	clients := make([]*clientv3.Client, min(o.Workers, connectionsMax))
