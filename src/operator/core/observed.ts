@@ -284,6 +284,8 @@ export type LogEnd = { readonly term: number; readonly index: number };
  */
 export type MemberList = {
   readonly isConfirmed: boolean;
+  /** Whether the status stands in for a member that does not show its voters. */
+  readonly isFromStatus?: boolean;
   readonly members: readonly ListedMember[];
 };
 

@@ -55,7 +55,7 @@ function silenceAdvice(input: PlanInput): Cause | undefined {
   const volume = silent?.volume?.name ?? silent?.old?.volumeName;
   if (silent === undefined || volume === undefined) return undefined;
   const message = `the quorum is permanently lost, and ${silent.name} may have the latest data but does not answer: ${reasonOf(silent)}`;
-  const action = `To recover without ${silent.name}, retain its volume`;
+  const action = `If ${silent.name} cannot return, retain its volume to recover without it`;
   return advised(
     { reason: 'SurvivorSilent', message },
     { ...retaining(input, volume, action), member: silent.name },

@@ -8,6 +8,7 @@ import {
   startMs,
   streamOf,
 } from '../../../../test/support/operator/operator-fixtures.ts';
+import type { MemberStatus } from '../../api/etcd-cluster.ts';
 import { stateOf } from '../../core/derive-state.ts';
 import type { ListedMember, MemberView } from '../../core/observed.ts';
 import { lostQuorumOf, silentMembers } from './lost-quorum.ts';
@@ -68,6 +69,17 @@ test('a quorum that could come back is never called lost for good', () => {
   assert.equal(found([{}, {}, lost, learner]), undefined, 'a learner has no vote');
   const foreign = { listed: { name: 'elsewhere' }, ...lost, workload: false, instance: false };
   assert.equal(found([{}, lost, foreign as Seen]), undefined, 'one that others run may be well');
+});
+
+test('a silent voter is not given up for a list that still has a removed member', () => {
+  const [state, cluster] = seen([{}, silent, lost, lost]);
+  const givenUp = (...ids: readonly string[]) => {
+    const members = ids.map((id) => ({ id }) as MemberStatus);
+    const status = cluster.status && { ...cluster.status, members };
+    return silentMembers(state, { ...cluster, status }).map(({ name }) => name);
+  };
+  assert.deepEqual(givenUp('1', '2', '3', '4'), ['main-1'], 'two of four are lost');
+  assert.deepEqual(givenUp('1', '2', '3'), [], 'the operator has seen the fourth leave');
 });
 
 test('lost voters are named in their order, and one without a name yet still counts', () => {

@@ -1,6 +1,6 @@
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { recordOf } from '../../core/identity.ts';
-import type { ListedMember, LogEnd } from '../../core/observed.ts';
+import type { ListedMember, LogEnd, MemberList } from '../../core/observed.ts';
 import { type ClusterState, type MemberState, quorumOf } from '../../core/state.ts';
 import { maybeOrdinal, numerically } from '../../resources/names.ts';
 
@@ -55,8 +55,10 @@ function assess(
   const best = living.find(({ member }) => !member.old);
   if (living.some(({ member, logEnd }) => member.old && logEnd.index > (best?.logEnd.index ?? 0)))
     return { silent };
-  const voters = living.map(({ member }) => votersOf(member)).find(({ length }) => length > 0);
-  if (best === undefined || voters === undefined) return { silent };
+  // Learners give no list.
+  const own = living.map(({ member }) => member.report?.memberList).find((one) => one);
+  const voters = own?.members.filter(({ isLearner }) => !isLearner) ?? [];
+  if (best === undefined || own === undefined || voters.length === 0) return { silent };
   // Match by id, because a voter is listed without a name until it has published one.
   const ids = living.map(({ member }) => member.report?.memberId);
   const lost = voters.filter(({ id, name }) => {
@@ -70,7 +72,9 @@ function assess(
     lost.filter(({ name }) => name === '').length,
     silent.filter(({ name }) => !voters.some((one) => one.name === name)).length,
   );
-  if (voters.length - lost.length + unsure >= quorumOf(voters.length)) return { silent };
+  const left = voters.length - lost.length + unsure;
+  if (left >= quorumOf(voters.length)) return { silent };
+  if (mayBeBehind(cluster, own, lost) && mayCompleteQuorum(silent, own, left)) return { silent };
   const quorum: LostQuorum = {
     voterCount: voters.length,
     lost: lost
@@ -92,9 +96,27 @@ function isUnstarted({ name, report, workload }: MemberState, all: readonly Memb
   return lists.some((one) => one.isLearner && one.name === '' && one.peerUrls.includes(own));
 }
 
-/** Learners give no list. */
-function votersOf({ report }: MemberState): readonly ListedMember[] {
-  return (report?.memberList?.members ?? []).filter(({ isLearner }) => !isLearner);
+/**
+ * The status may have missed the last change of members. So may a survivor, which shows when it
+ * lists a lost voter that the operator has seen leave.
+ */
+function mayBeBehind({ status }: EtcdCluster, list: MemberList, lost: readonly ListedMember[]) {
+  const recorded = status?.members.filter(({ phase }) => phase !== 'Removing') ?? [];
+  const hasLeft = ({ id }: ListedMember) => !recorded.some((one) => one.id === id.toString(16));
+  return list.isFromStatus === true || lost.some(hasLeft);
+}
+
+/**
+ * Whether a silent member brings the quorum back if the list lacks one change: the removal of a
+ * lost voter, or that member's promotion. `left` counts the listed voters that have their data.
+ */
+function mayCompleteQuorum(silent: readonly MemberState[], { members }: MemberList, left: number) {
+  const { length: voterCount } = members.filter(({ isLearner }) => !isLearner);
+  return members
+    .filter(({ name }) => silent.some((member) => member.name === name))
+    .some(({ isLearner }) =>
+      isLearner ? left + 1 >= quorumOf(voterCount + 1) : left >= quorumOf(voterCount - 1),
+    );
 }
 
 /**

@@ -157,6 +157,51 @@ for (const [name, { size = 3, cause, staying, typed = [] }] of Object.entries(lo
   });
 }
 
+function missRemoval(world: World): void {
+  world.members = world.members.filter(({ name }) => name !== 'main-3');
+  world.deleteWorkload('main-3');
+  world.loseVolume('main-3');
+}
+
+function missPromotion(world: World): void {
+  Object.assign(world.cluster.status?.members[1] ?? {}, { isLearner: true });
+}
+
+const silence = (world: World) =>
+  stop(world, 'main-1', { container: waiting('ContainerCreating') });
+const isolate = ({ strains, members }: World) =>
+  strains.begin('isolated', members[1]?.id ?? 0n, 900_000);
+
+// In each case main-1 is away for 15 minutes, and is all that the quorum lacks.
+for (const [change, state, size, causes] of [
+  ['removal', 'silent', 4, [missRemoval, silence]],
+  ['removal', 'isolated', 4, [missRemoval, isolate]],
+  ['promotion', 'silent', 3, [missPromotion, silence]],
+] as const) {
+  test(`a locked-out operator that has missed a ${change} gives no ${state} voter up`, async () => {
+    for (const loginKind of loginKinds) {
+      const world = new World(clusterOf({ size, ...secured }), seededRandom(1));
+      await new Operator(world).settle();
+      for (const user of world.auth.users.values()) user.password = 'other';
+      for (const cause of causes) cause(world);
+      world.loseVolume('main-2');
+      const [operator, person] = [new Operator(world, { loginKind }), new Person(world)];
+      for (let minute = 0; minute < 15; minute += 1) {
+        world.tick(60_000);
+        await operator.pass();
+        person.follow();
+      }
+      world.kill('main-1');
+      await operator.settle(person);
+      assert.deepEqual(
+        [[...person.typed], world.violations, world.cluster.status?.ready],
+        [['reset-root'], [], `${size}/${size}`],
+        loginKind,
+      );
+    }
+  });
+}
+
 test('a recreated cluster that rejects the operator keeps the member that starts last', async () => {
   const world = new World(clusterOf({ size: 3, ...secured }), seededRandom(1));
   await new Operator(world).settle();

@@ -2,6 +2,7 @@ import type { MemberStatus } from '../../api/etcd-cluster.ts';
 import { identityOf } from '../../core/identity.ts';
 import { reconcileLimits } from '../../core/limits.ts';
 import { endsAsRemoved } from '../../core/member-health.ts';
+import { plainUrl } from '../../core/member-plan.ts';
 import {
   type ListedMember,
   leaderOf,
@@ -58,7 +59,7 @@ export function withPublicReports(input: StepInput): StepInput {
       (shown.hasQuorum ? withoutDeparted(input, recorded, shown) : identified).map((member) =>
         listedAs(input, member),
       ),
-      shown.hasQuorum ? undefined : (shown.voterIds ?? likelyVoters(input, identified)),
+      shown.hasQuorum ? undefined : (shown.voterIds ?? likelyVoters(input, identified, shown)),
     );
     const report = { ...reportAs(shown, leader, term, known ?? members), ...more };
     return { kind: 'reported', memberName, report } as const;
@@ -68,7 +69,7 @@ export function withPublicReports(input: StepInput): StepInput {
       return viewOf(view.memberName, view.report, { isLoginRefused: true });
     if (view.kind !== 'unreachable' || view.leaderless === undefined || !isProbed) return view;
     const { memberName, leaderless, peerUrls } = view;
-    return viewOf(memberName, leaderless, { isProbed, lacksLogin: true, peerUrls });
+    return viewOf(memberName, { ...leaderless, peerUrls }, { isProbed, lacksLogin: true });
   });
   return { ...input, observed: { ...observed, views } };
 }
@@ -108,17 +109,23 @@ function withoutDeparted(
 
 /**
  * Members of 0.2.0 and earlier do not show their voters, and the status may have missed the last
- * change. A removed member shows by how it ends. A learner was promoted if a quorum of the recorded
- * voters has long answered and elects no leader.
+ * change. A removed member shows by how it ends, or is missing from the list on the peer port. A
+ * learner was promoted if a quorum of the recorded voters has long answered and elects no leader.
  */
 function likelyVoters(
-  { cluster: { status }, observed, nowMs }: StepInput,
+  input: StepInput,
   recorded: readonly Recorded[],
+  { peerUrls = [] }: PublicReport,
 ): readonly bigint[] {
-  const all = recorded.filter(
-    ({ name }) =>
-      !observed.instances.some((one) => one.memberName === name && endsAsRemoved(one, nowMs)),
-  );
+  const { cluster, observed, nowMs } = input;
+  const { status } = cluster;
+  const isUnlisted = (name: string): boolean => {
+    const own = identityOf(input, name)?.peerUrl;
+    return own !== undefined && peerUrls.length > 0 && !peerUrls.map(plainUrl).includes(own);
+  };
+  const hasEnded = (name: string): boolean =>
+    observed.instances.some((one) => one.memberName === name && endsAsRemoved(one, nowMs));
+  const all = recorded.filter(({ name }) => !isUnlisted(name) && !hasEnded(name));
   const voters = all.filter(({ isLearner }) => !isLearner);
   const { length } = (status?.members ?? []).filter(
     ({ id, phase, lastTransitionTime }) =>
@@ -152,14 +159,15 @@ function reportAs(
   term: number,
   members: readonly ListedMember[],
 ): MemberReport {
-  const { hasLeader, isLeader: _, hasQuorum, voterIds: __, ...same } = report;
+  const { hasLeader, isLeader: _, hasQuorum, voterIds, ...same } = report;
+  const list = { isConfirmed: hasQuorum, isFromStatus: voterIds === undefined, members };
   return {
     ...same,
     clusterId: 0n,
     leader: hasLeader ? leader : 0n,
     term,
     errors: [],
-    memberList: members.length === 0 ? undefined : { isConfirmed: hasQuorum, members },
+    memberList: members.length === 0 ? undefined : list,
   };
 }
 
