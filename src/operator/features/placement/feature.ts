@@ -68,6 +68,8 @@ function faultTolerant(input: PlanInput): Verdict | undefined {
   if (observed.volumeAffinities === undefined) return undefined;
   const all = voters(state);
   const isPlaced = (one: MemberState): boolean =>
+    // Without its workload a pod is about to end, and does not show what admission has added.
+    one.workload !== undefined &&
     Boolean(one.instance?.nodeName) &&
     !one.instance?.isNodeGone &&
     // Without a login the list is the status's, and a member that is down may have been removed.

@@ -308,6 +308,12 @@ test('a cluster with a voter on a silent node is not called fault tolerant', () 
   assert.equal(conditionIn(status, 'FaultTolerant')?.reason, 'NotPlaced');
 });
 
+test('voters that are being stopped get no verdict on their spread', () => {
+  const members = on('a1 a1 b1', { 'main-0': { workload: false } });
+  const { status } = run(ill, members, nodes('a1 b1'));
+  assert.equal(conditionIn(status, 'FaultTolerant')?.reason, 'NotPlaced');
+});
+
 test('without a quorum the status names the command that declares a node lost', () => {
   const members = on('a1 b1 b1', { 'main-1': { report: false }, 'main-2': { report: false } });
   const more = { ...nodes('a1 b1', { b1: silent(1) }), isConfirmed: false, leader: 0n };
