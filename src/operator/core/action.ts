@@ -18,6 +18,7 @@ export type Action =
   | { readonly kind: 'change-access'; readonly change: AccessChange }
   | ForgetLeader
   | TakeoverAction
+  | StopOldMember
   | EmitEvent;
 
 declare const madeByGate: unique symbol;
@@ -31,6 +32,9 @@ export type Permit = {
   readonly uid: string | undefined;
   readonly version: string | undefined;
 };
+
+/** Its precondition is the version of its object: the old StatefulSet, or an old pod. */
+export type StopOldMember = TakeoverAction & { readonly permit: Permit };
 
 /** A change to StatefulSets, claims and pods, or to the processes and folders of `etcd-ts up`. */
 export type PlatformAction =

@@ -413,7 +413,7 @@ export class Runner {
     if (action.kind === 'change-access') return await this.#users.execute(this, action.change);
     if (this.#lateWrites.holdsBack(this.cluster, action)) return false;
     const intercepted = platform.intercept?.(this.cluster, action, clientOf);
-    if (intercepted !== undefined) return await intercepted;
+    if (intercepted !== undefined) return await this.#lateWrites.watch(action, intercepted);
     if (action.kind === 'forget-leader') {
       const { namespace, name } = this.cluster.metadata;
       const isDone = await this.#failovers.run(action, clientOf, log);

@@ -24,12 +24,12 @@ const excuses = new Map<string, number>();
 console.log(`seeds from ${first}`);
 do {
   try {
-    const happened = values.takeover
-      ? []
-      : await runSeed(seed, { isShuffled: values.shuffled === true });
+    const happened = [
+      ...(values.takeover ? [] : await runSeed(seed, { isShuffled: values.shuffled === true })),
+      ...(values.takeover === true || seed % 10 === 0 ? await runTakeover(seed) : []),
+    ];
     for (const excuse of happened.filter((event) => event.startsWith('excused')))
       excuses.set(excuse, (excuses.get(excuse) ?? 0) + 1);
-    if (values.takeover === true || seed % 10 === 0) await runTakeover(seed);
   } catch (error) {
     failures += 1;
     console.log(`${(error as Error).message}\n`);

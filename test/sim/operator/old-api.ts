@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { KubernetesObject } from '@kubernetes/client-node';
 import { isMap } from '../../../src/operator/api/unknown-fields.ts';
 import { KubernetesError } from '../../../src/operator/kubernetes-client/kubernetes-client.ts';
@@ -31,9 +32,15 @@ export class OldApi {
     const before = this.get(kind, name);
     if (before === undefined) throw new KubernetesError(404, 'NotFound', 'it was not found');
     const after = merged(before, patch);
-    if (after.metadata?.resourceVersion !== before.metadata?.resourceVersion)
+    this.requireVersion(kind, name, after.metadata?.resourceVersion);
+    if (!isDeepStrictEqual(after, before)) this.#store(after);
+  }
+
+  /** The precondition of a write. */
+  requireVersion(kind: string, name: string, version: string | undefined): void {
+    const { resourceVersion = version } = this.get(kind, name)?.metadata ?? {};
+    if (version !== undefined && version !== resourceVersion)
       throw new KubernetesError(409, 'Conflict', 'it has been modified');
-    this.#store(after);
   }
 
   delete(kind: string, name: string): void {

@@ -18,6 +18,7 @@ import type {
 import type { Random } from '../../../src/base/random.ts';
 import type { Client } from '../../../src/operator/features/takeover/io/takeover-platform.ts';
 import { isDeleted } from '../../../src/operator/features/takeover/progress.ts';
+import type { DeleteOptions } from '../../../src/operator/kubernetes-client/kubernetes-client.ts';
 import {
   type OldInstallation,
   type OldOptions,
@@ -26,6 +27,7 @@ import {
   oldPassword,
 } from '../../support/operator/old-installations.ts';
 import { clusterOf } from '../../support/operator/operator-fixtures.ts';
+import { downAmong } from './facts.ts';
 import type { Node } from './nodes.ts';
 import { emptyVolume, type Instance, type Listed, quorum, type Volume } from './objects.ts';
 import { OldApi } from './old-api.ts';
@@ -210,14 +212,17 @@ export class OldWorld extends World {
         write(`create ${kind}`, () => this.#apiOf(object).create(object)),
       mergePatch: ({ kind }: Kind, { name }: Named, patch: V1StatefulSet) =>
         write(`patch ${kind}`, () => {
+          this.old.requireVersion(kind, name, patch.metadata?.resourceVersion);
           const { replicas = Infinity } = patch.spec ?? {};
           if (replicas < (this.statefulSet?.spec?.replicas ?? 0))
             this.#judgeStop(`old-${replicas}`, true);
           if (kind === 'Secret') this.api.apply({ ...patch, kind, metadata: { name } });
           else this.old.patch(kind, name, patch);
         }),
-      delete: ({ kind }: Kind, { name }: Named) =>
+      delete: ({ kind }: Kind, { name }: Named, { uid, resourceVersion }: DeleteOptions) =>
         write(`delete ${kind}`, () => {
+          if (this.old.get(kind, name)?.metadata?.uid !== uid) return;
+          this.old.requireVersion(kind, name, resourceVersion);
           if (kind === 'Pod')
             this.#judgeStop(name.replace('-return', ''), !name.endsWith('-return'));
           this.old.delete(kind, name);
@@ -247,12 +252,12 @@ export class OldWorld extends World {
       return;
     const others = this.voters().filter((one) => one !== member);
     const running = others.filter(({ id }) => this.runs(id));
-    if (member?.id === this.leader) this.accuse(`stops the leader ${name}`);
+    if (member?.id === this.leader) this.blame(`stops the leader ${name}`, 'leader');
     if (running.length < quorum(this.voters().length))
-      this.accuse(`stops ${name} at the cost of the quorum`);
+      this.blame(`stops ${name} at the cost of the quorum`, ...downAmong(this, others));
     if (!isForGood) return;
     if (running.length < Math.max(others.length, this.options.replicas))
-      this.accuse(`retires ${name} while a voter is missing`);
+      this.blame(`retires ${name} while a voter is missing`, ...downAmong(this, others));
 
     this.#retired.add(uid);
     if (this.voters().some(({ id }) => !this.#hashed.has(id)))

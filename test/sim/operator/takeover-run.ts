@@ -1,8 +1,8 @@
 /**
  * One seed of a takeover (old-world.ts). The user confirms, and at a random pass gives the cluster
  * back or deletes it, or Helm uninstalls the release. Meanwhile pods restart, nodes lose power,
- * Helm upgrades, the user updates and hibernates, the status is lost, calls fail and the operator
- * is killed. Other seeds lose a disk, a node or the quorum for good.
+ * Helm upgrades, the user updates and hibernates, the status is lost, calls fail, stops land late
+ * and the operator is killed. Other seeds lose a disk, a node or the quorum for good.
  * A person types only what the status says.
  */
 
@@ -12,21 +12,24 @@ import { seededRandom } from '../../../src/base/random.ts';
 import { conditionIn } from '../../../src/operator/api/conditions.ts';
 import { isDeleted } from '../../../src/operator/features/takeover/progress.ts';
 import { oldKinds } from '../../support/operator/old-installations.ts';
-import { pick } from './draw.ts';
+import { chance, pick } from './draw.ts';
 import { quorum } from './objects.ts';
 import { OldWorld } from './old-world.ts';
-import { Operator, type OperatorOptions } from './operator.ts';
+import { type Mishap, type Moment, Operator, type OperatorOptions } from './operator.ts';
 import { checkSafety, traceOf } from './rest.ts';
 import { losses, TakeoverPerson } from './takeover-faults.ts';
 
 const endings = ['finish', 'giveBack', 'giveBack', 'delete', 'uninstall', 'differ'] as const;
 type Ending = (typeof endings)[number];
 
+/** The writes that may stop a member. */
+const stops = ['patch StatefulSet', 'delete Pod', 'ensure-member', 'delete-member'];
+
 /** Resolves to what has happened. */
 export async function runTakeover(
   seed: number,
   { parts }: Pick<OperatorOptions, 'parts'> = {},
-): Promise<ReadonlySet<string>> {
+): Promise<readonly string[]> {
   const random = seededRandom(seed);
   const options = {
     kind: pick(random, oldKinds),
@@ -43,17 +46,19 @@ export async function runTakeover(
     faults,
   });
   if (random.below(10) === 0) world.set('podTemplate.spec.nodeSelector', { pool: 'none' });
-  const mishap = () =>
-    story.isRough && random.below(30) === 0
-      ? pick(random, ['killed', 'failed'] as const)
-      : undefined;
+  const mishap = (moment: Moment, call: string): Mishap | undefined => {
+    if (!story.isRough) return undefined;
+    if (moment === 'before write' && stops.includes(call) && chance(random, 15))
+      return pick(random, ['late', 'deposed'] as const);
+    return random.below(30) === 0 ? pick(random, ['killed', 'failed'] as const) : undefined;
+  };
   const isUnanswered = () => story.isRough && random.below(60) === 0;
   await story.run(`takeover seed ${seed} (${options.kind}, ${options.replicas})`, {
     parts,
     mishap,
     isUnanswered,
   });
-  return story.happened;
+  return [...story.happened, ...world.events];
 }
 
 type Plot = {
@@ -97,7 +102,7 @@ export class Story {
     const operator = new Operator(world, options);
     try {
       while (!this.isOver) {
-        this.advance();
+        this.#advance(operator);
         await operator.pass();
         checkSafety(world);
         afterPass?.(operator);
@@ -146,7 +151,7 @@ export class Story {
     );
   }
 
-  advance(): void {
+  #advance(operator: Operator): void {
     const world = this.#world;
     this.#passes += 1;
     assert.ok(this.#passes < 700, 'it does not end');
@@ -170,7 +175,9 @@ export class Story {
     if (this.#hasFaults && this.isRough && world.random.below(40) === 0) this.#meddle();
     this.#judgeOwners();
     const isStill = this.#person && world.trace.at(-1) === world.trace.at(-4);
-    world.tick(isStill ? 60_000 : undefined);
+    const ms = isStill ? 60_000 : 5_000;
+    operator.flush(ms);
+    world.tick(ms);
     this.#isOut &&= !world.hasQuorum;
     this.#isFinishing ||= this.#phase === 'Finished';
     this.#isAsleep &&= world.cluster.spec.hibernate === true || !world.allVotersRun();

@@ -50,9 +50,9 @@ export type ObservedTakeover = {
   readonly failures?: ReadonlyMap<string, Failure>;
 };
 
-type TakeoverChange =
+/** A deletion and a patch apply only to the version that was observed. */
+export type TakeoverChange =
   | { readonly do: 'create' | 'delete'; readonly object: KubernetesObject }
-  /** A merge patch that applies only to the version that was observed. */
   | { readonly do: 'patch'; readonly object: KubernetesObject; readonly patch: ObjectPatch }
   | { readonly do: 'copy-secret'; readonly name: string; readonly from: Source['copies'][string] }
   | {

@@ -28,7 +28,9 @@ export type Exemption =
   /** The manifest asks for a restore whose trial has passed, or has withdrawn it. */
   | 'Restore'
   /** The quorum is permanently lost, and its recovery is confirmed. */
-  | 'Recovery';
+  | 'Recovery'
+  /** The takeover is finished, and the pod of an old member is left over. */
+  | 'TakenOver';
 
 /** `others` are the voters without the member. */
 type Case = {

@@ -4,11 +4,11 @@ import type { OperationPhase } from '../../api/cluster/operation.ts';
 import type { Suggestion } from '../../api/cluster/remedies.ts';
 import { advised, conditionIn } from '../../api/conditions.ts';
 import { apiVersion } from '../../api/etcd-cluster.ts';
-import { event } from '../../core/action.ts';
+import { event, type Permit, type StopOldMember } from '../../core/action.ts';
 import { alarmsOf } from '../../core/alarms.ts';
 import { deletionOf } from '../../core/node-trouble.ts';
 import { change, type TakeoverAction } from '../../core/observed/takeover.ts';
-import { gate } from '../../core/operations/gate.ts';
+import { askPermit, exempt } from '../../core/operations/gate.ts';
 import {
   addLearner,
   gated,
@@ -24,7 +24,7 @@ import { ownerReference } from '../../resources/labels.ts';
 import { peerSecretName, serverSecretName } from '../../resources/tls-names.ts';
 import { ownNames } from './names.ts';
 import { misfitOf } from './old-credentials.ts';
-import { scaling, stopping } from './old-objects.ts';
+import { scalingDown, scalingUp, stopping, ungating } from './old-objects.ts';
 import {
   differenceOf,
   hindranceOf,
@@ -134,9 +134,12 @@ function grow(progress: Progress): Move | undefined {
   return { ...join(progress), member: old.at(-1 - length)?.member?.name, rank: 'Scale' };
 }
 
-/** While one of our members is unhealthy, the update or replacement that cures it may pass. */
 function hindered(progress: Progress, hindrance: string | undefined): Move | undefined {
-  if (hindrance === undefined) return undefined;
+  return hindrance === undefined ? undefined : blocked(progress, hindrance);
+}
+
+/** While one of our members is unhealthy, the update or replacement that cures it may pass. */
+function blocked(progress: Progress, hindrance: string): Move {
   const isOurs = voters(progress.state).some(
     ({ identity, health }) => identity && !health.isHealthy,
   );
@@ -235,8 +238,9 @@ function retire(progress: Progress): Move {
   const wait = grow(progress) ?? awaitSelector(progress) ?? unlessSound(progress);
   const next = old[kept - 1];
   if (wait || !next) return wait ?? awaiting(progress, 'Verifying', 'all old pods have stopped');
-  const action = set ? scaling(progress, set, next.ordinal) : stopping(next.pod ?? {});
-  return { ...disturb(progress, next.member, action), member: next.name };
+  const plan = (permit: Permit) =>
+    set ? scalingDown(progress, set, next.ordinal, permit) : stopping(next.pod ?? {}, permit);
+  return { ...disturb(progress, next.member, plan), member: next.name };
 }
 
 function awaitSelector(progress: Progress): Move | undefined {
@@ -251,16 +255,22 @@ function handOver(progress: Progress, member: MemberState | undefined): StepOutc
   return planHandOver({ ...progress.state, members }, member, progress.reason);
 }
 
-/** Executes an action that stops the member's pod, once the gate allows it. */
-function disturb(progress: Progress, member: MemberState | undefined, action: TakeoverAction) {
-  return (
-    hindered(progress, member && gate(progress, { kind: 'stop', member })) ??
-    move('Stopping', handOver(progress, member) ?? doing(progress, action), member)
-  );
+/** Stops an old pod, once the gate allows it. A pod that no quorum lists has no `member`. */
+function disturb(
+  progress: Progress,
+  member: MemberState | undefined,
+  plan: (permit: Permit) => StopOldMember,
+): Move {
+  const answer = member
+    ? askPermit(progress, { kind: 'stop', member })
+    : { permit: exempt('Removed', undefined) };
+  if ('wait' in answer) return blocked(progress, answer.wait);
+  const outcome = handOver(progress, member) ?? doing(progress, plan(answer.permit));
+  return move('Stopping', outcome, member);
 }
 
 function stop(progress: Progress, member: MemberState | undefined, pod: V1Pod): Move {
-  if (!isDeleted(pod)) return disturb(progress, member, stopping(pod));
+  if (!isDeleted(pod)) return disturb(progress, member, (permit) => stopping(pod, permit));
   const node = pod.spec?.nodeName;
   return {
     ...awaiting(progress, 'Stopping', `pod ${pod.metadata?.name} is stopping`, member),
@@ -343,15 +353,12 @@ function bringBack(progress: Progress, set: V1StatefulSet, next: OldMember): Mov
 function scaleUp(progress: Progress, set: V1StatefulSet): StepOutcome {
   const { kept, source } = progress;
   const { metadata, spec, status } = set;
-  if (kept === 0 && isGated(spec?.template.spec)) {
-    const what = `restoring the template of StatefulSet ${source.name}`;
-    return doing(progress, { ...scaling(progress, set, 0, false), what });
-  }
+  if (kept === 0 && isGated(spec?.template.spec)) return doing(progress, ungating(progress, set));
   const isCurrent =
     status?.observedGeneration === metadata?.generation &&
     status?.currentRevision === status?.updateRevision;
   return kept > 0 || isCurrent
-    ? doing(progress, scaling(progress, set, kept + 1))
+    ? doing(progress, scalingUp(progress, set))
     : waitFor('GivingBack', `waiting for the controller of StatefulSet ${source.name}`);
 }
 

@@ -1,10 +1,13 @@
 import type { KubernetesObject, V1StatefulSet } from '@kubernetes/client-node';
 import type { OldService } from '../../api/cluster/takeover.ts';
+import type { Permit, StopOldMember } from '../../core/action.ts';
 import { change, type ObjectPatch, type TakeoverAction } from '../../core/observed/takeover.ts';
+import { exempt } from '../../core/operations/gate.ts';
 import { about, operationsIn } from '../../core/operations/request.ts';
 import { hasQuorum } from '../../core/state.ts';
 import { contentHash } from '../../resources/content-hash.ts';
 import {
+  annotationKeys,
   belongsTo,
   childMetadata,
   clusterSelector,
@@ -37,7 +40,8 @@ export const objectChanges = oncePer((progress: Progress): Changes => {
   const set = seen.statefulSet?.metadata?.uid === source.uid ? seen.statefulSet : undefined;
   const isAbandoned =
     phase === 'Finished' && (isDeleted(seen.stored) || !progress.cluster.spec.bootstrap?.adopt);
-  const unnoted = phase === 'GivenBack' ? { annotations: { [replicasNote]: null } } : {};
+  const annotations = { [replicasNote]: null, [annotationKeys.writesRevokedAt]: null };
+  const unnoted = phase === 'GivenBack' ? { annotations } : {};
   const others = [
     ...savedRecord(progress),
     ...anchor(progress),
@@ -70,10 +74,11 @@ function finalizer(object: KubernetesObject | undefined, isWanted: boolean, more
 function shutdown(progress: Progress): Changes {
   const { cluster, state, phase, set, kept, old } = progress;
   if (phase !== 'Finished' && (!isRecovering(cluster) || hasQuorum(state))) return [];
-  if (set && kept > 0) return [scaling(progress, set, 0)];
+  const permit = exempt(phase === 'Finished' ? 'TakenOver' : 'Recovery', undefined);
+  if (set && kept > 0) return [scalingDown(progress, set, 0, permit)];
   return old
     .flatMap(({ pod, returnPod }) => [phase !== 'Finished' && pod, returnPod])
-    .flatMap((pod) => (pod && !isDeleted(pod) ? stopping(pod) : []));
+    .flatMap((pod) => (pod && !isDeleted(pod) ? stopping(pod, permit) : []));
 }
 
 /**
@@ -93,8 +98,27 @@ export function spentLabels({ cluster, state, old }: Progress): Changes {
   });
 }
 
-export function stopping(pod: KubernetesObject): TakeoverAction {
-  return change(`stopping pod ${pod.metadata?.name}`, { do: 'delete', object: pod });
+export function stopping(pod: KubernetesObject, permit: Permit): StopOldMember {
+  return { ...change(`stopping pod ${pod.metadata?.name}`, { do: 'delete', object: pod }), permit };
+}
+
+export function scalingDown(
+  progress: Progress,
+  set: V1StatefulSet,
+  replicas: number,
+  permit: Permit,
+): StopOldMember {
+  return { ...scaling(progress, set, replicas), permit };
+}
+
+export function scalingUp(progress: Progress, set: V1StatefulSet): TakeoverAction {
+  return scaling(progress, set, progress.kept + 1);
+}
+
+/** Takes the scheduling gate off a StatefulSet that has no pods. */
+export function ungating(progress: Progress, set: V1StatefulSet): TakeoverAction {
+  const what = `restoring the template of StatefulSet ${progress.source.name}`;
+  return { ...scaling(progress, set, 0, false), what };
 }
 
 function secretCopies({ source, seen }: Progress): Changes {
@@ -220,7 +244,7 @@ function lostGate(progress: Progress): Changes {
  * Scales the old StatefulSet. While a pod is retired the template has a scheduling gate, from the
  * partition on: no running pod restarts, and a retired one cannot start if its owner scales up.
  */
-export function scaling(
+function scaling(
   { source }: Progress,
   set: V1StatefulSet,
   replicas: number,

@@ -21,6 +21,8 @@ export class LateWrites {
   /** Since when a write may be under way; undefined if none can be. */
   #doubtSinceMs: number | undefined;
   #isRevocationDue: boolean;
+  /** Whether an action of the last pass has waited for the revocation. */
+  #isHoldingBack = false;
   /** Until when a StatefulSet may still be created. A creation has no version to revoke. */
   #creationUntilMs = -Infinity;
 
@@ -38,7 +40,10 @@ export class LateWrites {
     const { platform, clock, log } = this.#parts;
     const sinceMs = this.#doubtSinceMs;
     if (sinceMs === undefined || !this.#isRevocationDue) return;
-    if (standstillOf(cluster) !== undefined || !platform.mayAct(cluster)) return;
+    // A deleted cluster may still have to stop the last pod of its takeover.
+    const isStill = standstillOf(cluster) !== undefined && !this.#isHoldingBack;
+    this.#isHoldingBack = false;
+    if (isStill || !platform.mayAct(cluster)) return;
     try {
       const time = new Date(clock.wallMs()).toISOString();
       await platform.revokeWrites?.(cluster, platform.snapshot(cluster, []), time);
@@ -67,17 +72,27 @@ export class LateWrites {
     if (recreatesClaim) return this.#parts.clock.monotonicMs() < this.#creationUntilMs;
     if (this.#doubtSinceMs === undefined || !isDisruptive(action)) return false;
     this.#isRevocationDue = true;
+    this.#isHoldingBack = true;
     return true;
   }
 
   /** Resolves to false if the object has changed since it was observed. */
   async execute(cluster: EtcdCluster, action: PlatformAction): Promise<boolean> {
-    const { platform, clock } = this.#parts;
     try {
-      await platform.execute(cluster, action);
+      await this.watch(action, this.#parts.platform.execute(cluster, action));
       return true;
     } catch (error) {
       if (hasStatus(error, 409) && namesVersion(action)) return false;
+      throw error;
+    }
+  }
+
+  /** Notes a write that fails without a refusal, because it may still arrive. */
+  async watch<T>(action: Action, write: Promise<T>): Promise<T> {
+    const { platform, clock } = this.#parts;
+    try {
+      return await write;
+    } catch (error) {
       const isRefused = error instanceof KubernetesError && error.status < 500;
       if (!isRefused && action.kind === 'ensure-member')
         this.#creationUntilMs = clock.monotonicMs() + WRITE_MS_MAX;

@@ -16,7 +16,11 @@ import { rootUser } from '../../../api/cluster/users.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
 import { isName } from '../../../api/name-rules.ts';
 import { oversize } from '../../../api/oversize.ts';
-import type { ObservedTakeover, TakeoverAction } from '../../../core/observed/takeover.ts';
+import type {
+  ObservedTakeover,
+  TakeoverAction,
+  TakeoverChange,
+} from '../../../core/observed/takeover.ts';
 import type { MemberView } from '../../../core/observed.ts';
 import { readInstance } from '../../../kubernetes/read-objects.ts';
 import { type ApiVerbs, hasStatus, nameOf } from '../../../kubernetes-client/kubernetes-client.ts';
@@ -29,7 +33,7 @@ import {
 import type { ClientOf } from '../../../member-client/member-client.ts';
 import type { MemberCredentials } from '../../../member-client/member-credentials.ts';
 import { isAuthRefusal } from '../../../member-client/user-tokens.ts';
-import { clusterSelector, selects } from '../../../resources/labels.ts';
+import { annotationKeys, clusterSelector, selects } from '../../../resources/labels.ts';
 import { ports } from '../../../resources/names.ts';
 import type { MemberTarget, Platform } from '../../../runner/platform.ts';
 import { readHash } from '../../recovery/io/store-comparison.ts';
@@ -66,13 +70,16 @@ export function withTakeovers(inner: Platform, client: Client, clock: Clock): Pl
     mayAct: inner.mayAct.bind(inner),
     writeStatus: inner.writeStatus.bind(inner),
     execute: inner.execute.bind(inner),
-    revokeWrites: inner.revokeWrites?.bind(inner),
     record: inner.record.bind(inner),
     credentials: old.credentials.bind(old),
     async prepare(stored) {
       const cluster = withCarriedSpec(await old.recall(stored));
       await old.read(cluster);
       return cluster;
+    },
+    async revokeWrites(cluster, found, time) {
+      await inner.revokeWrites?.(cluster, found, time);
+      await old.revokeStops(cluster, time);
     },
     snapshot(cluster, before) {
       const own = inner.snapshot(cluster, before);
@@ -159,6 +166,27 @@ class OldInstallation {
       hasOld && this.#source && this.#seen ? targetsOf(cluster, this.#source, this.#seen) : [];
   }
 
+  /**
+   * Gives a new version to the objects whose write stops an old member, and reads all again. A pod
+   * that the StatefulSet keeps is never deleted, so its owner finds no mark on it.
+   */
+  async revokeStops(cluster: EtcdCluster, time: string): Promise<void> {
+    const { source, phase } = takeoverOf(cluster) ?? {};
+    if (!source || !this.#seen || !isMoving(phase)) return;
+    const { set, slots, kept } = slotsOf(source, this.#seen);
+    const pods = slots.flatMap(({ ordinal, pod, returnPod }) =>
+      set && ordinal < kept ? [returnPod] : [pod, returnPod],
+    );
+    const patch = { metadata: { annotations: { [annotationKeys.writesRevokedAt]: time } } };
+    for (const object of [set, ...pods].filter((one) => one !== undefined)) {
+      await this.#write(cluster, { do: 'patch', object, patch }).catch((error: unknown) => {
+        // An object that is gone, or has a new version already, refuses the late write too.
+        if (!hasStatus(error, 404) && !hasStatus(error, 409)) throw error;
+      });
+    }
+    await this.read(cluster);
+  }
+
   async observe(
     views: readonly MemberView[],
     clientOf: ClientOf,
@@ -236,7 +264,7 @@ class OldInstallation {
 
   #write(
     cluster: EtcdCluster,
-    action: Exclude<TakeoverAction, { do: 'compare' }>,
+    action: Exclude<TakeoverChange, { do: 'compare' }>,
   ): Promise<unknown> {
     if (action.do === 'copy-secret')
       return this.#client.create(resources.secret, this.#copy(cluster, action));
@@ -249,13 +277,13 @@ class OldInstallation {
     }
     return action.do === 'create'
       ? this.#client.create(resource, object)
-      : this.#client.delete(resource, nameOf(object), { uid });
+      : this.#client.delete(resource, nameOf(object), { uid, resourceVersion });
   }
 
   /** A copy has no owner: volumes that outlive the cluster are of no use without it. */
   #copy(
     cluster: EtcdCluster,
-    { name, from }: Extract<TakeoverAction, { do: 'copy-secret' }>,
+    { name, from }: Extract<TakeoverChange, { do: 'copy-secret' }>,
   ): V1Secret {
     const data: Record<string, string> = {};
     for (const [key, at] of Object.entries(from)) {
