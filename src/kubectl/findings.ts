@@ -6,6 +6,7 @@ import { conditionIn } from '../operator/api/conditions.ts';
 import { type Condition, reconcileAnnotation } from '../operator/api/etcd-cluster.ts';
 import { statusOfDeclared } from '../operator/api/users/declared-access.ts';
 import { takeoverOf } from '../operator/features/takeover/carried-spec.ts';
+import { lockOutWarning } from '../operator/features/users/feature.ts';
 import { resources } from '../operator/kubernetes-client/resources.ts';
 import { type Cluster, declaredFor, typed } from './cluster.ts';
 import type { Call } from './command.ts';
@@ -68,6 +69,7 @@ export function findingsOf(
           ...members.flatMap((member) => memberFindings(call, cluster, member)),
           ...status.warnings
             .filter((text) => !isAlarmWarning(cluster, text))
+            .filter((text) => !(text === lockOutWarning && isLockedOut(cluster)))
             .map((what) => ({ what })),
           ...(lacksSchedule
             ? [{ what: 'no backups are scheduled: create an EtcdBackupSchedule' }]
@@ -93,7 +95,8 @@ function takeoverFindings(cluster: Cluster): readonly Finding[] {
   return isOut && !remedies ? [{ what: 'the takeover has no quorum', next }] : [];
 }
 
-function conditionFindings(call: Call, { name, status }: Cluster): readonly Finding[] {
+function conditionFindings(call: Call, cluster: Cluster): readonly Finding[] {
+  const { name, status } = cluster;
   const recover = (...flags: readonly string[]) => typed(call, 'etcd recover', name, ...flags);
   // Operators of 0.4.0 and earlier list no remedies.
   const nextByReason: Readonly<Record<string, string | undefined>> = {
@@ -108,6 +111,7 @@ function conditionFindings(call: Call, { name, status }: Cluster): readonly Find
       return [];
     const found = conditionIn(status, type);
     if (found?.status !== bad || found.reason === 'MembersUnhealthy') return [];
+    if (isLockedOut(cluster) && followsFromLockOut(found)) return [];
     // Unhealthy members get a line each.
     const what = status.members
       .filter(({ reason }) => reason)
@@ -142,6 +146,15 @@ function memberFindings(call: Call, cluster: Cluster, member: Member): readonly 
       next: typed(call, 'etcd top', cluster.name),
     });
   return findings;
+}
+
+/** AuthReady then has the cause and the remedy. */
+function isLockedOut({ status }: Cluster): boolean {
+  return conditionIn(status, 'AuthReady')?.reason === 'OperatorRefused';
+}
+
+function followsFromLockOut({ type, reason }: Condition): boolean {
+  return reason === 'AuthenticationOn' || (type === 'TLSReady' && reason === 'Changing');
 }
 
 /** Whether the warning names the alarm that `Available` explains. */

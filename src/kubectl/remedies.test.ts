@@ -13,10 +13,10 @@ import { memberLabels } from '../operator/resources/labels.ts';
 import { runPluginIn } from './plugin.ts';
 
 /** Three members with local volumes, each on a node of its own. */
-async function formed() {
+async function formed(spec = {}) {
   const world = new World(clusterOf({}), seededRandom(1));
   while (world.nodes.all.size < 4) world.nodes.add({});
-  world.change({ storageSpec: { storageClassName: 'local' } });
+  world.change({ storageSpec: { storageClassName: 'local' }, ...spec });
   const operator = new Operator(world);
   await operator.settle();
   const nodeOf = (name: string) =>
@@ -126,6 +126,19 @@ test('a full store is one problem', async () => {
   const text = await attention(world);
   assert.match(text, /^.* -- compact \d+\n.*raise spec\.storageSpec/);
   assert.equal(text.match(/NOSPACE/g)?.length, 1);
+});
+
+test('a lock-out is one problem, also while it holds an operation up', async () => {
+  const { world, wait } = await formed({ auth: { enabled: true } });
+  for (const [name, user] of world.auth.users)
+    world.auth.setUser(name, { ...user, password: 'other' });
+  for (const size of [3, 5]) {
+    world.set('size', size);
+    await wait(11);
+    const text = await attention(world);
+    assert.match(text, /^.*kubectl etcd reset-root main/);
+    assert.equal(text.match(/rejects the operator/g)?.length, 1, text);
+  }
 });
 
 test('a hibernated cluster waits for no repair', async () => {

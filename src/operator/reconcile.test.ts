@@ -460,8 +460,10 @@ const rows: readonly Row[] = [
     'a refused expansion is reported with its remedy, and retried',
     clusterOf({ size: 3, storageSpec: { volumeSizeRequest: '9Gi' } }, formed),
     withVolumes({ sizeRequest: '4Gi', refusedSize: { size: '9Gi', why: 'cannot expand' } }),
-    'fail: volumes cannot grow to 9Gi (data-main-0-0 stays at 4Gi: cannot expand); set ' +
-      'volumeSizeRequest back to what they have, or set allowVolumeExpansion on their storage class',
+    'fail: volumes cannot grow to 9Gi (data-main-0-0 stays at 4Gi: cannot expand). Set ' +
+      'allowVolumeExpansion on their storage class, or set volumeSizeRequest back to what they have: ' +
+      'kubectl patch etcdcluster -n db main --type=merge -p ' +
+      `'{"spec":{"storageSpec":{"volumeSizeRequest":"4Gi"}}}'`,
   ],
   [
     'the old size, and any smaller one, leaves the volumes as they are',

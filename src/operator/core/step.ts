@@ -54,13 +54,17 @@ export type MemberAddresses = {
 /** What a user of this platform types to follow a message's advice. */
 export type Advice = {
   annotate(cluster: EtcdCluster, key: string, value: string): string;
+  removeAnnotation(cluster: EtcdCluster, key: string): string;
+  /** Only for a change that no single field makes. */
   edit(cluster: EtcdCluster): string;
-  /** Sets these fields of the spec. */
+  /** Sets these fields of the spec; null removes one. */
   patch(cluster: EtcdCluster, spec: object): string;
   /** Runs a command of etcdctl as root, on any member or on that one. */
   etcdctl(cluster: EtcdCluster, words: string, member?: string): string;
   /** Shows the state and the events of Kubernetes objects, given as KIND or KIND/NAME. */
   describe(cluster: EtcdCluster, objects: string): string;
+  /** Replaces the cluster's data with a backup's. */
+  restore(cluster: EtcdCluster): string;
   createSecret(cluster: EtcdCluster, name: string, key: string): string;
   /** Gives root the password of its Secret, and first makes one that is missing. */
   resetRoot(cluster: EtcdCluster, isSecretMissing: boolean): string;

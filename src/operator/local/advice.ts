@@ -77,6 +77,8 @@ export function localAdvice(file: string, dir: string): Advice {
   return {
     annotate: (_, key, value) =>
       `write ${key}: "${value}" below metadata.annotations in ${manifest}`,
+    removeAnnotation: (_, key) => `remove ${key} from metadata.annotations in ${manifest}`,
+    restore: () => `write spec.restore into ${manifest}`,
     createSecret: (_, name, key) => {
       const folder = inShell(join(dir, 'secrets', name));
       return `mkdir -p ${folder} && printf %s PASSWORD >${folder}/${inShell(key)}`;

@@ -25,6 +25,10 @@ export function clusterDomainOf(resolvConf: string): string | undefined {
 export const kubectlAdvice: Advice = {
   annotate: ({ metadata: { namespace, name } }, key, value) =>
     `kubectl annotate --overwrite etcdcluster -n ${namespace} ${name} ${key}=${inShell(value)}`,
+  removeAnnotation: ({ metadata: { namespace, name } }, key) =>
+    `kubectl annotate etcdcluster -n ${namespace} ${name} ${key}-`,
+  restore: ({ metadata: { namespace, name }, status }) =>
+    `kubectl etcd restore -n ${namespace} ${name} --backup ${inShell(status?.backup?.lastSuccessful.name ?? 'BACKUP')}`,
   edit: ({ metadata: { namespace, name } }) => `kubectl edit etcdcluster -n ${namespace} ${name}`,
   patch: ({ metadata: { namespace, name } }, spec) =>
     `kubectl patch etcdcluster -n ${namespace} ${name} --type=merge -p ${inShell(JSON.stringify({ spec }))}`,

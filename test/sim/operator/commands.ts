@@ -28,6 +28,10 @@ const patchOf = (field: string) =>
   );
 const patch = (world: World, [json = '']: readonly string[]) => merge(world, [], JSON.parse(json));
 
+/** The person puts a value in the place of the word in capitals. */
+const patchWith = (world: World, [json = '']: readonly string[], word: string, value: string) =>
+  patch(world, [json.replace(word, value)]);
+
 function merge(world: World, path: readonly string[], value: unknown): boolean {
   if (value === null || typeof value !== 'object' || Array.isArray(value))
     return world.set(path.join('.'), value ?? undefined);
@@ -52,6 +56,44 @@ export const commands: readonly Command[] = [
   { name: 'update without a backup', pattern: patchOf('updateStrategy'), run: patch },
   { name: 'steer the takeover', pattern: patchOf('bootstrap'), run: patch },
   { name: 'enable peer TLS', pattern: patchOf('tls'), run: patch },
+  {
+    name: 'raise the memory',
+    pattern: patchOf('podTemplate'),
+    run: (world, words) => patchWith(world, words, 'SIZE', `${world.strains.neededMi}Mi`),
+  },
+  {
+    name: 'grow the volumes',
+    pattern: patchOf('storageSpec'),
+    run: (world, words, { cause }) => {
+      // The model's stores have a quota that no volume changes.
+      if (cause === 'AlarmNoSpace') return false;
+      const full = [...world.volumes.values()].map(({ fullBytes = 0 }) => fullBytes);
+      return patchWith(world, words, 'SIZE', `${Math.max(...full) / 2 ** 30 + 1}Gi`);
+    },
+  },
+  {
+    name: 'set a working image',
+    pattern: patchOf('image'),
+    run: (world, _, { cause }) => cause === 'NewerData' && correctUpdate(world, 'newer data'),
+  },
+  { name: 'set a field', pattern: patchOf('(?:size|placement|restore|maintenance)'), run: patch },
+  {
+    name: 'remove the annotation',
+    pattern: /^kubectl annotate etcdcluster -n db main (\S+)-$/,
+    run: (world, [key = '']) => world.annotate(key, undefined),
+  },
+  {
+    name: 'restore',
+    pattern: /^kubectl etcd restore -n db main --backup \S+$/,
+    run: (world) => {
+      if (!world.isQuorumGone()) world.accuse('advises a restore, although a quorum has its data');
+      const [replaces, destination] = [
+        world.cluster.status?.clusterID,
+        { pvc: { claimName: 'backups' } },
+      ];
+      return world.set('restore', { replaces, name: 'good', destination });
+    },
+  },
   { name: 'wake', pattern: patchOf('hibernate'), isLast: true, run: patch },
   { name: 'unfence', pattern: patchOf('fencedMembers'), isLast: true, run: patch },
   {
@@ -165,23 +207,10 @@ export const corrections: readonly Command[] = [
       action.includes('spec.etcdOptions') && correctUpdate(world, 'refused'),
   },
   {
-    name: 'set a working image',
-    pattern: /^NewerData:/,
-    run: (world) => correctUpdate(world, 'newer data'),
-  },
-  {
     name: 'raise the memory',
-    pattern: /^Memory:|spec\.podTemplate\.spec\.resources\.limits\.memory/,
+    pattern: /spec\.podTemplate\.spec\.resources\.limits\.memory/,
     run: (world) =>
       world.set('podTemplate.spec.resources.limits.memory', `${world.strains.neededMi}Mi`),
-  },
-  {
-    name: 'grow the volumes',
-    pattern: /^VolumeFull:/,
-    run: (world) => {
-      const full = [...world.volumes.values()].map(({ fullBytes = 0 }) => fullBytes);
-      return world.set('storageSpec.volumeSizeRequest', `${Math.max(...full) / 2 ** 30 + 1}Gi`);
-    },
   },
   {
     name: 'raise the store quota',

@@ -6,6 +6,9 @@ import type { World } from './world.ts';
 /** What the manifest stops is no fault, and is ended without being asked for. */
 const meant = ['Hibernated', 'Fenced'];
 
+/** Taking a request back would reach any goal, so only withdrawals.test.ts does that. */
+export const isWithdrawal = ({ action }: RemedyStatus) => action.startsWith('To withdraw it');
+
 /** Types the commands of `status.remedies`, and those that the users' statuses name. */
 export class Person {
   /** The names of the commands that were typed. */
@@ -16,7 +19,7 @@ export class Person {
 
   constructor(
     world: World,
-    when: 'always' | 'when stalled' = 'always',
+    when: 'always' | 'when stalled' | 'to withdraw' = 'always',
     more: readonly Command[] = [],
   ) {
     this.#when = when;
@@ -30,9 +33,9 @@ export class Person {
     const { status } = world.cluster;
     const isStalled = conditionIn(status, 'Stalled')?.status === 'True';
     const isAsked = this.#when === 'always' || isStalled;
-    const remedies = (status?.remedies ?? []).filter(
-      ({ cause }) => isAsked || meant.includes(cause),
-    );
+    const remedies = (status?.remedies ?? [])
+      .filter(({ cause }) => isAsked || meant.includes(cause))
+      .filter((remedy) => isWithdrawal(remedy) === (this.#when === 'to withdraw'));
     const steps = remedies
       .flatMap((remedy) => this.#stepsOf(remedy))
       .filter(({ isLast }) => isResuming || !isLast);

@@ -16,6 +16,7 @@ import { chance, pick } from './draw.ts';
 import { quorum } from './objects.ts';
 import { OldWorld } from './old-world.ts';
 import { type Mishap, type Moment, Operator, type OperatorOptions } from './operator.ts';
+import { isWithdrawal } from './person.ts';
 import { checkSafety, traceOf } from './rest.ts';
 import { losses, TakeoverPerson } from './takeover-faults.ts';
 
@@ -239,7 +240,10 @@ export class Story {
   #follow(): void {
     const world = this.#world;
     const { reason } = conditionIn(world.cluster.status, 'Progressing') ?? {};
-    const commands = world.cluster.status?.remedies?.map(({ command }) => command).join() ?? '';
+    const commands = (world.cluster.status?.remedies ?? [])
+      .filter((remedy) => !isWithdrawal(remedy))
+      .map(({ command }) => command)
+      .join();
     const [, confirm] = /"confirm":"(\w+)"/.exec(commands) ?? [];
     const [, replicas] = /kubectl scale .*--replicas=(\d)/.exec(commands) ?? [];
     if (confirm) world.set('bootstrap.adopt.confirm', confirm);

@@ -156,9 +156,11 @@ export class World {
     return true;
   }
 
-  annotate(key: string, value: string): void {
+  /** Undefined removes the annotation. */
+  annotate(key: string, value: string | undefined): void {
     const { metadata } = this.cluster;
-    const annotations = { ...metadata.annotations, [key]: value };
+    const { [key]: _, ...others } = metadata.annotations;
+    const annotations = value === undefined ? others : { ...others, [key]: value };
     this.cluster = { ...this.cluster, metadata: { ...metadata, annotations } };
   }
 

@@ -99,7 +99,7 @@ test('at its deadline a wait stalls the cluster with the cause and a command, an
   const [late, later] = [passes.after(1), passes.after(1)];
   assert.match(
     stall(later) ?? '',
-    /^DeadlineExceeded: Scale is overdue: learner main-3: waiting: Unschedulable.*add a node.*set spec.size to 3: kubectl edit etcdcluster -n db main$/,
+    /^DeadlineExceeded: Scale is overdue: learner main-3: waiting: Unschedulable.*add a node.*set spec.size to 3: kubectl patch etcdcluster -n db main --type=merge -p '{"spec":{"size":3}}'$/,
   );
   const isTold = ({ actions }: ReconcileResult) =>
     actions.some((one) => 'reason' in one && one.reason === 'DeadlineExceeded');

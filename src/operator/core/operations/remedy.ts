@@ -16,15 +16,33 @@ import type { OperationRequest } from './request.ts';
 /** Names a member by its ID. No successor has that ID, so a leftover annotation does nothing. */
 export const replaceAnnotation = 'etcd-ts.dev/replace-member';
 
+/** What to change, and the patch of the spec if one field does it. */
+type Correction = readonly [what: string, spec?: object];
+
+export const otherImage = { image: 'IMAGE', version: null, imageRegistry: null };
+export const largerVolumes = { storageSpec: { volumeSizeRequest: 'SIZE' } };
+
 /** The causes that a new member would have too. */
-const corrections: Partial<Record<NonNullable<Liveness['cause']>, string>> = {
-  Image: 'correct spec.image, or the pull secrets in spec.podTemplate',
-  Memory: 'raise spec.podTemplate.spec.resources.limits.memory',
-  Admission: 'raise the quota, or make spec.podTemplate meet the policy',
-  Scheduling: 'add a node that fits, or correct spec.podTemplate',
-  Pod: 'create what its pod lacks, or correct spec.podTemplate',
-  Volume: 'correct the class or the size in spec.storageSpec',
+const corrections: Partial<Record<NonNullable<Liveness['cause']>, Correction>> = {
+  Image: ['correct the pull secrets in spec.podTemplate, or spec.image', otherImage],
+  Memory: [
+    'raise spec.podTemplate.spec.resources.limits.memory',
+    { podTemplate: { spec: { resources: { limits: { memory: 'SIZE' } } } } },
+  ],
+  Admission: ['raise the quota, or make spec.podTemplate meet the policy'],
+  Scheduling: ['add a node that fits, or correct spec.podTemplate'],
+  Pod: ['create what its pod lacks, or correct spec.podTemplate'],
+  Volume: ['correct the class or the size in spec.storageSpec'],
 };
+
+/** How a person takes a request back with a patch of the spec. */
+export function withdrawing(
+  { cluster, settings }: Pick<StepInput, 'cluster' | 'settings'>,
+  how: string,
+  spec: object,
+): Suggestion {
+  return { action: `To withdraw it, ${how}`, command: settings.advice.patch(cluster, spec) };
+}
 
 /** A stall that has no remedies of its own is a refusal of the spec, or of what follows from it. */
 export function remediesOf(
@@ -40,13 +58,11 @@ export function overdueRemedies(
   input: PlanInput,
   request: OperationRequest & { readonly deadlineMs: number },
 ): readonly Remedy[] {
-  const { cluster, state, settings, nowMs } = input;
+  const { state, nowMs } = input;
   const { withdrawal, remedy, outcome, deadlineMs, kind } = request;
   if (nowMs < deadlineMs || outcome.then === 'fail') return [];
   const ofMembers = state.members.flatMap((member) => memberRemedies(input, member));
-  const own: Suggestion[] = remedy ? [remedy] : [];
-  if (withdrawal !== undefined)
-    own.push({ action: `To withdraw it, ${withdrawal}`, command: settings.advice.edit(cluster) });
+  const own = [remedy, withdrawal].filter((suggestion) => suggestion !== undefined);
   if (ofMembers.length + own.length === 0) own.push(lastResort(input));
   const message = `${kind} is overdue: ${describeOutcome(outcome)}`;
   return [...ofMembers, ...remediesFor({ reason: 'DeadlineExceeded', message }, ...own)];
@@ -59,12 +75,15 @@ function lastResort({ cluster, state, settings: { advice } }: PlanInput): Sugges
       action: 'The operator keeps trying, and its events say what fails',
       command: advice.describe(cluster, `etcdcluster/${cluster.metadata.name}`),
     };
-  const first = state.members.every(({ loss }) => loss)
-    ? 'No member that the operator runs has usable data. Recreate the cluster'
-    : 'Let the members reach each other';
+  if (state.members.every(({ loss }) => loss))
+    return {
+      action:
+        'No member that the operator runs has usable data. Recreate the cluster, or restore a backup',
+      command: advice.restore(cluster),
+    };
   return {
-    action: `${first}, or restore a backup with spec.restore`,
-    command: advice.edit(cluster),
+    action: 'Let the members reach each other, or restore a backup with spec.restore',
+    command: advice.describe(cluster, 'networkpolicy'),
   };
 }
 
@@ -148,22 +167,26 @@ function ownSuggestions(input: PlanInput, member: MemberState): readonly Suggest
   const { cluster, settings, state, nowMs } = input;
   const { name, instance, report, nodeTrouble } = member;
   const { cause } = member.liveness;
-  const edit = (what: string) => ({
+  const edit = (what: string, spec?: object) => ({
     action: `For ${name}, ${what}`,
-    command: settings.advice.edit(cluster),
+    command: spec ? settings.advice.patch(cluster, spec) : settings.advice.edit(cluster),
   });
   if (instance && endsAsRemoved(instance, nowMs)) return [];
   if (cause === 'Volume' && instance && lacksSpace(instance))
-    return [{ ...edit('raise spec.storageSpec.volumeSizeRequest'), cause: 'VolumeFull' }];
+    return [
+      { ...edit('raise spec.storageSpec.volumeSizeRequest', largerVolumes), cause: 'VolumeFull' },
+    ];
   const uncordon = cause === 'Scheduling' && uncordoning(input, member);
   if (uncordon) {
     const { cause, problem } = uncordon;
     return [uncordon, ...replacing(input, member).map((other) => ({ ...other, cause, problem }))];
   }
   const correction = cause && corrections[cause];
-  if (correction !== undefined) return [edit(correction)];
-  if (report?.isLoading)
-    return [edit('allow it more time with spec.updateStrategy.progressDeadline')];
+  if (correction !== undefined) return [edit(...correction)];
+  if (report?.isLoading) {
+    const spec = { updateStrategy: { progressDeadline: 'DURATION' } };
+    return [edit('allow it more time with spec.updateStrategy.progressDeadline', spec)];
+  }
   // A new member cures a crash only if the template runs elsewhere.
   const isProven = state.members.some(({ isUpdated, health }) => isUpdated && health.isHealthy);
   const replacement =

@@ -72,7 +72,7 @@ export type OperationRequest = Subject &
     /** What helps after the deadline, if the feature knows more than the members' causes tell. */
     readonly remedy?: Suggestion | undefined;
     /** How a person takes the request back. */
-    readonly withdrawal?: string;
+    readonly withdrawal?: Suggestion | undefined;
   };
 
 export type Requester = (input: PlanInput) => readonly OperationRequest[];

@@ -1,9 +1,11 @@
 /** Brings the members to their number, which depends on what the features have requested. */
+
 import { isDown, needsTemplate } from '../liveness.ts';
 import { isServing, ownMembers } from '../state.ts';
 import type { PlanInput } from '../step.ts';
 import { meets } from '../step.ts';
 import { join, retire } from './phases.ts';
+import { withdrawing } from './remedy.ts';
 import type { OperationRequest, Subject } from './request.ts';
 import { about, operationsIn, subjectOf } from './request.ts';
 
@@ -23,7 +25,7 @@ export function sizeRequests(
   if (count < size) {
     const begun = unfinishedOf(input);
     const subject = begun?.kind === 'Scale' ? undefined : begun;
-    const withdrawal = `set spec.size to ${count}`;
+    const withdrawal = withdrawing(input, `set spec.size to ${count}`, { size: count });
     return [{ ...(subject ?? { ...scale, withdrawal }), rank: 'Scale', ...join(input) }];
   }
   const isExchanging = others.some(({ needsSuccessor }) => needsSuccessor);

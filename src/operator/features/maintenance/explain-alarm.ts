@@ -3,6 +3,7 @@
 import type { Suggestion } from '../../api/cluster/remedies.ts';
 import { advised, type Cause, conditionIn } from '../../api/conditions.ts';
 import { refusalOf } from '../../core/alarms.ts';
+import { largerVolumes } from '../../core/operations/remedy.ts';
 import type { PlanInput } from '../../core/step.ts';
 import { usedShareMax } from '../../core/template/volume-quota.ts';
 import { hasOwnQuota } from '../../resources/store-quota.ts';
@@ -54,8 +55,8 @@ function compacting({ cluster, state, settings }: PlanInput): Suggestion {
 }
 
 function growing({ cluster, settings }: PlanInput): Suggestion {
-  const setting = hasOwnQuota(cluster.spec.etcdOptions)
-    ? '--quota-backend-bytes in spec.etcdOptions'
-    : 'spec.storageSpec.volumeSizeRequest';
-  return { action: `For a larger quota, raise ${setting}`, command: settings.advice.edit(cluster) };
+  const [setting, command] = hasOwnQuota(cluster.spec.etcdOptions)
+    ? ['--quota-backend-bytes in spec.etcdOptions', settings.advice.edit(cluster)]
+    : ['spec.storageSpec.volumeSizeRequest', settings.advice.patch(cluster, largerVolumes)];
+  return { action: `For a larger quota, raise ${setting}`, command };
 }

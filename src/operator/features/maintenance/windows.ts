@@ -1,4 +1,4 @@
-import { isoSeconds } from '../../api/conditions.ts';
+import { advised, isoSeconds } from '../../api/conditions.ts';
 import { nextCronMs } from '../../api/cron.ts';
 import { toMs } from '../../api/schema.ts';
 import { requester } from '../../core/operations/request.ts';
@@ -28,7 +28,11 @@ export const refuseWindows = requester(
     const hasMoves = storage && storage.otherClass.length + storage.tooLarge.length > 0;
     const what = update?.phase === 'Pending' ? 'the update' : hasMoves && 'the move to new volumes';
     const isStuck = what && windowWait(input) === neverOpens;
-    return isStuck ? fail('NoWindow', `${what} waits for ${neverOpens}`) : proceed;
+    if (!isStuck) return proceed;
+    return advised(fail('NoWindow', `${what} waits for ${neverOpens}`), {
+      action: 'To begin now, remove the windows',
+      command: input.settings.advice.patch(input.cluster, { maintenance: { windows: null } }),
+    });
   },
 );
 

@@ -14,6 +14,9 @@ export const replaceOnRequest: Requester = (input) => {
   if (member === undefined || !meets(input, 'quorum')) return [];
   const [cause, why] = ['Requested', 'its replacement was requested'];
   if (member.isLearner || isDown(input, member)) return [rebuild(input, member, cause, why)];
-  const withdrawal = `remove the annotation ${replaceAnnotation}`;
+  const withdrawal = {
+    action: 'To withdraw it, remove the annotation',
+    command: input.settings.advice.removeAnnotation(input.cluster, replaceAnnotation),
+  };
   return [exchange(input, member, { kind: 'Replace', cause, why, withdrawal })];
 };

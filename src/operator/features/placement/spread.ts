@@ -1,5 +1,6 @@
 import { reconcileLimits } from '../../core/limits.ts';
 import type { ObservedNode } from '../../core/observed/placement.ts';
+import { withdrawing } from '../../core/operations/remedy.ts';
 import type { Requester } from '../../core/operations/request.ts';
 import { exchange } from '../../core/operations/succession.ts';
 import { isEligible } from '../../core/scheduling.ts';
@@ -72,7 +73,9 @@ export const rebalance: Requester = (input) => {
       (one) => one.isLearner && lacksRoom.includes(one.liveness.cause ?? ''),
     );
   const undoAtMs = isStuck ? Date.parse(lastMoveTime) + reconcileLimits.joinMsMax : undefined;
-  const withdrawal = 'set spec.placement.rebalance to false';
+  const withdrawal = withdrawing(input, 'turn rebalancing off', {
+    placement: { rebalance: false },
+  });
   return [
     exchange(input, member, { kind: 'Move', cause: 'Placement', isBegun, undoAtMs, withdrawal }),
   ];

@@ -106,6 +106,13 @@ const losses: Readonly<Record<string, Loss>> = {
       lose(world, 'main-1');
     },
   },
+  'every volume is gone, and the user waits for advice': {
+    ...{ staying: 0, typed: ['restore'] },
+    cause: (world) => {
+      world.edit({ size: 3, ...secured });
+      lose(world, 'main-0', 'main-1', 'main-2');
+    },
+  },
   'every volume is gone': {
     staying: 0,
     cause: (world) => {

@@ -1,6 +1,7 @@
 import { describeSource } from '../../api/cluster/restore.ts';
 import type { Action } from '../../core/action.ts';
 import { openRestore, restoreLimitMs, wantedRestore } from '../../core/open-restore.ts';
+import { withdrawing } from '../../core/operations/remedy.ts';
 import type { Requester } from '../../core/operations/request.ts';
 import { requested } from '../../core/operations/request.ts';
 import { act, blockedBy, chore, fail, proceed } from '../../core/step.ts';
@@ -40,7 +41,8 @@ export const awaitTrial: Requester = (input) => {
   const obstacle = restoreObstacle(input);
   const hasFailed = obstacle !== undefined && trialOf(input)?.state === 'failed';
   const message = `${describeSource(restore)} is being restored as a trial; the members stop once that succeeds`;
-  const bounds = { limitMs: restoreLimitMs(restore), withdrawal: 'remove spec.restore' };
+  const withdrawal = withdrawing(input, 'remove spec.restore', { restore: null });
+  const bounds = { limitMs: restoreLimitMs(restore), withdrawal };
   return requested(
     { kind: 'Restore', cause: 'Backup', rank: 'Last', phase: 'Verifying', ...bounds },
     (hasFailed ? fail : blockedBy)('Restoring', obstacle ?? message),

@@ -5,14 +5,13 @@ import { volumeGrowth } from '../../core/template/volume-growth.ts';
 import { usedShareMax } from '../../core/template/volume-quota.ts';
 import { defaultQuotaBytes, volumeBytesFor } from '../../resources/store-quota.ts';
 
-/** The remedy if a new member on a volume of this size would be short of room for the store. */
-export function sizeRemedy({ state }: PlanInput, volumeBytes: number): string | undefined {
+/** A size that is enough, if a new member on a volume of this size would lack room for the store. */
+export function neededSize({ state }: PlanInput, volumeBytes: number): string | undefined {
   const dataBytes = Math.max(0, ...state.members.map(({ report }) => report?.dbSizeInUse ?? 0));
   const neededBytes = volumeBytesFor(dataBytes / usedShareMax);
   if (neededBytes <= volumeBytes) return undefined;
   // Rounded to a power of two, so that the message does not change with every write.
-  const enough = `${2 ** Math.ceil(Math.log2(Math.max(1, neededBytes / 1_024 ** 2)))}Mi`;
-  return `raise spec.storageSpec.volumeSizeRequest (${enough} is enough)`;
+  return `${2 ** Math.ceil(Math.log2(Math.max(1, neededBytes / 1_024 ** 2)))}Mi`;
 }
 
 /**
@@ -37,10 +36,11 @@ export function copyLimitWarning(input: PlanInput): string | undefined {
     return quota !== undefined && (quota < 0 || volumeBytesFor(quota) > volumeBytes);
   });
   // A tmpfs of size 0 has no limit.
-  const remedy = volumeBytes > 0 && mayOutgrow ? sizeRemedy(input, volumeBytes) : undefined;
+  const enough = volumeBytes > 0 && mayOutgrow ? neededSize(input, volumeBytes) : undefined;
   return (
-    remedy &&
+    enough &&
     `the store is near or above the size that a new member can receive on a volume of ${size}, ` +
-      `which must hold it twice; beyond that no member can be replaced: ${remedy}`
+      `which must hold it twice; beyond that no member can be replaced: ` +
+      `raise spec.storageSpec.volumeSizeRequest (${enough} is enough)`
   );
 }

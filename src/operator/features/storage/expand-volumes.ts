@@ -1,3 +1,4 @@
+import { advised } from '../../api/conditions.ts';
 import { bytesOf } from '../../api/quantity.ts';
 import { type Action, event, volumeNamed } from '../../core/action.ts';
 import { keptMembers } from '../../core/state.ts';
@@ -12,7 +13,7 @@ import { volumeGrowth } from '../../core/template/volume-growth.ts';
 export const expandVolumes = chore({ needs: ['disks'] }, (input) => {
   const { volumeSizeRequest } = input.cluster.spec.storageSpec;
   const { size: wanted } = volumeGrowth(input.cluster, input.state);
-  const refused: { readonly text: string; readonly action: Action }[] = [];
+  const refused: { readonly text: string; readonly size: string; readonly action: Action }[] = [];
   for (const { name, volume } of keptMembers(input.state)) {
     if (volume?.state !== 'bound' || !(bytesOf(wanted) > bytesOf(volume.sizeRequest))) continue;
     const action: Action = { kind: 'grow-volume', ...volumeNamed(volume), sizeRequest: wanted };
@@ -20,7 +21,8 @@ export const expandVolumes = chore({ needs: ['disks'] }, (input) => {
       // A claim that is about to be left need not grow.
       if (input.cluster.status?.storage?.otherClass.includes(volume.id)) continue;
       const { why } = volume.refusedSize;
-      refused.push({ text: `${volume.name} stays at ${volume.sizeRequest}: ${why}`, action });
+      const size = volume.sizeRequest;
+      refused.push({ text: `${volume.name} stays at ${size}: ${why}`, size, action });
       continue;
     }
     const message = `volume of ${name}: ${wanted} requested instead of ${volume.sizeRequest}`;
@@ -29,14 +31,14 @@ export const expandVolumes = chore({ needs: ['disks'] }, (input) => {
   }
   const [first] = refused;
   if (first === undefined) return proceed;
-  const cure =
+  const [cure, storageSpec] =
     wanted === volumeSizeRequest
-      ? 'set volumeSizeRequest back to what they have'
-      : 'set autoGrow.enabled to false';
-  return fail(
-    'ExpandingVolumes',
-    `volumes cannot grow to ${wanted} (${first.text}); ${cure}, or set ` +
-      'allowVolumeExpansion on their storage class',
-    refused.map(({ action }) => action),
-  );
+      ? ['set volumeSizeRequest back to what they have', { volumeSizeRequest: first.size }]
+      : ['set autoGrow.enabled to false', { autoGrow: { enabled: false } }];
+  const message = `volumes cannot grow to ${wanted} (${first.text})`;
+  const retries = refused.map(({ action }) => action);
+  return advised(fail('ExpandingVolumes', message, retries), {
+    action: `Set allowVolumeExpansion on their storage class, or ${cure}`,
+    command: input.settings.advice.patch(input.cluster, { storageSpec }),
+  });
 });

@@ -19,7 +19,7 @@ for (const [sentence, storageSpec, expected] of [
   [
     'a size that cannot hold the data is refused',
     { volumeSizeRequest: '1Gi' },
-    /^fail: .*2048Mi is enough/,
+    /^fail: .*"volumeSizeRequest":"2048Mi"/,
   ],
   ['leaving the class out moves nothing', {}, /^nothing/],
   [

@@ -1,16 +1,25 @@
+import { advised } from '../../api/conditions.ts';
 import { bytesOf } from '../../api/quantity.ts';
 import { event } from '../../core/action.ts';
 import { isOutOfSpace } from '../../core/alarms.ts';
 import { isOnLeavingVolume } from '../../core/member-health.ts';
 import type { ObservedVolume } from '../../core/observed/storage.ts';
+import { withdrawing } from '../../core/operations/remedy.ts';
 import type { Requester } from '../../core/operations/request.ts';
 import { hasBegun, requester } from '../../core/operations/request.ts';
 import { exchange } from '../../core/operations/succession.ts';
 import { firstBy, hasQuorum, isInMemory, type MemberState, ownMembers } from '../../core/state.ts';
-import { type Feature, fail, meets, type PlanInput, proceed } from '../../core/step.ts';
+import {
+  type Decision,
+  type Feature,
+  fail,
+  meets,
+  type PlanInput,
+  proceed,
+} from '../../core/step.ts';
 import { volumeGrowth } from '../../core/template/volume-growth.ts';
 import { waitingReport, windowWait } from '../maintenance/windows.ts';
-import { sizeRemedy } from './copy-limit.ts';
+import { neededSize } from './copy-limit.ts';
 
 /**
  * A claim can neither change its class nor shrink, so its member is exchanged for a new one. Only a
@@ -72,7 +81,9 @@ export const moveVolumes: Requester = (input) => {
   const isUrgent =
     isLarger && member.volume?.refusedSize !== undefined && isOutOfSpace(input.state);
   const window = isBegun || isUrgent ? undefined : windowWait(input);
-  const withdrawal = 'set spec.storageSpec back';
+  const { className: storageClassName, sizeRequest: volumeSizeRequest } = member.volume ?? {};
+  const storageSpec = { storageClassName, volumeSizeRequest };
+  const withdrawal = withdrawing(input, 'set spec.storageSpec back', { storageSpec });
   return [exchange(input, member, { kind: 'Move', cause: 'Storage', isBegun, window, withdrawal })];
 };
 
@@ -84,20 +95,21 @@ export const leaveDeletedClaims: Requester = (input) =>
     .map((member) => exchange(input, member, { kind: 'Replace', cause: 'ClaimDeleted' }));
 
 /** A learner needs room for two copies, and one member at its quota would stop all writes. */
-function shortageOf(input: PlanInput): string | undefined {
-  const { size } = volumeGrowth(input.cluster, input.state);
-  const remedy = sizeRemedy(input, bytesOf(size));
-  return (
-    remedy && `the members stay on their volumes: ${size} is too small for the data; ${remedy}`
-  );
+function shortageOf(input: PlanInput): Decision | undefined {
+  const { cluster, state, settings } = input;
+  const { size } = volumeGrowth(cluster, state);
+  const volumeSizeRequest = neededSize(input, bytesOf(size));
+  if (volumeSizeRequest === undefined) return undefined;
+  const message = `the members stay on their volumes: ${size} is too small for the data`;
+  return advised(fail('VolumeTooSmall', message), {
+    action: 'Raise spec.storageSpec.volumeSizeRequest',
+    command: settings.advice.patch(cluster, { storageSpec: { volumeSizeRequest } }),
+  });
 }
 
 export const refuseMove = requester(
   { kind: 'Move', cause: 'Storage', rank: 'Last', phase: 'Waiting', needs: ['quorum', 'disks'] },
-  (input) => {
-    const shortage = dueMembers(input).length > 0 && shortageOf(input);
-    return shortage ? fail('VolumeTooSmall', shortage) : proceed;
-  },
+  (input) => (dueMembers(input).length > 0 && shortageOf(input)) || proceed,
 );
 
 export const volumeMoves: Feature = {

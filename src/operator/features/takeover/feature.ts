@@ -38,7 +38,7 @@ import { objectChanges, spentLabels } from './old-objects.ts';
 import { planOf } from './plan.ts';
 import { nextPhase, ownerStrike, progressOf } from './progress.ts';
 import { rescueReport } from './rescue.ts';
-import { crowdedNodes, ownerWarnings } from './troubles.ts';
+import { crowdedNodes, ownerWarnings, withdrawalOf } from './troubles.ts';
 import { setting, whatNext } from './what-next.ts';
 
 export const takeover: Feature = {
@@ -102,9 +102,7 @@ export const moveMembers: Requester = (input) => {
   }
   if (!progress || objectChanges(progress).length > 0)
     return requested({ ...subject, phase: 'Waiting' }, unfinished(input));
-  const mayTurn = !isBack && progress.set && !input.cluster.spec.bootstrap?.adopt?.giveBack;
-  const withdrawal = mayTurn && { withdrawal: 'set spec.bootstrap.adopt.giveBack' };
-  return [{ ...subject, ...withdrawal, ...planMove(progress) }];
+  return [{ ...subject, withdrawal: withdrawalOf(progress), ...planMove(progress) }];
 };
 
 export const awaitTakeover = requester(

@@ -1,9 +1,11 @@
+import type { Suggestion } from '../../api/cluster/remedies.ts';
 import { advised, type Cause } from '../../api/conditions.ts';
 import { reasonOf } from '../../core/member-reason.ts';
 import { quorumOf, voters, withReason } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
 import { isMoving } from './carried-spec.ts';
 import { isDeleted, type Progress, progressOf } from './progress.ts';
+import { setting } from './what-next.ts';
 
 /** What a person should know while members move, and no step can mend. */
 
@@ -13,7 +15,8 @@ const joinMax = { ms: 300_000, restarts: 5 };
 /** Names a learner that has not come up in time. It has no vote, so it stays and may still do so. */
 export function failedJoin(input: PlanInput): Cause | undefined {
   const { cluster, state, nowMs } = input;
-  const { phase, old = [] } = progressOf(input) ?? {};
+  const progress = progressOf(input);
+  const { phase, old = [] } = progress ?? {};
   const learner = state.members.find(
     ({ isLearner, report, nodeTrouble }) => isLearner && !report && !nodeTrouble,
   );
@@ -25,15 +28,18 @@ export function failedJoin(input: PlanInput): Cause | undefined {
   const [pod, at] = [returnPod?.metadata?.name, `-n ${cluster.metadata.namespace}`];
   const reason = 'JoinFailed';
   const member = learner.name;
-  if (pod === undefined)
+  if (pod === undefined) {
+    const withdrawal = progress && withdrawalOf(progress);
     return advised(
       { reason, message: `learner ${withReason(learner)}; the cluster serves without it` },
       {
         member,
-        action: 'Correct the spec or the cause, or set giveBack',
+        action: 'Correct the spec or the cause',
         command: input.settings.advice.edit(cluster),
       },
+      ...(withdrawal ? [{ ...withdrawal, member }] : []),
     );
+  }
   return advised(
     {
       reason,
@@ -52,6 +58,13 @@ export function failedJoin(input: PlanInput): Cause | undefined {
       command: `kubectl delete pvc ${at} ${claimName}`,
     },
   );
+}
+
+/** Undefined once the takeover is on its way back, or has none. */
+export function withdrawalOf({ cluster, reason, set }: Progress): Suggestion | undefined {
+  if (reason === 'GivingBack' || !set || cluster.spec.bootstrap?.adopt?.giveBack) return undefined;
+  const action = 'To withdraw it, give the cluster back';
+  return { action, command: setting(cluster, { giveBack: true }) };
 }
 
 /** Old and new voters may share a node, and four voters cannot spare two. */

@@ -6,6 +6,7 @@ import {
 import { advised, type Cause, isoSeconds, sentences } from '../../api/conditions.ts';
 import { describeAction } from '../../core/action.ts';
 import { memberPlan } from '../../core/member-plans.ts';
+import { otherImage } from '../../core/operations/remedy.ts';
 import { hasQuorum, type MemberState } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
 import { hasAllButImage, refusesData, requiredImage } from '../../core/template/data-format.ts';
@@ -18,8 +19,14 @@ export function stallOf(input: PlanInput, update: UpdateStatus): Cause | undefin
   const { failure, phase, specHash, backup } = update;
   if (phase === 'BackingUp' && (backupPlaceOf(input) ?? backupOf(input, update)) === undefined) {
     const name = cluster.spec.updateStrategy?.backup?.scheduleRef;
-    const message = `the update has not begun: this cluster has no EtcdBackupSchedule ${name}; create it, or change spec.updateStrategy.backup`;
-    return { reason: 'BackupFailed', message };
+    const message = `the update has not begun: this cluster has no EtcdBackupSchedule ${name}`;
+    return advised(
+      { reason: 'BackupFailed', message },
+      {
+        action: 'Create it, or update without a backup',
+        command: settings.advice.patch(cluster, { updateStrategy: { backup: null } }),
+      },
+    );
   }
   if (failure === undefined) return undefined;
   // The hash includes the annotation, so this value is always a new one.
@@ -73,7 +80,7 @@ export function blockedByData(
     {
       cause: 'NewerData',
       action: `Set a working image of the new version, or restore ${backup} with spec.restore`,
-      command: input.settings.advice.edit(input.cluster),
+      command: input.settings.advice.patch(input.cluster, otherImage),
     },
   );
 }

@@ -1,6 +1,7 @@
 import { strategyByDefault } from '../../api/cluster/upgrades.ts';
 import { event } from '../../core/action.ts';
 import { reconcileLimits } from '../../core/limits.ts';
+import { withdrawing } from '../../core/operations/remedy.ts';
 import type { Requester } from '../../core/operations/request.ts';
 import { about } from '../../core/operations/request.ts';
 import { isResting } from '../../core/refusals.ts';
@@ -54,7 +55,9 @@ export const awaitUpdate: Requester = (input) => {
   if (update.phase === 'Pending')
     return [{ ...request, outcome, window: startWait(input) ?? 'its turn' }];
   if (update.phase === 'BackingUp' && backupOf(input, update) !== undefined) {
-    const withdrawal = 'remove spec.updateStrategy.backup';
+    const withdrawal = withdrawing(input, 'remove spec.updateStrategy.backup', {
+      updateStrategy: { backup: null },
+    });
     return [{ ...request, phase: 'Verifying', outcome, limitMs: backupMsMax, withdrawal }];
   }
   if (!isUnderWay(update) || input.askedUpdate?.isHeld !== true) return [];

@@ -14,13 +14,13 @@ import { describeChange } from './describe-change.ts';
 import { planAccess } from './plan-access.ts';
 import { withPublicReports } from './public-reports.ts';
 
+export const lockOutWarning =
+  'etcd requires authentication and rejects the operator: members cannot be added, replaced or removed';
+
 export const users: Feature = {
   prepare: withPublicReports,
   report: ({ cluster, observed, state: { isLoginRefused }, settings }, _, soFar) => {
     const verdict = authVerdict(cluster, observed.access, isLoginRefused, settings.advice);
-    const warning =
-      'etcd requires authentication and rejects the operator: members cannot be added, replaced or ' +
-      'removed';
     const isWell = ['Healthy', 'Progressing'].includes(soFar.phase);
     const isDegraded = isLoginRefused && verdict?.status === 'False';
     const isOnlyFault = isDegraded && conditionIn(soFar, 'Degraded')?.status === 'False';
@@ -30,7 +30,7 @@ export const users: Feature = {
         verdict && { type: 'AuthReady', ...verdict },
         isOnlyFault ? { ...verdict, type: 'Degraded', status: 'True' } : undefined,
       ],
-      warnings: isLoginRefused ? [warning] : [],
+      warnings: isLoginRefused ? [lockOutWarning] : [],
     };
   },
 };
