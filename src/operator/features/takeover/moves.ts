@@ -6,6 +6,7 @@ import { advised, conditionIn } from '../../api/conditions.ts';
 import { apiVersion } from '../../api/etcd-cluster.ts';
 import { event, type Permit, type StopOldMember } from '../../core/action.ts';
 import { alarmsOf } from '../../core/alarms.ts';
+import { isDown } from '../../core/liveness.ts';
 import { deletionOf } from '../../core/node-trouble.ts';
 import { change, type TakeoverAction } from '../../core/observed/takeover.ts';
 import { askPermit, exempt } from '../../core/operations/gate.ts';
@@ -372,7 +373,9 @@ function leave(progress: Progress): Move {
     Number(isLearner || !health.isHealthy),
   );
   if (next === undefined) return awaiting(progress, 'Stopping', 'the new members are stopping');
-  const hindrance = next.isLearner || !next.health.isHealthy ? undefined : oldHindranceOf(progress);
+  // A voter that is down keeps an old one from joining again. One missed answer does not show that.
+  const isInTheWay = next.isLearner || isDown(progress, next);
+  const hindrance = isInTheWay ? undefined : oldHindranceOf(progress);
   const transfer = handOver(progress, next);
   return (
     hindered(progress, hindrance) ??

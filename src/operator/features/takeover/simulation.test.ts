@@ -112,6 +112,26 @@ test('a change that something keeps undoing ends in Stalled, and the takeover th
   assert.match(stalled, /^marking Service old to be kept failed: .* undoes it at once/);
 });
 
+test('a new member that misses an answer does not leave while an old one is missing', async () => {
+  const options = { kind: 'preStop', replicas: 3, namespace: 'db', image: 'old' } as const;
+  const world = new OldWorld(options, seededRandom(1));
+  const story = new Story(world, { size: 3, ending: 'giveBack', turn: 'Held' });
+  let passesLeft = 8;
+  await story.run('missed answer', {}, () => {
+    const [last, other] = world.members.filter(({ name }) => name.startsWith('main-'));
+    const isLeaving = world.cluster.status?.takeover?.phase === 'Leaving';
+    if (!isLeaving || !last || other || passesLeft === 0) return;
+    passesLeft -= 1;
+    world.leader = world.members.find(({ name }) => name === 'old-0')?.id ?? 0n;
+    // The pod's hook removes its member, and its script adds it again at the next start.
+    world.members = world.members.filter(({ name }) => name !== 'old-2');
+    world.kill('old-2');
+    world.strains.begin('unseen', last.name, 10_000);
+    story.meet('an old pod restarts');
+  });
+  assert.equal(passesLeft, 0);
+});
+
 test('the label on a claim gives up one member, and not the next that a script adds', async () => {
   const [point, event] = ['GivingBack Joining mixed', 'the first old member has an emptied disk'];
   const { hasMet } = await runTakeoverPair({ story: 'takeover with scripts', point, event });
