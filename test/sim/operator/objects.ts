@@ -153,13 +153,6 @@ export function quorum(voters: number): number {
   return Math.floor(voters / 2) + 1;
 }
 
-/** Returns false unless the new size is larger. */
-export function askForMore(volume: Volume, sizeRequest: string): boolean {
-  const isMore = bytesOf(sizeRequest) > bytesOf(volume.sizeRequest);
-  if (isMore) volume.sizeRequest = sizeRequest;
-  return isMore;
-}
-
 export function workloadOf(plan: MemberPlan, uid: string, stored: V1StatefulSet): Workload {
   const { ordinal, bootstrap, templateHash, image, volumeId, tls, recovery, restore } = plan;
   const { volumeBytes, quotaBytes } = plan;

@@ -333,9 +333,9 @@ export class OldWorld extends World {
         this.members = this.members.filter(({ id }) => id !== process.memberId);
       this.#processes.delete(name);
     }
-    // Kubelet kills a pod at the end of its grace period.
+    // Kubelet kills a pod at the end of its grace period, also within a leap of the clock.
     const isDue =
-      new Date(pod.metadata?.deletionTimestamp ?? NaN).getTime() <= this.clock.wallMs() + 20_000;
+      new Date(pod.metadata?.deletionTimestamp ?? NaN).getTime() <= this.old.nowMs + 15_000;
     if (!isDue && this.random.below(2) === 0) return;
     if (isDeleted(pod)) return this.old.patch('Pod', podName, { metadata: { finalizers: [] } });
     const disk = this.#disks.get(name);

@@ -2,6 +2,7 @@
 import { conditionIn } from '../../../src/operator/api/conditions.ts';
 import type { EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
 import { replaceAnnotation } from '../../../src/operator/core/operations/remedy.ts';
+import { isUnderWay } from '../../../src/operator/core/template/last-good.ts';
 import { hostLabel, type Node, zoneLabel } from './nodes.ts';
 import { quorum } from './objects.ts';
 import { isRepelling, reaches, takes } from './scheduler.ts';
@@ -22,7 +23,12 @@ function singlePoints(world: World, label: string): readonly string[] {
 export function hasNeedlessMajority(world: World): boolean {
   const { length } = world.voters();
   const [workload] = [...world.workloads.values(), ...world.instances.values()];
-  const open = [...world.nodes.all.values()].filter((one) => takes(one, workload?.pod.spec));
+  // While an update is under way, a new member gets the manifest's selector.
+  const { spec, status } = world.cluster;
+  const { nodeSelector = {} } = spec.podTemplate.spec;
+  const present = workload?.pod.spec;
+  const next = present && isUnderWay(status?.update) ? { ...present, nodeSelector } : present;
+  const open = [...world.nodes.all.values()].filter((one) => takes(one, next));
   return [hostLabel, zoneLabel].some((label) => {
     const places = new Set(open.flatMap(({ labels }) => labels[label] ?? [])).size;
     const isAvoidable = length - Math.ceil(length / places) >= quorum(length);

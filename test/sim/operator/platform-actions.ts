@@ -1,20 +1,14 @@
 /** What the operator's writes to Kubernetes do in the world. A refused write throws. */
 import type { KubernetesObject } from '@kubernetes/client-node';
 import { recoveryByDefault } from '../../../src/operator/api/cluster/recovery.ts';
+import { bytesOf } from '../../../src/operator/api/quantity.ts';
 import type { Permit, PlatformAction } from '../../../src/operator/core/action.ts';
 import type { MemberPlan } from '../../../src/operator/core/member-plan.ts';
 import { secretOf } from '../../../src/operator/features/tls/io/secret-of.ts';
 import { KubernetesError } from '../../../src/operator/kubernetes-client/kubernetes-client.ts';
 import { writeSecret } from './authorities.ts';
 import { downAmong, type Fact } from './facts.ts';
-import {
-  askForMore,
-  emptyVolume,
-  quorum,
-  type Volume,
-  type Workload,
-  workloadOf,
-} from './objects.ts';
+import { emptyVolume, quorum, type Volume, type Workload, workloadOf } from './objects.ts';
 import { judgeReplacement } from './placement.ts';
 import { hasNodeFor } from './scheduler.ts';
 import { noteImage, saveBackup } from './updates.ts';
@@ -89,7 +83,10 @@ function changeVolume(world: World, action: Extract<PlatformAction, { volumeName
   if (volume?.id !== action.volumeId) return;
   switch (action.kind) {
     case 'grow-volume':
-      if (!askForMore(volume, action.sizeRequest)) world.accuse('shrinks a volume');
+      // A late write may have asked for the same size, and a second one then changes nothing.
+      if (bytesOf(action.sizeRequest) < bytesOf(volume.sizeRequest))
+        world.accuse('shrinks a volume');
+      volume.sizeRequest = action.sizeRequest;
       return;
     case 'label-volume':
       return;
