@@ -19,9 +19,9 @@ import {
   collectAfterGrowth,
   collectUnderPressure,
   collectYoungBuffers,
+  growYoungUnderLoad,
   NodeMemory,
   releaseWhenIdle,
-  sizeYoungGeneration,
   slowWhenIdle,
   trimAfterGrowth,
   tuneCollector,
@@ -89,6 +89,7 @@ async function serve(config: Config, log: Log, rootPassword?: RootPassword): Pro
   inlineGlobals();
   const memory = new NodeMemory();
   releaseWhenIdle(memory, systemClock);
+  growYoungUnderLoad(memory, systemClock);
   collectUnderPressure(memory, systemClock, ownLimits().memoryBytes);
   const signal = nextSignal(log);
   const starting = RunningMember.start(config, log, systemEnvironment, rootPassword).then(
@@ -110,7 +111,6 @@ async function serve(config: Config, log: Log, rootPassword?: RootPassword): Pro
   tuneCollector();
   const intervals = slowWhenIdle(memory, systemClock);
   collectYoungBuffers(memory, intervals);
-  sizeYoungGeneration(memory, intervals);
   collectAfterGrowth(memory, systemClock);
   trimAfterGrowth(memory, systemClock);
   boundMappedStore(new ProcessMappings(), intervals);

@@ -5,10 +5,10 @@ import {
   collectAfterGrowth,
   collectUnderPressure,
   collectYoungBuffers,
+  growYoungUnderLoad,
   NodeMemory,
   type ProcessMemory,
   releaseWhenIdle,
-  sizeYoungGeneration,
   slowWhenIdle,
   trimAfterGrowth,
 } from './process-memory.ts';
@@ -16,13 +16,12 @@ import {
 const MIB = 1024 * 1024;
 
 function fakeProcess() {
-  const now = { anonymous: 200, heap: 20, buffers: 10, young: 2, allocated: 0, activeMs: 0 };
+  const now = { anonymous: 200, heap: 20, buffers: 10, allocated: 0, activeMs: 0 };
   const calls: string[] = [];
   const memory: ProcessMemory = {
     anonymousBytes: () => now.anonymous * MIB,
     heapBytes: () => now.heap * MIB,
     oldBytes: () => now.heap * MIB,
-    youngBytes: () => now.young * MIB,
     allocatedBytes: () => now.allocated * MIB,
     letYoungGrow: (mayGrow) => void calls.push(mayGrow ? 'grow' : 'hold'),
     bufferBytes: () => now.buffers * MIB,
@@ -58,17 +57,18 @@ test('memory is released once after a load, and never during it', () => {
   assert.deepEqual(callsWithin(60), ['shrink', 'trim']);
 });
 
-test('the young generation grows only under load, and is shrunk once after it', () => {
+test('the young generation may grow only while a heavy load lasts', () => {
   const { now, memory, clock, callsWithin } = fakeProcess();
-  let mibPerSecond = 5;
+  let mibPerSecond = 10;
   clock.every(10, () => (now.allocated += mibPerSecond / 100));
-  sizeYoungGeneration(memory, clock);
-  assert.deepEqual(callsWithin(120), ['hold']);
-  mibPerSecond = 100;
-  assert.deepEqual(callsWithin(120), ['grow']);
-  [mibPerSecond, now.young] = [5, 16];
-  assert.deepEqual(callsWithin(25), ['hold']);
-  assert.deepEqual(callsWithin(600), ['shrink']);
+  growYoungUnderLoad(memory, clock);
+  const callsAt = (rate: number, seconds: number): string[] => {
+    mibPerSecond = rate;
+    return callsWithin(seconds);
+  };
+  assert.deepEqual([...callsAt(200, 2), ...callsAt(10, 60)], []);
+  assert.deepEqual(callsAt(200, 60), ['grow']);
+  assert.deepEqual(callsAt(10, 60), ['hold']);
 });
 
 test('growing buffers are collected young, and watched closely only while they grow', () => {

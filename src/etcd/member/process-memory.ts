@@ -30,12 +30,8 @@ const BUFFER_BYTES_PER_HEAP_BYTE = 2;
 /** Buffers are checked often only while they grow. */
 const YOUNG_CHECK_MS = { growing: 4, quiet: 100 };
 
-/**
- * From `busyBytesPerMs` of new objects on, a small young generation would be collected too often.
- * Two checks in a row must find that rate, which one scrape of the metrics reaches too. A young
- * generation above `smallBytes` is shrunk after `calmMs` without such a load.
- */
-const YOUNG_SIZE = { checkMs: 250, busyBytesPerMs: 48_000, calmMs: 30_000, smallBytes: 6 * MIB };
+/** From this rate of new objects on, a small young generation would be collected too often. */
+const YOUNG_GROWTH = { bytesPerSecond: 48 * MIB, secondsMin: 3 };
 
 /** Other versions may not know some of V8's flags, and would complain on standard error. */
 const hasKnownFlags = process.version.startsWith('v26.');
@@ -46,8 +42,6 @@ export interface ProcessMemory {
   heapBytes(): number;
   /** The heap without its young generation. */
   oldBytes(): number;
-  /** The young generation's pages, used or not. */
-  youngBytes(): number;
   /** The sum of all objects that were ever allocated. */
   allocatedBytes(): number;
   /** Whether V8 may enlarge the young generation. */
@@ -198,30 +192,19 @@ export function collectYoungBuffers(memory: ProcessMemory, clock: Intervals): vo
 }
 
 /**
- * Lets the young generation follow the load. V8 enlarges it under any load that lasts, and shrinks
- * it only in an idle process, so a member at an ordinary rate would hold 16 MiB for nothing.
+ * Lets the young generation grow only under a heavy load that lasts. V8 would enlarge it under any
+ * load, so that a member at an ordinary rate held 16 MiB for nothing; bin/etcd-ts stops that. Only
+ * `releaseWhenIdle` shrinks it, since that takes a pause of 100 ms and discards optimized code.
  */
-export function sizeYoungGeneration(memory: ProcessMemory, clock: Intervals): void {
-  const { checkMs, busyBytesPerMs, calmMs, smallBytes } = YOUNG_SIZE;
-  let last = {
-    bytes: memory.allocatedBytes(),
-    ms: clock.monotonicMs(),
-    isFast: false,
-    isBusy: false,
-  };
-  let shrinksAtMs = last.ms + calmMs;
-  memory.letYoungGrow(false);
-  clock.every(checkMs, () => {
-    const [bytes, ms] = [memory.allocatedBytes(), clock.monotonicMs()];
-    const isFast = !(bytes - last.bytes <= busyBytesPerMs * Math.max(ms - last.ms, checkMs));
-    const isBusy = isFast && last.isFast;
-    if (isBusy !== last.isBusy) memory.letYoungGrow(isBusy);
-    last = { bytes, ms, isFast, isBusy };
-    if (isBusy) shrinksAtMs = ms + calmMs;
-    if (ms < shrinksAtMs) return;
-    shrinksAtMs = Number.POSITIVE_INFINITY;
-    if (memory.youngBytes() <= smallBytes) return;
-    if (memory.heapBytes() <= COLLECTED_HEAP_BYTES_MAX) memory.collect('shrink');
+export function growYoungUnderLoad(memory: ProcessMemory, clock: Clock): void {
+  const { bytesPerSecond, secondsMin } = YOUNG_GROWTH;
+  let bytes = memory.allocatedBytes();
+  let busySeconds = 0;
+  clock.every(1_000, () => {
+    const [before, mayGrow] = [bytes, busySeconds >= secondsMin];
+    bytes = memory.allocatedBytes();
+    busySeconds = bytes - before >= bytesPerSecond ? busySeconds + 1 : 0;
+    if (busySeconds >= secondsMin !== mayGrow) memory.letYoungGrow(!mayGrow);
   });
 }
 
@@ -282,14 +265,8 @@ export class NodeMemory implements ProcessMemory {
     return spaces.reduce((sum, space) => sum + space.space_used_size, 0);
   }
 
-  youngBytes(): number {
-    const young = getHeapSpaceStatistics().find((space) => space.space_name === 'new_space');
-    return young?.physical_space_size ?? 0;
-  }
-
-  /** Older versions do not count, and so never seem calm. */
   allocatedBytes(): number {
-    return hasKnownFlags ? getHeapStatistics().total_allocated_bytes : Number.NaN;
+    return hasKnownFlags ? getHeapStatistics().total_allocated_bytes : 0;
   }
 
   letYoungGrow(mayGrow: boolean): void {
