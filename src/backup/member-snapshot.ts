@@ -102,8 +102,8 @@ async function open(asked: Asked): Promise<Omit<MemberSnapshot, 'figures'>> {
 }
 
 /** Undefined if the member refuses, as it does when it compacts between the two calls. */
-async function figuresOf({ source, connection }: Asked): Promise<Figures | undefined> {
-  const deadline = hashDeadlineOf(source);
+async function figuresOf({ source, connection, member }: Asked): Promise<Figures | undefined> {
+  const deadline = hashDeadlineOf(source, member.status?.dbSize);
   // 0 means the newest revision, which etcd refuses to hash by its number if it is compacted.
   const hashed = await connection
     .call(methods.Maintenance.HashKV, { revision: 0 }, deadline)

@@ -37,8 +37,8 @@ export type Sighting = {
 
 /** Other members are useful, but not worth a wait. */
 const otherMemberMs = 2_000;
-/** Hashing a large database is slow. */
-const hashMsMin = 10 * 60_000;
+/** For each started GiB of a store. With small keys on a network disk, each key can cost a read. */
+const hashMsPerGib = 10 * 60_000;
 
 export function sourceOf({ session, flags }: Call): Source {
   const timeouts = ['dial-timeout', 'command-timeout'].map((name) => flags.number(name));
@@ -49,8 +49,8 @@ export function deadlineOf({ answerMs }: Source): number {
   return Date.now() + answerMs;
 }
 
-export function hashDeadlineOf({ answerMs }: Source): number {
-  return Date.now() + Math.max(answerMs, hashMsMin);
+export function hashDeadlineOf({ answerMs }: Source, storeBytes = 0): number {
+  return Date.now() + Math.max(answerMs, hashMsPerGib * Math.ceil((storeBytes + 1) / 2 ** 30));
 }
 
 /**
@@ -133,7 +133,7 @@ export async function sight(
       const asking = connection.call(
         methods.Maintenance.HashKV,
         { revision: note.revision },
-        hashDeadlineOf(source),
+        hashDeadlineOf(source, after.dbSize),
       );
       const found = await asking.catch(refusedOnly);
       return found?.compactRevision === note.compactRevision ? found.hash === note.hash : undefined;

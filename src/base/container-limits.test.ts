@@ -77,8 +77,6 @@ test('threads follow the cores within bounds', () => {
   assert.deepEqual([0.5, 2, 3.5, 64, undefined].map(threads), [3, 3, 4, 4, 4]);
 });
 
-const ownFlags = '--disable-sigusr1 --semi-space-growth-factor=1 ';
-
 /** Runs the launcher on a fake system. Returns Node's arguments, then the trim threshold. */
 function launched(t: TestContext, system: Record<string, string>, environment = {}): string {
   const root = mkdtempSync(join(tmpdir(), 'launcher-'));
@@ -94,7 +92,7 @@ function launched(t: TestContext, system: Record<string, string>, environment = 
   for (const [path, content] of Object.entries(system)) write(path, content);
   const env = { PATH: process.env['PATH'], ...environment };
   const output = execFileSync(join(root, 'bin/etcd-ts'), ['server', 'a b'], { env });
-  return output.toString().trim().replace(`${root}/`, '').replace(ownFlags, '');
+  return output.toString().trim().replace(`${root}/`, '').replace('--disable-sigusr1 ', '');
 }
 
 test('the launcher gives the heap half of the smallest enclosing memory limit', (t) => {

@@ -89,7 +89,6 @@ async function serve(config: Config, log: Log, rootPassword?: RootPassword): Pro
   inlineGlobals();
   const memory = new NodeMemory();
   releaseWhenIdle(memory, systemClock);
-  growYoungUnderLoad(memory, systemClock);
   collectUnderPressure(memory, systemClock, ownLimits().memoryBytes);
   const signal = nextSignal(log);
   const starting = RunningMember.start(config, log, systemEnvironment, rootPassword).then(
@@ -112,6 +111,7 @@ async function serve(config: Config, log: Log, rootPassword?: RootPassword): Pro
   const intervals = slowWhenIdle(memory, systemClock);
   collectYoungBuffers(memory, intervals);
   collectAfterGrowth(memory, systemClock);
+  growYoungUnderLoad(memory, systemClock);
   trimAfterGrowth(memory, systemClock);
   boundMappedStore(new ProcessMappings(), intervals);
   void serveRootResets(member);

@@ -26,7 +26,8 @@ export const shortDescriptions: Descriptions = {
     etcdctl's help names a command or flag that no case uses. CASES=auth,keys picks cases.
     See docs/internals/testing.md#what-the-etcdctl-suite-compares`,
   faults: `Paused leaders and damaged data directories under load, with linearizability checked;
-    real disks that fail once, fill up or disappear and then recover; members under memory limits
+    real disks that fail once, fill up or disappear and then recover; what a list reads from a cold
+    store; members under memory limits
     of 256 and 128 MiB. SOAK_SECONDS=86400 runs the latter for a day. With SOAK_SPEED=48 and
     libfaketime, the members' clocks cover that day in half an hour.`,
   crash: `Members that are killed under load restart unaided; damaged logs are repaired or refused.

@@ -408,12 +408,17 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
   async #copyFile(path: string): Promise<void> {
     const copying = (this.#root as unknown as Internals).backup(path, true);
     if (this.sizeBytes() <= cachedStoreBytesMax()) return await copying;
+    // The copy may begin some commits later, and so not keep the pages that the prefetch follows.
+    const pin = this.#pinLatest();
     const ended = new AbortController();
     const lead = async (): Promise<void> =>
       await this.#prefetcher().leadCopy(this.#lastMeta(), path, ended.signal);
     // The copy does without its prefetch if that fails.
     lead().catch(() => {});
-    await copying.finally(() => ended.abort());
+    await copying.finally(() => {
+      ended.abort();
+      pin.done();
+    });
   }
 
   async close(): Promise<void> {

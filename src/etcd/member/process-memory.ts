@@ -193,13 +193,21 @@ export function collectYoungBuffers(memory: ProcessMemory, clock: Intervals): vo
 
 /**
  * Lets the young generation grow only under a heavy load that lasts. V8 would enlarge it under any
- * load, so that a member at an ordinary rate held 16 MiB for nothing; bin/etcd-ts stops that. Only
- * `releaseWhenIdle` shrinks it, since that takes a pause of 100 ms and discards optimized code.
+ * load, so that a member at an ordinary rate held 16 MiB for nothing. Call it after
+ * `tuneCollector`.
+ *
+ * Shrinking pauses the member for up to 100 ms and discards optimized code. So it happens once, for
+ * what the start has added, and later only in `releaseWhenIdle`.
  */
 export function growYoungUnderLoad(memory: ProcessMemory, clock: Clock): void {
   const { bytesPerSecond, secondsMin } = YOUNG_GROWTH;
   let bytes = memory.allocatedBytes();
   let busySeconds = 0;
+  memory.letYoungGrow(false);
+  // The first requests do not wait for it.
+  void clock.after(1_000).then(() => {
+    if (memory.heapBytes() <= COLLECTED_HEAP_BYTES_MAX) memory.collect('shrink');
+  });
   clock.every(1_000, () => {
     const [before, mayGrow] = [bytes, busySeconds >= secondsMin];
     bytes = memory.allocatedBytes();
