@@ -346,7 +346,8 @@ export class Story {
     const isStopping =
       pods.some(isDeleted) ||
       pods.length > (world.statefulSet?.spec?.replicas ?? 0) ||
-      world.ourDown.size > 0;
+      world.ourDown.size > 0 ||
+      voters.some((one) => world.workloads.has(one.name) && world.isLeaving(one.name));
     if (isStopping || voters.filter(({ id }) => world.runs(id)).length <= quorum(voters.length))
       return;
     const node = world.nodeOf(name);
