@@ -41,8 +41,15 @@ export type PlatformAction =
   /** Server-side apply. The local platform only remembers kind, name and hash. */
   | { readonly kind: 'apply-object'; readonly object: KubernetesObject; readonly hash: string }
   | { readonly kind: 'delete-network-policy'; readonly name: string; readonly uid: string }
-  /** Writes a Secret, issuing any requested certificates with fresh keys. */
-  | { readonly kind: 'write-secret'; readonly secret: SecretPlan }
+  /**
+   * Writes a Secret, issuing any requested certificates with fresh keys. It fails unless the Secret
+   * is absent or still has the observed `version`: a late write could bring a removed CA back.
+   */
+  | {
+      readonly kind: 'write-secret';
+      readonly secret: SecretPlan;
+      readonly version?: string | undefined;
+    }
   | { readonly kind: 'ensure-volume'; readonly volume: VolumePlan }
   /** Requests a larger size. A refusal is recorded on the volume and does not fail the action. */
   | ({ readonly kind: 'grow-volume'; readonly sizeRequest: string } & VolumeNamed)

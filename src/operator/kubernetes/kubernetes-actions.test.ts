@@ -428,3 +428,16 @@ test('only our gate is taken off, and only from that pod', async () => {
     { op: 'remove', path: '/spec/schedulingGates/1' },
   ]);
 });
+
+test('a Secret is written only at its observed version, or created', async () => {
+  const bench = new Bench();
+  const record = { version: 0, trusted: [], withdrawn: [] };
+  const pair = { kind: 'none' } as const;
+  const secret = { name: 'main-peer-tls', pair, caBundle: '', changedMs: 0, recipe: '', record };
+  for (const version of ['7', undefined])
+    await bench.actions.execute(cluster, { kind: 'write-secret', secret, version });
+  assert.deepEqual(
+    bench.calls.map(({ body }) => (body as KubernetesObject).metadata?.resourceVersion),
+    ['7', '1'],
+  );
+});

@@ -91,8 +91,11 @@ export class KubernetesActions {
           { namespace, name: action.name },
           action.uid,
         );
-      case 'write-secret':
-        return await this.#apply(cluster, resources.secret, secretOf(cluster, action.secret));
+      case 'write-secret': {
+        const secret = secretOf(cluster, action.secret);
+        const metadata = { ...secret.metadata, resourceVersion: action.version ?? NO_VERSION };
+        return await this.#apply(cluster, resources.secret, { ...secret, metadata });
+      }
       case 'ensure-volume':
         return await this.#ensureVolume(cluster, action.volume);
       case 'ensure-member':

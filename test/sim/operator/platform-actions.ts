@@ -23,8 +23,11 @@ export function execute(world: World, action: PlatformAction, stored: Kubernetes
       return;
     case 'apply-object':
       return void world.objects.set(`${stored.kind}/${stored.metadata?.name}`, stored);
-    case 'write-secret':
+    case 'write-secret': {
+      const present = world.api.get('Secret', action.secret.name);
+      if (present && present.metadata?.resourceVersion !== action.version) conflict();
       return writeSecret(world, secretOf(world.cluster, action.secret));
+    }
     case 'refresh-instance': {
       const instance = world.instances.get(action.memberName);
       if (instance?.uid === action.instanceUid) instance.refreshedMs = action.atMs;

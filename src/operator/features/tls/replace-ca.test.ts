@@ -193,3 +193,22 @@ test('TLSReady follows the facts while settings change, in hibernation and in a 
   await operator.pass();
   assert.equal(reason(), 'Issuing');
 });
+
+test('a late write of a Secret fails once a later one has landed', async () => {
+  const { world } = await running();
+  let isSent = false;
+  const operator = new Operator(world, {
+    mishap: (_, call) => {
+      if (isSent || call !== 'write-secret') return undefined;
+      isSent = true;
+      return 'deposed';
+    },
+  });
+  const old = world.cluster.status?.tlsAuthorities?.client?.trusted.join() ?? '';
+  world.annotate(replaceCaAnnotation, old);
+  for (let pass = 0; pass < 2; pass += 1) await operator.pass();
+  operator.flush();
+  await operator.settle();
+  assert.ok(world.trace.includes('  a late write-secret is refused'));
+  assert.ok(!world.cluster.status?.tlsAuthorities?.client?.trusted.includes(old));
+});

@@ -63,8 +63,12 @@ export const ensureCertificates = chore({ needs: [], goesFirst: true }, (input) 
   const { writes, requests } = certificates;
   if (writes.length > 0) {
     const names = writes.map(({ name }) => name).join(', ');
+    const found = input.observed.tls?.secrets ?? [];
     return act('IssuingCertificates', [
-      ...writes.map((secret): Action => ({ kind: 'write-secret', secret })),
+      ...writes.map((secret): Action => {
+        const { version } = found.find(({ name }) => name === secret.name) ?? {};
+        return { kind: 'write-secret', secret, version };
+      }),
       event('Normal', 'CertificatesWritten', `wrote certificates to ${names}`),
     ]);
   }

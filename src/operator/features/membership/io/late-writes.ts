@@ -111,5 +111,6 @@ function isDisruptive(action: Action): boolean {
 }
 
 function namesVersion(action: PlatformAction): boolean {
-  return action.kind === 'ensure-member' || 'workloadName' in action || 'volumeName' in action;
+  if (action.kind === 'ensure-member' || action.kind === 'write-secret') return true;
+  return 'workloadName' in action || 'volumeName' in action;
 }
