@@ -77,7 +77,9 @@ function faultTolerant(input: PlanInput): Verdict | undefined {
     !one.nodeTrouble;
   if (all.some(({ old }) => old))
     return tolerance('Unknown', 'NotPlaced', 'the takeover has not placed the members yet');
-  if (!hasQuorum(state) || !all.every(isPlaced))
+  // Without a login, a learner that is down may have been promoted.
+  const mayVote = state.isLoginRefused ? state.members.filter(({ listed }) => listed) : all;
+  if (!hasQuorum(state) || !mayVote.every(isPlaced))
     return tolerance('Unknown', 'NotPlaced', 'not every voter runs on a ready node');
   if (all.length < 3)
     return tolerance('False', 'TooFewMembers', 'the failure of any member would stop the cluster');

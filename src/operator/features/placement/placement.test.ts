@@ -308,6 +308,15 @@ test('a cluster with a voter on a silent node is not called fault tolerant', () 
   assert.equal(conditionIn(status, 'FaultTolerant')?.reason, 'NotPlaced');
 });
 
+test('without a login, a silent learner leaves the number of voters unknown', () => {
+  const members = on('a1 b1 c1', {
+    'main-0': { report: { isLoginRefused: true } },
+    'main-2': { listed: { isLearner: true }, report: false, instance: { isReady: false } },
+  });
+  const { status } = run(ill, members, nodes('a1 b1 c1'));
+  assert.equal(conditionIn(status, 'FaultTolerant')?.reason, 'NotPlaced');
+});
+
 test('voters that are being stopped get no verdict on their spread', () => {
   const members = on('a1 a1 b1', { 'main-0': { workload: false } });
   const { status } = run(ill, members, nodes('a1 b1'));
