@@ -4,6 +4,7 @@ import { strategyByDefault } from '../api/cluster/upgrades.ts';
 import type { MemberStatus } from '../api/etcd-cluster.ts';
 import { reconcileLimits } from './limits.ts';
 import {
+  awaitsRestart,
   hasData,
   isStuck,
   lacksImage,
@@ -129,9 +130,16 @@ export function hasNoVote({ state, nowMs }: PlanInput, member: MemberState): boo
   if (stageNow(member.workload ?? {}, 'peer') === state.tls.cutOffStage) return true;
   // Kubelet reports late, so an answer outweighs the pod's status.
   if (member.report !== undefined && member.liveness.cause !== 'Hang') return false;
+  // One that answers may lack only a quorum, which a restart that is under way may bring.
+  if (member.report !== undefined && state.members.some(isRestarting)) return false;
   const { isBeingDeleted, waitingSinceMs = Infinity } = member.instance ?? {};
   const isLate = !isBeingDeleted && nowMs - waitingSinceMs > reconcileLimits.downMsMin;
   return cannotStart(member) || isLate;
+}
+
+function isRestarting({ instance, workload, liveness }: MemberState): boolean {
+  if (instance === undefined || workload === undefined || liveness.state === 'Down') return false;
+  return awaitsRestart(instance, workload);
 }
 
 /** Whether it has served nothing for longer than a restart or a probe takes. */

@@ -192,6 +192,18 @@ test('a member that hangs after a manual edit is put back without a quorum', () 
   assert.equal(doing(passes.after(1)), 'ensure-member main-0');
 });
 
+test('a member that lacks only a quorum is not rolled back beside a restart under way', () => {
+  const passes = changed(next);
+  passes.after(0);
+  passes.more = noQuorum;
+  const unready = (spec: object) => ({ ...on(spec, {}), report: {} });
+  const restarting = { ...unready(good), instance: on(next, {}).instance ?? {} };
+  passes.after(1, { 'main-0': on(good, {}), 'main-1': restarting, 'main-2': unready(next) });
+  assert.equal(passes.after(600).status.update?.failedMember, 'main-2');
+  assert.equal(planned(passes.after(1)), undefined);
+  assert.equal(planned(passes.after(1, { 'main-1': unready(good) }))?.name, 'main-2');
+});
+
 test('a refused rollback says that the old template is meant, and a corrected spec heals', () => {
   const passes = failed(next);
   passes.more = { refusedWrites: [{ what: 'starting main-2', why: 'policy', atMs: 0 }] };
