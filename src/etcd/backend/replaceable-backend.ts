@@ -282,17 +282,18 @@ export class ReplaceableBackend implements Backend {
     const { limits = usualLimits } = this.#options;
     journal.takeRecorded();
     for (;;) {
+      const recorded = journal.takeRecorded();
+      const room = {
+        keys: limits.defragmentKeysPerTurn + 2 * recorded.keys,
+        bytes: limits.defragmentBytesPerTurn + 2 * recorded.bytes,
+      };
+      await Promise.all([this.#live.backend, copy].map((store) => journal.prefetch(store, room)));
       // The journal has keys of a long write whose values cannot be read yet.
       while (this.longWrite !== undefined) await this.longWrite;
       this.#assertGoingOn();
       if (journal.isFull) {
         throw new Error('too many keys were written while the store was defragmented, try again');
       }
-      const recorded = journal.takeRecorded();
-      const room = {
-        keys: limits.defragmentKeysPerTurn + 2 * recorded.keys,
-        bytes: limits.defragmentBytesPerTurn + 2 * recorded.bytes,
-      };
       const isMore = this.#live.backend.read((live) =>
         copy.write((txn) => journal.copySome(live, txn, room)),
       );

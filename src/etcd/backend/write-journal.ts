@@ -1,5 +1,6 @@
 import { latin1Text } from '../../base/bytes.ts';
 import {
+  type Backend,
   type Bucket,
   buckets,
   countSomeOf,
@@ -71,6 +72,28 @@ export class WriteJournal {
     if (!this.#appendedFrom.has(bucket)) this.#appendedFrom.set(bucket, Uint8Array.from(key));
   }
 
+  /**
+   * Prefetches in one store what the next `copySome` with this much room reads or replaces. Copying
+   * a large store has pushed those pages out of memory, and the copy's were never in it.
+   */
+  async prefetch(store: Pick<Backend, 'load' | 'loadRange'>, room: Amount): Promise<void> {
+    const next = new Map<Bucket, Uint8Array[]>();
+    let count = 0;
+    for (const entry of this.#keys) {
+      if (count++ >= room.keys) break;
+      const [bucket, key] = parse(entry);
+      if (next.get(bucket)?.push(key) === undefined) next.set(bucket, [key]);
+    }
+    // Pages are up to twice as large as their values.
+    const bounds = { to: undefined, entriesMax: room.keys + 1, bytesMax: 2 * room.bytes };
+    await Promise.allSettled([
+      ...[...this.#appendedFrom].map(([bucket, from]) =>
+        store.loadRange(bucket, { ...bounds, from }),
+      ),
+      ...[...next].map(([bucket, keys]) => store.load(bucket, keys)),
+    ]);
+  }
+
   /** Copies keys as `live` has them now, until `room` is used up; false when nothing is left. */
   copySome(live: ReadTxn, copy: WriteTxn, room: Amount): boolean {
     const isUsedUp = (): boolean => room.keys <= 0 || room.bytes <= 0;
@@ -95,12 +118,15 @@ export class WriteJournal {
       if (isUsedUp()) return true;
       this.#keys.delete(entry);
       this.#bytes -= entryBytes + entry.length;
-      const bucket = buckets[entry.charCodeAt(0)] as Bucket;
-      const key = Buffer.from(entry.slice(1), 'latin1');
+      const [bucket, key] = parse(entry);
       copyKey(bucket, key, live.get(bucket, key));
     }
     return false;
   }
+}
+
+function parse(entry: string): readonly [Bucket, Uint8Array] {
+  return [buckets[entry.charCodeAt(0)] as Bucket, Buffer.from(entry.slice(1), 'latin1')];
 }
 
 class RecordingTxn implements WriteTxn {

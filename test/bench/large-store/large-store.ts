@@ -6,6 +6,7 @@
  *
  *   OBJECTS=1750000 BYTES=2500   the keys and the size of their values; these make 7 GiB
  *   LIMIT_MIB=1024               the memory limit of each member, and of the backup's commands
+ *   STEPS='list|backup'          only the steps with these words; the first member is always filled
  *   SERVER=etcd                  runs Go etcd instead
  */
 import assert from 'node:assert/strict';
@@ -18,7 +19,7 @@ import { formatTable } from '../report.ts';
 import { LimitedCluster, stepMsMax } from './limited-cluster.ts';
 import { prefix, Writer } from './writer.ts';
 
-const { OBJECTS = '1750000', BYTES = '2500', LIMIT_MIB = '1024' } = process.env;
+const { OBJECTS = '1750000', BYTES = '2500', LIMIT_MIB = '1024', STEPS = '' } = process.env;
 const [objects, bytes, limitMib] = [Number(OBJECTS), Number(BYTES), Number(LIMIT_MIB)];
 const lack =
   missingPeers('etcdctl', 'client-load') ||
@@ -36,6 +37,7 @@ let writer: Writer | undefined;
 
 /** `work` may return a remark for its row. */
 async function step(name: string, work: () => Promise<string | undefined | void>): Promise<void> {
+  if (rows.length > 0 && !new RegExp(STEPS).test(name)) return;
   const startMs = performance.now();
   const meter = cluster.meter();
   const remark = await work();
@@ -87,7 +89,8 @@ async function liveThroughAll(): Promise<void> {
 
 try {
   await liveThroughAll();
-  const command = `OBJECTS=${objects} BYTES=${bytes} LIMIT_MIB=${limitMib} make large-store`;
+  const steps = STEPS === '' ? '' : `STEPS='${STEPS}' `;
+  const command = `${steps}OBJECTS=${objects} BYTES=${bytes} LIMIT_MIB=${limitMib} make large-store`;
   const head = ['step', 'seconds', 'MiB read', 'most anonymous MiB', 'worst put, ms'];
   console.log(`${measuredBy(command)}\n\n${formatTable(head, rows)}`);
 } catch (error) {
