@@ -57,7 +57,7 @@ test('memory is released once after a load, and never during it', () => {
   assert.deepEqual(callsWithin(60), ['shrink', 'trim']);
 });
 
-test('the young generation may grow only while a heavy load lasts', async () => {
+test('the young generation may grow only while a heavy load lasts', () => {
   const { now, memory, clock, callsWithin } = fakeProcess();
   let mibPerSecond = 10;
   clock.every(10, () => (now.allocated += mibPerSecond / 100));
@@ -66,9 +66,7 @@ test('the young generation may grow only while a heavy load lasts', async () => 
     mibPerSecond = rate;
     return callsWithin(seconds);
   };
-  assert.deepEqual(callsAt(10, 1), ['hold']);
-  await turns();
-  assert.deepEqual(callsAt(10, 60), ['shrink']);
+  assert.deepEqual(callsAt(10, 60), ['hold', 'shrink']);
   assert.deepEqual([...callsAt(200, 2), ...callsAt(10, 60)], []);
   assert.deepEqual(callsAt(200, 60), ['grow']);
   assert.deepEqual(callsAt(10, 60), ['hold']);

@@ -196,18 +196,15 @@ export function collectYoungBuffers(memory: ProcessMemory, clock: Intervals): vo
  * load, so that a member at an ordinary rate held 16 MiB for nothing. Call it after
  * `tuneCollector`.
  *
- * Shrinking pauses the member for up to 100 ms and discards optimized code. So it happens once, for
- * what the start has added, and later only in `releaseWhenIdle`.
+ * Shrinking pauses the member for up to 100 ms, which on a busy node could cause an election.
+ * So it happens here, before the member can lead others, and later only in `releaseWhenIdle`.
  */
 export function growYoungUnderLoad(memory: ProcessMemory, clock: Clock): void {
   const { bytesPerSecond, secondsMin } = YOUNG_GROWTH;
   let bytes = memory.allocatedBytes();
   let busySeconds = 0;
   memory.letYoungGrow(false);
-  // The first requests do not wait for it.
-  void clock.after(1_000).then(() => {
-    if (memory.heapBytes() <= COLLECTED_HEAP_BYTES_MAX) memory.collect('shrink');
-  });
+  if (memory.heapBytes() <= COLLECTED_HEAP_BYTES_MAX) memory.collect('shrink');
   clock.every(1_000, () => {
     const [before, mayGrow] = [bytes, busySeconds >= secondsMin];
     bytes = memory.allocatedBytes();
