@@ -287,7 +287,11 @@ async function issueMutualTls(folder: string, size: number): Promise<MutualTls> 
   const authority = new CertificateAuthority(folder);
   const urls: string[] = [];
   while (urls.length < size) urls.push(`https://127.0.0.1:${await freePort()}`);
-  return { urls, ca: authority.file, ...authority.issue('member', 'member', ['127.0.0.1']) };
+  return {
+    urls,
+    ca: authority.file,
+    ...authority.issue('member', 'member', ['127.0.0.1', 'localhost']),
+  };
 }
 
 /** The flags that kubeadm gives. Loading and checking the store use a plain port. */

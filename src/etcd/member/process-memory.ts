@@ -31,7 +31,7 @@ const BUFFER_BYTES_PER_HEAP_BYTE = 2;
 const YOUNG_CHECK_MS = { growing: 4, quiet: 100 };
 
 /** From this rate of new objects on, a small young generation would be collected too often. */
-const YOUNG_GROWTH = { bytesPerSecond: 48 * MIB, secondsMin: 3 };
+const YOUNG_GROWTH = { bytesPerSecond: 24 * MIB, secondsMin: 3 };
 
 /** Other versions may not know some of V8's flags, and would complain on standard error. */
 const hasKnownFlags = process.version.startsWith('v26.');
