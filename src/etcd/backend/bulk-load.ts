@@ -21,7 +21,7 @@ import { type AddEntry, SortedRuns } from './sorted-runs.ts';
 import { NewPages, TreeBuilder } from './tree-builder.ts';
 
 const writeBytesMin = 4 * 1024 * 1024;
-/** Entries between two pauses. They are at most a few kilobytes each, and usually a hundredth. */
+/** The event loop gets a turn after this many entries. Most have under 100 bytes, and none 5 KiB. */
 const stepEntries = 4_096;
 const heldBuckets = buckets.filter((bucket) => bucket !== 'history');
 /** History records never change. The others grow, and would split every leaf that is full. */

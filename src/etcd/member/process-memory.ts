@@ -192,12 +192,12 @@ export function collectYoungBuffers(memory: ProcessMemory, clock: Intervals): vo
 }
 
 /**
- * Lets the young generation grow only under a heavy load that lasts. V8 would enlarge it under any
- * load, so that a member at an ordinary rate held 16 MiB for nothing. Call it after
- * `tuneCollector`.
+ * Keeps V8's young generation small, except after three seconds of heavy allocation. Left alone, V8
+ * grows it to 16 MiB under any load. Call this after `tuneCollector`.
  *
- * Shrinking pauses the member for up to 100 ms, which on a busy node could cause an election.
- * So it happens here, before the member can lead others, and later only in `releaseWhenIdle`.
+ * The start has already grown it, so one collection shrinks it here. That pauses the process for up
+ * to 100 ms, which is harmless only because the member does not lead yet. Later it shrinks only in
+ * `releaseWhenIdle`.
  */
 export function growYoungUnderLoad(memory: ProcessMemory, clock: Clock): void {
   const { bytesPerSecond, secondsMin } = YOUNG_GROWTH;

@@ -37,7 +37,8 @@ export function tlsStateOf(
   const getsCertificates =
     lacksCertificates && spec.tls?.peer !== undefined && hasCertificates(input, 'peer');
   const next = getsCertificates ? 'tls' : stageOf(input, 'peer', known, hasFormed);
-  const opensPeerPort = next === 'tls' && needsPlainPeers(input, urls, lacksQuorum);
+  // This holds until the last closed port has opened, also while the spec asks for no TLS.
+  const opensPeerPort = next !== 'plain' && needsPlainPeers(input, urls, lacksQuorum);
   // An older copy of a workload may be plain although the peer URLs have not changed yet.
   const keepsCertificates =
     next === 'plain' && hasOwnUrl(input, urls ?? [], 'tls') && hasCertificates(input, 'peer');

@@ -269,3 +269,10 @@ for (const [what, seen, more, peer] of evidence) {
     assert.deepEqual(stages, { peer, client: 'tls', clientCertAuth: false });
   });
 }
+
+test('closed peer ports that keep the members apart all open, also if the spec has no TLS', () => {
+  const seen = members('tls', false, { 'main-0': memberAt('main-0', 'both', false) });
+  const { state } = run(plain, seen, { ...noQuorum, tls });
+  assert.equal(state.tls.stages?.peer, 'both');
+  assert.equal(state.tls.cutOffStage, 'tls');
+});

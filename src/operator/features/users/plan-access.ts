@@ -161,8 +161,8 @@ function changesOfUser(
   }
   // etcd cannot switch a user between password and no password, so the user is recreated.
   const login = secret === undefined ? 'Certificate' : 'Password';
-  const isOtherwise = state?.kind === 'refused' || (by?.status?.login ?? login) !== login;
-  if (isOtherwise && isUsable) return [{ do: 'delete-user', user: name }];
+  const hasLoginChanged = state?.kind === 'refused' || (by?.status?.login ?? login) !== login;
+  if (hasLoginChanged && isUsable) return [{ do: 'delete-user', user: name }];
   const missing = roles.filter((role) => !present.includes(role));
   const extra = by === undefined ? [] : present.filter((role) => !roles.includes(role));
   return [
