@@ -6,6 +6,9 @@ import { together } from './reporter.ts';
 import type { Tool } from './tools.ts';
 import type { SuiteResult } from './verdict.ts';
 
+/** The variables of each job that runs at a time. */
+export type Lanes = readonly Readonly<Record<string, string>>[];
+
 export type Suite = {
   readonly name: string;
   /** Patterns of test files, which begin in this order: name the longest first. `!` leaves out. */
@@ -20,6 +23,8 @@ export type Suite = {
   readonly env?: Readonly<Record<string, string>>;
   /** The jobs that run at once; 1 unless given. */
   readonly atOnce?: number;
+  /** In the release check, all suites with this same list run together, in place of `atOnce`. */
+  readonly lanes?: Lanes;
   readonly tools?: readonly Tool[];
   /** Says why the suite cannot run on this machine, if it cannot. */
   readonly missing?: () => string | false;

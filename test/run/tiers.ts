@@ -16,6 +16,9 @@ const halfAsMany = Math.ceil(atOnce / 2);
 const compiled = { NODE_COMPILE_CACHE: compiledFolder };
 const withPeers: readonly Tool[] = ['bundle', 'peers'];
 
+/** Stories mostly wait, so two labs run side by side. */
+const labs = [{ K8S_LAB_ID: '18' }, { K8S_LAB_ID: '19' }];
+
 const mainPath = [
   'test/integration/{cluster,up,http,db-check}.test.ts',
   'test/integration/backup/save.test.ts',
@@ -316,6 +319,7 @@ function e2e(name: string, stories: readonly string[], ...more: readonly Tool[])
     name,
     files: stories.map((story) => `test/e2e/${story}.test.ts`),
     through: 'test/e2e/run.sh',
+    lanes: labs,
     tools: ['kubernetes', 'buildah', 'image', ...more],
     missing: missingKubernetes,
   };

@@ -105,6 +105,24 @@ test('an interrupted run resumes with the job that it was in', async (t) => {
   assert.equal((await check()).summary, 'ran [bc], green');
 });
 
+test('suites with the same lanes run side by side, and no two jobs share a lane', async (t) => {
+  const meet = (other: string) => `until [ -e .cache/${other} ]; do sleep 0.05; done`;
+  const inLane = (work: string) => `set -e; mkdir .cache/$LANE; ${work}; rmdir .cache/$LANE`;
+  const scripts = {
+    a: inLane(`touch .cache/a; ${meet('b')}`),
+    b: inLane(`touch .cache/b; ${meet('c')}`),
+    c: inLane('[ "$SUITE" = c ]; touch .cache/c'),
+  };
+  const lanes = [{ LANE: 'one' }, { LANE: 'two' }];
+  const suites = Object.keys(scripts).map((name) => ({
+    name,
+    commands: [`sh test/${name}.sh`],
+    env: { SUITE: name },
+    lanes,
+  }));
+  assert.match((await repository(t, scripts).check({ suites })).summary, /ran \[(ab|ba)c\], green/);
+});
+
 test('a failure stands until it is retried with a reason, which every later verdict quotes', async (t) => {
   const { append, check } = repository(t, { a: '[ -e .cache/lucky ]', b: '' });
   assert.match((await check()).text, /release check failed for \w+$/);

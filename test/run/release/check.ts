@@ -3,7 +3,7 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { lastLines, runJob } from '../job.ts';
-import type { Suite } from '../suite.ts';
+import type { Lanes, Suite } from '../suite.ts';
 import { type Tool, tools } from '../tools.ts';
 import { counts } from '../verdict.ts';
 import { describeTools, isPassedOn } from './environment.ts';
@@ -30,6 +30,8 @@ export type CheckOptions = {
   readonly signal: AbortSignal;
   readonly print: (line: string) => void;
 };
+
+type PreparedJob = { readonly record: JobRecord; readonly env: NodeJS.ProcessEnv };
 
 /** Only a hang reaches this. */
 const jobMinutesMax = 60;
@@ -88,17 +90,30 @@ class Run {
     const startMs = performance.now();
     const dueStates = retryReason ? ['left', 'failed'] : ['left'];
     const due = this.#records.filter((record) => dueStates.includes(stateOf(record)));
-    for (const [suite, records] of Map.groupBy(due, (record) => record.suite)) {
+    for (const records of Map.groupBy(due, ({ suite }) => suite.lanes ?? suite).values()) {
+      const { atOnce = 1, lanes } = (records[0] as JobRecord).suite;
+      const jobs = await this.#prepareAll(records);
+      await this.#runAll(jobs, lanes ?? Array.from({ length: atOnce }, () => ({})));
+      if (this.#stopped.aborted) break;
+    }
+    if (this.#stopped.aborted) print(`=== stopped: ${this.#stopped.reason}`);
+    print(`=== this run took ${((performance.now() - startMs) / 60_000).toFixed(1)} minutes`);
+  }
+
+  /** Builds the tools of these jobs' suites, and returns the jobs that can run. */
+  async #prepareAll(all: readonly JobRecord[]): Promise<readonly PreparedJob[]> {
+    const { print } = this.#options;
+    const jobs: PreparedJob[] = [];
+    for (const [suite, records] of Map.groupBy(all, (record) => record.suite)) {
+      if (this.#stopped.aborted) break;
       print(`=== ${suite.name}: ${records.length} to run (${progress(this.#records)})`);
       const env = this.#prepare(suite);
       // Builds block the event loop, so a signal that came during one is only handled now.
       await sleep(1);
       if (typeof env === 'string') print(`=== ${suite.name} cannot run: ${env}`);
-      else await this.#runAll(records, suite.atOnce ?? 1, env);
-      if (this.#stopped.aborted) break;
+      else jobs.push(...records.map((record) => ({ record, env })));
     }
-    if (this.#stopped.aborted) print(`=== stopped: ${this.#stopped.reason}`);
-    print(`=== this run took ${((performance.now() - startMs) / 60_000).toFixed(1)} minutes`);
+    return jobs;
   }
 
   /**
@@ -123,14 +138,15 @@ class Run {
     return { ...env, ...suite.env };
   }
 
-  async #runAll(records: readonly JobRecord[], atOnce: number, env: NodeJS.ProcessEnv) {
-    const waiting = records.values();
-    const lane = async (): Promise<void> => {
-      for (const record of waiting) {
-        if (!this.#stopped.aborted && this.#isCurrent(record)) await this.#attempt(record, env);
+  async #runAll(jobs: readonly PreparedJob[], lanes: Lanes): Promise<void> {
+    const waiting = jobs.values();
+    const run = async (lane: Lanes[number]): Promise<void> => {
+      for (const { record, env } of waiting) {
+        if (this.#stopped.aborted || !this.#isCurrent(record)) continue;
+        await this.#attempt(record, { ...env, ...lane });
       }
     };
-    await Promise.all(Array.from({ length: atOnce }, lane));
+    await Promise.all(lanes.map(run));
   }
 
   async #attempt(record: JobRecord, env: NodeJS.ProcessEnv): Promise<void> {

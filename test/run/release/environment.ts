@@ -8,7 +8,7 @@ const toolLocations = ['ETCD_PEERS_DIR', 'K8S_CACHE', 'HELM', 'CHROMIUM'];
 
 /** These describe the machine: its folders, registries, proxies and CAs. */
 const ofMachine = [
-  /^(PATH|HOME|USER|LOGNAME|SHELL|TERM|LANG|TMPDIR|XDG_\w+|K8S_STATE|K8S_LAB_ID)$/,
+  /^(PATH|HOME|USER|LOGNAME|SHELL|TERM|LANG|TMPDIR|XDG_\w+)$/,
   /^GO(ROOT|PATH|ENV|FLAGS|TOOLCHAIN|PRIVATE|(MOD)?CACHE|(NO)?PROXY|(NO)?SUMDB)$/,
   /^(PIP|PYENV|DOCKER|BUILDAH|CONTAINERS|STORAGE)_/,
   /^(npm_config_(registry|cache|cafile|userconfig)|(https?|no)_proxy)$/i,

@@ -14,6 +14,7 @@ const onceFailed: Suite = {
   commands: [
     'SEED=137295391 node src/etcd/db/damage.test.ts',
     'SEED=1057430526 node src/etcd/db/surgery.test.ts',
+    'npm run --silent sim:operator -- --seed 1013873459',
   ],
 };
 
