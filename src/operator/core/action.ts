@@ -43,11 +43,13 @@ export type PlatformAction =
   | { readonly kind: 'delete-network-policy'; readonly name: string; readonly uid: string }
   /**
    * Writes a Secret, issuing any requested certificates with fresh keys. It fails unless the Secret
-   * is absent or still has the observed `version`: a late write could bring a removed CA back.
+   * is still absent, or still has the observed UID and version: a late write could bring a removed
+   * CA back.
    */
   | {
       readonly kind: 'write-secret';
       readonly secret: SecretPlan;
+      readonly uid?: string | undefined;
       readonly version?: string | undefined;
     }
   | { readonly kind: 'ensure-volume'; readonly volume: VolumePlan }

@@ -6,6 +6,7 @@ import { reconcileLimits } from './limits.ts';
 import {
   awaitsRestart,
   hasData,
+  isOverdue,
   isStuck,
   lacksImage,
   lacksMemory,
@@ -131,15 +132,17 @@ export function hasNoVote({ state, nowMs }: PlanInput, member: MemberState): boo
   // Kubelet reports late, so an answer outweighs the pod's status.
   if (member.report !== undefined && member.liveness.cause !== 'Hang') return false;
   // One that answers may lack only a quorum, which a restart that is under way may bring.
-  if (member.report !== undefined && state.members.some(isRestarting)) return false;
+  if (member.report !== undefined && state.members.some((one) => isRestarting(one, nowMs)))
+    return false;
   const { isBeingDeleted, waitingSinceMs = Infinity } = member.instance ?? {};
   const isLate = !isBeingDeleted && nowMs - waitingSinceMs > reconcileLimits.downMsMin;
   return cannotStart(member) || isLate;
 }
 
-function isRestarting({ instance, workload, liveness }: MemberState): boolean {
+/** A pod that a finalizer holds beyond its grace period may never restart. */
+function isRestarting({ instance, workload, liveness }: MemberState, nowMs: number): boolean {
   if (instance === undefined || workload === undefined || liveness.state === 'Down') return false;
-  return awaitsRestart(instance, workload);
+  return awaitsRestart(instance, workload) && !isOverdue(instance, nowMs);
 }
 
 /** Whether it has served nothing for longer than a restart or a probe takes. */

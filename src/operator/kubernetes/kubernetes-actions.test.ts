@@ -429,15 +429,14 @@ test('only our gate is taken off, and only from that pod', async () => {
   ]);
 });
 
-test('a Secret is written only at its observed version, or created', async () => {
+test('a Secret is written only at its observed UID and version, or created', async () => {
   const bench = new Bench();
   const record = { version: 0, trusted: [], withdrawn: [] };
   const pair = { kind: 'none' } as const;
   const secret = { name: 'main-peer-tls', pair, caBundle: '', changedMs: 0, recipe: '', record };
-  for (const version of ['7', undefined])
-    await bench.actions.execute(cluster, { kind: 'write-secret', secret, version });
-  assert.deepEqual(
-    bench.calls.map(({ body }) => (body as KubernetesObject).metadata?.resourceVersion),
-    ['7', '1'],
-  );
+  for (const observed of [{}, { uid: 'deleted', version: '7' }])
+    await bench.actions.execute(cluster, { kind: 'write-secret', secret, ...observed });
+  const [made, changed] = bench.calls.map(({ body }) => (body as KubernetesObject).metadata);
+  assert.deepEqual([made?.uid, made?.resourceVersion], [undefined, '1']);
+  assert.deepEqual([changed?.uid, changed?.resourceVersion], ['deleted', '7']);
 });

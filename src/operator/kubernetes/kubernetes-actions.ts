@@ -93,7 +93,8 @@ export class KubernetesActions {
         );
       case 'write-secret': {
         const secret = secretOf(cluster, action.secret);
-        const metadata = { ...secret.metadata, resourceVersion: action.version ?? NO_VERSION };
+        const { uid, version: resourceVersion = NO_VERSION } = action;
+        const metadata = { ...secret.metadata, ...given({ uid }), resourceVersion };
         return await this.#apply(cluster, resources.secret, { ...secret, metadata });
       }
       case 'ensure-volume':

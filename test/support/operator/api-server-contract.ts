@@ -129,6 +129,19 @@ export const apiServerClaims: Readonly<Record<string, Claim>> = {
       await assert.rejects(apply({ uid, resourceVersion }), isConflict);
     },
 
+  'an apply creates a Secret only once, and with a UID never again': async (server, namespace) => {
+    const name = { namespace, name: 'contract-secret' };
+    const apply = (preconditions: object) =>
+      server.apply<KubernetesObject>(resources.secret, {
+        ...{ apiVersion: 'v1', kind: 'Secret', metadata: { ...name, ...preconditions } },
+      });
+    const { uid = '', resourceVersion } =
+      (await apply({ resourceVersion: NO_VERSION })).metadata ?? {};
+    await assert.rejects(apply({ resourceVersion: NO_VERSION }), isConflict);
+    await server.delete(resources.secret, name, { uid });
+    await assert.rejects(apply({ uid, resourceVersion }), isConflict);
+  },
+
   'a name is taken once; any other patch, and a delete, mean the object with their UID only':
     async (server, namespace) => {
       const name = { namespace, name: 'contract-uid' };

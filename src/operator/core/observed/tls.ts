@@ -19,6 +19,7 @@ export type UserCertificates = {
 
 export type ObservedSecret = {
   readonly name: string;
+  readonly uid?: string | undefined;
   readonly version?: string | undefined;
   readonly isOurs: boolean;
   /** The values, decoded from base64. */

@@ -66,8 +66,8 @@ export const ensureCertificates = chore({ needs: [], goesFirst: true }, (input) 
     const found = input.observed.tls?.secrets ?? [];
     return act('IssuingCertificates', [
       ...writes.map((secret): Action => {
-        const { version } = found.find(({ name }) => name === secret.name) ?? {};
-        return { kind: 'write-secret', secret, version };
+        const { uid, version } = found.find(({ name }) => name === secret.name) ?? {};
+        return { kind: 'write-secret', secret, uid, version };
       }),
       event('Normal', 'CertificatesWritten', `wrote certificates to ${names}`),
     ]);

@@ -202,6 +202,10 @@ test('a member that lacks only a quorum is not rolled back beside a restart unde
   assert.equal(passes.after(600).status.update?.failedMember, 'main-2');
   assert.equal(planned(passes.after(1)), undefined);
   assert.equal(planned(passes.after(1, { 'main-1': unready(good) }))?.name, 'main-2');
+
+  const instance = { ...restarting.instance, isBeingDeleted: true, endsByMs: 0 };
+  const besideStuckPod = passes.after(1, { 'main-1': { ...restarting, instance } });
+  assert.equal(planned(besideStuckPod)?.name, 'main-2');
 });
 
 test('a refused rollback says that the old template is meant, and a corrected spec heals', () => {

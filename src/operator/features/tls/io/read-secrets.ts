@@ -57,6 +57,7 @@ async function readSecret(
     ]);
     return {
       name,
+      uid: secret.metadata?.uid,
       version: secret.metadata?.resourceVersion,
       isOurs: belongsTo(cluster, secret),
       data: Object.fromEntries(data) as Record<string, string>,
