@@ -29,8 +29,9 @@ export function clusterHandlers(world: World, name: string, ownId: bigint): read
       if (!member.isLearner) refuse('MemberNotLearner');
       if (world.indexOf(ID) < world.committed * 0.9) refuse('LearnerNotReady');
       const intact = world.voters().filter(({ id }) => world.runs(id)).length + 1;
-      if (intact < quorum(world.voters().length + 1))
-        world.blame('promotes into a lost quorum', ...downAmong(world, world.voters()));
+      const lacking = quorum(world.voters().length + 1) - intact;
+      if (lacking > 0)
+        world.blame('promotes into a lost quorum', ...downAmong(world, world.voters(), lacking));
       member.isLearner = false;
       Object.assign(world.instances.get(member.name) ?? {}, { ticksToReady: 2 });
     }),
@@ -54,8 +55,12 @@ export function clusterHandlers(world: World, name: string, ownId: bigint): read
       else store.corrupt = undefined;
     }),
     on(Maintenance.Defragment, () => {
-      if (world.members.some(({ id }) => !world.runs(id)))
-        world.blame('defragments while a member is not there', ...downAmong(world, world.members));
+      const down = world.members.filter(({ id }) => !world.runs(id));
+      if (down.length > 0)
+        world.blame(
+          'defragments while a member is not there',
+          ...downAmong(world, down, down.length),
+        );
       store.defragment(name);
     }),
     on(Failover.Drain, () => {}),
@@ -85,11 +90,12 @@ function remove(world: World, member: World['members'][number]): void {
   const rest = world.voters().filter((one) => one !== member);
   if (!member.isLearner) {
     if (member.id === world.leader) world.blame(`removes the leader ${member.name}`, 'leader');
-    const stays = (name: string): boolean => !world.instances.has(name) || !world.isLeaving(name);
-    if (rest.filter(({ id, name }) => world.runs(id) && stays(name)).length < quorum(rest.length)) {
+    const staying = rest.filter(({ id, name }) => world.runs(id) && !world.isStopping(name));
+    const lacking = quorum(rest.length) - staying.length;
+    if (lacking > 0) {
       world.blame(
         `removes ${member.name}, although the others are no quorum`,
-        ...downAmong(world, rest),
+        ...downAmong(world, rest, lacking),
       );
     }
     // etcd's strict check: a voter that is connected may leave only a connected quorum behind.

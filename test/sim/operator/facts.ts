@@ -43,7 +43,7 @@ export class Facts {
     const facts: [string, unknown][] = Object.entries(clusterFacts(world));
     for (const { id, name } of world.members) {
       const pod = world.instances.get(name);
-      facts.push([`process ${name}`, world.runs(id) && !(pod && world.isLeaving(name))]);
+      facts.push([`process ${name}`, world.runs(id) && !world.isStopping(name)]);
       facts.push([`node ${name}`, `${pod?.nodeName} ${world.volumes.get(name)?.selectedNode}`]);
     }
     const changed = facts.filter(([fact, value]) => this.#values.get(fact) !== value);
@@ -80,10 +80,19 @@ function clusterFacts(world: World) {
   };
 }
 
-/** The facts behind a claim that these members are down, for those that are. */
+/**
+ * The facts that excuse an action for which `lacking` more of these members had to run. There are
+ * none unless that many have gone down since the operator looked.
+ */
 export function downAmong(
   world: World,
   members: readonly World['members'][number][],
+  lacking: number,
 ): readonly Fact[] {
-  return members.filter(({ id }) => !world.runs(id)).map(({ name }) => `process ${name}` as const);
+  world.facts.now();
+  const facts = members
+    .filter(({ id }) => !world.runs(id))
+    .map(({ name }) => `process ${name}` as const)
+    .filter((fact) => world.facts.hasChanged(fact, world.seen.at));
+  return facts.length >= lacking ? facts : [];
 }

@@ -99,6 +99,14 @@ export class OldWorld extends World {
     return super.runs(id) || [...this.#processes.values()].some(({ memberId }) => memberId === id);
   }
 
+  override isStopping(name: string): boolean {
+    if (!this.#disks.has(name)) return super.isStopping(name);
+    const pod = this.old.get('Pod', name);
+    if (pod === undefined) return isDeleted(this.old.get('Pod', `${name}-return`));
+    const replicas = this.statefulSet?.spec?.replicas ?? 0;
+    return isDeleted(pod) || Number(name.replace('old-', '')) >= replicas;
+  }
+
   override volumeOf(id: bigint): Volume | undefined {
     return super.volumeOf(id) ?? [...this.#disks.values()].find(({ memberId }) => memberId === id);
   }
@@ -253,12 +261,14 @@ export class OldWorld extends World {
     const others = this.voters().filter((one) => one !== member);
     const running = others.filter(({ id }) => this.runs(id));
     if (member?.id === this.leader) this.blame(`stops the leader ${name}`, 'leader');
-    if (running.length < quorum(this.voters().length))
-      this.blame(`stops ${name} at the cost of the quorum`, ...downAmong(this, others));
+    const demand = (count: number, what: string): void => {
+      const lacking = count - running.length;
+      if (lacking > 0) this.blame(what, ...downAmong(this, others, lacking));
+    };
+    demand(quorum(this.voters().length), `stops ${name} at the cost of the quorum`);
     if (!isForGood) return;
-    if (running.length < Math.max(others.length, this.options.replicas))
-      this.blame(`retires ${name} while a voter is missing`, ...downAmong(this, others));
-
+    const all = Math.max(others.length, this.options.replicas);
+    demand(all, `retires ${name} while a voter is missing`);
     this.#retired.add(uid);
     if (this.voters().some(({ id }) => !this.#hashed.has(id)))
       this.accuse(`retires ${name} without comparing hashes`);

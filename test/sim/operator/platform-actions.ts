@@ -25,7 +25,7 @@ export function execute(world: World, action: PlatformAction, stored: Kubernetes
       return void world.objects.set(`${stored.kind}/${stored.metadata?.name}`, stored);
     case 'write-secret': {
       const present = world.api.get('Secret', action.secret.name);
-      if (present && present.metadata?.resourceVersion !== action.version) conflict();
+      if (present?.metadata?.resourceVersion !== action.version) conflict();
       return writeSecret(world, secretOf(world.cluster, action.secret));
     }
     case 'refresh-instance': {
@@ -202,11 +202,12 @@ function judgePause(world: World, name: string, what = ''): void {
   const others = world
     .voters()
     .filter((one) => one.name !== name && world.runs(one.id) && !world.isLeaving(one.name));
-  if (others.length < quorum(world.voters().length))
+  const lacking = quorum(world.voters().length) - others.length;
+  if (lacking > 0)
     world.blame(
       `fences ${name} at the cost of the quorum`,
       'spec.hibernate',
-      ...downAmong(world, world.voters()),
+      ...downAmong(world, world.voters(), lacking),
     );
 }
 

@@ -346,13 +346,13 @@ export class Story {
     const isStopping =
       pods.some(isDeleted) ||
       pods.length > (world.statefulSet?.spec?.replicas ?? 0) ||
-      world.ourDown.size > 0 ||
-      voters.some((one) => world.workloads.has(one.name) && world.isLeaving(one.name));
-    if (isStopping || voters.filter(({ id }) => world.runs(id)).length <= quorum(voters.length))
-      return;
+      world.ourDown.size > 0;
+    // The operator cannot recall a restart that Kubernetes has yet to carry out.
+    const staying = voters.filter((one) => world.runs(one.id) && !world.isStopping(one.name));
+    if (isStopping || staying.length <= quorum(voters.length)) return;
     const node = world.nodeOf(name);
     if (fault > 8 && node) {
-      const left = voters.filter((one) => world.runs(one.id) && world.nodeOf(one.name) !== node);
+      const left = staying.filter((one) => world.nodeOf(one.name) !== node);
       if (left.length < quorum(voters.length)) return;
       world.nodes.powerOff(node, pick(world.random, [10_000, 60_000, 200_000]));
       return this.#note('power loss');

@@ -583,6 +583,11 @@ export class World {
     return !instance || !workload || isOutdated(instance, workload);
   }
 
+  /** Whether the member has a pod, and Kubernetes has been told to end it. */
+  isStopping(name: string): boolean {
+    return this.instances.has(name) && this.isLeaving(name);
+  }
+
   isMemory(): boolean {
     return this.cluster.spec.storageSpec.medium === 'Memory';
   }
