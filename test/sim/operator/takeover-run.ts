@@ -172,7 +172,7 @@ export class Story {
       world.random.below(30) === 0
     )
       this.lose(pick(world.random, Object.keys(losses)));
-    if (this.#hasFaults && this.isRough && world.random.below(15) === 0) this.#hurt();
+    if (this.#hasFaults && this.isRough && world.random.below(15) === 0) this.#hurt(operator);
     if (this.#hasFaults && this.isRough && world.random.below(40) === 0) this.#meddle();
     this.#judgeOwners();
     const isStill = this.#person && world.trace.at(-1) === world.trace.at(-4);
@@ -330,8 +330,10 @@ export class Story {
   }
 
   /** A fault comes only when the cluster can bear it, so any loss of the quorum is the operator's. */
-  #hurt(): void {
+  #hurt(operator: Operator): void {
     const world = this.#world;
+    // A stop that is on its way counts too: no precondition covers the state of another member.
+    operator.flush();
     const voters = world.voters();
     const { name } = voters[world.random.below(voters.length)] ?? assert.fail();
     const isInstalled = world.statefulSet !== undefined && !isDeleted(world.statefulSet);
