@@ -35,14 +35,14 @@ test('a leader hands over, is unready and serves during its delay; a dead one is
 test('no request fails when the leader that a client is connected to stops after a delay', async (t) => {
   const flags = ['--shutdown-delay=500ms', '--election-timeout=2000'];
   await withCluster(t, { size: 3, flags }, async (cluster) => {
-    const leaving = await cluster.leader();
-    const others = cluster.members.filter((member) => member !== leaving);
     // The client connects to the first address that answers, as it would through a Service.
-    const client = new EtcdClient(`ipv4:${[leaving, ...others].map((one) => one.endpoint).join()}`);
+    const client = new EtcdClient(`ipv4:${cluster.endpoints}`);
     t.after(() => client.close());
     const answering = async (): Promise<unknown> => (await client.put('k', 'v')).header?.memberId;
     const first = await answering();
-    assert.equal(first, (await cluster.client(leaving).status()).header?.memberId);
+    const statuses = await Promise.all(cluster.members.map((one) => cluster.client(one).status()));
+    const leaving = cluster.member(statuses.findIndex(({ header }) => header?.memberId === first));
+    await cluster.lead(leaving);
     const writers = Array.from({ length: 16 }, async () => {
       while ((await answering()) === first);
     });

@@ -8,6 +8,7 @@ import {
   decodeAlarmResponse,
   encodeAlarmRequest,
 } from '../../src/etcd/proto/generated/etcdserverpb.ts';
+import { publicReportOf } from '../../src/operator/runner/public-endpoints.ts';
 import type { EtcdClient } from '../support/etcd-client.ts';
 import type { MemberProcess } from '../support/processes/member-process.ts';
 import { missingPeers } from '../support/processes/peers.ts';
@@ -89,5 +90,21 @@ test('alarms are disarmed per member, and any remaining one blocks writes', {
     await assert.rejects(client.put('small', 'x'), noSpace);
     await alarm(client, { action: Action.DEACTIVATE, memberID: 8n, alarm: AlarmType.NOSPACE });
     await client.put('small', 'x');
+  });
+});
+
+test('an operator without a login learns which member has raised each alarm', async (t) => {
+  await withCluster(t, { size: 1 }, async (cluster) => {
+    const member = await cluster.leader();
+    const client = cluster.client(member);
+    const own = (await client.status()).header?.memberId ?? 0n;
+    await alarm(client, { action: Action.ACTIVATE, memberID: own, alarm: AlarmType.NOSPACE });
+    await alarm(client, { action: Action.ACTIVATE, memberID: 17n, alarm: AlarmType.CORRUPT });
+    const { alarms, errors } = await publicReportOf(member.clientUrl);
+    assert.deepEqual(alarms, ['NOSPACE']);
+    assert.deepEqual(
+      new Set(errors),
+      new Set([`memberID:${own} alarm:NOSPACE`, 'memberID:17 alarm:CORRUPT']),
+    );
   });
 });

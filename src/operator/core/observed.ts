@@ -222,6 +222,7 @@ export type PublicReport = Pick<
   | 'dbSizeInUse'
   | 'isLearner'
   | 'alarms'
+  | 'errors'
   | 'logEnd'
   | 'compaction'
   | 'peerUrls'

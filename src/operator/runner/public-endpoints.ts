@@ -25,10 +25,9 @@ export async function publicReportOf(endpoint: string): Promise<PublicReport> {
   const [memberId] = idsOf(metrics, 'etcd_server_id');
   if (memberId === undefined) throw new Error('its metrics contain no member id');
   const hasLeader = gauge('etcd_server_has_leader') === 1;
-  // Without a leader these would wait for one.
-  const [ready, health] = hasLeader
-    ? await Promise.all(['/readyz/linearizable_read', '/health'].map(ask))
-    : [];
+  // Without a leader this would wait for one.
+  const ready = hasLeader ? await ask('/readyz/linearizable_read') : undefined;
+  const alarms = alarmsOf(metrics);
   const voterIds = idsOf(metrics, 'etcd_ts_voter');
   const logEnd = { term: gauge('etcd_ts_log_last_term'), index: gauge('etcd_ts_log_last_index') };
   return {
@@ -50,7 +49,8 @@ export async function publicReportOf(endpoint: string): Promise<PublicReport> {
         1_000 *
         (gauge('etcd_debugging_mvcc_db_compaction_last') || gauge('process_start_time_seconds')),
     },
-    alarms: /ALARM ([A-Z]+)/.exec(health?.text ?? '')?.slice(1) ?? [],
+    alarms: alarms.flatMap(({ id, alarm }) => (id === memberId ? alarm : [])),
+    errors: alarms.map(({ id, alarm }) => `memberID:${id} alarm:${alarm}`),
   };
 }
 
@@ -94,6 +94,15 @@ function gaugeOf(metrics: string, name: string): number {
 function idsOf(metrics: string, name: string): readonly bigint[] {
   const lines = metrics.matchAll(new RegExp(`^${name}\\{server_id="([0-9a-f]{1,16})"\\} 1$`, 'gm'));
   return [...lines].slice(0, MEMBERS_MAX).map(([, id]) => BigInt(`0x${id}`));
+}
+
+/** The whole cluster's alarms. Unlike /health, the metric says which member has raised each. */
+function alarmsOf(metrics: string): readonly { readonly id: bigint; readonly alarm: string }[] {
+  const line =
+    /^etcd_debugging_server_alarms\{server_id="([0-9a-f]{1,16})",alarm_type="(\w+)"\} 1$/gm;
+  return [...metrics.matchAll(line)]
+    .slice(0, 2 * MEMBERS_MAX)
+    .map(([, id, alarm = '']) => ({ id: BigInt(`0x${id}`), alarm }));
 }
 
 /** The public data of a member without a leader; undefined if it has one or does not answer. */

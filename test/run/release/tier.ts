@@ -8,13 +8,16 @@ import { ciSuites, longSuites, testSuites } from '../tiers.ts';
 /** The first two judge no figure, and the last tests the lab instead of the product. */
 const leftOut = ['bench', 'failover', 'lab'];
 
+const operatorSeeds = [1013873459, 204210279, 204210377];
+
 /** Seeds that have found a fault. A simulation's seed goes here as the command that repeats it. */
 const onceFailed: Suite = {
   name: 'once-failed',
   commands: [
     'SEED=137295391 node src/etcd/db/damage.test.ts',
     'SEED=1057430526 node src/etcd/db/surgery.test.ts',
-    'npm run --silent sim:operator -- --seed 1013873459',
+    ...operatorSeeds.map((seed) => `npm run --silent sim:operator -- --seed ${seed}`),
+    'npm run --silent sim:operator -- --takeover --seed 327182867',
   ],
 };
 

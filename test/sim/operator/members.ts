@@ -325,7 +325,7 @@ export class WorldMembers implements Members {
         isLeader: leader === memberId,
       },
       peerUrls: this.#identity().peerUrls,
-      alarms: leader !== 0n && world.store.isFull ? ['NOSPACE'] : [],
+      ...{ alarms: report.alarms, errors: report.errors },
       ...(this.#reach.loginKind !== 'released' && { logEnd, voterIds }),
     };
   }

@@ -53,6 +53,8 @@ test('a quorum is lost for good when too few voters have data, and the furthest 
 test('a learner that was added a moment before, and never began, holds nothing up', () => {
   const unstarted = { listed: { isLearner: true, name: '' }, report: false } as const;
   assert.equal(found([{}, lost, lost, unstarted])?.best, 'main-0');
+  const withoutWorkload = { ...unstarted, workload: false, instance: false } as const;
+  assert.equal(found([{}, lost, lost, withoutWorkload])?.best, 'main-0');
 });
 
 test('a quorum that could come back is never called lost for good', () => {

@@ -1,5 +1,6 @@
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { recordOf } from '../../core/identity.ts';
+import { plainUrl } from '../../core/member-plan.ts';
 import type { ListedMember, LogEnd, MemberList } from '../../core/observed.ts';
 import { type ClusterState, type MemberState, quorumOf } from '../../core/state.ts';
 import { maybeOrdinal, numerically } from '../../resources/names.ts';
@@ -89,11 +90,12 @@ function assess(
 }
 
 /** Whether this is a newly added, unnamed learner, which holds nothing that the others lack. */
-function isUnstarted({ name, report, workload }: MemberState, all: readonly MemberState[]) {
-  const own = workload?.bootstrap.initialCluster.find((one) => one.name === name)?.peerUrl;
-  if (report !== undefined || own === undefined) return false;
-  const lists = all.flatMap((one) => one.report?.memberList?.members ?? []);
-  return lists.some((one) => one.isLearner && one.name === '' && one.peerUrls.includes(own));
+function isUnstarted({ report, identity }: MemberState, all: readonly MemberState[]) {
+  if (report !== undefined || identity === undefined) return false;
+  return all
+    .flatMap((one) => one.report?.memberList?.members ?? [])
+    .filter(({ isLearner, name }) => isLearner && name === '')
+    .some(({ peerUrls }) => peerUrls.map(plainUrl).includes(identity.peerUrl));
 }
 
 /**
@@ -109,14 +111,16 @@ function mayBeBehind({ status }: EtcdCluster, list: MemberList, lost: readonly L
 /**
  * Whether a silent member brings the quorum back if the list lacks one change: the removal of a
  * lost voter, or that member's promotion. `left` counts the listed voters that have their data.
+ * Without a quorum no learner is started, so one that has no workload brings nothing back.
  */
 function mayCompleteQuorum(silent: readonly MemberState[], { members }: MemberList, left: number) {
   const { length: voterCount } = members.filter(({ isLearner }) => !isLearner);
-  return members
-    .filter(({ name }) => silent.some((member) => member.name === name))
-    .some(({ isLearner }) =>
-      isLearner ? left + 1 >= quorumOf(voterCount + 1) : left >= quorumOf(voterCount - 1),
-    );
+  return members.some(({ name, isLearner }) => {
+    const member = silent.find((one) => one.name === name);
+    if (member === undefined) return false;
+    if (!isLearner) return left >= quorumOf(voterCount - 1);
+    return (member.workload ?? member.old) !== undefined && left + 1 >= quorumOf(voterCount + 1);
+  });
 }
 
 /**

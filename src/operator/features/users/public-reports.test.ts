@@ -39,6 +39,7 @@ function guarded(name: string, more: Partial<PublicReport> = {}): MemberView {
     dbSize: 1_000,
     dbSizeInUse: 900,
     alarms: [],
+    errors: [],
     ...more,
   };
   return { kind: 'public', memberName: name, report };

@@ -166,7 +166,6 @@ function reportAs(
     clusterId: 0n,
     leader: hasLeader ? leader : 0n,
     term,
-    errors: [],
     memberList: members.length === 0 ? undefined : list,
   };
 }
