@@ -9,6 +9,7 @@ import { ciSuites, longSuites, testSuites } from '../tiers.ts';
 const leftOut = ['bench', 'failover', 'lab'];
 
 const operatorSeeds = [1013873459, 204210279, 204210377];
+const takeoverSeeds = [327182867, 204211140];
 
 /** Seeds that have found a fault. A simulation's seed goes here as the command that repeats it. */
 const onceFailed: Suite = {
@@ -17,7 +18,7 @@ const onceFailed: Suite = {
     'SEED=137295391 node src/etcd/db/damage.test.ts',
     'SEED=1057430526 node src/etcd/db/surgery.test.ts',
     ...operatorSeeds.map((seed) => `npm run --silent sim:operator -- --seed ${seed}`),
-    'npm run --silent sim:operator -- --takeover --seed 327182867',
+    ...takeoverSeeds.map((seed) => `npm run --silent sim:operator -- --takeover --seed ${seed}`),
   ],
 };
 

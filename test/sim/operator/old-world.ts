@@ -43,8 +43,8 @@ export class OldWorld extends World {
   readonly old = new OldApi();
   readonly options: OldOptions;
   readonly installation: OldInstallation;
-  /** The member whose store differs. */
-  differing = '';
+  /** Whether every new member after the first gets a store that differs, also when it is rebuilt. */
+  copiesDiffer = false;
   /** How often a script has emptied an old volume. */
   wipes = 0;
   /** These two are by the name of the StatefulSet's pod. */
@@ -113,7 +113,7 @@ export class OldWorld extends World {
 
   hashOf(name: string, id: bigint): number {
     this.#hashed.add(id);
-    return Number(name === this.differing || id === this.store.corrupt);
+    return Number((this.copiesDiffer && /^main-[1-9]/.test(name)) || id === this.store.corrupt);
   }
 
   /** An old pod stays with its volume. */
@@ -272,7 +272,7 @@ export class OldWorld extends World {
     this.#retired.add(uid);
     if (this.voters().some(({ id }) => !this.#hashed.has(id)))
       this.accuse(`retires ${name} without comparing hashes`);
-    if (this.differing !== '') this.accuse(`retires ${name} although the hashes differ`);
+    if (this.copiesDiffer) this.accuse(`retires ${name} although the hashes differ`);
     if (member) this.#hashed.clear();
   }
 

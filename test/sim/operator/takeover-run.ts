@@ -90,7 +90,7 @@ export class Story {
     this.#ending = plot.ending;
     this.#hasFaults = plot.faults === 'passing';
     world.edit({ size: plot.size, bootstrap: { adopt: { statefulSetRef: { name: 'old' } } } });
-    if (plot.ending === 'differ') world.differing = 'main-1';
+    world.copiesDiffer = plot.ending === 'differ';
   }
 
   /** Throws with the trace. */
