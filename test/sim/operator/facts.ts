@@ -66,7 +66,8 @@ function clusterFacts(world: World) {
     'spec.restore': `${spec.restore?.replaces} ${spec.restore?.name}`,
     'spec.placement.replaceAfter': spec.placement.replaceAfterMs,
     'replace-member': metadata.annotations[replaceAnnotation],
-    formed: world.isFormed,
+    // A restore ends one cluster and forms the next between two readings.
+    formed: world.isFormed && world.clusterId,
     leader: world.leader,
     quorum: world.hasQuorum,
     health: world

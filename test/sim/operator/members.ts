@@ -306,7 +306,7 @@ export class WorldMembers implements Members {
     return {
       ...{ clusterId, memberId, leader, term, isLearner, version: '3.7.0' },
       ...{ raftIndex: index, raftAppliedIndex: index, revision: index },
-      ...store.report(name, memberId),
+      ...store.report(name, memberId, this.#world.voters().length),
       memberList: isLearner ? undefined : { isConfirmed: hasQuorum, members: listOf(members) },
     };
   }

@@ -63,9 +63,11 @@ export class StoreModel {
     this.#fileSizes.set(name, this.#data + this.#old);
   }
 
+  /** The store of the only voter is a quorum by itself, so no comparison finds it wrong. */
   report(
     name: string,
     memberId: bigint,
+    voterCount: number,
   ): Pick<MemberReport, 'dbSize' | 'dbSizeInUse' | 'dbSizeQuota' | 'alarms' | 'errors' | 'store'> {
     const dbSizeInUse = this.#data + this.#old;
     const dbSize = Math.max(dbSizeInUse, this.#fileSizes.get(name) ?? 0);
@@ -74,11 +76,11 @@ export class StoreModel {
     const alarms = this.#alarm === memberId ? ['NOSPACE'] : [];
     const sizes = { dbSize, dbSizeInUse, dbSizeQuota: this.#quotaOf(name) };
     if (this.corrupt === undefined) return { ...sizes, alarms, errors };
-    const store = this.corrupt === memberId ? 'alone' : 'as-the-others';
+    const isAlarmed = this.corrupt === memberId;
     return {
       ...sizes,
-      alarms: store === 'alone' ? [...alarms, 'CORRUPT'] : alarms,
-      store,
+      alarms: isAlarmed ? [...alarms, 'CORRUPT'] : alarms,
+      store: isAlarmed && voterCount > 1 ? 'alone' : 'as-the-others',
       errors: [...errors, `memberID:${this.corrupt} alarm:CORRUPT`],
     };
   }
