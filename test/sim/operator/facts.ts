@@ -68,6 +68,7 @@ function clusterFacts(world: World) {
     'replace-member': metadata.annotations[replaceAnnotation],
     // A restore ends one cluster and forms the next between two readings.
     formed: world.isFormed && world.clusterId,
+    'ready pod': world.hasReadyPod,
     leader: world.leader,
     quorum: world.hasQuorum,
     health: world

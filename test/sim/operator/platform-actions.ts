@@ -227,21 +227,26 @@ function ensureMember(
   }
   const next = workloadOf(plan, present?.uid ?? `workload-${world.nextId()}`, stored);
   if (present !== undefined && present.revision !== next.revision)
-    judgeRestart(world, name, next, permit?.ground === 'Checked');
+    judgeRestart(world, name, next, permit?.ground);
   world.ports.noteWorkloads();
   world.workloads.set(name, next);
   noteImage(world, world.volumes.get(name), plan.image);
 }
 
-function judgeRestart(world: World, name: string, next: Workload, isChecked: boolean): void {
+function judgeRestart(world: World, name: string, next: Workload, ground?: Permit['ground']): void {
+  const isChecked = ground === 'Checked';
   const listed = world.members.find((one) => one.name === name);
   // Restarts are harmless before the first leader is elected.
   if (!world.isFormed || world.isUnused || listed === undefined || listed.isLearner) return;
   if (world.isQuorumGone() || !world.runs(listed.id)) return;
   // A member that is unready and cut off from the operator looks hung. No quorum depends on it.
   if (!isChecked && !world.hasQuorum && world.strains.has('unseen', name)) return;
+  // If no founder answers, only a ready pod shows that they have formed. No Service has one before.
+  const isBlind = ground === 'NotFormed' && !world.isQuorumSeen;
+  if (isBlind && !world.hasReadyPod) return;
   // An exemption rests on a member or a cluster that does not run, which may have started since.
-  const grounds: readonly Fact[] = isChecked ? [] : ['formed', `process ${name}`];
+  const grounds: Fact[] = isChecked ? [] : ['formed', `process ${name}`];
+  if (isBlind) grounds.push('ready pod');
   const blame = (what: string, ...facts: Fact[]) =>
     world.blame(`restarts ${name} ${what}`, ...grounds, ...facts);
   const others = [...world.ourDown].filter((other) => other !== name && !world.isBack(other));
@@ -249,9 +254,9 @@ function judgeRestart(world: World, name: string, next: Workload, isChecked: boo
   for (const voter of world.hasQuorum ? world.voters() : []) {
     if (!world.runs(voter.id)) blame(`while ${voter.name} is down`, `process ${voter.name}`);
   }
-  // Without a login no handover can be asked for, and the leader makes one as it stops.
-  if (listed.id === world.leader && world.voters().length > 1 && !world.isLoginRefused)
-    blame('while it leads', 'leader');
+  // Without a login or an answer no handover can be asked for, and the leader makes one as it stops.
+  const mayHandOver = world.voters().length > 1 && !world.isLoginRefused && !isBlind;
+  if (listed.id === world.leader && mayHandOver) blame('while it leads', 'leader');
   if (world.hasQuorum && !hasNodeFor(world, name, next.pod.spec))
     blame('although no node takes its next pod', 'cordons', 'power');
   world.ourDown.add(name);

@@ -588,6 +588,10 @@ export class World {
     return this.instances.has(name) && this.isLeaving(name);
   }
 
+  get hasReadyPod(): boolean {
+    return [...this.instances.values()].some((pod) => this.isReady(pod));
+  }
+
   isMemory(): boolean {
     return this.cluster.spec.storageSpec.medium === 'Memory';
   }
@@ -643,7 +647,7 @@ export class World {
     const { at, nodesAt } = this.seen;
     this.facts.now();
     const changed = facts.find((fact) =>
-      this.facts.hasChanged(fact, fact === 'cordons' ? nodesAt : at),
+      this.facts.hasChanged(fact, fact === 'cordons' || fact === 'ready pod' ? nodesAt : at),
     );
     if (changed === undefined) return this.accuse(what);
     this.trace.push(`  excused by ${changed}: ${what}`);

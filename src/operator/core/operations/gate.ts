@@ -15,7 +15,7 @@ export type Change =
 
 /** The disruptions that need no check, because no quorum is there to protect or none is wanted. */
 export type Exemption =
-  /** The cluster has not formed, so it has acknowledged no write. */
+  /** No member has reported a leader yet. Founders whose pods are ready restart one at a time. */
   | 'NotFormed'
   /** The member cannot start or cannot reach its peers, and a new template may be the fix. */
   | 'NoVote'

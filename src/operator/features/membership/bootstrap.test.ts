@@ -62,3 +62,20 @@ test('a founder in memory forms a cluster on a platform that records no volume f
   const founder = { volume: false, workload: { bootstrap, volumeId: '' } } as const;
   assert.equal(run(cluster, { 'main-0': founder }).status.clusterID, 'c1');
 });
+
+test('ready founders that the operator cannot reach get a new template one at a time', async () => {
+  const world = new World(clusterOf({}), seededRandom(1));
+  const names = ['main-0', 'main-1', 'main-2'];
+  for (const name of names) world.strains.begin('unseen', name, 3_600_000);
+  world.change({ size: 3 });
+  const operator = new Operator(world);
+  for (let pass = 0; pass < 60; pass += 1) {
+    if (pass === 15) world.set('etcdOptions', ['--snapshot-count=7']);
+    world.tick();
+    await operator.pass();
+    if (pass >= 15) assert.ok(names.filter((name) => world.isLeaving(name)).length <= 1);
+  }
+  assert.deepEqual(world.violations, []);
+  for (const { pod } of world.instances.values())
+    assert.ok(pod.spec?.containers[0]?.args?.includes('--snapshot-count=7'));
+});

@@ -3,7 +3,7 @@ import { type Action, event, workloadNamed } from '../../core/action.ts';
 import { identityOf } from '../../core/identity.ts';
 import { reconcileLimits } from '../../core/limits.ts';
 import { cannotStart } from '../../core/liveness.ts';
-import { isOverdue, isStuck } from '../../core/member-health.ts';
+import { awaitsRestart, isOverdue, isStuck } from '../../core/member-health.ts';
 import type { MemberBootstrap } from '../../core/member-plan.ts';
 import { freeNames, joiningIdentity, memberPlan, volumePlan } from '../../core/member-plans.ts';
 import { troublesOf } from '../../core/member-reason.ts';
@@ -24,7 +24,7 @@ import { rootPasswordFirst } from '../users/root-password-first.ts';
  * Forms a new cluster: volumes first, then all members at once with state `new` and a common list.
  * The list is stored in the first workload, so a restarted operator reuses it even if the size has
  * changed. Once the cluster has formed this step never acts again; missing members are then
- * restored or replaced. Nothing can be disturbed yet, so one pass may take many actions.
+ * restored or replaced. Until a pod is ready, one pass may take many actions.
  */
 export const bootstrapMembers: Requester = (input) => {
   if (input.state.hasFormed) return [];
@@ -56,7 +56,7 @@ function planBootstrap(input: PlanInput): StepOutcome {
     const member = state.members.find((one) => one.name === name);
     const workload = member?.workload;
     if (workload?.isBeingDeleted === true || isAsWanted(input, workload)) return [];
-    if (workload !== undefined && mayBeForming(input, member)) return [];
+    if (member && workload && (mayBeForming(input, member) || awaitsTurn(input, member))) return [];
     const fixed = workload ?? {
       bootstrap: bootstrapOf(input, founders),
       volumeId: volumeIdFor(input, name),
@@ -120,6 +120,23 @@ function mayBeForming(input: PlanInput, member: MemberState | undefined): boolea
   const ranMs = container.state === 'running' ? input.nowMs - container.startedMs : 0;
   if (member.liveness.cause === 'Hang' && ranMs < reconcileLimits.downMsMin) return !isGated;
   return !isGated && !isStuck(member.instance) && !cannotStart(member);
+}
+
+/**
+ * A ready pod shows that the cluster has formed although no member answers the operator, as behind
+ * a NetworkPolicy. Clients may be using it, so its founders restart one at a time.
+ */
+function awaitsTurn(input: PlanInput, member: MemberState): boolean {
+  const founders = input.state.members.filter(({ workload }) => workload !== undefined);
+  if (cannotStart(member) || !founders.some(({ instance }) => instance?.isReady)) return false;
+  const due = founders.filter(({ workload }) => !isAsWanted(input, workload));
+  const next = due.find((one) => !staysReady(one)) ?? due[0];
+  return member !== next || !founders.every((one) => one === member || staysReady(one));
+}
+
+function staysReady({ instance, workload }: MemberState): boolean {
+  if (instance === undefined || workload === undefined) return false;
+  return instance.isReady && !instance.isBeingDeleted && !awaitsRestart(instance, workload);
 }
 
 function announce({ cluster }: PlanInput, founders: readonly string[]): Action {
