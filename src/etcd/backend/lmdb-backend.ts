@@ -557,6 +557,9 @@ function openRoot(
     noSync: true,
     overlappingSync: false,
     noMemInit: true,
+    // A free list that the binding keeps between commits is saved only in part. It can assume
+    // records that were never written, and then aborts the process (free-list.test.ts).
+    maxFreeSpaceToRetain: 0,
     eventTurnBatching: false,
     maxDbs: buckets.length + 2,
     maxReaders: limits.storeReadersMax,

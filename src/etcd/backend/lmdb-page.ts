@@ -279,7 +279,8 @@ export function overflowProblem(
     return `its flags ${hex(flagsOf(page))} are not those of an overflow page`;
   }
   const needed = overflowPagesFor(valueBytes);
-  if (overflowPagesOf(page) === needed && ref.pages === needed) return undefined;
+  // A value that shrinks within one transaction keeps all of its pages.
+  if (overflowPagesOf(page) === ref.pages && ref.pages >= needed) return undefined;
   const found = `${overflowPagesOf(page)} in its header, ${ref.pages} in the leaf`;
   return `a value of ${valueBytes} bytes needs ${needed} pages, it has ${found}`;
 }
