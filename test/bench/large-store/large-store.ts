@@ -49,7 +49,7 @@ async function step(name: string, work: () => Promise<string | undefined | void>
   );
   rows.push([remark ? `${name}: ${remark}` : name, ...figures]);
   console.error(rows.at(-1)?.join(' | '));
-  assert.deepEqual(puts?.failures ?? [], [], `writes failed beside "${name}"`);
+  assert.deepEqual([...new Set(puts?.failures)], [], `writes failed beside "${name}"`);
   await cluster.assertUnharmed();
 }
 
