@@ -18,7 +18,6 @@ import type { Liveness, MemberState } from './state.ts';
 import { isServing } from './state.ts';
 import type { PlanInput, StepInput } from './step.ts';
 import { isUnproven } from './template/last-good.ts';
-import { stageNow } from './template/tls-stages.ts';
 
 type Unjudged = Omit<MemberState, 'liveness'>;
 type Symptom = Omit<Liveness, 'sinceMs'>;
@@ -128,7 +127,7 @@ export function cannotStart(member: MemberState): boolean {
  * started for long counts, whatever kubelet says. A member between two pods does not.
  */
 export function hasNoVote({ state, nowMs }: PlanInput, member: MemberState): boolean {
-  if (stageNow(member.workload ?? {}, 'peer') === state.tls.cutOffStage) return true;
+  if (state.tls.cutOff.includes(member.name)) return true;
   // Kubelet reports late, so an answer outweighs the pod's status.
   if (member.report !== undefined && member.liveness.cause !== 'Hang') return false;
   // One that answers may lack only a quorum, which a restart that is under way may bring.

@@ -124,11 +124,8 @@ export type TlsState = {
   readonly isChanging: boolean;
   /** Whether a new member gets an https peer URL. */
   readonly joinsSecured: boolean;
-  /**
-   * The peer stage that does not fit the peer URLs in the members' data, if that keeps them apart.
-   * There is then no quorum for a restart of such a member to disturb.
-   */
-  readonly cutOffStage: TlsStage | undefined;
+  /** Without a quorum, the members whose peer port does not fit the peer URLs in the data. */
+  readonly cutOff: readonly string[];
   /** The manifest change that reconnects such members; '' if none applies. */
   readonly advice: string;
   /** Whether the status gives clients https URLs. */

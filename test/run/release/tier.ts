@@ -8,8 +8,11 @@ import { ciSuites, longSuites, testSuites } from '../tiers.ts';
 /** The first two judge no figure, and the last tests the lab instead of the product. */
 const leftOut = ['bench', 'failover', 'lab'];
 
-const operatorSeeds = [1013873459, 204210279, 204210377, 168480259, 168480491, 168481476];
-const takeoverSeeds = [327182867, 204211140];
+const operatorSeeds = [
+  1013873459, 204210279, 204210377, 168480259, 168480491, 168481476, 739501051, 739501115,
+  739501496,
+];
+const takeoverSeeds = [327182867, 204211140, 739501840];
 
 /** Seeds that have found a fault. A simulation's seed goes here as the command that repeats it. */
 const onceFailed: Suite = {

@@ -50,7 +50,11 @@ export function tlsStateOf(
   const isKnownSecured = urls !== undefined && urls.length > 0 && urls.every(hasScheme('tls'));
   return {
     stages: peer === 'plain' && client === 'plain' ? undefined : { peer, client, clientCertAuth },
-    cutOffStage: lacksCertificates ? 'plain' : opensPeerPort && lacksQuorum ? 'tls' : undefined,
+    cutOff: lacksCertificates
+      ? namesAt(input, 'plain')
+      : opensPeerPort && lacksQuorum
+        ? namesAt(input, 'tls').filter((name) => isListedPlain(input, name))
+        : [],
     advice: lacksCertificates && spec.tls?.peer === undefined ? cutOffAdvice : '',
     isChanging: peer === 'both' || client === 'both',
     joinsSecured: peer === 'tls' || (hasFormed && isKnownSecured),
@@ -111,6 +115,19 @@ export function commonStage(workloads: readonly ObservedWorkload[], surface: Tls
   const stages = new Set(workloads.map((one) => stageNow(one, surface)));
   const [first = 'plain'] = stages;
   return stages.size > 1 ? 'both' : first;
+}
+
+/** The members whose workload has the peer port at this stage. */
+function namesAt({ observed }: StepInput, stage: TlsStage): readonly string[] {
+  return observed.workloads.flatMap((one) =>
+    stageNow(one, 'peer') === stage ? one.memberName : [],
+  );
+}
+
+/** Whether any member's data has an http peer URL for this one. */
+function isListedPlain(input: StepInput, name: string): boolean {
+  const own = identityOf(input, name)?.peerUrl;
+  return input.observed.views.flatMap(storedPeerUrls).some((url) => url === own);
 }
 
 function runsPlainOnSecuredData(input: StepInput): boolean {

@@ -65,6 +65,12 @@ test('a quorum that could come back is never called lost for good', () => {
   assert.equal(found([{}, lost, lost], true), undefined, 'a quorum has answered');
   const unnamed = { ...silent, listed: { name: '' } };
   assert.deepEqual(silentMembers(...seen([{}, unnamed, lost])), [], 'it may be the silent one');
+  const leaving = {
+    ...silent,
+    volume: { state: 'deleting' },
+    instance: { isReady: false },
+  } as const;
+  assert.equal(found([{}, leaving, lost]), undefined, 'a running pod holds its deleted claim');
   const led = { report: { leader: 2n } };
   assert.equal(found([led, lost, lost]), undefined, 'a member still hears a leader');
   const learner = { listed: { isLearner: true }, volume: false, report: false } as const;

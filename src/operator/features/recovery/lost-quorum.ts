@@ -41,7 +41,10 @@ function assess(
   if (list !== undefined || !hasFormed) return { silent: [] };
   // A pod that stays on a dead node may be all that is left of a member.
   const withData = members.filter(
-    (one) => (one.volume ?? one.report ?? one.old) && !one.loss && !isUnstarted(one, members),
+    (one) =>
+      (one.volume ?? one.report ?? one.old) &&
+      (!one.loss || holdsDeletedClaim(one)) &&
+      !isUnstarted(one, members),
   );
   const isByCommit = withData.some(
     ({ logEnd, report, old }) => !old && !logEnd && report?.lacksLogin === true,
@@ -87,6 +90,15 @@ function assess(
     others: living.filter((one) => one !== best).map(({ member }) => member.name),
   };
   return { quorum, silent };
+}
+
+/**
+ * Without a quorum no pod is ready, so such a member looks lost whenever it misses one answer. But
+ * it has its data until the pod ends, and a recovery would end it.
+ */
+function holdsDeletedClaim({ volume, workload, instance, nodeTrouble }: MemberState): boolean {
+  if (volume?.state !== 'deleting' || volume.id !== workload?.volumeId || nodeTrouble) return false;
+  return instance?.isBeingDeleted === false && instance.container.state === 'running';
 }
 
 /** Whether this is a newly added, unnamed learner, which holds nothing that the others lack. */

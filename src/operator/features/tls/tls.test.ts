@@ -274,5 +274,10 @@ test('closed peer ports that keep the members apart all open, also if the spec h
   const seen = members('tls', false, { 'main-0': memberAt('main-0', 'both', false) });
   const { state } = run(plain, seen, { ...noQuorum, tls });
   assert.equal(state.tls.stages?.peer, 'both');
-  assert.equal(state.tls.cutOffStage, 'tls');
+  assert.deepEqual(state.tls.cutOff, ['main-1', 'main-2']);
+});
+
+test('a closed peer port cuts off only a member that is listed with an http URL', () => {
+  const seen = members('tls', true, { 'main-2': memberAt('main-2', 'tls', false) });
+  assert.deepEqual(run(secured, seen, { ...noQuorum, tls }).state.tls.cutOff, ['main-2']);
 });

@@ -86,13 +86,12 @@ function hasOtherCause(input: PlanInput, member: MemberState): boolean {
   if (instance === undefined) return false;
   const isRestoring = instance.restoringSinceMs !== undefined && !lacksImage(instance);
 
-  // Without a quorum, only the others' own lists show that a member ends because it was removed.
+  // Without a quorum, the status or the others' own lists show that it ends because it was removed.
+  const isIts = ({ name }: { readonly name: string }) => name === member.name;
   const hasLeft =
-    endsAsAsked(instance) &&
-    input.state.members.some((one) =>
-      one.report?.memberList?.members.every(({ name }) => name !== member.name),
-    );
-  if (isRestoring || hasLeft || instance.isNodeGone) return true;
+    input.cluster.status?.members.find(isIts)?.phase === 'Removing' ||
+    input.state.members.some((one) => one.report?.memberList?.members.some(isIts) === false);
+  if (isRestoring || (hasLeft && endsAsAsked(instance)) || instance.isNodeGone) return true;
   return instance.isBeingDeleted || awaitsRestart(instance, workload);
 }
 

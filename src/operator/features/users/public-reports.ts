@@ -29,7 +29,9 @@ export function withPublicReports(input: StepInput): StepInput {
   const isLed =
     reports.some(({ leader }) => leader !== 0n) || guarded.some(({ report }) => report.hasLeader);
   // While there is a leader, a login is possible, and a member that grants none is unreachable.
-  const isProbed = !isLed && formedId(cluster) !== '';
+  // Adopted volumes have a cluster whose ID the status lacks until its first quorum.
+  const hasData = formedId(cluster) !== '' || observed.volumes.some(({ origin }) => origin !== '');
+  const isProbed = !isLed && hasData;
   const recorded = recordedMembers(input).map((one) => {
     const shown = guarded.find(({ memberName }) => memberName === one.name)?.report;
     if (shown !== undefined && one.id === '')
