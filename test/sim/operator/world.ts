@@ -469,7 +469,12 @@ export class World {
   /** Too few voters have their data. */
   isQuorumGone(): boolean {
     const voters = this.voters();
-    const intact = voters.filter(({ id }) => this.volumeOf(id) && !this.volumeOf(id)?.isDamaged);
+    const intact = voters.filter(({ id }) => {
+      const volume = this.volumeOf(id);
+      // A rebuild has given this store up, because it differs.
+      const isSetAside = id === this.store.corrupt && volume?.keptUntilMs !== undefined;
+      return volume && !volume.isDamaged && !isSetAside;
+    });
     return intact.length < quorum(voters.length);
   }
 
