@@ -103,12 +103,15 @@ export class Operator {
     world.facts.now();
     const land = (): void => {
       const present = { seen: world.seen, isLoginRefused: world.isLoginRefused };
+      const accused = world.violations.length;
       Object.assign(world, { seen, isLoginRefused });
       try {
         world.facts.byOperator(write);
         world.trace.push(`  ${name} lands late`);
         world.events.push('late write');
       } catch {
+        // It was sound when it was sent, and has changed nothing.
+        world.violations.length = accused;
         world.trace.push(`  a late ${name} is refused`);
       }
       Object.assign(world, present);

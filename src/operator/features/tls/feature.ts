@@ -114,9 +114,10 @@ function membersBehind({ cluster, observed, state, nowMs }: PlanInput): readonly
   );
   const pods = observed.instances.filter((pod) => {
     if (pod.container.state === 'terminated' || isOverdue(pod, nowMs)) return false;
-    if (pod.tls && stages) return tlsText(pod.tls) !== tlsText(stages);
-    // A plain pod and a process of `etcd-ts up` do not record their settings.
     const workload = observed.workloads.find(({ memberName }) => memberName === pod.memberName);
+    const has = pod.tls && tlsText(pod.tls);
+    if (has && stages) return [stages, workload?.tls].some((next) => next && tlsText(next) !== has);
+    // A plain pod and a process of `etcd-ts up` do not record their settings.
     return !wasReady && pod.templateHash !== workload?.templateHash;
   });
   return [...new Set([...workloads, ...pods].map(({ memberName }) => memberName))];

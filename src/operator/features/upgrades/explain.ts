@@ -46,7 +46,7 @@ export function stallOf(input: PlanInput, update: UpdateStatus): Cause | undefin
     const message = `the update has failed: ${failure}. The API server refuses the last good template`;
     return advised({ reason: 'RollbackBlocked', message }, retry);
   }
-  const blocked = blockedByData(input, `the update has failed: ${failure}`, backup);
+  const blocked = blockedByData(input, `the update has failed: ${failure}`, backup, command);
   const undone = input.askedUpdate?.undone.join(' and ') || 'their template';
   const good = `The members go back to ${undone} (status.lastGoodTemplate)`;
   return blocked === undefined
@@ -57,11 +57,15 @@ export function stallOf(input: PlanInput, update: UpdateStatus): Cause | undefin
     : blocked;
 }
 
-/** What to do if a member that the quorum needs has no image that both runs and opens its data. */
+/**
+ * What to do if a member that the quorum needs has no image that both runs and opens its data. The
+ * spec may name a working one already, and then only `retry` ends the rollback.
+ */
 export function blockedByData(
   input: PlanInput,
   what: string,
   backup = 'a backup',
+  retry?: string,
 ): Cause | undefined {
   const { state } = input;
   if (hasQuorum(state)) return undefined;
@@ -75,12 +79,13 @@ export function blockedByData(
     what,
     `${state.template.image} ${why}, and there is no quorum to rebuild ${blocked.name} from`,
   );
+  const setImage = input.settings.advice.patch(input.cluster, otherImage);
   return advised(
     { reason: 'RollbackBlocked', message },
     {
       cause: 'NewerData',
       action: `Set a working image of the new version, or restore ${backup} with spec.restore`,
-      command: input.settings.advice.patch(input.cluster, otherImage),
+      command: retry === undefined ? setImage : `${setImage} && ${retry}`,
     },
   );
 }
