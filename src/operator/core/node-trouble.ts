@@ -55,7 +55,8 @@ export function nodeTroubleOf(
   // Without the right to read the volume, only the node that it was made for is known.
   const reaches = (one: ObservedNode): boolean =>
     terms === undefined ? (volume.selectedNode ?? one.name) === one.name : matches(one, terms);
-  if (!needsNode(instance)) return undefined;
+  // No node that returns would help a claim that gets no volume.
+  if (!needsNode(instance) || volume.refusal !== undefined) return undefined;
   const near = [...observed.nodes.values()].filter(reaches);
   const ready = near.filter(({ silentSinceMs }) => silentSinceMs === undefined);
   if (ready.length > 0) return crowdingOf(input, ready);

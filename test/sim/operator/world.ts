@@ -409,7 +409,8 @@ export class World {
       return void Object.assign(instance, { exited: true, lastOutput: 'MDB_CORRUPTED' });
     if (restore !== undefined) {
       instance.lastOutput = '';
-      if (volume.memberId === 0n) this.restores.push(restore.name ?? '');
+      const isRepeated = this.isUnused && this.token === workload.bootstrap.initialClusterToken;
+      if (volume.memberId === 0n && !isRepeated) this.restores.push(restore.name ?? '');
       instance.restored = true;
     }
     if (volume.memberId === 0n) {
