@@ -12,7 +12,7 @@ const operatorSeeds = [
   1013873459, 204210279, 204210377, 168480259, 168480491, 168481476, 739501051, 739501115,
   739501496, 37710343, 37710693, 37710920, 37711381, 37712144, 37712265,
 ];
-const takeoverSeeds = [327182867, 204211140, 739501840];
+const takeoverSeeds = [327182867, 204211140, 739501840, 37713230];
 
 /** Seeds that have found a fault. A simulation's seed goes here as the command that repeats it. */
 const onceFailed: Suite = {

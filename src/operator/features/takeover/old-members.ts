@@ -63,11 +63,12 @@ function isLost(
 }
 
 /** Notes the claim of each healthy member, because the StatefulSet makes a lost one again, empty. */
-export function withClaims({ source, old, kept, state }: Progress): Source {
+export function withClaims({ source, old, state }: Progress): Source {
   const members = source.members.map(({ claimUid: before, ...one }, ordinal) => {
     const { member, claim } = old[ordinal] ?? {};
     const claimUid = member?.health.isHealthy ? claim?.metadata?.uid : before;
-    const hasLeft = state.list && !member && ordinal >= kept;
+    // A removed member's pod may join again by its own script, on the new claim.
+    const hasLeft = state.list && !member?.listed;
     return claimUid && !hasLeft ? { ...one, claimUid } : one;
   });
   return { ...source, members };
