@@ -254,7 +254,7 @@ function judgeRestart(world: World, name: string, next: Workload, ground?: Permi
   for (const voter of world.hasQuorum ? world.voters() : []) {
     if (!world.runs(voter.id)) blame(`while ${voter.name} is down`, `process ${voter.name}`);
   }
-  // Without a login or an answer no handover can be asked for, and the leader makes one as it stops.
+  // Without a login or an answer nothing can ask for a handover. The leader makes one as it stops.
   const mayHandOver = world.voters().length > 1 && !world.isLoginRefused && !isBlind;
   if (listed.id === world.leader && mayHandOver) blame('while it leads', 'leader');
   if (world.hasQuorum && !hasNodeFor(world, name, next.pod.spec))
