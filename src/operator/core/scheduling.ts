@@ -82,7 +82,9 @@ export function noNodeFor(input: StepInput, member: MemberState): NoNode | undef
   const { cluster, observed } = input;
   const { instance, volume } = member;
   const present = observed.nodes?.get(instance?.nodeName ?? '');
-  const hasVote = !member.isLearner && (isServing(member) || member.report !== undefined);
+  // A voter that was just promoted is not ready yet, and may miss an answer.
+  const isUp = instance?.container.state === 'running' && member.liveness.state !== 'Down';
+  const hasVote = !member.isLearner && (isServing(member) || member.report !== undefined || isUp);
   if (!hasVote || instance === undefined || present === undefined) return undefined;
   const others = observed.instances.filter(({ memberName }) => memberName !== member.name);
   const suitsTemplate = (node: ObservedNode): boolean =>
