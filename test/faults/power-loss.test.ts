@@ -91,6 +91,8 @@ function cutThePower(member: MemberProcess, looks: readonly [Files, Files], rand
   assert.ok(metaPages !== undefined, 'the store was checkpointed before');
   const folder = stateFolder(member);
   writeFileSync(join(folder, 'state.lmdb'), mixed);
+  // A stop signal lets a rename that has begun finish, and that checkpoint would lose synced pages.
+  writeFileSync(join(folder, 'checkpoint'), after.checkpoint);
   return { lost, isAhead: !mixed.subarray(0, metaPages.length).equals(metaPages) };
 }
 

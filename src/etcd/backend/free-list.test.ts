@@ -1,6 +1,6 @@
 /** lmdb's list of free pages, when it is long and scattered. A fault here can end the process. */
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { type TestContext, test } from 'node:test';
 import { rounds } from '../../../test/support/rounds.ts';
@@ -12,8 +12,9 @@ import { Findings } from '../db/findings.ts';
 import { LmdbFile } from '../db/lmdb-file.ts';
 import { checkStructure } from '../db/lmdb-structure.ts';
 import { nodeDisk } from '../io/node-disk.ts';
+import { decodeCheckpoint } from './checkpoint-file.ts';
 import { LmdbBackend } from './lmdb-backend.ts';
-import { dataName } from './prepare-file.ts';
+import { checkpointName, dataName } from './prepare-file.ts';
 
 /** Two of these values fill a page. */
 const [keys, valueBytes] = [8_000, 1_500];
@@ -28,8 +29,10 @@ function put(backend: LmdbBackend, count: number, pick: (at: number) => number, 
   });
 }
 
+/** Checks the state of the last checkpoint, which later commits must leave alone. */
 function assertSound(dir: string): void {
-  const file = new LmdbFile(`${dir}/${dataName}`);
+  const { metaPages } = decodeCheckpoint(readFileSync(`${dir}/${checkpointName}`));
+  const file = new LmdbFile(`${dir}/${dataName}`, metaPages);
   const findings = new Findings();
   checkStructure(file, file.metas[0] ?? assert.fail('no meta page'), findings);
   file.close();
@@ -45,6 +48,7 @@ async function churn(t: TestContext, seed: number, steps: number): Promise<void>
   let dir = `${base}/first`;
   let backend = await openAt(dir);
   put(backend, keys, (at) => at, valueBytes);
+  await backend.checkpoint();
   for (let step = 0; step < steps; step += 1) {
     const draw = random.below(20);
     if (draw < 7) put(backend, 1 + random.below(10), anyKey, valueBytes);
@@ -52,8 +56,8 @@ async function churn(t: TestContext, seed: number, steps: number): Promise<void>
     // No run of free pages is long enough for this value.
     else if (draw < 13) put(backend, 1, () => keys, 200_000 + random.below(200_000));
     else if (draw < 17) {
-      await backend.checkpoint();
       assertSound(dir);
+      await backend.checkpoint();
     } else {
       const next = draw < 19 ? dir : `${base}/${step}`;
       if (next !== dir) await backend.copyTo(next);
