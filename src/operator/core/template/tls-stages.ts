@@ -48,13 +48,13 @@ export function tlsStateOf(
   const client = stageOf(input, 'client', urls && isClientThrough, hasFormed);
   const clientCertAuth = spec.tls?.client?.clientCertAuth === true;
   const isKnownSecured = urls !== undefined && urls.length > 0 && urls.every(hasScheme('tls'));
+  const behindClosedPort =
+    opensPeerPort && lacksQuorum
+      ? namesAt(input, 'tls').filter((name) => isListedPlain(input, name))
+      : [];
   return {
     stages: peer === 'plain' && client === 'plain' ? undefined : { peer, client, clientCertAuth },
-    cutOff: lacksCertificates
-      ? namesAt(input, 'plain')
-      : opensPeerPort && lacksQuorum
-        ? namesAt(input, 'tls').filter((name) => isListedPlain(input, name))
-        : [],
+    cutOff: lacksCertificates ? namesAt(input, 'plain') : behindClosedPort,
     advice: lacksCertificates && spec.tls?.peer === undefined ? cutOffAdvice : '',
     isChanging: peer === 'both' || client === 'both',
     joinsSecured: peer === 'tls' || (hasFormed && isKnownSecured),
@@ -171,7 +171,7 @@ function storedPeerUrls(view: MemberView): readonly string[] {
   return memberList?.members.flatMap((member) => member.peerUrls) ?? peerUrls;
 }
 
-export function stageNow({ tls }: Pick<ObservedWorkload, 'tls'>, surface: TlsSurface): TlsStage {
+function stageNow({ tls }: Pick<ObservedWorkload, 'tls'>, surface: TlsSurface): TlsStage {
   return tls?.[surface] ?? 'plain';
 }
 
