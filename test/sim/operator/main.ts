@@ -1,4 +1,4 @@
-/** `npm run sim:operator -- [--minutes N | --seeds N] [--seed N] [--shuffled] [--takeover]`; see TRACE too. */
+/** `npm run sim:operator -- [--minutes N | --seeds N] [--seed N] [--dense] [--shuffled] [--takeover]` */
 
 import { parseArgs } from 'node:util';
 import { systemRandom } from '../../../src/base/random.ts';
@@ -10,6 +10,7 @@ const { values } = parseArgs({
     minutes: { type: 'string' },
     seeds: { type: 'string' },
     seed: { type: 'string' },
+    dense: { type: 'boolean' },
     shuffled: { type: 'boolean' },
     takeover: { type: 'boolean' },
   },
@@ -18,6 +19,7 @@ const first = Number(values.seed ?? systemRandom.below(2 ** 30));
 const minutes = Number(values.minutes ?? ((values.seed ?? values.seeds) === undefined ? 1 : 0));
 if (!Number.isInteger(first) || !(minutes >= 0))
   throw new Error('--seed and --minutes take numbers');
+const options = { isDense: values.dense === true, isShuffled: values.shuffled === true };
 const endMs = Date.now() + minutes * 60_000;
 let [seed, failures] = [first, 0];
 const excuses = new Map<string, number>();
@@ -25,7 +27,7 @@ console.log(`seeds from ${first}`);
 do {
   try {
     const happened = [
-      ...(values.takeover ? [] : await runSeed(seed, { isShuffled: values.shuffled === true })),
+      ...(values.takeover ? [] : await runSeed(seed, options)),
       ...(values.takeover === true || seed % 10 === 0 ? await runTakeover(seed) : []),
     ];
     for (const excuse of happened.filter((event) => event.startsWith('excused')))

@@ -50,6 +50,8 @@ type Trait = keyof typeof traits;
 export type RunOptions = {
   /** Gives every seed these traits and no others. */
   readonly only?: readonly Trait[];
+  /** Makes each trait but `memory` likelier, so that more faults meet in one seed. */
+  readonly isDense?: boolean;
   /** Shuffles the urgency of operations on single members. The goal is then not demanded. */
   readonly isShuffled?: boolean;
   /** Puts a fault into the operator's steps, to show that the checks find it. */
@@ -80,7 +82,8 @@ export async function runSeed(seed: number, options: RunOptions = {}): Promise<r
     await run.trouble();
     if (!options.isShuffled) await run.rest();
   } catch (cause) {
-    const again = `npm run sim:operator -- --seed ${seed}${options.isShuffled ? ' --shuffled' : ''}`;
+    const flags = `${options.isDense ? ' --dense' : ''}${options.isShuffled ? ' --shuffled' : ''}`;
+    const again = `npm run sim:operator -- --seed ${seed}${flags}`;
     throw new Error(
       `seed ${seed}: ${(cause as Error).message}\n${traceOf(world)}\nagain: ${again}`,
       {
@@ -101,11 +104,12 @@ class Run {
   readonly #asked = new Set<string>();
   #isTroubled = true;
 
-  constructor(seed: number, { only, isShuffled, canary = (parts) => parts }: RunOptions) {
+  constructor(seed: number, options: RunOptions) {
+    const { only, isDense, isShuffled, canary = (parts: Parts) => parts } = options;
     this.#random = seededRandom(seed);
     const drawn = Object.entries(traits).map(([name, percent]) => [
       name,
-      only?.includes(name as Trait) ?? this.#chance(percent),
+      only?.includes(name as Trait) ?? this.#chance(isDense && name !== 'memory' ? 85 : percent),
     ]);
     this.#has = Object.fromEntries(drawn) as Record<Trait, boolean>;
     const bootstrap = { restore: { destination, name: 'first' } };
