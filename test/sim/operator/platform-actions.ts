@@ -44,7 +44,10 @@ export function execute(world: World, action: PlatformAction, stored: Kubernetes
       if (world.volumes.has(memberName)) return;
       world.admission.admitClaim(world);
       const volume = emptyVolume(`disk-${world.nextId()}`, sizeRequest);
-      return void world.volumes.set(memberName, { ...volume, replaces, isOwned, className });
+      // A creation has no precondition. One that lands after a twin was used and lost is an emptied
+      // disk, which the server refuses.
+      const wiped = world.facts.hasChanged(`node ${memberName}`, world.seen.at);
+      return void world.volumes.set(memberName, { ...volume, replaces, isOwned, className, wiped });
     }
     case 'ensure-member':
       return ensureMember(world, action.member, stored, action.permit);

@@ -49,8 +49,9 @@ function reconciled(
   spec: object,
   views: readonly MemberView[] = names.map((name) => guarded(name)),
   members: Readonly<Record<string, MemberOptions>> = all,
+  recorded = status,
 ): ReconcileResult {
-  const cluster = clusterOf({ size: 3, ...spec }, { status });
+  const cluster = clusterOf({ size: 3, ...spec }, { status: recorded });
   const made = [
     peerService(cluster),
     clientService(cluster),
@@ -94,6 +95,24 @@ test('a different member at one of our addresses counts as foreign', () => {
   const views = names.map((name) => guarded(name, name === 'main-2' ? { memberId: 0xffn } : {}));
   const { members } = reconciled({}, views).status;
   assert.match(members[2]?.reason ?? '', /member ff answers at its address/);
+});
+
+test('a founder whose workload is newer than the status is not taken for removed', () => {
+  const bootstrap = {
+    initialCluster: [],
+    initialClusterState: 'new',
+    initialClusterToken: '',
+  } as const;
+  const { state } = reconciled(
+    {},
+    [guarded('main-0'), guarded('main-1')],
+    { ...all, 'main-2': { workload: { bootstrap } } },
+    { ...status, members: status.members.slice(0, 2) },
+  );
+  assert.deepEqual(
+    state.members.map(({ isRemoved }) => isRemoved),
+    [false, false, false],
+  );
 });
 
 test('members are updated one by one, and the leader hands over by itself', () => {

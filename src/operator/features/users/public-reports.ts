@@ -9,6 +9,7 @@ import {
   type MemberReport,
   type MemberView,
   newestConfirmedList,
+  type ObservedWorkload,
   type PublicReport,
   reportsIn,
 } from '../../core/observed.ts';
@@ -81,11 +82,20 @@ type Recorded = Pick<MemberStatus, 'name' | 'id' | 'isLearner'>;
 /** The ID is '' for a member that has never answered, as in a recreated cluster. */
 function recordedMembers({ cluster, observed }: StepInput): readonly Recorded[] {
   const successors = observed.workloads.filter(({ bootstrap }) => isSuccessors(cluster, bootstrap));
-  if (openRestore(cluster) === undefined || successors.length === 0) {
-    return (cluster.status?.members ?? []).filter(({ phase }) => phase !== 'Removing');
-  }
   // During a restore, the recorded members belong to the old cluster but have the same names.
-  return successors.map(({ memberName: name }) => ({ name, id: '', isLearner: false }));
+  if (openRestore(cluster) !== undefined && successors.length > 0)
+    return successors.map(unanswered);
+  const known = cluster.status?.members ?? [];
+  // A founder's workload may be newer than the status, and must not pass for a removed member's.
+  const founders = observed.workloads.filter(
+    ({ memberName, bootstrap }) =>
+      bootstrap.initialClusterState === 'new' && !known.some(({ name }) => name === memberName),
+  );
+  return [...known.filter(({ phase }) => phase !== 'Removing'), ...founders.map(unanswered)];
+}
+
+function unanswered({ memberName: name }: ObservedWorkload): Recorded {
+  return { name, id: '', isLearner: false };
 }
 
 /**
