@@ -165,10 +165,14 @@ export function correctUpdate(
   world: World,
   told: 'rolled back' | 'refused' | 'newer data',
 ): boolean {
-  const isDue = told === 'rolled back' && world.cluster.status?.update?.phase === 'RolledBack';
-  if (isDue && [...world.workloads.values()].some(({ template }) => flawOf(template))) return false;
+  const { update, members = [] } = world.cluster.status ?? {};
+  // A member that has lost its data is removed with the template that it has.
+  const isBehind = members.some(
+    ({ name, state }) => state !== 'Lost' && flawOf(world.workloads.get(name)?.template),
+  );
+  if (told === 'rolled back' && update?.phase === 'RolledBack' && isBehind) return false;
   const { image, etcdOptions } = world.cluster.spec;
-  const isTooOld = world.cluster.status?.update?.failure?.includes(`code ${newerFormatExitCode}`);
+  const isTooOld = update?.failure?.includes(`code ${newerFormatExitCode}`);
   world.change({
     ...((told === 'newer data' || isTooOld || flawOf(image)) && { image: newer }),
     ...(flawOf(etcdOptions) && { etcdOptions: [] }),
