@@ -288,6 +288,8 @@ export class Story {
       workloads.size === 0 ||
       this.#isFinishing ||
       this.#phase === 'Finished' ||
+      // A creation that lands this late makes a pod that no member lists. It goes with its owner.
+      this.#phase === 'GivenBack' ||
       this.happened.has('the status is lost')
     )
       return;

@@ -21,6 +21,7 @@ export function judgeStatus(world: World, status: EtcdClusterStatus): void {
   const { status: before } = world.cluster;
   const { spec } = withCarriedSpec({ ...world.cluster, status: before ?? status });
   // Before and after a takeover, the cluster that serves is not this EtcdCluster's.
+  if (before?.takeover?.phase === 'GivenBack') return;
   const isAdopting = spec.bootstrap?.adopt !== undefined && world.workloads.size === 0;
   if (
     isAdopting &&

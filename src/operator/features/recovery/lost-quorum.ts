@@ -1,5 +1,6 @@
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { recordOf } from '../../core/identity.ts';
+import { endsAsAsked } from '../../core/member-health.ts';
 import { plainUrl } from '../../core/member-plan.ts';
 import type { ListedMember, LogEnd, MemberList } from '../../core/observed.ts';
 import { type ClusterState, type MemberState, quorumOf } from '../../core/state.ts';
@@ -129,10 +130,15 @@ function mayCompleteQuorum(silent: readonly MemberState[], { members }: MemberLi
   const { length: voterCount } = members.filter(({ isLearner }) => !isLearner);
   return members.some(({ name, isLearner }) => {
     const member = silent.find((one) => one.name === name);
-    if (member === undefined) return false;
+    if (member === undefined || exitsAsRemoved(member)) return false;
     if (!isLearner) return left >= quorumOf(voterCount - 1);
     return (member.workload ?? member.old) !== undefined && left + 1 >= quorumOf(voterCount + 1);
   });
+}
+
+/** A liveness probe ends a server in the same way, so its data still counts as unknown. */
+function exitsAsRemoved({ instance, liveness }: MemberState): boolean {
+  return liveness.cause === 'Crash' && instance !== undefined && endsAsAsked(instance);
 }
 
 /**
