@@ -99,7 +99,7 @@ test('a different member at one of our addresses counts as foreign', () => {
 
 test('a founder whose workload is newer than the status is not taken for removed', () => {
   const bootstrap = {
-    initialCluster: [],
+    initialCluster: names.map((name) => ({ name, peerUrl: '' })),
     initialClusterState: 'new',
     initialClusterToken: '',
   } as const;

@@ -9,7 +9,6 @@ import {
   type MemberReport,
   type MemberView,
   newestConfirmedList,
-  type ObservedWorkload,
   type PublicReport,
   reportsIn,
 } from '../../core/observed.ts';
@@ -84,17 +83,19 @@ function recordedMembers({ cluster, observed }: StepInput): readonly Recorded[] 
   const successors = observed.workloads.filter(({ bootstrap }) => isSuccessors(cluster, bootstrap));
   // During a restore, the recorded members belong to the old cluster but have the same names.
   if (openRestore(cluster) !== undefined && successors.length > 0)
-    return successors.map(unanswered);
+    return successors.map(({ memberName }) => unanswered(memberName));
   const known = cluster.status?.members ?? [];
-  // A founder's workload may be newer than the status, and must not pass for a removed member's.
-  const founders = observed.workloads.filter(
-    ({ memberName, bootstrap }) =>
-      bootstrap.initialClusterState === 'new' && !known.some(({ name }) => name === memberName),
-  );
-  return [...known.filter(({ phase }) => phase !== 'Removing'), ...founders.map(unanswered)];
+  // A founder votes from the start, even if the status has not seen its workload.
+  const founders = observed.workloads
+    .find(({ bootstrap }) => bootstrap.initialClusterState === 'new')
+    ?.bootstrap.initialCluster.filter(({ name }) => !known.some((one) => one.name === name));
+  return [
+    ...known.filter(({ phase }) => phase !== 'Removing'),
+    ...(founders ?? []).map(({ name }) => unanswered(name)),
+  ];
 }
 
-function unanswered({ memberName: name }: ObservedWorkload): Recorded {
+function unanswered(name: string): Recorded {
   return { name, id: '', isLearner: false };
 }
 
@@ -114,9 +115,10 @@ function withoutDeparted(
     ({ name }) => identityOf(input, name) && !remains.some((one) => one.memberName === name),
   );
   const mayCount = recorded.length - gone.length >= quorumOf(voters.length);
-  return recorded.filter(
-    (one) => !gone.includes(one) || (voterIds?.includes(idOf(one.id)) ?? mayCount),
-  );
+  const unknown = voterIds?.filter((id) => !recorded.some((one) => idOf(one.id) === id));
+  const isCounted = ({ id }: Recorded) =>
+    id === '' && unknown ? unknown.length > 0 : (voterIds?.includes(idOf(id)) ?? mayCount);
+  return recorded.filter((one) => !gone.includes(one) || isCounted(one));
 }
 
 /**
