@@ -16,6 +16,7 @@ import type { PlanInput, StepInput } from '../../core/step.ts';
 import { blockedBy, meets } from '../../core/step.ts';
 
 /** Decides when a member that its node keeps from serving is given up. */
+import { risksOf } from './spread.ts';
 
 /** Nodes that fall silent within this time of each other do so at once. */
 const togetherMs = 300_000;
@@ -37,8 +38,13 @@ export function fateOf(
   const { cluster, observed, state } = input;
   const trouble = member.nodeTrouble;
   if (trouble === undefined || !(member.identity ?? member.old)) return undefined;
-  if (hasQuorum(state) && (member.listed === undefined || member.loss !== undefined))
-    return undefined;
+  if (hasQuorum(state) && member.listed === undefined) {
+    // The scheduler's anti-affinity counts a terminating pod, and this one never ends.
+    const text = 'it is removed, but its pod keeps new members out of that zone';
+    const isInTheWay = member.instance?.nodeName && risksOf(input).some((one) => one.isAvoidable);
+    return isInTheWay ? { text, remedy: trouble.remedy } : undefined;
+  }
+  if (hasQuorum(state) && member.loss !== undefined) return undefined;
   if (!mayRemove(input, member)) {
     return { text: 'removing it would lose quorum', remedy: trouble.remedy };
   }

@@ -2,8 +2,9 @@
 
 import type { V1PersistentVolumeClaim } from '@kubernetes/client-node';
 import type { Source } from '../../api/cluster/takeover.ts';
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import type { ObservedTakeover } from '../../core/observed/takeover.ts';
-import { type ObservedOldMember, reportsIn } from '../../core/observed.ts';
+import { newestList, type ObservedOldMember, reportsIn } from '../../core/observed.ts';
 import type { StepInput } from '../../core/step.ts';
 import { labelKeys } from '../../resources/labels.ts';
 import { isDeleted, isRecovering, type Progress, slotsOf } from './progress.ts';
@@ -32,9 +33,11 @@ export function oldMembersOf(
         one.kind === 'reported' &&
         one.report.raftIndex >= source.raftIndex,
     );
+    const id = newestList(reportsIn(observed))?.find((one) => one.peerUrls.includes(peerUrl))?.id;
+    const isNoted = !hasLog && !hasRejoined(cluster, name, id);
     const [loss] = [
       isGivenUp(claim) && `its volume has the label ${labelKeys.retained}`,
-      !hasLog && isLost(claim, claimUid, found?.isReady) && 'its volume is lost',
+      isNoted && isLost(claim, claimUid, found?.isReady) && 'its volume is lost',
       isRetired && isRecovering(cluster) && 'it is stopped for the recovery',
       !set && !found && 'its pod and its StatefulSet are deleted',
     ].filter((one) => one !== false);
@@ -63,13 +66,18 @@ function isLost(
 }
 
 /** Notes the claim of each healthy member, because the StatefulSet makes a lost one again, empty. */
-export function withClaims({ source, old, state }: Progress): Source {
+export function withClaims({ cluster, source, old, state }: Progress): Source {
   const members = source.members.map(({ claimUid: before, ...one }, ordinal) => {
-    const { member, claim } = old[ordinal] ?? {};
+    const { name = '', member, claim } = old[ordinal] ?? {};
     const claimUid = member?.health.isHealthy ? claim?.metadata?.uid : before;
-    // A removed member's pod may join again by its own script, on the new claim.
-    const hasLeft = state.list && !member?.listed;
+    const hasLeft = state.list && (!member || hasRejoined(cluster, name, member.listed?.id));
     return claimUid && !hasLeft ? { ...one, claimUid } : one;
   });
   return { ...source, members };
+}
+
+/** A removed member's pod may join again by its own script, on a new claim, between two passes. */
+function hasRejoined({ status }: EtcdCluster, name: string, id: bigint | undefined): boolean {
+  const recorded = status?.members.find((one) => one.name === name)?.id;
+  return Boolean(recorded) && id !== undefined && id.toString(16) !== recorded;
 }
