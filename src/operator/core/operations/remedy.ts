@@ -2,6 +2,7 @@
 
 import type { Remedy, Suggestion } from '../../api/cluster/remedies.ts';
 import { type Cause, remediesFor } from '../../api/conditions.ts';
+import { reconcileLimits } from '../limits.ts';
 import { isDown } from '../liveness.ts';
 import { endsAsRemoved, isOverdue, lacksSpace } from '../member-health.ts';
 import { reasonOf } from '../member-reason.ts';
@@ -146,13 +147,15 @@ function memberRemedies(input: PlanInput, member: MemberState): readonly Remedy[
 }
 
 function suggestionsFor(input: PlanInput, member: MemberState): readonly Suggestion[] {
-  const { cluster, settings, state } = input;
+  const { cluster, settings, state, nowMs } = input;
   const { name, old, report, liveness } = member;
   const isUnreached = liveness.cause === 'Network';
   // An operator that is cut off knows nothing against any member.
   if (old && !(isUnreached && state.isUnseen)) {
     // Without a quorum, one that answers is a survivor.
-    if (report && !hasQuorum(state)) return [];
+    if (hasQuorum(state) ? !mayRemove(input, member) : report) return [];
+    // One missed answer is no reason to give a member up.
+    if (isUnreached && nowMs - liveness.sinceMs < reconcileLimits.downMsMin) return [];
     const repair = isUnreached ? 'let the operator reach it' : 'repair its pod';
     return [retaining(input, old.volumeName, `For ${name}, ${repair}, or abandon the member`)];
   }
