@@ -21,6 +21,7 @@ import {
   keptMembers,
   type MemberState,
   ownMembers,
+  voters,
   withReason,
 } from '../../core/state.ts';
 import { act, blockedBy, chore, meets, type PlanInput } from '../../core/step.ts';
@@ -126,11 +127,14 @@ function nextRestart(
   // The labels of a restore may keep its founder out of the members' mesh, so none joins before.
   const isFounder = borrowsIdentity(member.workload?.templateHash ?? '');
   const founder = isFounder && ({ kind: 'Restore', cause: 'Backup', rank: 'Repair' } as const);
+  // Fewer than three voters cannot spare one, so a cluster that is growing to three does that first.
+  const isEarly = voters(input.state).length < 3 && input.cluster.spec.size >= 3;
+  const last = isEarly && isServing(member) && !member.isLearner && ({ rank: 'Last' } as const);
   // The update's own verdict counts from the new pod, and must come first.
   const { deadlineMs } = input.cluster.spec.updateStrategy ?? strategyByDefault;
   const limitMs = deadlineMs + reconcileLimits.joinMsMax;
   const remedy = nodeRemedy(input, member);
-  return [{ ...subject, ...founder, ...about(member), phase, outcome, limitMs, remedy }];
+  return [{ ...subject, ...last, ...founder, ...about(member), phase, outcome, limitMs, remedy }];
 }
 
 /** What ends the wait of a member whose node would not take its next pod. */
