@@ -146,6 +146,9 @@ export class OldWorld extends World {
   override setAside(name: string): void {
     if (!this.#disks.has(name)) return super.setAside(name);
     if (!this.old.get(claimKind, `data-${name}`)) return;
+    // Behind a failed pod the controller makes no other, so this data can never vote again.
+    if (this.#isHeldUp(name) && !this.old.get('Pod', name))
+      Object.assign(this.#disks.get(name) ?? {}, { isDamaged: true, isOfLast: false });
     this.old.patch(claimKind, `data-${name}`, {
       metadata: { labels: { 'etcd-ts.dev/retained': 'true' } },
     });
@@ -297,14 +300,17 @@ export class OldWorld extends World {
     if (spec) this.old.patch('StatefulSet', 'old', { status: { currentRevision, updateRevision } });
   }
 
+  #isHeldUp(name: string): boolean {
+    const isOrdered = this.statefulSet?.spec?.podManagementPolicy === 'OrderedReady';
+    return isOrdered && [...this.#failed].some((one) => one < name);
+  }
+
   /** The StatefulSet's controller, which leaves one that is being deleted alone. */
   #control(name: string, ordinal: number): void {
     const { metadata, spec, status } = this.statefulSet ?? {};
     if (isDeleted(this.statefulSet)) return;
     if (spec === undefined) return this.old.delete('Pod', name);
-    const isHeldUp =
-      spec.podManagementPolicy === 'OrderedReady' && [...this.#failed].some((one) => one < name);
-    if (isHeldUp) return;
+    if (this.#isHeldUp(name)) return;
     if (ordinal >= (spec.replicas ?? 0)) return this.old.delete('Pod', name);
     if (!this.old.get(claimKind, `data-${name}`))
       this.old.create({ kind: claimKind, metadata: { name: `data-${name}` } });

@@ -129,7 +129,7 @@ function nextRestart(
   const founder = isFounder && ({ kind: 'Restore', cause: 'Backup', rank: 'Repair' } as const);
   // Fewer than three voters cannot spare one, so a cluster that is growing to three does that first.
   const isEarly = voters(input.state).length < 3 && input.cluster.spec.size >= 3;
-  const last = isEarly && isServing(member) && !member.isLearner && ({ rank: 'Last' } as const);
+  const last = isEarly && !member.isLearner && ({ rank: 'Last' } as const);
   // The update's own verdict counts from the new pod, and must come first.
   const { deadlineMs } = input.cluster.spec.updateStrategy ?? strategyByDefault;
   const limitMs = deadlineMs + reconcileLimits.joinMsMax;
