@@ -179,7 +179,8 @@ export class Story {
     const ms = isStill ? 60_000 : 5_000;
     operator.flush(ms);
     world.tick(ms);
-    this.#isOut &&= !world.hasQuorum;
+    // A recovery may bring the quorum back before a requested restore stops the members.
+    this.#isOut &&= !world.hasQuorum || world.isGivenUp();
     this.#isFinishing ||= this.#phase === 'Finished';
     this.#isAsleep &&= world.cluster.spec.hibernate === true || !world.allVotersRun();
     // A restored founder is restarted once, which fewer than three members cannot spare.
