@@ -16,9 +16,10 @@ import type { ClusterState, MemberState } from '../state.ts';
 import { isInMemory, ownMembers, via, voters, withReason } from '../state.ts';
 import type { PlanInput, StepOutcome } from '../step.ts';
 import { act, blockedBy, fail, waitFor } from '../step.ts';
+import { isRestartDue } from '../template/data-format.ts';
 import { volumeGrowth } from '../template/volume-growth.ts';
 import type { Change, Exemption } from './gate.ts';
-import { askPermit, exempt, isHeld } from './gate.ts';
+import { askPermit, exempt, gate, isHeld } from './gate.ts';
 import type { Turn } from './request.ts';
 
 /** Asks the gate, and lets a leader hand over before it is disturbed in a later pass. */
@@ -160,6 +161,10 @@ function catchUp(input: PlanInput, learner: MemberState, predecessor?: string): 
     const wait = isUpdated && liveness.cause === undefined ? waitFor : blockedBy;
     return wait('PromotingMember', `learner ${withReason(learner)}`);
   }
+  // As the second voter it could not restart without an outage.
+  const mayRestart = gate(input, { kind: 'restart', member: learner }) === undefined;
+  if (voters(input.state).length === 1 && mayRestart && isRestartDue(input, learner))
+    return blockedBy('PromotingMember', `learner ${name} gets the new template first`);
   // etcd's own rule, applied to the applied index, which is never ahead of the log.
   if ((report?.raftAppliedIndex ?? 0) < input.state.leaderIndex * reconcileLimits.promoteRatio) {
     return waitFor('PromotingMember', `learner ${name} is catching up`);
