@@ -87,10 +87,13 @@ export class WorldMembers implements Members {
     this.views = views;
     // An old member that the takeover has scaled away is not asked, though its pod may still run.
     const world = this.#world;
-    const replicas = world instanceof OldWorld ? world.statefulSet?.spec?.replicas : undefined;
-    const retired = `old-${replicas}`;
-    if (world.processes.has(retired) && !views.some(({ memberName }) => memberName === retired))
-      world.unanswered.add(retired);
+    const set = world instanceof OldWorld ? world.statefulSet : undefined;
+    // Helm may have raised the replicas again, but not the takeover's note.
+    const counts = [set?.spec?.replicas, set?.metadata?.annotations?.['etcd-ts.dev/replicas']];
+    for (const retired of counts.map((count) => `old-${count}`)) {
+      if (world.processes.has(retired) && !views.some(({ memberName }) => memberName === retired))
+        world.unanswered.add(retired);
+    }
   }
 
   /** A stream needs a token when it opens, and keeps its last report when it breaks. */
