@@ -23,11 +23,12 @@ function singlePoints(world: World, label: string): readonly string[] {
 export function hasNeedlessMajority(world: World): boolean {
   const { length } = world.voters();
   const [workload] = [...world.workloads.values(), ...world.instances.values()];
-  // While an update is under way, a new member gets the manifest's selector.
+  // A new member gets the manifest's selector in an update, and while no template is proven.
   const { spec, status } = world.cluster;
   const { nodeSelector = {} } = spec.podTemplate.spec;
   const present = workload?.pod.spec;
-  const next = present && isUnderWay(status?.update) ? { ...present, nodeSelector } : present;
+  const isObeyed = isUnderWay(status?.update) || !status?.lastGoodTemplate;
+  const next = present && isObeyed ? { ...present, nodeSelector } : present;
   const open = [...world.nodes.all.values()].filter((one) => takes(one, next));
   return [hostLabel, zoneLabel].some((label) => {
     const places = new Set(open.flatMap(({ labels }) => labels[label] ?? [])).size;
