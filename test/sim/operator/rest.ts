@@ -13,7 +13,7 @@ const stoppedTicks = 60;
 /** Longer than the operator caches what it knows of users. */
 const calmTicks = 8;
 
-/** `restores` counts the clusters that a restore was requested for. */
+/** `restores` counts the clusters that a restore was requested for without the status's advice. */
 export async function comeToRest(
   world: World,
   operator: Operator,
@@ -39,7 +39,8 @@ export async function comeToRest(
         ? calm + 1
         : 0;
     if (result === undefined || calm !== calmTicks) continue;
-    if (!checkStopped(world)) return checkGoal(world, result, restores);
+    const asked = restores + Number(person.typed.has('restore'));
+    if (!checkStopped(world)) return checkGoal(world, result, asked);
     person.follow(true);
     calm = 0;
   }
