@@ -31,7 +31,11 @@ export const ensureDisruptionBudget = chore({ needs: [], goesFirst: true }, (inp
   const isGrowing = managedMembers(state).some((one) => one.isLearner && one.health.isHealthy);
   // All founders vote, also if the size was lowered meanwhile.
   const { length } = state.hasFormed ? voters(state) : input.observed.workloads;
-  const count = Math.max(input.cluster.spec.size, length + Number(isGrowing));
+  // A cluster may have been deleted in the middle of a move, with one voter more than its size.
+  const { volumes, keptVolumes } = input.observed;
+  const adopted = volumes.filter(({ origin, isRetained }) => origin !== '' && !isRetained);
+  const unlisted = state.list === undefined ? adopted.length + keptVolumes.length : 0;
+  const count = Math.max(input.cluster.spec.size, length + Number(isGrowing), unlisted);
   return planObjects(input, [disruptionBudget(input.cluster, count)], 'DisruptionBudgetApplied');
 });
 
