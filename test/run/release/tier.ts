@@ -10,9 +10,14 @@ const leftOut = ['bench', 'failover', 'lab'];
 
 const operatorSeeds = [
   1013873459, 204210279, 204210377, 168480259, 168480491, 168481476, 739501051, 739501115,
-  739501496, 37710343, 37710693, 37710920, 37711381, 37712144, 37712265, 667110404,
+  739501496, 37710343, 37710693, 37710920, 37711381, 37712144, 37712265, 667110404, 640988229,
+  640988556, 640988832, 508155094, 253495559, 253495779,
 ];
-const takeoverSeeds = [327182867, 204211140, 739501840, 37713230];
+const denseSeeds = [345814099, 345814408, 345814512];
+const takeoverSeeds = [
+  327182867, 204211140, 739501840, 37713230, 998432060, 508155090, 508155130, 1016086715, 644590847,
+  679602004, 679602049, 119329412, 475122550,
+];
 
 /** Seeds that have found a fault. A simulation's seed goes here as the command that repeats it. */
 const onceFailed: Suite = {
@@ -21,6 +26,7 @@ const onceFailed: Suite = {
     'SEED=137295391 node src/etcd/db/damage.test.ts',
     'SEED=1057430526 node src/etcd/db/surgery.test.ts',
     ...operatorSeeds.map((seed) => `npm run --silent sim:operator -- --seed ${seed}`),
+    ...denseSeeds.map((seed) => `npm run --silent sim:operator -- --dense --seed ${seed}`),
     ...takeoverSeeds.map((seed) => `npm run --silent sim:operator -- --takeover --seed ${seed}`),
   ],
 };
