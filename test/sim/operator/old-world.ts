@@ -146,7 +146,7 @@ export class OldWorld extends World {
   override setAside(name: string): void {
     if (!this.#disks.has(name)) return super.setAside(name);
     if (!this.old.get(claimKind, `data-${name}`)) return;
-    // Behind a failed pod the controller makes no other, so this data can never vote again.
+    // Behind a failed pod the controller makes no other, and the operator starts none either.
     if (this.#isHeldUp(name) && !this.old.get('Pod', name))
       Object.assign(this.#disks.get(name) ?? {}, { isDamaged: true, isOfLast: false });
     this.old.patch(claimKind, `data-${name}`, {

@@ -131,7 +131,8 @@ function awaitsTurn(input: PlanInput, member: MemberState): boolean {
   if (cannotStart(member) || !founders.some(({ instance }) => instance?.isReady)) return false;
   const due = founders.filter(({ workload }) => !isAsWanted(input, workload));
   const next = due.find((one) => !staysReady(one)) ?? due[0];
-  return member !== next || !founders.every((one) => one === member || staysReady(one));
+  const others = founders.filter((one) => one !== member && staysReady(one));
+  return member !== next || others.length < foundersOf(input).length - 1;
 }
 
 function staysReady({ instance, workload }: MemberState): boolean {

@@ -1,6 +1,6 @@
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { recordOf } from '../../core/identity.ts';
-import { endsAsAsked } from '../../core/member-health.ts';
+import { endsAsAsked, hasData } from '../../core/member-health.ts';
 import { plainUrl } from '../../core/member-plan.ts';
 import type { ListedMember, LogEnd, MemberList } from '../../core/observed.ts';
 import { type ClusterState, type MemberState, quorumOf } from '../../core/state.ts';
@@ -64,8 +64,12 @@ function assess(
   const own = living.map(({ member }) => member.report?.memberList).find((one) => one);
   const voters = own?.members.filter(({ isLearner }) => !isLearner) ?? [];
   if (best === undefined || own === undefined || voters.length === 0) return { silent };
+  // A member whose store differs is no survivor, but it still votes.
+  const differing = members.filter((one) => one.report?.store === 'alone' && hasData(one));
   // Match by id, because a voter is listed without a name until it has published one.
-  const ids = living.map(({ member }) => member.report?.memberId);
+  const ids = [...living.map(({ member }) => member), ...differing].map(
+    ({ report }) => report?.memberId,
+  );
   const lost = voters.filter(({ id, name }) => {
     if (ids.includes(id) || silent.some((member) => member.name === name)) return false;
     if (members.some((one) => one.old && one.name === name)) return true;
