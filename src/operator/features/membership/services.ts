@@ -22,21 +22,20 @@ export const ensureServices = chore({ needs: [], goesFirst: true }, (input) => {
  * during scaling cannot break either quorum.
  */
 export const ensureDisruptionBudget = chore({ needs: [], goesFirst: true }, (input) => {
-  const { state } = input;
+  const { cluster, observed, state } = input;
+  // A recreated cluster may have more voters than its size, as in the middle of a move.
+  const adopted = state.members.filter(
+    ({ volume }) => volume?.origin && !observed.workloads.length,
+  );
   // Without a confirmed list the present budget stands: it may be protecting the last survivors.
-  if (state.hasFormed && state.list === undefined && hasBudget(input)) {
-    return proceed;
-  }
+  const isUnsure = state.hasFormed && state.list === undefined;
+  if (isUnsure && hasBudget(input) && adopted.length <= cluster.spec.size) return proceed;
   // A healthy learner is about to vote, and the budget must be ready for that.
   const isGrowing = managedMembers(state).some((one) => one.isLearner && one.health.isHealthy);
   // All founders vote, also if the size was lowered meanwhile.
-  const { length } = state.hasFormed ? voters(state) : input.observed.workloads;
-  // A cluster may have been deleted in the middle of a move, with one voter more than its size.
-  const { volumes, keptVolumes } = input.observed;
-  const adopted = volumes.filter(({ origin, isRetained }) => origin !== '' && !isRetained);
-  const unlisted = state.list === undefined ? adopted.length + keptVolumes.length : 0;
-  const count = Math.max(input.cluster.spec.size, length + Number(isGrowing), unlisted);
-  return planObjects(input, [disruptionBudget(input.cluster, count)], 'DisruptionBudgetApplied');
+  const { length } = state.hasFormed ? voters(state) : observed.workloads;
+  const count = Math.max(cluster.spec.size, length + Number(isGrowing), adopted.length);
+  return planObjects(input, [disruptionBudget(cluster, count)], 'DisruptionBudgetApplied');
 });
 
 function hasBudget({ observed }: PlanInput): boolean {

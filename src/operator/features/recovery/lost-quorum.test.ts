@@ -57,6 +57,12 @@ test('a learner that was added a moment before, and never began, holds nothing u
   assert.equal(found([{}, lost, lost, withoutWorkload])?.best, 'main-0');
 });
 
+test('a member whose store differs still votes, and is never the survivor', () => {
+  const differing = { report: { store: 'alone' }, log: [2, 901] } as const;
+  assert.equal(found([{}, lost, differing]), undefined);
+  assert.equal(found([{}, lost, lost, lost, differing])?.best, 'main-0');
+});
+
 test('a quorum that could come back is never called lost for good', () => {
   assert.equal(found([{}, {}, lost]), undefined, 'two of three have data');
   assert.equal(found([{}, silent, silent]), undefined, 'they only do not answer');

@@ -127,7 +127,7 @@ function nextRestart(
   // The labels of a restore may keep its founder out of the members' mesh, so none joins before.
   const isFounder = borrowsIdentity(member.workload?.templateHash ?? '');
   const founder = isFounder && ({ kind: 'Restore', cause: 'Backup', rank: 'Repair' } as const);
-  // Fewer than three voters cannot spare one, so a cluster that is growing to three does that first.
+  // Fewer than three voters cannot spare one, so a cluster that grows to three does that first.
   const isEarly = voters(input.state).length < 3 && input.cluster.spec.size >= 3;
   const last = isEarly && !member.isLearner && ({ rank: 'Last' } as const);
   // The update's own verdict counts from the new pod, and must come first.
