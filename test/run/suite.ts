@@ -25,6 +25,11 @@ export type Suite = {
   readonly atOnce?: number;
   /** In the release check, all suites with this same list run together, in place of `atOnce`. */
   readonly lanes?: Lanes;
+  /**
+   * In the release check, a suite that rewrites sources runs `first` and alone. One that only
+   * computes runs in the `background`, on the processor time that the others leave.
+   */
+  readonly turn?: 'first' | 'background';
   readonly tools?: readonly Tool[];
   /** Says why the suite cannot run on this machine, if it cannot. */
   readonly missing?: () => string | false;

@@ -123,6 +123,20 @@ test('suites with the same lanes run side by side, and no two jobs share a lane'
   assert.match((await repository(t, scripts).check({ suites })).summary, /ran \[(ab|ba)c\], green/);
 });
 
+test('a background suite runs beside the others at low priority, but after a first one', async (t) => {
+  const scripts = {
+    a: 'until [ -e .cache/b ]; do sleep 0.05; done; touch .cache/a',
+    b: 'set -e; [ -e .cache/c ]; [ "$(nice)" = 19 ]; touch .cache/b; until [ -e .cache/a ]; do sleep 0.05; done',
+    c: 'touch .cache/c',
+  };
+  const suites = [
+    { name: 'a', commands: ['sh test/a.sh'] },
+    { name: 'b', commands: ['sh test/b.sh'], turn: 'background' },
+    { name: 'c', commands: ['sh test/c.sh'], turn: 'first' },
+  ] as const;
+  assert.match((await repository(t, scripts).check({ suites })).summary, /ran \[c(ab|ba)\], green/);
+});
+
 test('a failure stands until it is retried with a reason, which every later verdict quotes', async (t) => {
   const { append, check } = repository(t, { a: '[ -e .cache/lucky ]', b: '' });
   assert.match((await check()).text, /release check failed for \w+$/);

@@ -2,7 +2,7 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { lastLines, runJob } from '../job.ts';
+import { type Job, lastLines, runJob } from '../job.ts';
 import type { Lanes, Suite } from '../suite.ts';
 import { type Tool, tools } from '../tools.ts';
 import { counts } from '../verdict.ts';
@@ -69,6 +69,12 @@ function verdictOf(records: readonly JobRecord[], { root, isPartial }: CheckOpti
   return { hasPassed: true, line: `release check passed for ${commit}${reservation}` };
 }
 
+/** Linux weighs a job's session as a whole, so that is lowered too. The job must be a command. */
+function withLowPriority(job: Job): Job {
+  const script = '{ echo 19 >/proc/self/autogroup; } 2>/dev/null; exec nice -n 19 "$@"';
+  return { ...job, program: 'sh', args: ['-c', script, 'sh', job.program, ...job.args] };
+}
+
 class Run {
   readonly #options: CheckOptions;
   readonly #inputs: Inputs;
@@ -90,14 +96,19 @@ class Run {
     const startMs = performance.now();
     const dueStates = retryReason ? ['left', 'failed'] : ['left'];
     const due = this.#records.filter((record) => dueStates.includes(stateOf(record)));
-    for (const records of Map.groupBy(due, ({ suite }) => suite.lanes ?? suite).values()) {
+    const turns = Object.groupBy(due, ({ suite }) => suite.turn ?? 'others');
+    await this.#runInOrder(turns.first);
+    await Promise.all([this.#runInOrder(turns.others), this.#runInOrder(turns.background)]);
+    if (this.#stopped.aborted) print(`=== stopped: ${this.#stopped.reason}`);
+    print(`=== this run took ${((performance.now() - startMs) / 60_000).toFixed(1)} minutes`);
+  }
+
+  async #runInOrder(all: readonly JobRecord[] = []): Promise<void> {
+    for (const records of Map.groupBy(all, ({ suite }) => suite.lanes ?? suite).values()) {
       const { atOnce = 1, lanes } = (records[0] as JobRecord).suite;
       const jobs = await this.#prepareAll(records);
       await this.#runAll(jobs, lanes ?? Array.from({ length: atOnce }, () => ({})));
-      if (this.#stopped.aborted) break;
     }
-    if (this.#stopped.aborted) print(`=== stopped: ${this.#stopped.reason}`);
-    print(`=== this run took ${((performance.now() - startMs) / 60_000).toFixed(1)} minutes`);
   }
 
   /** Builds the tools of these jobs' suites, and returns the jobs that can run. */
@@ -161,7 +172,8 @@ class Run {
       jobMinutesMax * 60_000,
     );
     const signal = AbortSignal.any([this.#stopped, hung.signal]);
-    const result = await runJob(record.job, { root, logs, env, signal });
+    const job = record.suite.turn === 'background' ? withLowPriority(record.job) : record.job;
+    const result = await runJob(job, { root, logs, env, signal });
     clearTimeout(timer);
     if (this.#stopped.aborted || !this.#isCurrent(record)) return;
     const retryReason = stateOf(record) === 'failed' ? this.#options.retryReason : undefined;

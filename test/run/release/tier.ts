@@ -22,6 +22,7 @@ const takeoverSeeds = [
 /** Seeds that have found a fault. A simulation's seed goes here as the command that repeats it. */
 const onceFailed: Suite = {
   name: 'once-failed',
+  turn: 'background',
   commands: [
     'SEED=137295391 node src/etcd/db/damage.test.ts',
     'SEED=1057430526 node src/etcd/db/surgery.test.ts',
@@ -59,7 +60,7 @@ export const releaseSuites: readonly Suite[] = [
 function fromShortTier(suite: Suite): Suite {
   const seeded = { ...suite, env: { DEFAULT_SEED: '20261123', ...suite.env } };
   // The generators rewrite sources, so a job that ended beside them would find its inputs changed.
-  return suite.name === 'check' ? { ...seeded, atOnce: 1 } : seeded;
+  return suite.name === 'check' ? { ...seeded, atOnce: 1, turn: 'first' } : seeded;
 }
 
 function fromLongTier(suite: Suite): Suite {
@@ -72,6 +73,8 @@ function fromLongTier(suite: Suite): Suite {
     env: { DEFAULT_SEED: '20261230', ...suite.env },
     commands: commands.flatMap((command) => replacements[command] ?? command),
     atOnce: isSplit ? Math.min(8, availableParallelism()) : (suite.atOnce ?? 1),
+    // The simulations have a clock of their own, so no wait for a processor can fail them.
+    ...(name.startsWith('sim') && { turn: 'background' }),
   };
 }
 
