@@ -231,6 +231,7 @@ function ensureMember(
   const next = workloadOf(plan, present?.uid ?? `workload-${world.nextId()}`, stored);
   if (present !== undefined && present.revision !== next.revision)
     judgeRestart(world, name, next, permit?.ground);
+  if (present === undefined) world.ports.noteCreation();
   world.ports.noteWorkloads();
   world.workloads.set(name, next);
   noteImage(world, world.volumes.get(name), plan.image);

@@ -50,6 +50,8 @@ export class Ports {
   readonly #world: World;
   /** For each opening that is not closed yet, when a manifest last allowed it. */
   readonly #allowedMs = new Map<Opening, number>();
+  /** For each opening, the operator's last look before it was closed. */
+  readonly #lastSeenOpen = new Map<Opening, number>();
   /** Whether members have started without anything that shows which peer URLs their data has. */
   #isGuessed = false;
 
@@ -125,8 +127,9 @@ export class Ports {
         ([, { pod }]) => !this.#isExcused(pod) && opening.isOpen(argsOf(pod)),
       ) ?? [];
     if (opening.isInData?.(world)) this.#allowedMs.set(opening, world.clock.wallMs());
-    else if (name === undefined) this.#allowedMs.delete(opening);
-    else if (allowedMs === undefined) world.accuse(`lets ${name} open ${opening.name}`);
+    else if (name === undefined) {
+      if (this.#allowedMs.delete(opening)) this.#lastSeenOpen.set(opening, world.seen.at);
+    } else if (allowedMs === undefined) world.accuse(`lets ${name} open ${opening.name}`);
   }
 
   /** Members may be cut off by a wrong guess, and never by a change of the operator's. */
@@ -151,6 +154,15 @@ export class Ports {
         [workloads.get(name), instances.get(name)].some((part) => !part || misfits(peerUrl, part)),
       );
     this.#isGuessed = workloads.size === 0 || (this.#isGuessed && isWrong());
+  }
+
+  /** A creation has no precondition, so one that was planned before a port closed may land after. */
+  noteCreation(): void {
+    const { seen, clock } = this.#world;
+    for (const [opening, at] of this.#lastSeenOpen) {
+      if (seen.at <= at && !this.#allowedMs.has(opening))
+        this.#allowedMs.set(opening, clock.wallMs() - lateWriteMs);
+    }
   }
 
   /** Workloads may be deleted and recreated between two ticks. */
