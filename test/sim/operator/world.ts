@@ -455,9 +455,10 @@ export class World {
     if (running.length > 0) this.accuse(`has ${name} go on alone beside ${running[0]?.name}`);
     if (!this.isQuorumGone()) this.accuse(`has ${name} go on alone without need`);
     if (this.recoveries.has(word)) this.accuse(`takes the word ${word} twice`);
-    const further = [...this.volumes.values()].some(
-      (one) => one.isOfLast && (one.term - volume.term || one.index - volume.index) > 0,
-    );
+    // A store that differs is no survivor, however long its log is.
+    const further = [...this.volumes.values()]
+      .filter(({ isOfLast, memberId }) => isOfLast && memberId !== this.store.corrupt)
+      .some((one) => (one.term - volume.term || one.index - volume.index) > 0);
     if (further) this.accuse(`has ${name} go on, although another volume has more`);
     this.recoveries.set(word, volume.index);
     volume.recovery = word;

@@ -60,7 +60,8 @@ test('a learner that was added a moment before, and never began, holds nothing u
 test('a member whose store differs still votes, and is never the survivor', () => {
   const differing = { report: { store: 'alone' }, log: [2, 901] } as const;
   assert.equal(found([{}, lost, differing]), undefined);
-  assert.equal(found([{}, lost, lost, lost, differing])?.best, 'main-0');
+  const loss = found([{}, lost, lost, differing]);
+  assert.deepEqual([loss?.best, loss?.lost], ['main-0', ['main-1', 'main-2', 'main-3']]);
 });
 
 test('a quorum that could come back is never called lost for good', () => {

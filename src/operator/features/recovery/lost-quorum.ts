@@ -64,12 +64,8 @@ function assess(
   const own = living.map(({ member }) => member.report?.memberList).find((one) => one);
   const voters = own?.members.filter(({ isLearner }) => !isLearner) ?? [];
   if (best === undefined || own === undefined || voters.length === 0) return { silent };
-  // A member whose store differs is no survivor, but it still votes.
-  const differing = members.filter((one) => one.report?.store === 'alone' && hasData(one));
   // Match by id, because a voter is listed without a name until it has published one.
-  const ids = [...living.map(({ member }) => member), ...differing].map(
-    ({ report }) => report?.memberId,
-  );
+  const ids = living.map(({ member }) => member.report?.memberId);
   const lost = voters.filter(({ id, name }) => {
     if (ids.includes(id) || silent.some((member) => member.name === name)) return false;
     if (members.some((one) => one.old && one.name === name)) return true;
@@ -81,7 +77,13 @@ function assess(
     lost.filter(({ name }) => name === '').length,
     silent.filter(({ name }) => !voters.some((one) => one.name === name)).length,
   );
-  const left = voters.length - lost.length + unsure;
+  // A member whose store differs is no survivor, but it still votes.
+  const differing = lost.filter(({ id }) =>
+    members.some(
+      (one) => one.report?.memberId === id && one.report.store === 'alone' && hasData(one),
+    ),
+  );
+  const left = voters.length - lost.length + unsure + differing.length;
   if (left >= quorumOf(voters.length)) return { silent };
   if (mayBeBehind(cluster, own, lost) && mayCompleteQuorum(silent, own, left)) return { silent };
   const quorum: LostQuorum = {
