@@ -421,12 +421,17 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     });
   }
 
+  /** The file is released even if the checkpoint fails, so that removing it frees its space. */
   async close(): Promise<void> {
-    if (this.#failure === undefined) await this.checkpoint();
-    await this.#release();
+    try {
+      if (this.#failure === undefined) await this.checkpoint();
+    } finally {
+      await this.#release();
+    }
   }
 
   async #release(): Promise<void> {
+    if (this.#isClosing) return;
     this.#isClosing = true;
     await Promise.allSettled([this.#prefetch?.close(), this.#flushing]);
     this.#checkpointPin.done();

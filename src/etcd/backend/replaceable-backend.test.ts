@@ -264,6 +264,24 @@ test('without room for the copy nothing changes', async () => {
   await backend.close();
 });
 
+test('a replaced store whose last checkpoint fails is closed and removed', async () => {
+  const root = newRoot();
+  const stores: LmdbBackend[] = [];
+  const wrap = (store: LmdbBackend): FileBackend => {
+    stores.push(store);
+    return writtenBehind(store);
+  };
+  const backend = await openAt(root, { wrap });
+  const [old] = stores as [LmdbBackend];
+  const pin = backend.pin();
+  await backend.defragment();
+  old.checkpoint = () => Promise.reject(new Error('EIO'));
+  pin.close();
+  await backend.close();
+  assert.deepEqual(readdirSync(root), ['0000-00000001']);
+  assert.throws(() => contents(old), /closed/i);
+});
+
 test('a journal overflow aborts the copy', async () => {
   const root = newRoot();
   const backend = await openAt(root, { journalBytesMax: 1_000 });

@@ -328,7 +328,8 @@ export class ReplaceableBackend implements Backend {
   /** Whatever remains is removed by the next start. */
   async #discard({ backend, dir }: Opened): Promise<void> {
     try {
-      await backend.close();
+      // The store's last checkpoint may fail, but nothing will read it.
+      await backend.close().catch(() => {});
       await this.#options.disk.removeDir(dir);
     } catch (error) {
       this.#options.log.warn('failed to remove a store that was replaced', { dir, error });

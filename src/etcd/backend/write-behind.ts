@@ -249,8 +249,13 @@ export class WriteBehindBackend implements FileBackend {
   async close(): Promise<void> {
     this.#closing.abort();
     while (this.#longWrite !== undefined) await this.#longWrite;
-    if (this.#failure === undefined) await this.#whenWhole(() => this.#below.close());
-    else await this.#below.close();
+    let closing: Promise<void> | undefined;
+    const closeBelow = (): Promise<void> => (closing ??= this.#below.close());
+    try {
+      if (this.#failure === undefined) await this.#whenWhole(closeBelow);
+    } finally {
+      await closeBelow();
+    }
   }
 
   /** Drains, and calls `checkpoint` before a commit can make the store partial again. */
