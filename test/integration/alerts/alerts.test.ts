@@ -317,7 +317,8 @@ function groupsOf(namespace: string, { size = 3, spec, status = {} }: Given) {
 
 function expected(alert: AlertName, severity: string, says: string | undefined): readonly object[] {
   if (says === undefined) return [];
-  const exp_labels = { severity, namespace: 'db', name: 'main', member: /main-\d/.exec(says)?.[0] };
+  const [member, resource] = [/main-\d/.exec(says)?.[0], /queue for (\w+)/.exec(says)?.[1]];
+  const exp_labels = { severity, namespace: 'db', name: 'main', member, resource };
   const exp_annotations = {
     summary: `EtcdCluster db/main ${says}`,
     description: 'Begin with: kubectl etcd status main -n db',
