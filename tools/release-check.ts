@@ -11,7 +11,7 @@ import { repositoryRoot } from '../test/support/processes/peers.ts';
 const usage = `usage: .ci/run --release [SUITE…] [flags]
 
 Runs what is left of the release check, and gives the verdict for this commit. With suites it runs
-only those, in that order, and gives no verdict.
+only those, and gives no verdict.
 
   --status         runs nothing; shows what has passed, has failed and is left
   --retry REASON   also runs failed jobs again; the closing lines quote the reason

@@ -16,8 +16,8 @@ const halfAsMany = Math.ceil(atOnce / 2);
 const compiled = { NODE_COMPILE_CACHE: compiledFolder };
 const withPeers: readonly Tool[] = ['bundle', 'peers'];
 
-/** Stories mostly wait, so two labs run side by side. */
-const labs = [{ K8S_LAB_ID: '18' }, { K8S_LAB_ID: '19' }];
+/** Stories mostly wait, so two labs run side by side. On kind they would share one cluster. */
+const labs = hasProgram('kind') ? [{}] : [{ K8S_LAB_ID: '18' }, { K8S_LAB_ID: '19' }];
 
 const mainPath = [
   'test/integration/{cluster,up,http,db-check}.test.ts',

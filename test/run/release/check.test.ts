@@ -37,6 +37,8 @@ function repository(t: TestContext, scripts: Record<string, string>) {
   commit();
   const check = async (options: Partial<CheckOptions> = {}) => {
     const lines: string[] = [];
+    const hasVerdict = () => existsSync(join(root, '.cache/release-check/verdict.txt'));
+    const hadVerdict = hasVerdict();
     writeFileSync(join(root, '.cache/ran'), '');
     const hasPassed = await checkRelease({
       root,
@@ -49,8 +51,7 @@ function repository(t: TestContext, scripts: Record<string, string>) {
       ...options,
     });
     const ran = readFileSync(join(root, '.cache/ran'), 'utf8');
-    const hasVerdict = existsSync(join(root, '.cache/release-check/verdict.txt'));
-    assert.equal(hasVerdict, hasPassed && !options.isPartial);
+    assert.equal(hasVerdict(), options.isStatusOnly ? hadVerdict : hasPassed && !options.isPartial);
     return { summary: `ran [${ran}], ${hasPassed ? 'green' : 'red'}`, text: lines.join('\n') };
   };
   return { root, append, commit, check };

@@ -47,6 +47,7 @@ export async function checkRelease(options: CheckOptions): Promise<boolean> {
   const { hasPassed, line } = verdictOf(records, options);
   const text = [`with ${toolsText}`, ...reportLines(records), line].join('\n');
   print(text);
+  if (options.isStatusOnly) return hasPassed;
   if (!hasPassed) rmSync(verdictPath, { force: true });
   else if (!options.isPartial) writeFileSync(verdictPath, `Release check\n\n${text}\n`);
   return hasPassed;

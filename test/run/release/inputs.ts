@@ -15,7 +15,10 @@ const isDocument = (path: string): boolean => path.startsWith('docs/') || path.e
 /** The simulations and the stories' helpers count too, since no tool is built from them. */
 const isTest = (path: string): boolean =>
   /(\.test|^test\/sim\/.+|^test\/e2e\/[^/]+)\.ts$/.test(path);
-export const isInputOfAll = (path: string): boolean => !isDocument(path) && !isTest(path);
+/** The list of jobs changes no result, because a record's key has its command and variables. */
+const jobList = 'test/run/release/tier.ts';
+export const isInputOfAll = (path: string): boolean =>
+  !isDocument(path) && !isTest(path) && path !== jobList;
 
 const namesDocuments = /\.md\b|\bdocs[/'"`]/;
 const listsTheCheckout = /ls-files|\*\.(test\.)?ts\b/;

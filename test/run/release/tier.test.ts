@@ -33,6 +33,13 @@ test("a changed README repeats the README's story, but not the others or the sim
   assert.deepEqual([...readers, ...others].filter(readsReadme), readers);
 });
 
+test('a new seed in the list of jobs repeats no story or simulation', () => {
+  const costly = jobs.filter(({ name }) => /^test\/e2e\/|--silent sim/.test(name));
+  const repeated = costly.filter((job) => inputs.of(job)('test/run/release/tier.ts'));
+  assert.ok(costly.length > 0);
+  assert.deepEqual(repeated, []);
+});
+
 test('every file of the simulations and stories is found in the code of a job', () => {
   // The linters depend on every path, so they show nothing here.
   const selective = jobs.map((job) => inputs.of(job)).filter((isInput) => !isInput('a.test.ts'));

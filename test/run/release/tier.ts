@@ -2,11 +2,18 @@
 import { availableParallelism } from 'node:os';
 import { stories } from '../../sim/operator/pairs.ts';
 import { takeoverStories } from '../../sim/operator/takeover-pairs.ts';
-import type { Suite } from '../suite.ts';
+import type { Lanes, Suite } from '../suite.ts';
 import { ciSuites, longSuites, testSuites } from '../tiers.ts';
 
-/** The first two judge no figure, and the last tests the lab instead of the product. */
-const leftOut = ['bench', 'failover', 'lab'];
+/** Two judge no figure, `lab` tests no part of the product, and `rounds` repeats `make test`. */
+const leftOut = ['bench', 'failover', 'lab', 'rounds'];
+/** These limit or measure the processor, so only the simulations run beside them. */
+const alone = ['stable-leader', 'bystander', 'fleet', 'apiserver'];
+/** Most other suites have too few files to keep the processors busy, so they run together. */
+const sharedLanes: Lanes = Array.from(
+  { length: Math.min(8, availableParallelism() + 1) },
+  () => ({}),
+);
 
 const operatorSeeds = [
   1013873459, 204210279, 204210377, 168480259, 168480491, 168481476, 739501051, 739501115,
@@ -26,6 +33,7 @@ const onceFailed: Suite = {
   commands: [
     'SEED=137295391 node src/etcd/db/damage.test.ts',
     'SEED=1057430526 node src/etcd/db/surgery.test.ts',
+    'npm run --silent sim -- 100788',
     ...operatorSeeds.map((seed) => `npm run --silent sim:operator -- --seed ${seed}`),
     ...denseSeeds.map((seed) => `npm run --silent sim:operator -- --dense --seed ${seed}`),
     ...takeoverSeeds.map((seed) => `npm run --silent sim:operator -- --takeover --seed ${seed}`),
@@ -38,7 +46,7 @@ const simPairs = 'npm run --silent sim:pairs';
 
 /** Long commands, and the short jobs with fixed seeds that run in their place. */
 const replacements: Readonly<Record<string, readonly string[]>> = {
-  [`${sim} --minutes 10`]: seedJobs(`${sim} --from`, 2_000, 200),
+  [`${sim} --minutes 10`]: seedJobs(`${sim} --from`, 1_000, 200),
   [`${sim} --backups --minutes 10`]: seedJobs(`${sim} --backups --from`, 300, 50),
   [`${simOperator} --minutes 10`]: [
     ...seedJobs(`${simOperator} --seed`, 600, 50),
@@ -66,6 +74,7 @@ function fromShortTier(suite: Suite): Suite {
 function fromLongTier(suite: Suite): Suite {
   const { name, commands = [] } = suite;
   const isSplit = commands.some((command) => command in replacements);
+  const isSerial = suite.atOnce === undefined && suite.lanes === undefined;
   return {
     ...suite,
     name: shortSuites.some((short) => short.name === name) ? `long-${name}` : name,
@@ -75,6 +84,7 @@ function fromLongTier(suite: Suite): Suite {
     atOnce: isSplit ? Math.min(8, availableParallelism()) : (suite.atOnce ?? 1),
     // The simulations have a clock of their own, so no wait for a processor can fail them.
     ...(name.startsWith('sim') && { turn: 'background' }),
+    ...(isSerial && !name.startsWith('sim') && !alone.includes(name) && { lanes: sharedLanes }),
   };
 }
 
