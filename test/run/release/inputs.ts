@@ -12,9 +12,10 @@ import type { Job } from '../job.ts';
 export type Tree = ReadonlyMap<string, string>;
 
 const isDocument = (path: string): boolean => path.startsWith('docs/') || path.endsWith('.md');
-/** The simulations and the stories' helpers count too, since no tool is built from them. */
+const buildsTools = /^test\/(run\/|e2e\/.+\/|support\/processes\/(installed-bundle|peers)\.ts)/;
+/** Simulations and helpers count too, unless the runner or a tool is made of them. */
 const isTest = (path: string): boolean =>
-  /(\.test|^test\/sim\/.+|^test\/e2e\/[^/]+)\.ts$/.test(path);
+  path.endsWith('.test.ts') || (/^test\/.+\.ts$/.test(path) && !buildsTools.test(path));
 /** The list of jobs changes no result, because a record's key has its command and variables. */
 const jobList = 'test/run/release/tier.ts';
 export const isInputOfAll = (path: string): boolean =>

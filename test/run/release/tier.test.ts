@@ -40,10 +40,12 @@ test('a new seed in the list of jobs repeats no story or simulation', () => {
   assert.deepEqual(repeated, []);
 });
 
-test('every file of the simulations and stories is found in the code of a job', () => {
+test('the simulations and the helpers of tests are found in the code of a job', () => {
   // The linters depend on every path, so they show nothing here.
   const selective = jobs.map((job) => inputs.of(job)).filter((isInput) => !isInput('a.test.ts'));
-  const files = [...inputs.tree.keys()].filter((path) => /^test\/(sim|e2e)\/.*\.ts$/.test(path));
+  // Other folders also have benchmarks, and helpers of jobs that depend on every path.
+  const folders = /^test\/(sim|e2e|clients|against-etcd|faults|fleet)\/.*\.ts$/;
+  const files = [...inputs.tree.keys()].filter((path) => folders.test(path));
   assert.deepEqual(
     files.filter((path) => !selective.some((isInput) => isInput(path))),
     [],
