@@ -16,10 +16,15 @@ execFileSync('ip', ['address', 'add', address, 'dev', 'lo']);
 // With unsent data there are no keepalive probes, and Linux retries for 15 minutes or more.
 writeFileSync('/proc/sys/net/ipv4/tcp_retries2', '2');
 
-const scene = await Scene.start();
-for (const transport of transports) await scene.open(transport, address);
+// On a shared member, hashes of one transport that end would hide the pins that the next one takes.
+const scenes: Scene[] = [];
+for (const transport of transports) {
+  const scene = await Scene.start();
+  scenes.push(scene);
+  await scene.open(transport, address);
+}
 execFileSync('ip', ['address', 'delete', `${address}/32`, 'dev', 'lo']);
-await scene.backAtBase(0, limitMs);
-await scene.close();
+await Promise.all(scenes.map((scene) => scene.backAtBase(0, limitMs)));
+for (const scene of scenes) await scene.close();
 // The clients never learn that their connections are gone.
 process.exit(0);
