@@ -148,7 +148,7 @@ step(
       ['deleted', await tenant.put('deleted', 'saved')],
     ]);
     const revision = await backUp('good');
-    await tenant.put('changed', 'accident');
+    const accident = await tenant.put('changed', 'accident');
     await tenant.delete('deleted');
     await assertKept(t);
     assert.deepEqual(markedValues(), ['accident', undefined]);
@@ -164,7 +164,9 @@ step(
 
     const [stored = new Map(), ...others] = await storedVersions();
     assert.deepEqual(others, [stored, stored]);
-    const isUndone = (version: number): boolean => version > revision && version < bump;
+    // A snapshot can include changes made just after its revision, but none after its upload.
+    const restored = Math.max(revision, ...[...stored.values()].filter((one) => one < accident));
+    const isUndone = (version: number): boolean => version > restored && version < bump;
     const acknowledged = [...saved, ...tenant.acknowledged];
     const kept = new Map(acknowledged.filter(([, version]) => !isUndone(version)));
     t.diagnostic(`${acknowledged.length - kept.size} writes after the backup were undone`);
