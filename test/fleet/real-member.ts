@@ -52,7 +52,8 @@ export class RealMember implements Container {
       mounts
         .reduce((soFar, mount) => soFar.replace(mount.path, join(own, mount.name)), text)
         .replaceAll('//0.0.0.0:', `//${address}:`);
-    const env = { PATH: process.env['PATH'], ...start.env };
+    const variables = Object.entries(start.env).map(([key, text]) => [key, here(text)] as const);
+    const env = { PATH: process.env['PATH'], ...Object.fromEntries(variables) };
     const log = openSync(join(own, 'log'), 'a');
     return new RealMember(start, () =>
       spawn(etcdTs, start.args.map(here), { env, stdio: ['ignore', log, log] }),
