@@ -84,6 +84,8 @@ function fromLongTier(suite: Suite): Suite {
     atOnce: isSplit ? Math.min(8, availableParallelism()) : (suite.atOnce ?? 1),
     // The simulations have a clock of their own, so no wait for a processor can fail them.
     ...(name.startsWith('sim') && { turn: 'background' }),
+    // The smaller fleets only add figures, and each file has a network of its own.
+    ...(name === 'fleet' && { env: { FLEET_SIZES: '200' }, atOnce: 2 }),
     ...(isSerial && !name.startsWith('sim') && !alone.includes(name) && { lanes: sharedLanes }),
   };
 }
