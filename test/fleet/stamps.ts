@@ -40,6 +40,8 @@ const storeFolders: Readonly<Record<string, string>> = {
   Service: 'services/specs',
 };
 
+type Recorded = KubernetesObject & { readonly status?: { tlsAuthorities?: unknown } };
+
 type Parts = {
   readonly plane: ControlPlane;
   readonly nodes: Nodes;
@@ -88,6 +90,8 @@ async function objectsOf({ client }: ControlPlane, namespace: string) {
     await addNamed(resources.volume, `pvc-${metadata?.uid}`);
   }
   await addNamed(addresses, serviceAddressIn(objects));
+  // The operator would replace a copy's CAs, as foreign ones, if its status named the original's.
+  for (const { status } of ofKind<Recorded>(objects, 'EtcdCluster')) delete status?.tlsAuthorities;
   return objects;
 }
 
