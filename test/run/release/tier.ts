@@ -15,6 +15,9 @@ const sharedLanes: Lanes = Array.from(
   () => ({}),
 );
 
+/** The smaller fleets make the same assertions, and only add figures. */
+const largestFleetOnly = { FLEET_SIZES: '200' };
+
 const operatorSeeds = [
   1013873459, 204210279, 204210377, 168480259, 168480491, 168481476, 739501051, 739501115,
   739501496, 37710343, 37710693, 37710920, 37711381, 37712144, 37712265, 667110404, 640988229,
@@ -79,13 +82,11 @@ function fromLongTier(suite: Suite): Suite {
     ...suite,
     name: shortSuites.some((short) => short.name === name) ? `long-${name}` : name,
     // With the seed of `.ci/run`, the first rounds would repeat that tier's.
-    env: { DEFAULT_SEED: '20261230', ...suite.env },
+    env: { DEFAULT_SEED: '20261230', ...suite.env, ...(name === 'fleet' && largestFleetOnly) },
     commands: commands.flatMap((command) => replacements[command] ?? command),
     atOnce: isSplit ? Math.min(8, availableParallelism()) : (suite.atOnce ?? 1),
     // The simulations have a clock of their own, so no wait for a processor can fail them.
     ...(name.startsWith('sim') && { turn: 'background' }),
-    // The smaller fleets only add figures, and each file has a network of its own.
-    ...(name === 'fleet' && { env: { FLEET_SIZES: '200' }, atOnce: 2 }),
     ...(isSerial && !name.startsWith('sim') && !alone.includes(name) && { lanes: sharedLanes }),
   };
 }
