@@ -8,9 +8,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.5.0"
+    app.kubernetes.io/version: "v0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.5.0
+    helm.sh/chart: etcd-operator-0.6.0
 spec:
   minAvailable: 1
   selector:
@@ -28,9 +28,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.5.0"
+    app.kubernetes.io/version: "v0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.5.0
+    helm.sh/chart: etcd-operator-0.6.0
 
 ---
 # Source: etcd-operator/templates/aggregated-roles.yaml
@@ -41,9 +41,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.5.0"
+    app.kubernetes.io/version: "v0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.5.0
+    helm.sh/chart: etcd-operator-0.6.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [etcd-ts.dev]
@@ -60,9 +60,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.5.0"
+    app.kubernetes.io/version: "v0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.5.0
+    helm.sh/chart: etcd-operator-0.6.0
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
   - apiGroups: [etcd-ts.dev]
@@ -78,9 +78,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.5.0"
+    app.kubernetes.io/version: "v0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.5.0
+    helm.sh/chart: etcd-operator-0.6.0
 rules:
   - apiGroups: [etcd-ts.dev]
     resources: [etcdclusters]
@@ -188,9 +188,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.5.0"
+    app.kubernetes.io/version: "v0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.5.0
+    helm.sh/chart: etcd-operator-0.6.0
 rules:
   - apiGroups: [""]
     resources: [nodes]
@@ -208,9 +208,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.5.0"
+    app.kubernetes.io/version: "v0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.5.0
+    helm.sh/chart: etcd-operator-0.6.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -229,9 +229,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.5.0"
+    app.kubernetes.io/version: "v0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.5.0
+    helm.sh/chart: etcd-operator-0.6.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -252,9 +252,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.5.0"
+    app.kubernetes.io/version: "v0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.5.0
+    helm.sh/chart: etcd-operator-0.6.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -275,9 +275,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.5.0"
+    app.kubernetes.io/version: "v0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.5.0
+    helm.sh/chart: etcd-operator-0.6.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -297,9 +297,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.5.0"
+    app.kubernetes.io/version: "v0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.5.0
+    helm.sh/chart: etcd-operator-0.6.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -319,9 +319,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.5.0"
+    app.kubernetes.io/version: "v0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.5.0
+    helm.sh/chart: etcd-operator-0.6.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -341,9 +341,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.5.0"
+    app.kubernetes.io/version: "v0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.5.0
+    helm.sh/chart: etcd-operator-0.6.0
 spec:
   selector:
     app.kubernetes.io/name: etcd-operator
@@ -363,9 +363,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.5.0"
+    app.kubernetes.io/version: "v0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.5.0
+    helm.sh/chart: etcd-operator-0.6.0
 spec:
   replicas: 2
   selector:
@@ -377,9 +377,9 @@ spec:
       labels:
         app.kubernetes.io/name: etcd-operator
         app.kubernetes.io/instance: etcd-operator
-        app.kubernetes.io/version: "v0.5.0"
+        app.kubernetes.io/version: "v0.6.0"
         app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: etcd-operator-0.5.0
+        helm.sh/chart: etcd-operator-0.6.0
         # The NetworkPolicy of a cluster admits the operator by this label.
         etcd-ts.dev/operator: "true"
     spec:
@@ -393,11 +393,11 @@ spec:
       terminationGracePeriodSeconds: 15
       containers:
         - name: operator
-          image: ghcr.io/etcd-ts/etcd-ts:v0.5.0
+          image: ghcr.io/etcd-ts/etcd-ts:v0.6.0
           imagePullPolicy: IfNotPresent
           command: [etcd-ts, operator]
           args:
-            - --default-image=ghcr.io/etcd-ts/etcd-ts:v0.5.0
+            - --default-image=ghcr.io/etcd-ts/etcd-ts:v0.6.0
             - --shared-lease-namespace=default
             - --fast-failover=true
             - --leader-elect=true

@@ -8,9 +8,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.5.0"
+    app.kubernetes.io/version: "v0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.5.0
+    helm.sh/chart: etcd-operator-0.6.0
 
 ---
 # Source: etcd-operator/templates/rbac.yaml
@@ -22,9 +22,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.5.0"
+    app.kubernetes.io/version: "v0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.5.0
+    helm.sh/chart: etcd-operator-0.6.0
 rules:
   - apiGroups: [etcd-ts.dev]
     resources: [etcdclusters]
@@ -133,9 +133,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.5.0"
+    app.kubernetes.io/version: "v0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.5.0
+    helm.sh/chart: etcd-operator-0.6.0
 rules:
   - apiGroups: [etcd-ts.dev]
     resources: [etcdclusters]
@@ -245,9 +245,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.5.0"
+    app.kubernetes.io/version: "v0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.5.0
+    helm.sh/chart: etcd-operator-0.6.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -267,9 +267,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.5.0"
+    app.kubernetes.io/version: "v0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.5.0
+    helm.sh/chart: etcd-operator-0.6.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -289,9 +289,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.5.0"
+    app.kubernetes.io/version: "v0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.5.0
+    helm.sh/chart: etcd-operator-0.6.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -311,9 +311,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.5.0"
+    app.kubernetes.io/version: "v0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.5.0
+    helm.sh/chart: etcd-operator-0.6.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -333,9 +333,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.5.0"
+    app.kubernetes.io/version: "v0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.5.0
+    helm.sh/chart: etcd-operator-0.6.0
 spec:
   selector:
     app.kubernetes.io/name: etcd-operator
@@ -355,9 +355,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.5.0"
+    app.kubernetes.io/version: "v0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.5.0
+    helm.sh/chart: etcd-operator-0.6.0
   annotations:
     etcd-ts.dev/crd-left-alone: "true"
 spec:
@@ -371,9 +371,9 @@ spec:
       labels:
         app.kubernetes.io/name: etcd-operator
         app.kubernetes.io/instance: etcd-operator
-        app.kubernetes.io/version: "v0.5.0"
+        app.kubernetes.io/version: "v0.6.0"
         app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: etcd-operator-0.5.0
+        helm.sh/chart: etcd-operator-0.6.0
         # The NetworkPolicy of a cluster admits the operator by this label.
         etcd-ts.dev/operator: "true"
     spec:
@@ -387,11 +387,11 @@ spec:
       terminationGracePeriodSeconds: 15
       containers:
         - name: operator
-          image: ghcr.io/etcd-ts/etcd-ts:v0.5.0
+          image: ghcr.io/etcd-ts/etcd-ts:v0.6.0
           imagePullPolicy: IfNotPresent
           command: [etcd-ts, operator]
           args:
-            - --default-image=ghcr.io/etcd-ts/etcd-ts:v0.5.0
+            - --default-image=ghcr.io/etcd-ts/etcd-ts:v0.6.0
             - --watch-namespace=a,b
             - --fast-failover=true
             - --leader-elect=true
