@@ -857,6 +857,9 @@ spec:
                 clusterID:
                   type: string
                   description: ID of the cluster, in hexadecimal.
+                history:
+                  type: string
+                  description: The history that it belongs to.
                 revision:
                   type: integer
                   description: The revision that it holds.
@@ -892,6 +895,31 @@ spec:
                 encrypted:
                   type: boolean
                   description: Whether it is encrypted.
+                histories:
+                  type: array
+                  description: The histories at the destination, oldest first and at most eight.
+                  items:
+                    type: object
+                    properties:
+                      id:
+                        type: string
+                        description: The history, as a restore names it.
+                      clusterID:
+                        type: string
+                        description: ID of its cluster, in hexadecimal.
+                      began:
+                        type: string
+                        description: founded (it began empty), restored, forced or unknown.
+                      revision:
+                        type: integer
+                        description: Its last stored revision.
+                        format: int64
+                      time:
+                        type: string
+                        description: The time up to which its changes are stored.
+                      isGivenUp:
+                        type: boolean
+                        description: Whether a later history was restored or forced in its place.
                 observedGeneration:
                   type: integer
                   description: The metadata.generation that this was computed from.

@@ -964,6 +964,31 @@ spec:
                           reason:
                             type: string
                             description: Why changes are missing.
+                    histories:
+                      type: array
+                      description: The histories at the destination, oldest first and at most eight.
+                      items:
+                        type: object
+                        properties:
+                          id:
+                            type: string
+                            description: The history, as a restore names it.
+                          clusterID:
+                            type: string
+                            description: ID of its cluster, in hexadecimal.
+                          began:
+                            type: string
+                            description: founded (it began empty), restored, forced or unknown.
+                          revision:
+                            type: integer
+                            description: Its last stored revision.
+                            format: int64
+                          time:
+                            type: string
+                            description: The time up to which its changes are stored.
+                          isGivenUp:
+                            type: boolean
+                            description: Whether a later history was restored or forced in its place.
                 observedGeneration:
                   type: integer
                   description: The metadata.generation that this was computed from.

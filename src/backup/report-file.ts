@@ -1,5 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { type BackupReport, type BackupStage, backupReportText } from '../base/backup-report.ts';
+import type { HistorySummary } from '../base/history-summary.ts';
 import { exitCodes, Failure } from '../ctl/failure.ts';
 import type { Note } from './note.ts';
 
@@ -17,12 +18,14 @@ export class ReportFile {
     this.#path = path;
   }
 
-  saved(name: string, note: Note): void {
+  saved(name: string, note: Note, histories: readonly HistorySummary[]): void {
     const { savedAt, clusterId, member, version, revision, keys, bytes, sha256 } = note;
     const figures = { savedAt, clusterId, member, version, revision, keys, bytes, sha256 };
     const verifiedAt = note.verifiedAt && { verifiedAt: note.verifiedAt };
     const encrypted = note.recipients && { isEncrypted: true as const };
-    this.#write({ backup: { name, ...figures, ...verifiedAt, ...encrypted } });
+    const history = note.history !== undefined && { history: note.history };
+    const backup = { name, ...figures, ...verifiedAt, ...encrypted, ...history, histories };
+    this.#write({ backup });
   }
 
   failed(message: string): void {

@@ -7,7 +7,7 @@ import { type Backup, snapshotFile } from './backups.ts';
 import { membersToAsk } from './choose-member.ts';
 import { Claim, removeLeftovers } from './claim.ts';
 import { readCatalog } from './history/catalog.ts';
-import type { History } from './history/histories.ts';
+import { type History, withItem } from './history/histories.ts';
 import { begin, identify, judge } from './history/identify.ts';
 import { formatJson } from './history/record.ts';
 import { type MemberSnapshot, openSnapshot } from './member-snapshot.ts';
@@ -24,11 +24,16 @@ export type Saving = {
   readonly keepsPlain: boolean;
 };
 
-export type Saved = Backup & { readonly plainPath?: string | undefined };
+export type Saved = Backup & {
+  readonly plainPath?: string | undefined;
+  /** The destination's histories, with this backup among them. */
+  readonly histories: readonly History[];
+};
 
 type Opened = {
   readonly snapshot: MemberSnapshot;
   readonly history: History;
+  readonly others: readonly History[];
   readonly seen: Sighting;
 };
 
@@ -93,7 +98,8 @@ async function openOn(work: Work, source: Source, chosen: Chosen): Promise<Opene
       again.origins[0]?.id === seen.origins[0]?.id &&
       again.revision >= snapshot.figures.revision &&
       judge([seen.mark], seen.revision, again) !== 'other';
-    if (isSame) return { snapshot, history, seen };
+    const others = catalog.histories.filter(({ id }) => id !== history.id);
+    if (isSame) return { snapshot, history, others, seen };
     snapshot.close();
     throw new Error('it ended or changed its data while the snapshot was opened');
   }
@@ -106,7 +112,7 @@ async function openOn(work: Work, source: Source, chosen: Chosen): Promise<Opene
  */
 async function storeSnapshot(work: Work, opened: Opened, saving: Saving): Promise<Saved> {
   const { store, encryption, say } = work;
-  const { snapshot, history, seen } = opened;
+  const { snapshot, history, others, seen } = opened;
   const { figures, member, version } = snapshot;
   const { request } = saving;
   const { savedAt, name, claim } = await takeName(work, figures.revision, request);
@@ -134,7 +140,9 @@ async function storeSnapshot(work: Work, opened: Opened, saving: Saving): Promis
       throw new Error(`${store.location}${name}${noteSuffix} exists`);
     }
     await claim.release(cannotRemove);
-    return { name, note, isWhole: true, plainPath };
+    const backup = { name, note, isWhole: true };
+    const histories = [...others, withItem(history, backup)].sort((a, b) => (a.id < b.id ? -1 : 1));
+    return { ...backup, plainPath, histories };
   } catch (error) {
     await claim.abandon();
     throw error;

@@ -6,6 +6,7 @@ import { type Backup, isSound, snapshotFile } from './backups.ts';
 import { cloudFlags } from './cloud/clouds.ts';
 import { recipientFlags } from './encryption.ts';
 import { readCatalog } from './history/catalog.ts';
+import { summariesOf } from './history/coverage.ts';
 import { type Keep, keepFlags, maybeKeep, planRemoval, remove } from './history/retention.ts';
 import { destinationOf } from './location.ts';
 import { ReportFile } from './report-file.ts';
@@ -69,18 +70,19 @@ export async function runSave(work: Work, source: Source, wanted: SaveRequest): 
   const { store, encryption, clock, print } = work;
   const { verifies, keep, report } = wanted;
   const keepsPlain = verifies && encryption.recipients.length > 0;
-  const { plainPath, ...saved } =
+  const { plainPath, histories, ...saved } =
     (await savedBefore(work, wanted)) ??
     (await saveBackup(work, source, { ...wanted, keepsPlain }));
   print(savedText(store.location, saved));
-  report.saved(saved.name, saved.note);
+  const summaries = summariesOf(histories);
+  report.saved(saved.name, saved.note, summaries);
   if (verifies && saved.note.verifiedAt === undefined) {
     report.stage = 'verify';
     const note = await verifyBackup(work, saved, { plainPath }).catch((error: Error) => {
       if (error instanceof Failure && error.exitCode === ExitCode.damaged) report.stage = 'damaged';
       throw error;
     });
-    report.saved(saved.name, note);
+    report.saved(saved.name, note, summaries);
   }
   if (keep === undefined) return saved;
   report.stage = 'prune';
@@ -104,9 +106,10 @@ async function savedBefore(
   // Without the private key only the attempt that made a backup can verify it.
   const isUsable = ({ note }: Backup): boolean =>
     !verifies || note.verifiedAt !== undefined || note.recipients === undefined;
-  return histories
+  const found = histories
     .flatMap(({ backups }) => backups)
     .findLast((backup) => backup.note.request === request && isSound(backup) && isUsable(backup));
+  return found && { ...found, histories };
 }
 
 function savedText(location: string, backup: Backup): string {

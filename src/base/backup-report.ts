@@ -3,6 +3,8 @@
  * the container's termination message.
  */
 
+import { type HistorySummary, readHistories } from './history-summary.ts';
+
 /** The stage at which the save failed. */
 export type BackupStage = 'settings' | 'cluster' | 'destination' | 'verify' | 'damaged' | 'prune';
 
@@ -26,6 +28,9 @@ export type ReportedBackup = {
   readonly verifiedAt?: string;
   /** The file is `NAME.snapshot.zst.age`. */
   readonly isEncrypted?: true;
+  /** Its history, and all at the destination. Releases before 0.6 report neither. */
+  readonly history?: string;
+  readonly histories?: readonly HistorySummary[];
 };
 
 /** Kubernetes limits a termination message to this size. */
@@ -53,14 +58,25 @@ export function maybeParseBackupReport(text: string): BackupReport | undefined {
   const isBackup = backup === undefined || isReportedBackup(backup);
   const isFailure = failure === undefined || isTextual(failure.at, failure.message);
   const isEmpty = backup === undefined && failure === undefined;
-  return isBackup && isFailure && !isEmpty ? { ...(report as BackupReport) } : undefined;
+  if (!isBackup || !isFailure || isEmpty) return undefined;
+  if (backup?.histories === undefined) return { ...report };
+  return { ...report, backup: { ...backup, histories: readHistories(backup.histories) ?? [] } };
 }
 
 function isReportedBackup(backup: Partial<ReportedBackup>): boolean {
-  const { name, savedAt, clusterId, member, version, sha256, verifiedAt = '' } = backup;
+  const {
+    name,
+    savedAt,
+    clusterId,
+    member,
+    version,
+    sha256,
+    verifiedAt = '',
+    history = '',
+  } = backup;
   const counts = [backup.revision, backup.keys, backup.bytes];
   return (
-    isTextual(name, savedAt, clusterId, member, version, sha256, verifiedAt) &&
+    isTextual(name, savedAt, clusterId, member, version, sha256, verifiedAt, history) &&
     counts.every((count) => Number.isSafeInteger(count))
   );
 }

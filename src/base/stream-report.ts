@@ -1,3 +1,5 @@
+import { type HistorySummary, readHistories } from './history-summary.ts';
+
 /** What `etcd-ts backup stream --listen-status` reports. Fields are only ever added. */
 export type StreamReport = {
   /** Why changes are not being stored; empty while the stream keeps up. */
@@ -13,6 +15,8 @@ export type Coverage = {
   readonly restorable: readonly HistoryRange[];
   /** The stretches between one cluster's restorable ranges. Their two ends are restorable. */
   readonly gaps: readonly (HistoryRange & { readonly reason: string })[];
+  /** Absent in the reports of releases before 0.6. */
+  readonly histories?: readonly HistorySummary[];
 };
 
 export type HistoryRange = {
@@ -38,7 +42,8 @@ export function parseStreamReport(json: string): StreamReport {
   const gaps = coverage.gaps
     .slice(-reportedRangesMax)
     .map((gap) => ({ ...rangeOf(gap), reason: textOf(gap.reason) }));
-  return { ...state, coverage: { restorable, gaps } };
+  const histories = readHistories(coverage.histories);
+  return { ...state, coverage: { restorable, gaps, ...(histories && { histories }) } };
 }
 
 function rangeOf({

@@ -1,25 +1,21 @@
 /** What a place promises: in words for `list`, and as ranges for a stream's report. */
+import {
+  beginnings,
+  type HistorySummary,
+  reportedHistoriesMax,
+} from '../../base/history-summary.ts';
 import { type Coverage, type HistoryRange, reportedRangesMax } from '../../base/stream-report.ts';
 import { isSound } from '../backups.ts';
 import { endOf, hasTimes, joined, type Series, type Span } from '../stream/series.ts';
 import { currentOf, type History } from './histories.ts';
 import { missingIn, reachOf, routesToEnd, spanText } from './reach.ts';
 
-const beginnings: Readonly<Record<string, string>> = {
-  founded: 'began empty',
-  restored: 'restored',
-  forced: 'forced as a new cluster',
-};
-
 /** One line by which a person can tell a history from the others. */
 export function historyText(all: readonly History[], history: History): string {
-  const { id, clusterId, began, parent, backups, series, end } = history;
+  const { id, clusterId, began, parent, backups, end } = history;
   const from = parent && `from ${parent.history} at revision ${parent.revision}`;
-  const beginning = [beginnings[began], from].filter((one) => one !== undefined).join(' ');
-  const lastMs = Math.max(
-    ...backups.slice(-1).map(({ note }) => Date.parse(note.savedAt)),
-    ...series.slice(-1).map((one) => endOf(one).atMs),
-  );
+  const beginning = [beginnings.get(began), from].filter((one) => one !== undefined).join(' ');
+  const lastMs = lastStoredMs(history);
   const note = backups.findLast((one) => one.note.hasNoFigures !== true)?.note;
   const facts = [
     beginning,
@@ -28,6 +24,28 @@ export function historyText(all: readonly History[], history: History): string {
     currentOf(all).some((one) => one.id === id) ? '' : 'given up for a later one',
   ];
   return `history ${id} of cluster ${clusterId}: ${facts.filter((one) => one !== '').join('; ')}`;
+}
+
+function lastStoredMs({ backups, series }: History): number {
+  return Math.max(
+    ...backups.slice(-1).map(({ note }) => Date.parse(note.savedAt)),
+    ...series.slice(-1).map((one) => endOf(one).atMs),
+  );
+}
+
+export function summaryOf(all: readonly History[], history: History): HistorySummary {
+  const { id, clusterId: clusterID, began, end: revision } = history;
+  const givenUp = !currentOf(all).some((one) => one.id === id) && { isGivenUp: true };
+  return { id, clusterID, began, revision, time: timeOf(lastStoredMs(history)), ...givenUp };
+}
+
+/** Oldest first. If there are too many, those that were given up make room first. */
+export function summariesOf(all: readonly History[]): readonly HistorySummary[] {
+  const summaries = all.filter(({ end }) => end > 0).map((one) => summaryOf(all, one));
+  const kept = summaries
+    .toSorted((a, b) => Number(!a.isGivenUp) - Number(!b.isGivenUp))
+    .slice(-reportedHistoriesMax);
+  return summaries.filter((one) => kept.includes(one));
 }
 
 /** What a history has stored and can no longer give. Damaged backups speak for themselves. */
@@ -112,7 +130,7 @@ export function coverageOf(histories: readonly History[]): Coverage {
     const to = { toRevision: range.fromRevision, toTime: range.fromTime };
     return [{ ...range, fromRevision, fromTime, ...to, reason }];
   });
-  return { restorable, gaps };
+  return { restorable, gaps, histories: summariesOf(histories) };
 }
 
 function timeOf(ms: number): string {

@@ -61,7 +61,7 @@ export function emptyHistory(record: HistoryRecord): History {
   return { ...record, backups: [], series: [], end: 0 };
 }
 
-function withItem(history: History, item: Item): History {
+export function withItem(history: History, item: Item): History {
   if ('isWhole' in item) {
     const end = Math.max(history.end, item.note.revision);
     return { ...history, backups: [...history.backups, item], end };

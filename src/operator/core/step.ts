@@ -63,8 +63,8 @@ export type Advice = {
   etcdctl(cluster: EtcdCluster, words: string, member?: string): string;
   /** Shows the state and the events of Kubernetes objects, given as KIND or KIND/NAME. */
   describe(cluster: EtcdCluster, objects: string): string;
-  /** Replaces the cluster's data with a backup's. */
-  restore(cluster: EtcdCluster): string;
+  /** Replaces the cluster's data with a backup's. `restoreSuggestions` chooses the flags. */
+  restore(cluster: EtcdCluster, flags: readonly string[]): string;
   createSecret(cluster: EtcdCluster, name: string, key: string): string;
   /** Gives root the password of its Secret, and first makes one that is missing. */
   resetRoot(cluster: EtcdCluster, isSecretMissing: boolean): string;

@@ -68,6 +68,13 @@ export function placeUrl({ place, prefix }: BackupDestination): string {
   }
 }
 
+/** Equal for two destinations that hold the same backups, whatever their credentials. */
+export function destinationKey(destination: BackupDestination): string {
+  const at = destination.place;
+  const server = at.kind === 'pvc' ? [] : [at.endpoint, at.kind === 'azure' && at.account];
+  return [placeUrl(destination), ...server].join(' ');
+}
+
 function cloudSettings(place: CloudBucket): Partial<BackupPlace> {
   const flagsOf = (values: Record<string, string | boolean | undefined>): readonly string[] =>
     Object.entries(values).flatMap(([name, value]) =>

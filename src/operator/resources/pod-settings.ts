@@ -27,8 +27,8 @@ export const kubectlAdvice: Advice = {
     `kubectl annotate --overwrite etcdcluster -n ${namespace} ${name} ${key}=${inShell(value)}`,
   removeAnnotation: ({ metadata: { namespace, name } }, key) =>
     `kubectl annotate etcdcluster -n ${namespace} ${name} ${key}-`,
-  restore: ({ metadata: { namespace, name }, status }) =>
-    `kubectl etcd restore -n ${namespace} ${name} --backup ${inShell(status?.backup?.lastSuccessful.name ?? 'BACKUP')}`,
+  restore: ({ metadata: { namespace, name } }, flags) =>
+    `kubectl etcd restore -n ${namespace} ${name} ${flags.map(inShell).join(' ')}`,
   edit: ({ metadata: { namespace, name } }) => `kubectl edit etcdcluster -n ${namespace} ${name}`,
   patch: ({ metadata: { namespace, name } }, spec) =>
     `kubectl patch etcdcluster -n ${namespace} ${name} --type=merge -p ${inShell(JSON.stringify({ spec }))}`,

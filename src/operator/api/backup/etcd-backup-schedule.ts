@@ -14,6 +14,7 @@ import {
 import { checked, flag, integer, object, type Parsed, reported, text, time } from '../schema.ts';
 import { readSpec } from '../validate.ts';
 import { backupRunFields, backupRunOf, placeholderRun } from './backup-run.ts';
+import { storedHistories } from './stored-history.ts';
 
 export const scheduleKind = 'EtcdBackupSchedule';
 export const schedulePlural = 'etcdbackupschedules';
@@ -91,6 +92,7 @@ const scheduleStatus = reported('The last backups, and what can be restored.', {
     gaps: z
       .array(reported('', { ...range, reason: text('Why changes are missing.') }))
       .describe('Stretches between those ranges.'),
+    histories: storedHistories.exactOptional(),
   }).exactOptional(),
   ...commonStatus([...standings, 'Streaming']),
 });

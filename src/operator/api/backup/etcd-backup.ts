@@ -23,6 +23,7 @@ import {
 } from '../schema.ts';
 import { readSpec } from '../validate.ts';
 import { backupRunFields, backupRunOf, placeholderRun } from './backup-run.ts';
+import { storedHistories } from './stored-history.ts';
 
 export const backupKind = 'EtcdBackup';
 export const backupPlural = 'etcdbackups';
@@ -49,6 +50,7 @@ const figures = {
   name: text('The name by which a restore selects the backup.').exactOptional(),
   location: text('Where it is: a URL with s3://, azblob://, gs:// or pvc://.').exactOptional(),
   clusterID: text('ID of the cluster, in hexadecimal.').exactOptional(),
+  history: text('The history that it belongs to.').exactOptional(),
   revision: integer('The revision that it holds.').exactOptional(),
   keys: integer('How many keys it holds.').exactOptional(),
   sizeBytes: integer('Its size in bytes.').exactOptional(),
@@ -59,6 +61,7 @@ const figures = {
   verified: flag('Whether it passed a trial restore.').exactOptional(),
   verifiedTime: time('When it passed.').exactOptional(),
   encrypted: flag('Whether it is encrypted.').exactOptional(),
+  histories: storedHistories.exactOptional(),
 };
 
 const backupStatus = reported('The progress and the result. Fields are absent while unknown.', {

@@ -7,6 +7,7 @@ import { isDown } from '../liveness.ts';
 import { endsAsRemoved, isOverdue, lacksSpace } from '../member-health.ts';
 import { reasonOf } from '../member-reason.ts';
 import { deletionOf } from '../node-trouble.ts';
+import { restoreSuggestions } from '../restore-advice.ts';
 import { cordonKey, matches } from '../scheduling.ts';
 import type { Liveness, MemberState } from '../state.ts';
 import { hasQuorum } from '../state.ts';
@@ -69,7 +70,9 @@ export function overdueRemedies(
   return [...ofMembers, ...remediesFor({ reason: 'DeadlineExceeded', message }, ...own)];
 }
 
-function lastResort({ cluster, state, settings: { advice } }: PlanInput): Suggestion {
+function lastResort(input: PlanInput): Suggestion {
+  const { cluster, state, settings } = input;
+  const { advice } = settings;
   // During a takeover a restore takes more steps, which that feature names.
   if (!state.hasFormed || hasQuorum(state) || state.members.some(({ old }) => old))
     return {
@@ -80,7 +83,8 @@ function lastResort({ cluster, state, settings: { advice } }: PlanInput): Sugges
     return {
       action:
         'No member that the operator runs has usable data. Recreate the cluster, or restore a backup',
-      command: advice.restore(cluster),
+      command:
+        restoreSuggestions(input)[0]?.command ?? advice.restore(cluster, ['--backup', 'BACKUP']),
     };
   return {
     action: 'Let the members reach each other, or restore a backup with spec.restore',

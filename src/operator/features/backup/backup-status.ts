@@ -256,6 +256,8 @@ function figuresOf(destination: BackupDestination, saved: ReportedBackup): Backu
     location: `${placeUrl(destination)}${saved.name}.snapshot${saved.isEncrypted ? '.zst.age' : ''}`,
     ...(saved.isEncrypted && { encrypted: true }),
     clusterID: saved.clusterId,
+    ...(saved.history && { history: saved.history }),
+    ...(saved.histories && { histories: saved.histories }),
     revision: saved.revision,
     keys: saved.keys,
     sizeBytes: saved.bytes,

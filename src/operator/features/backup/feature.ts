@@ -3,14 +3,32 @@ import type { ScheduleCondition } from '../../api/backup/etcd-backup-schedule.ts
 import { conditionIn, type Verdict } from '../../api/conditions.ts';
 import type { ClusterBackups, EtcdCluster, SavedBackup } from '../../api/etcd-cluster.ts';
 import type { ObservedBackups } from '../../core/observed/backup.ts';
-import type { Feature } from '../../core/step.ts';
+import { predecessorCopies } from '../../core/restore-advice.ts';
+import { standingWarning } from '../../core/standing-warning.ts';
+import type { Feature, StepInput } from '../../core/step.ts';
 
 export const backup: Feature = {
-  report: ({ cluster, observed: { backups } }) => ({
-    status: { backup: clusterBackups(cluster, backups) },
-    conditions: [backupReady(cluster, backups)],
-  }),
+  report: (input) => {
+    const { cluster, observed } = input;
+    return {
+      status: { backup: clusterBackups(cluster, observed.backups) },
+      conditions: [backupReady(cluster, observed.backups)],
+      ...standingWarning(input, 'EarlierBackups', emptyStartWarning(input)),
+    };
+  },
 };
+
+/** A cluster that was deleted with its volumes and applied again is Healthy, and has no data. */
+function emptyStartWarning({ cluster, observed, settings }: StepInput): string | undefined {
+  if (observed.backups === undefined) return undefined;
+  const [earlier] = predecessorCopies(observed.backups, cluster.status?.clusterID ?? '');
+  if (earlier === undefined) return undefined;
+  return (
+    `this cluster began empty, but its backup destination also has the data of cluster ${earlier.history.clusterID}. ` +
+    'If that data is not needed here, back up to another prefix. To go back to it: ' +
+    settings.advice.restore(cluster, earlier.flags)
+  );
+}
 
 /**
  * The newest good backups. They are remembered after their EtcdBackups are deleted, because the

@@ -1,9 +1,8 @@
-import type { BackupDestination } from '../../api/backup/backup-destination.ts';
 import type { EtcdBackup } from '../../api/backup/etcd-backup.ts';
 import type { RestoreSource } from '../../api/cluster/restore.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import type { StepInput } from '../../core/step.ts';
-import { placeUrl } from '../../resources/backup-place.ts';
+import { destinationKey } from '../../resources/backup-place.ts';
 
 /**
  * Resolves each `backupRef` in the cluster's spec to a destination and a name, and lets a restore
@@ -42,15 +41,10 @@ function saverOf({ place }: RestoreSource, backups: readonly EtcdBackup[]): Etcd
   if ('backupRef' in place)
     return backups.find(({ metadata }) => metadata.name === place.backupRef);
   if ('path' in place) return undefined;
-  const addressOf = (destination: BackupDestination): string => {
-    const at = destination.place;
-    const server = at.kind === 'pvc' ? [] : [at.endpoint, at.kind === 'azure' && at.account];
-    return [placeUrl(destination), ...server].join(' ');
-  };
   const timeOf = ({ status }: EtcdBackup): string => status?.savedTime ?? '';
   return backups
     .filter(({ status }) => status?.phase === 'Completed')
-    .filter(({ run }) => addressOf(run.destination) === addressOf(place))
+    .filter(({ run }) => destinationKey(run.destination) === destinationKey(place))
     .toSorted((a, b) => timeOf(a).localeCompare(timeOf(b)))
     .at(-1);
 }

@@ -1,0 +1,46 @@
+/** What tells one history in a backup destination from the others. Fields are only ever added. */
+export type HistorySummary = {
+  /** What `backup restore --history` takes. A later history has a greater ID. */
+  readonly id: string;
+  readonly clusterID: string;
+  /** `founded` (it began empty), `restored`, `forced` or `unknown`. */
+  readonly began: string;
+  /** The last stored revision, and the time up to which its changes are known. */
+  readonly revision: number;
+  readonly time: string;
+  /** Set if a later history was restored or forced in its place. */
+  readonly isGivenUp?: boolean;
+};
+
+/** This many fit into a container's termination message, beside the rest of a report. */
+export const reportedHistoriesMax = 8;
+
+/** Copies the known fields of the valid entries. The writer may run any image. */
+export function readHistories(value: unknown): readonly HistorySummary[] | undefined {
+  if (!Array.isArray(value)) return undefined;
+  const isWord = (text: unknown) => typeof text === 'string' && /^[\w.:-]{1,32}$/.test(text);
+  return value.slice(-reportedHistoriesMax).flatMap((one: HistorySummary | null) => {
+    if (!one || ![one.id, one.clusterID, one.began, one.time].every(isWord)) return [];
+    const { id, clusterID, began, revision, time, isGivenUp } = one;
+    if (!Number.isSafeInteger(revision)) return [];
+    return { id, clusterID, began, revision, time, ...(isGivenUp === true && { isGivenUp }) };
+  });
+}
+
+/** `cluster c1 (history 0001ab3f, began empty), to revision 7 of 2026-12-23T13:00:00Z` */
+export function describeHistory(history: HistorySummary): string {
+  const { id, clusterID, began, revision, time, isGivenUp } = history;
+  const facts = [
+    id !== '' && `history ${id}`,
+    beginnings.get(began),
+    isGivenUp && 'given up for a later one',
+  ].filter(Boolean);
+  const about = facts.length === 0 ? '' : ` (${facts.join(', ')})`;
+  return `cluster ${clusterID}${about}, to revision ${revision} of ${time.replace(/\.\d+Z$/, 'Z')}`;
+}
+
+export const beginnings: ReadonlyMap<string, string> = new Map([
+  ['founded', 'began empty'],
+  ['restored', 'restored'],
+  ['forced', 'forced as a new cluster'],
+]);

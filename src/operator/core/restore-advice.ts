@@ -1,0 +1,132 @@
+/** Which restore brings back the most of a cluster's data. */
+
+import { describeHistory, type HistorySummary } from '../../base/history-summary.ts';
+import type { EtcdBackupSchedule } from '../api/backup/etcd-backup-schedule.ts';
+import type { Suggestion } from '../api/cluster/remedies.ts';
+import type { ObservedBackups } from './observed/backup.ts';
+import type { StepInput } from './step.ts';
+import {
+  currentHistories,
+  historiesAt,
+  historyFlag,
+  predecessorsOf,
+  snapshotOf,
+} from './stored-histories.ts';
+
+/** A stored copy of data, and the flags of `kubectl etcd restore` that take it. */
+type Copy = { readonly history: HistorySummary; readonly flags: readonly string[] };
+
+/** A status is no place for a whole catalog. */
+const SUGGESTIONS_MAX = 4;
+
+/**
+ * The first loses least. Further ones are other histories that only a person can rule out. Empty if
+ * no existing EtcdBackup or schedule leads to a backup.
+ */
+export function restoreSuggestions(input: StepInput): readonly Suggestion[] {
+  const { cluster, observed, settings } = input;
+  const found = observed.backups ?? { backups: [], schedules: [] };
+  const clusterID = cluster.status?.clusterID ?? '';
+  const own = ownCopies(found, clusterID);
+  const copies = own.length > 0 ? own : [...startingPoint(input, found), ...otherCopies(found)];
+  // A cluster that was never written to has nothing to lose.
+  const isEmpty = ({ history }: Copy) => Number(history.revision <= 1);
+  return [...copies, ...predecessorCopies(found, clusterID)]
+    .toSorted((a, b) => isEmpty(a) - isEmpty(b))
+    .slice(0, SUGGESTIONS_MAX)
+    .map(({ history, flags }) => ({
+      action: `To restore ${describeHistory(history)}, and lose any later write`,
+      command: settings.advice.restore(cluster, flags),
+    }));
+}
+
+/** The earlier clusters whose backups lie beside those of this one, which began empty. */
+export function predecessorCopies(found: ObservedBackups, clusterID: string): readonly Copy[] {
+  return found.schedules.flatMap((schedule) => {
+    const all = historiesAt(schedule.run.destination, found);
+    const first = all.findLast((one) => one.clusterID === clusterID);
+    return (first ? predecessorsOf(all, first) : []).map((history) =>
+      scheduled(found, schedule, history, ['--latest', ...historyFlag(history)]),
+    );
+  });
+}
+
+/** `--latest` takes a schedule's newest snapshot and its stream, so a snapshot must beat both. */
+function ownCopies(found: ObservedBackups, clusterID: string): readonly Copy[] {
+  const byTime = found.schedules
+    .map((schedule) => {
+      const current = currentHistories(historiesAt(schedule.run.destination, found), clusterID);
+      return current.map((history) => {
+        const flags = ['--latest', ...(current.length > 1 ? historyFlag(history) : [])];
+        return scheduled(found, schedule, history, flags);
+      });
+    })
+    .filter(({ length }) => length > 0)
+    .sort(([a], [b]) => furthestFirst(a, b));
+  const [latest = []] = byTime;
+  const [snapshot] = snapshots(found)
+    .filter(({ history }) => history.clusterID === clusterID)
+    .sort(furthestFirst);
+  return snapshot && furthestFirst(snapshot, latest[0]) < 0 ? [snapshot] : latest;
+}
+
+/** What a restored cluster began with, if it has not been backed up since. */
+function startingPoint({ cluster: { status } }: StepInput, found: ObservedBackups): Copy[] {
+  const { clusterID, history: id, revision, savedAt: time = '' } = status?.restored ?? {};
+  if (clusterID !== status?.clusterID || revision === undefined) return [];
+  return found.schedules.flatMap((schedule) =>
+    historiesAt(schedule.run.destination, found)
+      .filter((history) => history.id === id)
+      .map((history) => {
+        const point = revision < history.revision ? { ...history, revision, time } : history;
+        const flags = ['--to-revision', String(revision), ...historyFlag(history)];
+        return scheduled(found, schedule, point, flags);
+      }),
+  );
+}
+
+function otherCopies(found: ObservedBackups): readonly Copy[] {
+  const latest = found.schedules.flatMap((schedule) =>
+    historiesAt(schedule.run.destination, found)
+      .filter(({ isGivenUp }) => !isGivenUp)
+      .map((history) => scheduled(found, schedule, history, ['--latest', ...historyFlag(history)])),
+  );
+  const all = [...latest, ...snapshots(found)];
+  const byCluster = Map.groupBy(all, ({ history }) => history.clusterID);
+  return [...byCluster.values()]
+    .flatMap((copies) => copies.toSorted(furthestFirst).slice(0, 1))
+    .sort((a, b) => timeOf(b) - timeOf(a));
+}
+
+function scheduled(
+  { schedules }: ObservedBackups,
+  { metadata, run }: EtcdBackupSchedule,
+  history: HistorySummary,
+  flags: readonly string[],
+): Copy {
+  const which = schedules.length > 1 ? ['--schedule', metadata.name] : [];
+  return { history, flags: [...flags, ...which, ...keyFlag(run.encryption !== undefined)] };
+}
+
+function snapshots({ backups }: ObservedBackups): Copy[] {
+  return backups
+    .filter(({ status }) => status?.phase === 'Completed')
+    .map((backup) => ({
+      history: snapshotOf(backup)[0],
+      flags: ['--backup', backup.metadata.name, ...keyFlag(backup.status?.encrypted === true)],
+    }));
+}
+
+function keyFlag(isEncrypted: boolean): readonly string[] {
+  return isEncrypted ? ['--identity-secret', 'SECRET'] : [];
+}
+
+/** Orders copies of one cluster ID. Its revision can fall, as in a quorum recovery, so time decides. */
+function furthestFirst(a: Copy | undefined, b: Copy | undefined): number {
+  if (a === undefined || b === undefined) return Number(a === undefined) - Number(b === undefined);
+  return a.history.revision === b.history.revision ? 0 : timeOf(b) - timeOf(a);
+}
+
+function timeOf({ history }: Copy): number {
+  return Date.parse(history.time) || 0;
+}

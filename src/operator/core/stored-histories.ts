@@ -1,0 +1,74 @@
+/**
+ * What a backup destination holds. The operator never opens one, so it relies on the reports of the
+ * pods that write there.
+ */
+
+import type { HistorySummary } from '../../base/history-summary.ts';
+import type { BackupDestination } from '../api/backup/backup-destination.ts';
+import type { EtcdBackup } from '../api/backup/etcd-backup.ts';
+import type { EtcdBackupSchedule } from '../api/backup/etcd-backup-schedule.ts';
+import { destinationKey } from '../resources/backup-place.ts';
+import type { ObservedBackups } from './observed/backup.ts';
+
+type Report = readonly HistorySummary[];
+
+/** By the newest report, and newest first. An ID is empty if an image before 0.6 has left it out. */
+export function historiesAt(
+  destination: BackupDestination,
+  { backups, schedules }: ObservedBackups,
+): readonly HistorySummary[] {
+  const key = destinationKey(destination);
+  const isThere = ({ run }: EtcdBackup | EtcdBackupSchedule) =>
+    destinationKey(run.destination) === key;
+  const saved = backups.filter((one) => isThere(one) && one.status?.phase === 'Completed');
+  const reports = [
+    ...schedules.filter(isThere).map(streamReportOf),
+    ...saved.map(({ status }) => status?.histories ?? []),
+  ];
+  return (newestOf(reports) ?? newestOf(saved.map(snapshotOf)) ?? []).toReversed();
+}
+
+function newestOf(reports: readonly Report[]): Report | undefined {
+  const lastMs = (report: Report) => Math.max(...report.map(({ time }) => Date.parse(time) || 0));
+  return reports.filter(({ length }) => length > 0).sort((a, b) => lastMs(b) - lastMs(a))[0];
+}
+
+/** Images before 0.6 report only ranges. The last one of a history stands for it. */
+function streamReportOf({ status }: EtcdBackupSchedule): Report {
+  const { histories, restorable = [] } = status?.continuous ?? {};
+  if (histories !== undefined) return histories;
+  const byHistory = Map.groupBy(restorable, ({ history, clusterID }) => history ?? clusterID);
+  return [...byHistory.values()].flatMap((ranges) =>
+    ranges.slice(-1).map(({ history: id = '', clusterID, toRevision: revision, toTime: time }) => {
+      const began = ranges[0]?.fromRevision === 1 ? 'founded' : 'unknown';
+      return { id, clusterID, began, revision, time };
+    }),
+  );
+}
+
+/** A backup's own figures, in the form of a history that ends with it. */
+export function snapshotOf({ status }: EtcdBackup): readonly [HistorySummary] {
+  const { history: id = '', clusterID = '', revision = 0, savedTime: time = '' } = status ?? {};
+  return [{ id, clusterID, began: 'unknown', revision, time }];
+}
+
+/** The histories that `--latest` chooses among for a cluster. More than one needs a decision. */
+export function currentHistories(all: Report, clusterID: string): Report {
+  const own = all.filter((one) => one.clusterID === clusterID);
+  const current = own.filter(({ isGivenUp }) => !isGivenUp);
+  // A drill that backs up to the same destination seems to replace an idle cluster.
+  return current.length > 0 ? current : own.slice(0, 1);
+}
+
+/** If this history began empty: the other clusters' data that it may have been meant to continue. */
+export function predecessorsOf(all: Report, history: HistorySummary): Report {
+  if (history.began !== 'founded') return [];
+  return all
+    .slice(all.indexOf(history) + 1)
+    .filter((one) => one.clusterID !== history.clusterID && !one.isGivenUp && one.revision > 1);
+}
+
+/** The flag of `kubectl etcd restore` that selects this history. */
+export function historyFlag({ id, clusterID }: HistorySummary): readonly string[] {
+  return id === '' ? ['--cluster-id', clusterID] : ['--history', id];
+}
